@@ -17,6 +17,9 @@ import { check, failedChecks } from "./support/reports";
 /** Retries if the cluster changed between two requests. */
 const retry = { timeout: 20_000, interval: 200 };
 
+/** Nine members share a busy machine. An election would fail requests, and `verify` would rightly report it. */
+const PATIENT = "--election-timeout=5000";
+
 const kinds = [
   { title: "etcd 3.5, mTLS", index: 0, tls: {} },
   { title: "etcd 3.6, plain text", index: 1, tls: undefined },
@@ -28,7 +31,7 @@ let clusters: RawCluster[] = [];
 beforeAll(async () => {
   const all = await etcdBinaries();
   clusters = await Promise.all(
-    kinds.map(({ index, tls }) => RawCluster.start({ binaries: all[index]!, tls })),
+    kinds.map(({ index, tls }) => RawCluster.start({ binaries: all[index]!, tls, flags: [PATIENT] })),
   );
 });
 afterAll(() => Promise.all(clusters.map((cluster) => cluster.stop())));
@@ -194,10 +197,15 @@ class Load {
 
   private async write(lane: number): Promise<void> {
     for (let round = 0; this.isOn; round += 1) {
-      await this.etcd.put(`load/${lane}/${round % 7}`).value("x".repeat(500));
-      const { header } = await this.etcd.delete().key(`load/${lane}/${(round + 3) % 7}`);
-      if (lane === 0 && round % 20 === 0) await this.etcd.kv.compact({ revision: header.revision });
-      this.writes += 2;
+      try {
+        await this.etcd.put(`load/${lane}/${round % 7}`).value("x".repeat(500));
+        const { header } = await this.etcd.delete().key(`load/${lane}/${(round + 3) % 7}`);
+        if (lane === 0 && round % 20 === 0) await this.etcd.kv.compact({ revision: header.revision });
+        this.writes += 2;
+      } catch (error) {
+        // On a busy machine, single calls time out. The test goes on until enough have succeeded.
+        console.warn(`a call of the load failed: ${String(error)}`);
+      }
       // A learner must apply all of this before it is ready.
       await sleep(50);
     }
