@@ -7,6 +7,7 @@ export { EtcdCluster, type EtcdClusterProps, type ValidatedClusterProps } from "
 export type { MemberInstance } from "./targets/aws/member-instance";
 
 export { ensurePki, issueCertificates, renewCertificates } from "./pki/issue";
+export { rotateCas } from "./pki/rotate";
 
 export { defineCluster, parseCluster } from "./cluster/define";
 export type {

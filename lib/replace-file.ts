@@ -7,7 +7,7 @@ import { basename, dirname, join } from "node:path";
  *
  * @param mode permissions, which ignore the umask. @default - 0666 with the umask applied
  */
-export function replaceFile(path: string, content: string, mode?: number): void {
+export function replaceFile(path: string, content: string | Buffer, mode?: number): void {
   const staged = stageFile(path, content, mode);
   try {
     renameSync(staged, path);
@@ -17,7 +17,7 @@ export function replaceFile(path: string, content: string, mode?: number): void 
 }
 
 /** Writes the content to a hidden file next to `path`, whose name matches {@link STAGED}. */
-export function stageFile(path: string, content: string, mode?: number): string {
+export function stageFile(path: string, content: string | Buffer, mode?: number): string {
   const staged = join(dirname(path), `.${basename(path)}.${randomBytes(6).toString("hex")}.part`);
   const descriptor = openSync(staged, "wx", mode);
   try {

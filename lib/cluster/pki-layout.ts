@@ -22,6 +22,14 @@ export interface PkiLayout {
   readonly clientCa: KeyPairFiles;
   /** Signs peer certificates. */
   readonly peerCa: KeyPairFiles;
+  /** The bytes of the client CA file and the peer CA file before the last step of a CA rotation. */
+  readonly previousCasFile: string;
+  /** The new client CA and the new peer CA, during a rotation. */
+  readonly newCasFile: string;
+  /** Key of a new CA, until step 2 of a rotation. */
+  readonly newCaKeyFile: (plane: "client" | "peer") => string;
+  /** Key of an old CA, from step 2 until the end of a rotation. */
+  readonly oldCaKeyFile: (plane: "client" | "peer") => string;
   /** Server certificate of a member. */
   readonly server: (memberName: string) => KeyPairFiles;
   /** Peer certificate of a member, for both directions. */
@@ -40,6 +48,10 @@ export function pkiLayout(clusterName: string): PkiLayout {
     folder,
     clientCa: pair("client-ca"),
     peerCa: pair("peer-ca"),
+    previousCasFile: `${folder}/previous-cas.crt`,
+    newCasFile: `${folder}/new-cas.crt`,
+    newCaKeyFile: (plane) => `${folder}/new-${plane}-ca.key`,
+    oldCaKeyFile: (plane) => `${folder}/old-${plane}-ca.key`,
     server: (memberName) => pair(`members/${memberName}/server`),
     peer: (memberName) => pair(`members/${memberName}/peer`),
     client: (clientName) => pair(`clients/${clientName}`),

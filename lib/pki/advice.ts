@@ -6,6 +6,7 @@ import type { Cluster } from "../cluster/cluster";
  */
 export interface PkiAdvice {
   readonly init: string;
+  readonly rotate: string;
   /** For a member, the operator or an application. */
   readonly renew: (name: string) => string;
   readonly issueClient: (name: string) => string;
@@ -14,11 +15,13 @@ export interface PkiAdvice {
 export const PKI_ADVICE: Readonly<Record<Cluster["definedIn"], PkiAdvice>> = {
   yaml: {
     init: "run cdktf-etcd pki init",
+    rotate: "run cdktf-etcd pki rotate-ca",
     renew: (name) => `run cdktf-etcd pki renew ${name}`,
     issueClient: (name) => `run cdktf-etcd pki issue --client ${name}`,
   },
   typescript: {
     init: "call ensurePki(cluster)",
+    rotate: "call rotateCas(cluster)",
     renew: (name) => `call renewCertificates(cluster, { names: ["${name}"] })`,
     issueClient: (name) => `call issueCertificates(cluster, { clients: ["${name}"] })`,
   },

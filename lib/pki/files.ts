@@ -81,6 +81,11 @@ export function replaceLeaf(files: KeyPairFiles, pem: PemPair): void {
   });
 }
 
+/** Replaces a file of certificates, or a key. */
+export function replacePem(path: string, content: string | Buffer): void {
+  explained(() => replaceFile(path, content, path.endsWith(".crt") ? CERTIFICATE_MODE : KEY_MODE));
+}
+
 /** Makes a key readable for its owner only. Returns whether others could access it. */
 export function restrictToOwner(keyFile: string): boolean {
   return explained(() => {

@@ -35,6 +35,7 @@ import { createAuthority, createLeaf, type Validity } from "./make-certificate";
 import { authorityProblems, leafProblems } from "./mistakes";
 import {
   clientPlan,
+  PLANES,
   planPki,
   type AuthorityPlan,
   type Clusters,
@@ -182,7 +183,7 @@ async function issueAll(plan: PkiPlan, work: Work, options: PkiWriteOptions): Pr
   const inUse = planesInUse(plan, context);
   const authorities: Record<Plane, Authority> = finishedAuthorities(plan, context);
   const leaves = work.leaves.map((leaf) => examineLeaf(leaf, authorities[leaf.plane], context));
-  const planes = (["client", "peer"] as const).filter(
+  const planes = PLANES.filter(
     (plane) => work.authorities || work.leaves.some((leaf) => leaf.plane === plane),
   );
   const mustCreate = (authority: Authority): boolean =>
@@ -229,7 +230,7 @@ async function issueAll(plan: PkiPlan, work: Work, options: PkiWriteOptions): Pr
 }
 
 /** @throws {ExternalError} with all problems, if there are any */
-function refuse(problems: readonly FileProblem[]): void {
+export function refuse(problems: readonly FileProblem[]): void {
   if (problems.length === 0) return;
   const { message, remedy } = summarize(problems);
   throw new ExternalError(message, { remedy });
@@ -330,12 +331,12 @@ async function writeLeaf(plan: LeafPlan, authority: Authority, context: PkiConte
   }
 }
 
-function absolute({ certFile, keyFile }: KeyPairFiles, { projectDir }: PkiContext): KeyPairFiles {
+export function absolute({ certFile, keyFile }: KeyPairFiles, { projectDir }: PkiContext): KeyPairFiles {
   return { certFile: join(projectDir, certFile), keyFile: join(projectDir, keyFile) };
 }
 
 /** Certificates have no fractions of seconds. */
-function validity(now: Date, lifeMs: number, noLongerThan?: Date): Validity {
+export function validity(now: Date, lifeMs: number, noLongerThan?: Date): Validity {
   const seconds = (ms: number): Date => new Date(Math.floor(ms / 1000) * 1000);
   const end = now.getTime() + lifeMs;
   return {

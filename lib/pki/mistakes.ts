@@ -6,6 +6,7 @@ import { PKI_ADVICE } from "./advice";
 import { contextOf, examineLeaf, modeProblems, type Authority, type Leaf, type PkiOptions } from "./examine";
 import { authoritiesOf, listCertificates, planesInUse } from "./inventory";
 import { hasManagedPki, planPki, type Clusters, type PkiPlan } from "./plan";
+import { rotationOf } from "./rotation-state";
 
 /**
  * Certificates and keys that are missing or cannot be used. Does not change anything. Empty if `cdktf-etcd pki` does
@@ -17,7 +18,14 @@ export function pkiMistakes(cluster: Cluster, options: PkiOptions = {}): FilePro
   const context = contextOf(options);
   const authorities = authoritiesOf(plan, context);
   const inUse = planesInUse(plan, context);
+  // Instances that were created with such CA files would match neither this step nor the previous one.
+  const split: FileProblem = {
+    kind: "unsuitable",
+    message: `an interrupted CA rotation has changed only one of the CA files in ${plan.layout.folder}`,
+    remedy: plan.advice.rotate,
+  };
   return [
+    ...(rotationOf(plan, context)?.isSplit === true ? [split] : []),
     ...Object.values(authorities).flatMap((authority) =>
       authorityProblems(authority, inUse.includes(authority.plan.plane), plan),
     ),
@@ -70,7 +78,7 @@ export function pkiWarnings(
     return {
       message: `${certFile} expires in ${counted(daysLeft, "day")}, on ${formatDay(notAfter)}`,
       remedy: purpose.endsWith("CA")
-        ? "replace the CA as described in docs/certificates.md of cdktf-etcd; its certificates expire with it"
+        ? `replace the CA, because its certificates expire with it: ${PKI_ADVICE[first.definedIn].rotate}`
         : endsWithCa
           ? "its CA expires at the same time: replace the CA first"
           : PKI_ADVICE[first.definedIn].renew(owner),

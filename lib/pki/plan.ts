@@ -5,7 +5,8 @@ import { UsageError } from "../errors";
 import { PKI_ADVICE, type PkiAdvice } from "./advice";
 
 /** Connections from clients, and between members. Each has its own CA, so that a client cannot act as a member. */
-export type Plane = "client" | "peer";
+export type Plane = (typeof PLANES)[number];
+export const PLANES = ["client", "peer"] as const;
 
 export interface AuthorityPlan extends KeyPairFiles {
   readonly plane: Plane;

@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { ensurePki } from "../../lib/pki/issue";
 import { daysFromNow, onLocal } from "../pki/pki-project";
-import { cli, inEmptyFolder } from "./in-process";
+import { cli, inEmptyFolder, writeState } from "./in-process";
 
 const ONE = "name: demo\nmembers: 1\n";
 const ON_BOTH = `${ONE}aws: { region: eu-central-1, dns: { domain: etcd.internal } }\n`;
@@ -213,5 +213,22 @@ describe("pki renew", () => {
     const { code, stderr } = await cli("pki", "renew", ...args);
     expect(code, stderr).toBe(EXIT.usage);
     expect(stderr).toContain(words);
+  });
+});
+
+describe("pki rotate-ca", () => {
+  test.each<[string, string, ("local" | "aws")[], string]>([
+    ["without TLS", `${ONE}tls: false\n`, ["local"], "its definition sets tls: false"],
+    ["if the cluster is not deployed", ONE, [], "cluster demo is not deployed"],
+    ["locally if AWS uses the same CAs", ON_BOTH, ["local", "aws"], "pki rotate-ca --target aws"],
+    ["without confirmation", ONE, ["local"], "cannot ask for confirmation"],
+  ])("does not start %s", async (_title, definition, targets, message) => {
+    define(definition);
+    await cli("pki", "init");
+    for (const target of targets) writeState(target, { name: "demo" });
+    const { code, stderr } = await cli("pki", "rotate-ca");
+    expect(code, stderr).toBe(EXIT.usage);
+    expect(stderr).toContain(message);
+    expect(existsSync("pki/demo/new-cas.crt")).toBe(false);
   });
 });

@@ -12,12 +12,20 @@ import { ensurePki, issueCertificates, renewCertificates, type PkiStep } from ".
 import { listCertificates, type ListedCertificate } from "../../pki/inventory";
 import { pkiWarnings } from "../../pki/mistakes";
 import { reasons } from "../../pki/examine";
-import { addExamples, CLUSTER_OPTION, repeated } from "../common-options";
+import {
+  addExamples,
+  CLUSTER_OPTION,
+  repeated,
+  TARGET_OPTION,
+  USER_OPTION,
+  VERBOSE_OPTION,
+} from "../common-options";
 import { EXIT, type ExitCode } from "../exit-codes";
 import { renderColumns } from "../../columns";
 import { printLine, printWarning } from "../../print";
 import { warnAboutDisabledAuth } from "../output/disabled-auth";
 import type { Run } from "../program";
+import type { RotateCaOptions } from "./rotate-ca";
 
 /** Declares the commands that create, list and renew certificates. */
 export function declare(program: Command, run: Run): void {
@@ -61,6 +69,19 @@ export function declare(program: Command, run: Run): void {
     .option("--within <duration>", "renew certificates that expire within this time, e.g. 60d or 12h", "30d")
     .option("--all", "renew all certificates except the CAs")
     .action((names: string[], options: RenewOptions) => run((signal) => renew(names, options, signal)));
+
+  command("rotate-ca", "Replace both CAs of a running cluster in three steps; each run deploys one step", [
+    "pki rotate-ca",
+    "pki rotate-ca --target aws",
+  ])
+    .option(...TARGET_OPTION)
+    .option("--timeout <duration>", "how long to wait until the cluster is healthy (default: as for up)")
+    .option(...USER_OPTION)
+    .option("-y, --yes", "start and deploy the step without asking for confirmation")
+    .option(...VERBOSE_OPTION)
+    .action((options: RotateCaOptions) =>
+      run(async (signal) => (await import("./rotate-ca.js")).rotateCa(options, signal)),
+    );
 }
 
 interface PkiOptions {

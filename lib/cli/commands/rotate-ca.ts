@@ -1,0 +1,91 @@
+import type { Cluster } from "../../cluster/cluster";
+import { ExternalError, UsageError } from "../../errors";
+import { loadForAllTargets } from "../../operations/certificates";
+import { commandFor, loadCluster } from "../../operations/definition-file";
+import { alsoDeployedOn } from "../../operations/deployed";
+import { up as planUp, type UpOptions } from "../../operations/up";
+import { contextOf } from "../../pki/examine";
+import { planPki, type PkiPlan } from "../../pki/plan";
+import { endRotation, nextStep, rotateCas } from "../../pki/rotate";
+import { rotationOf } from "../../pki/rotation-state";
+import { printLine } from "../../print";
+import { targetOf } from "../../targets/target";
+import { EXIT } from "../exit-codes";
+import { ask, type ConfirmOptions } from "../output/confirm-plan";
+import { up } from "./up";
+
+export type RotateCaOptions = UpOptions & ConfirmOptions;
+
+/** Writes and deploys the next step of a CA rotation, or finishes the present one. */
+export async function rotateCa(options: RotateCaOptions, signal: AbortSignal): Promise<number> {
+  const cluster = await loadCluster(options, "local");
+  const plan = planPki(cluster);
+  await checkTarget(cluster, options);
+  const context = contextOf({});
+  const rotation = rotationOf(plan, context);
+  const isUnfinished =
+    rotation !== undefined &&
+    (!rotation.isWritten || rotation.step === 3 || (await hasPendingMembers(options, signal)));
+  const step = isUnfinished ? rotation.step : nextStep(rotation);
+  const again = `run \`${commandFor("pki rotate-ca", options)}\` again`;
+  const { title, question, next } = stepTexts(plan, again)[step];
+  printLine(`${isUnfinished ? "continuing " : ""}step ${step} of 3: ${title}`);
+  if (!isUnfinished) await ask(question, options, signal);
+  await rotateCas(await loadForAllTargets(options), { step, signal });
+  printLine(`updated ${plan.layout.folder}; if the deploy does not finish, ${again}`);
+
+  const exitCode = await up(options, signal);
+  if (exitCode !== EXIT.ok) return exitCode;
+  // On AWS, `up` can succeed without replacing the members, if it cannot reach them.
+  if (await hasPendingMembers(options, signal))
+    throw new ExternalError(`step ${step} of 3 has not reached all members`, {
+      remedy: `${again} on a machine that can reach them`,
+    });
+  if (step === 3) endRotation(plan, context);
+  printLine(`step ${step} of 3 is done`);
+  printLine(`next: ${next}`);
+  return EXIT.ok;
+}
+
+function stepTexts({ clusterName, layout: { folder, clientCa } }: PkiPlan, again: string) {
+  return {
+    1: {
+      title: "create new CAs, and trust both the old and the new ones",
+      question: `Start replacing the CAs of ${clusterName}?`,
+      next: `back up ${folder}, give all applications the new ${clientCa.certFile}, then ${again}`,
+    },
+    2: {
+      title: "issue all certificates with the new CAs",
+      question: `Do all applications use the new ${clientCa.certFile}?`,
+      next: `back up ${folder}, give all applications their new certificates and keys from ${folder}/clients, then ${again}`,
+    },
+    3: {
+      title: "remove the old CAs",
+      question: "Members will reject the old certificates. Do all clients use new ones?",
+      next: `back up ${folder}, and give all applications ${clientCa.certFile}, which no longer contains the old CA`,
+    },
+  };
+}
+
+/** If `up` cannot list the steps, the members count as pending: advancing too early would lock them out. */
+async function hasPendingMembers(options: UpOptions, signal: AbortSignal): Promise<boolean> {
+  const quiet = { signal, onLine: () => undefined, confirm: () => Promise.resolve() };
+  const { steps } = await planUp({ ...options, dryRun: true }, quiet);
+  return steps?.length !== 0;
+}
+
+/** All targets share the certificates, so a rotation on the wrong target would leave the real cluster behind. */
+async function checkTarget(cluster: Cluster, options: UpOptions): Promise<void> {
+  const others = cluster.target === "local" ? await alsoDeployedOn(cluster, options) : [];
+  for (const { target, state } of others) {
+    if ((await state.readOutput()) === undefined) continue;
+    throw new UsageError(`cluster ${cluster.name} uses these CAs on the target ${target} (${state.name})`, {
+      remedy: `run \`${commandFor("pki rotate-ca", { ...options, target })}\``,
+    });
+  }
+  const { state } = await targetOf(cluster);
+  if ((await state.readOutput()) === undefined)
+    throw new UsageError(`cluster ${cluster.name} is not deployed (no ${state.name})`, {
+      remedy: `select its target with --target, or run \`${commandFor("up", options)}\` first`,
+    });
+}

@@ -1,0 +1,152 @@
+/** Replaces the CAs in the files. Each step writes the CA files last, because they record that it is complete. */
+import { X509Certificate } from "node:crypto";
+import { readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { isSignedBy } from "../certificates/facts";
+import { privateKeyIn } from "../certificates/pem";
+import { OPERATOR } from "../cluster/pki-layout";
+import { ExternalError, UsageError } from "../errors";
+import { contextOf, examineLeaf, type PkiContext } from "./examine";
+import { replaceLeaf, replacePem } from "./files";
+import { applicationPlans, assertNotEmpty, authoritiesOf, fileExists } from "./inventory";
+import { absolute, refuse, renewCertificates, validity, type PkiWriteOptions } from "./issue";
+import { createAuthority, createLeaf } from "./make-certificate";
+import { authorityProblems } from "./mistakes";
+import { clientPlan, PLANES, planPki, type Clusters, type PkiPlan, type Plane } from "./plan";
+import { CA_LIFE_MS, LEAF_LIFE_MS } from "./profile";
+import { rotationOf, type Rotation, type RotationStep } from "./rotation-state";
+
+type NewCas = Rotation["newCas"];
+
+export interface RotateOptions extends PkiWriteOptions {
+  /** The step to write. If the files are already at this step, nothing is changed. @default - the next one */
+  readonly step?: RotationStep | undefined;
+}
+
+/**
+ * Writes the next step of a CA rotation to `pki/`, or completes one that was interrupted. Deploy each step to all
+ * members before you write the next one: this function does not check the members.
+ *
+ * 1. Creates new CAs, which are trusted in addition to the old ones.
+ * 2. Issues all certificates with the new CAs.
+ * 3. Removes the old CAs.
+ *
+ * @returns the step that the files are at
+ * @throws {UsageError} if `cdktf-etcd pki` does not manage the certificates of this cluster, or a step would be skipped
+ * @throws {ExternalError} if the key of a new CA is missing, or a certificate still needs an old CA
+ */
+export async function rotateCas(clusters: Clusters, options: RotateOptions = {}): Promise<RotationStep> {
+  const plan = planPki(clusters);
+  const context = contextOf(options);
+  assertNotEmpty(plan, context);
+  const rotation = rotationOf(plan, context);
+  if (rotation?.isWritten === true && rotation.step === options.step) return rotation.step;
+  const step = nextStep(rotation);
+  if (options.step !== undefined && options.step !== step)
+    throw new UsageError(`cannot write step ${options.step} of the CA rotation: step ${step} is next`, {
+      remedy: `write and deploy step ${step} first`,
+    });
+  const authorities = authoritiesOf(plan, context);
+  refuse(PLANES.flatMap((plane) => authorityProblems(authorities[plane], true, plan)));
+
+  const isNew = rotation === undefined || (rotation.step === 3 && step === 1);
+  const newCas = isNew ? await createCas(plan, context) : rotation.newCas;
+  // No step may continue towards CAs whose keys are lost.
+  const signers = PLANES.map((plane) => ({ plane, ...newSigner(plane, newCas, plan, context) }));
+  if (step === 1 && authorities.client.signer === undefined) await ensureOperator(newCas, plan, context);
+  if (step === 2) {
+    for (const { plane, pem } of signers) installKey(plane, pem, plan, context);
+    await renewCertificates(clusters, { all: true }, options);
+  }
+  if (step === 3) refuseOldCertificates(newCas, plan, context);
+
+  if (rotation?.isSplit !== true) {
+    const previous = PLANES.map((plane) => read(plan.authorities[plane].certFile, context));
+    write(plan.layout.previousCasFile, Buffer.concat(previous), context);
+  }
+  for (const plane of PLANES) {
+    const ca = newCas[plane];
+    const old = authorities[plane].trusted.filter(({ raw }) => !raw.equals(ca.raw));
+    const trusted = { 1: [...old, ca], 2: [ca, ...old], 3: [ca] }[step];
+    write(plan.authorities[plane].certFile, trusted.join(""), context);
+  }
+  return step;
+}
+
+/** The step that `rotateCas` writes. */
+export function nextStep(rotation: Rotation | undefined): RotationStep {
+  if (rotation === undefined) return 1;
+  return rotation.isWritten ? (((rotation.step % 3) + 1) as RotationStep) : rotation.step;
+}
+
+/** Deletes the old keys and the record of the rotation. Call it when all members have step 3. */
+export function endRotation({ layout }: PkiPlan, { projectDir }: PkiContext): void {
+  for (const file of [...PLANES.map(layout.oldCaKeyFile), layout.newCasFile])
+    rmSync(join(projectDir, file), { force: true });
+}
+
+async function createCas({ authorities, layout }: PkiPlan, context: PkiContext): Promise<NewCas> {
+  const create = async (plane: Plane): Promise<X509Certificate> => {
+    const pem = await createAuthority(authorities[plane].commonName, validity(context.now, CA_LIFE_MS));
+    write(layout.newCaKeyFile(plane), pem.key, context);
+    return new X509Certificate(pem.certificate);
+  };
+  const [client, peer] = [await create("client"), await create("peer")];
+  write(layout.newCasFile, [client, peer].join(""), context);
+  return { client, peer };
+}
+
+/** Finds the key of a new CA, before or after step 2 has installed it. */
+function newSigner(plane: Plane, newCas: NewCas, { authorities, layout }: PkiPlan, context: PkiContext) {
+  const certificate = newCas[plane];
+  const files = [layout.newCaKeyFile(plane), authorities[plane].keyFile];
+  for (const file of files.filter((each) => fileExists(each, context))) {
+    const pem = read(file, context);
+    const key = privateKeyIn(pem);
+    if (key !== undefined && certificate.checkPrivateKey(key)) return { certificate, key, pem };
+  }
+  throw new ExternalError(`key of the new ${plane} CA not found in ${files.join(" or ")}`, {
+    remedy: `copy it from the machine that ran the last step; if it is lost, delete ${layout.newCasFile} to start again with step 1`,
+  });
+}
+
+/** A folder that was restored from the bucket has no certificate for the operator, and only the new CA can sign one. */
+async function ensureOperator(newCas: NewCas, plan: PkiPlan, context: PkiContext): Promise<void> {
+  const operator = clientPlan(plan.layout, OPERATOR);
+  if (fileExists(operator.certFile, context)) return;
+  const signer = newSigner("client", newCas, plan, context);
+  const pem = await createLeaf(operator, validity(context.now, LEAF_LIFE_MS), signer);
+  replaceLeaf(absolute(operator, context), pem);
+}
+
+/** Lets the new CA sign all certificates from now on, and keeps a copy of the old key. */
+function installKey(plane: Plane, pem: Buffer, { authorities, layout }: PkiPlan, context: PkiContext): void {
+  const { keyFile } = authorities[plane];
+  if (fileExists(keyFile, context) && !read(keyFile, context).equals(pem))
+    write(layout.oldCaKeyFile(plane), read(keyFile, context), context);
+  write(keyFile, pem, context);
+  rmSync(join(context.projectDir, layout.newCaKeyFile(plane)), { force: true });
+}
+
+function refuseOldCertificates(newCas: NewCas, plan: PkiPlan, context: PkiContext): void {
+  const authorities = authoritiesOf(plan, context);
+  refuse(
+    [...plan.leaves, ...applicationPlans(plan, context)].flatMap((leaf) => {
+      const { certificate } = examineLeaf(leaf, authorities[leaf.plane], context);
+      if (certificate === undefined || isSignedBy(certificate, newCas[leaf.plane])) return [];
+      return {
+        kind: "unknown-ca",
+        message: `${leaf.certFile} still needs the old CA`,
+        remedy: `${plan.advice.renew(leaf.owner)}, deploy the new certificate, then try again`,
+      };
+    }),
+  );
+}
+
+function read(file: string, { projectDir }: PkiContext): Buffer {
+  return readFileSync(join(projectDir, file));
+}
+
+function write(file: string, content: string | Buffer, { projectDir }: PkiContext): void {
+  replacePem(join(projectDir, file), content);
+}

@@ -1,0 +1,41 @@
+import type { X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { certificatesIn } from "../certificates/pem";
+import type { PkiContext } from "./examine";
+import { authoritiesOf, fileExists } from "./inventory";
+import { PLANES, type PkiPlan, type Plane } from "./plan";
+
+/** The CA files contain: 1, the old and the new CA; 2, the new and the old CA; 3, the new CA. */
+export type RotationStep = 1 | 2 | 3;
+
+export interface Rotation {
+  readonly newCas: Readonly<Record<Plane, X509Certificate>>;
+  /** The last step that was started. */
+  readonly step: RotationStep;
+  /** Whether all files of this step were written. */
+  readonly isWritten: boolean;
+  /** Whether only one of the two CA files was written. */
+  readonly isSplit: boolean;
+}
+
+/** Reads the progress of a CA rotation from the files. Returns undefined if there is no rotation. */
+export function rotationOf(plan: PkiPlan, context: PkiContext): Rotation | undefined {
+  const { newCasFile } = plan.layout;
+  if (!fileExists(newCasFile, context)) return undefined;
+  const [client, peer] = certificatesIn(readFileSync(join(context.projectDir, newCasFile)));
+  if (client === undefined || peer === undefined) return undefined;
+  const newCas = { client, peer };
+  const authorities = authoritiesOf(plan, context);
+  const written = PLANES.map((plane) => {
+    const { trusted } = authorities[plane];
+    const index = trusted.findIndex(({ raw }) => raw.equals(newCas[plane].raw));
+    if (index === 0) return trusted.length === 1 ? 3 : 2;
+    return index === -1 ? 0 : 1;
+  });
+  // Step 2 installs the new keys before it changes any certificate.
+  const hasNewKey = authorities.client.signer?.certificate.raw.equals(client.raw) === true;
+  const step = Math.max(...written, hasNewKey ? 2 : 1) as RotationStep;
+  const isWritten = written.every((each) => each === step);
+  return { newCas, step, isWritten, isSplit: written[0] !== written[1] };
+}
