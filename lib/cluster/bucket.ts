@@ -67,9 +67,12 @@ export function clientPrefix(name: string): string {
   return `${KEY_FOLDERS.clients}${name}/`;
 }
 
+/** Every member can list these keys, to find out whether the cluster already exists. */
+export const STATUS_PREFIX = "status/";
+
 /** Objects that the member writes. */
 export function statusPrefix({ name }: Pick<Member, "name">): string {
-  return `status/${name}/`;
+  return `${STATUS_PREFIX}${name}/`;
 }
 
 /** Created when the member has joined the cluster with this token. */

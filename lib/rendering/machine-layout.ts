@@ -25,6 +25,10 @@ export const MACHINE = {
   dataDir: `${MOUNT_POINT}/data`,
   /** Created when the member has joined the cluster for the first time. */
   bootstrappedMarker: `${MOUNT_POINT}/bootstrapped`,
+  /** Exists while a voting member that lost its data leaves the cluster and joins it again. */
+  voterMarker: `${MOUNT_POINT}/rejoining-as-voter`,
+  /** Created on the root volume before etcd starts on this instance for the first time. */
+  startedMarker: "/etc/etcd/started",
   envFile: "/etc/etcd/etcd.env",
   /** Additional settings of a member that joins an existing cluster; empty for others. */
   joinEnvFile: "/run/etcd/join.env",

@@ -33,7 +33,9 @@ export interface Program {
 export function programs(): Program[] {
   // Placeholders for Python's f-strings: the programs read both values from the env file.
   const member = { name: "{NAME}" };
-  const joined = pythonText(joinedKey({ etcd: { initialClusterToken: "{TOKEN}" } }, member));
+  const cluster = { etcd: { initialClusterToken: "{TOKEN}" } };
+  const joined = pythonText(joinedKey(cluster, member));
+  const allJoinedKeys = pythonText(joinedKey(cluster, { name: "*" }));
   return [
     // Downloads the member's files from the bucket, and records there that the member has joined.
     asProgram(
@@ -44,7 +46,10 @@ export function programs(): Program[] {
       }),
     ),
     // Decides before each start whether etcd starts a new cluster or joins the existing one.
-    asProgram(MACHINE.joinProgram, renderTemplate("scripts/etcd-join.py", { python: { joinedKey: joined } })),
+    asProgram(
+      MACHINE.joinProgram,
+      renderTemplate("scripts/etcd-join.py", { python: { joinedKey: joined, allJoinedKeys } }),
+    ),
     asProgram(MACHINE.dataVolumeScript, renderDataVolumeScript()),
   ];
 }

@@ -13,10 +13,12 @@ import { isRoot } from "./support/private-machine";
 
 /** The first run on a machine downloads etcd. */
 const FIRST_RUN_MS = 300_000;
+const PATIENT = { timeout: 60_000, interval: 500 };
 
 interface ListedMember {
   readonly ID: number;
   readonly name?: string;
+  readonly isLearner?: boolean;
   readonly peerURLs: readonly string[];
 }
 
@@ -97,13 +99,31 @@ async function idOf(asked: JoiningMember, { member }: JoiningMember): Promise<st
 }
 
 /** Checks that the member has rejoined the cluster with a new ID, and has the data. */
-async function expectToBeBack(asked: JoiningMember, back: JoiningMember, idBefore: string): Promise<void> {
+async function expectToBeBack(
+  asked: JoiningMember,
+  back: JoiningMember,
+  idBefore: string,
+  learners: readonly string[] = [],
+): Promise<void> {
+  expect((await listed(asked)).filter(({ isLearner }) => isLearner).map(({ name }) => name)).toEqual(
+    learners,
+  );
   expect((await listed(asked)).map(({ name, peerURLs }) => `${name}=${peerURLs.join()}`).sort()).toEqual(
     [0, 1, 2].map((index) => `etcd-${index}=${asked.member.peerUrl.replace(/0\.\d\.10/, `0.${index}.10`)}`),
   );
   expect(await idOf(asked, back)).not.toBe(idBefore);
   const own = ["get", "precious", "--print-value-only", "--consistency=s"];
   await expect.poll(() => back.etcdctl(...own), { timeout: 30_000 }).toBe("data");
+}
+
+/** Retries, because etcd rejects changes until its members have been connected for 5 s. */
+async function change(
+  asked: JoiningMember,
+  action: "remove" | "promote",
+  member: JoiningMember,
+): Promise<void> {
+  const id = await idOf(asked, member);
+  await expect.poll(() => asked.etcdctl("member", action, id), PATIENT).toContain(`${action}d`);
 }
 
 // The drills in test/machines also replace members and disks, on several releases.
@@ -138,10 +158,13 @@ describe.skipIf(!isRoot)("etcd-join", { timeout: 180_000 }, () => {
     expect({ exitCode, stdout, stderr }).toEqual({ exitCode: 0, stdout: "", stderr: "" });
   });
 
-  test("continues after a crash between remove and add", async () => {
+  test("rejoins as a voting member even if add fails after remove", async () => {
     const idBefore = await idOf(first, third);
     await third.loseVolume();
-    await first.etcdctl("member", "remove", idBefore);
+    await third.succeed(`cd /usr/local/bin; mv etcdctl real
+printf '#!/bin/sh\\n[ "$2" != add ] && exec /usr/local/bin/real "$@"' >etcdctl; chmod +x etcdctl`);
+    await expect.poll(async () => (await third.runJoin()).stderr, PATIENT).toContain("member add failed");
+    await third.succeed("cd /usr/local/bin; mv real etcdctl");
     expect(await third.startUntilReady()).not.toContain("member remove");
     await expectToBeBack(first, third, idBefore);
   });
@@ -165,7 +188,7 @@ describe.skipIf(!isRoot)("etcd-join", { timeout: 180_000 }, () => {
     await expectToBeBack(first, third, idBefore);
   });
 
-  test("prints the commands that let a member rejoin if authentication is enabled", async () => {
+  test("rejoins with authentication as soon as the member has a user", async () => {
     const idBefore = await idOf(first, third);
     for (const words of ["user add root:secret", "user grant-role root root", "auth enable"])
       await first.etcdctl(...words.split(" "));
@@ -173,11 +196,9 @@ describe.skipIf(!isRoot)("etcd-join", { timeout: 180_000 }, () => {
     await third.loseVolume();
     const { exitCode, stderr } = await third.runJoin();
     expect(exitCode).toBe(1);
-    const [, commands = ""] = /run as a user with the role root: (.*)/.exec(stderr) ?? [];
-    expect(commands).toMatch(
-      /^etcdctl member remove \w+ && etcdctl member add etcd-2 --peer-urls=https:\S+$/,
-    );
-    for (const command of commands.split(" && ")) await asRoot(command.replace("etcdctl ", ""));
+    expect(stderr).toContain("run `cdktf-etcd grant --members --target aws`");
+    await asRoot("user add etcd-2-server --no-password");
+    await asRoot("user grant-role etcd-2-server root");
     await third.startUntilReady();
     await asRoot("auth disable");
     await expectToBeBack(first, third, idBefore);
@@ -225,7 +246,7 @@ describe.skipIf(!isRoot)("etcd-join", { timeout: 180_000 }, () => {
       return stderr;
     };
     const joinedBefore =
-      /^etcd: REFUSED to start: .* the other members have no quorum\. This member has joined the cluster before/m;
+      /^etcd: REFUSED to start: .* the other members are unreachable or have no quorum\. The cluster already exists/m;
     await third.loseVolume();
     await Promise.all([first.kill("STOP"), second.kill("STOP")]);
     const ofFrozen = await third.runJoin();
@@ -239,17 +260,75 @@ describe.skipIf(!isRoot)("etcd-join", { timeout: 180_000 }, () => {
     await real.surroundings.setS3Connectivity("closed");
     expect(await refusal()).toMatch(/the bucket, .* cannot be read/);
     await third.succeed("touch /var/lib/etcd/bootstrapped");
-    expect(await refusal()).toContain("delete status/etcd-2/joined-demo from the bucket");
+    expect(await refusal()).toContain("status/*/joined-demo from the bucket");
     await real.surroundings.setS3Connectivity("open");
 
     await Promise.all([first.startUntilReady(), second.startUntilReady()]);
     await third.startUntilReady();
   });
 
-  test("starts a member as part of a new cluster if it has never joined one", async () => {
+  test("keeps the data on a new instance if the member is listed", async () => {
+    await third.replaceInstance();
+    expect(await third.startUntilReady()).not.toContain("etcd-join:");
+  });
+
+  test("does not add a removed member again after a reboot", async () => {
+    await third.kill();
+    await change(first, "remove", third);
+    expect(await third.runJoin()).toMatchObject({ exitCode: 0, stdout: "" });
+    expect(await listed(first)).toHaveLength(2);
+  });
+
+  test("moves the data of a removed member aside on a new instance, and joins as a learner", async () => {
+    await third.replaceInstance();
+    await third.startUntilReady();
+    await expectToBeBack(first, third, "not listed", [third.name]);
+    await third.succeed("ls /var/lib/etcd/data.removed-*/member/wal/*.wal");
+  });
+
+  test("rejoins a learner that lost its volume as a learner", async () => {
+    const idBefore = await idOf(first, third);
+    await third.loseVolume();
+    await third.startUntilReady();
+    await expectToBeBack(first, third, idBefore, [third.name]);
+  });
+
+  test("adds a former member as a learner after the previous learner is promoted", async () => {
+    await change(second, "remove", first);
+    await first.exited();
+    await first.loseVolume();
+    const started = first.startUntilReady();
+    await expect
+      .poll(() => first.console(), PATIENT)
+      .toContain("waiting to join: another member is still a learner");
+    await change(second, "promote", third);
+    await started;
+    await expectToBeBack(second, first, "not listed", [first.name]);
+  });
+
+  test("asks the next member if the first one is a learner", async () => {
+    await change(second, "remove", third);
+    await third.exited();
+    await third.loseVolume();
+    const joined = third.startUntilReady();
+    await expect.poll(() => third.console(), PATIENT).toContain("another member is still a learner");
+    await change(second, "promote", first);
+    await joined;
+  });
+
+  test("keeps the data on a new instance if the others do not respond", async () => {
     for (const member of real.members) await member.kill();
+    await third.replaceInstance();
+    expect(await third.runJoin()).toMatchObject({ exitCode: 0, stdout: "" });
+    await third.succeed("ls /var/lib/etcd/data/member/wal/*.wal");
+  });
+
+  test("starts a new cluster only if no member has joined one with this token", async () => {
     await third.loseVolume();
     await real.surroundings.delete("status/etcd-2/joined-demo");
+    expect((await third.runJoin()).stderr).toContain("The cluster already exists");
+    for (const { name } of [first, second]) await real.surroundings.delete(`status/${name}/joined-demo`);
+    await real.surroundings.put("status/etcd-0/joined-demo-2", "");
     const { exitCode, stdout } = await third.runJoin();
     expect({ exitCode, stdout }).toEqual({ exitCode: 0, stdout: "" });
     expect(await third.succeed("cat /run/etcd/join.env")).toBe("");

@@ -13,6 +13,7 @@ import {
   memberPrefix,
   PROGRAM_PREFIX,
   RELEASE_PREFIX,
+  STATUS_PREFIX,
   statusPrefix,
 } from "../../cluster/bucket";
 import type { AwsCluster, AwsMember } from "../../cluster/cluster";
@@ -68,7 +69,7 @@ export function instancesOnly(scope: Construct, id: string, account: Account): D
   });
 }
 
-/** The role of one member. It can only access its own part of the bucket, the programs and the tarball. */
+/** The role of one member. It can only read its own part of the bucket, the programs and the tarball. */
 export function memberRole(
   scope: Construct,
   cluster: AwsCluster,
@@ -143,11 +144,11 @@ function bucketStatements(member: AwsMember, storage: Storage): DataAwsIamPolicy
     { sid: "ReadOwnFiles", actions: ["s3:GetObject"], resources: [own, ...shared, status] },
     { sid: "WriteOwnStatusAndBackups", actions: ["s3:PutObject"], resources: [status, backups] },
     {
-      // Without this permission, S3 responds with 403 instead of 404 for missing objects.
-      sid: "ListOwnStatus",
+      // The names of the other members' records show a new member that the cluster already exists.
+      sid: "ListStatus",
       actions: ["s3:ListBucket"],
       resources: [bucketArn],
-      condition: [{ test: "StringLike", variable: "s3:prefix", values: [`${statusPrefix(member)}*`] }],
+      condition: [{ test: "StringLike", variable: "s3:prefix", values: [`${STATUS_PREFIX}*`] }],
     },
     // Needed for backups, too: S3 decrypts the parts of a multipart upload.
     // https://docs.aws.amazon.com/AmazonS3/latest/userguide/mpuoverview.html#mpuAndPermissions

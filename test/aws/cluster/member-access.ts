@@ -21,6 +21,7 @@ export function testMemberAccess(life: () => ClusterLife): void {
       ["get_object", "status/etcd-0/joined-demo"],
       ["put_object", "backups/etcd-0/snapshot.db"],
       ["list_objects_v2", "status/etcd-0/"],
+      ["list_objects_v2", "status/"],
     ];
     const refused: readonly Request[] = [
       ["get_object", "members/etcd-1/server.key"],
@@ -32,6 +33,7 @@ export function testMemberAccess(life: () => ClusterLife): void {
       ["get_object", "backups/etcd-0/snapshot.db"],
       ["delete_object", "status/etcd-0/joined-demo"],
       ["list_objects_v2", "members/"],
+      ["list_objects_v2", "backups/"],
     ];
     const credentials = await emulator.roleCredentials(`etcd-demo-etcd-0-${REGION}`);
     const answers = async (requests: readonly Request[], fromVpc: boolean): Promise<string[]> => {

@@ -5,6 +5,7 @@ import {
   dataVolumeKey,
   memberPrefix,
   PROGRAM_PREFIX,
+  STATUS_PREFIX,
   statusPrefix,
   tarballKey,
 } from "../../../lib/cluster/bucket";
@@ -221,7 +222,7 @@ function memberStatements(cluster: AwsCluster, member: AwsMember, bucketArn: str
     StringEquals: { "kms:ViaService": `s3.${cluster.aws.region}.amazonaws.com` },
     StringLike: { "kms:EncryptionContext:aws:s3:arn": resources },
   });
-  const list = { StringLike: { "s3:prefix": [`${statusPrefix(member)}*`] } };
+  const list = { StringLike: { "s3:prefix": [`${STATUS_PREFIX}*`] } };
   return [
     { Effect: "Allow", Action: "s3:GetObject", Resource: read },
     { Effect: "Allow", Action: "s3:PutObject", Resource: written },

@@ -110,6 +110,18 @@ exec setpriv --reuid=${ETCD_UID} --regid=${ETCD_UID} --clear-groups /usr/local/b
     if (signal === "KILL") this.etcd = undefined;
   }
 
+  /** Waits until etcd has exited, as it does when it is removed from the cluster. */
+  async exited(): Promise<void> {
+    if (this.etcd?.exitCode === null) await once(this.etcd, "close");
+    this.etcd = undefined;
+  }
+
+  /** Removes what earlier starts have left outside the data volume. */
+  async replaceInstance(): Promise<void> {
+    await this.kill();
+    await this.succeed(`rm -rf ${MACHINE.startedMarker} /run/etcd`);
+  }
+
   /** Replaces the data volume with an empty one. */
   async loseVolume(): Promise<void> {
     await this.kill();
