@@ -4,7 +4,7 @@ export { pause, untilAborted, withDeadline } from "./deadline";
 export { addressOf, parseEndpoints, type Address, type Endpoint } from "./endpoint";
 export { ROOT, usersWithFullAccess, type FullAccess } from "./full-access";
 export { keyValueOf, prefixRange, type KeyRange, type KeyValue } from "./key-value";
-export { isAuthEnabled, type UserCredentials } from "./login";
+export { hasPassword, isAuthEnabled, type UserCredentials } from "./login";
 export { MemberClient, type CallOptions } from "./member-client";
 export { ClusterClient } from "./cluster-client";
 export { continues, positionOf, readPosition, type Position } from "./position";

@@ -110,3 +110,20 @@ export async function isAuthEnabled(member: MemberClient): Promise<boolean> {
   if (login.problem.kind === "auth-not-enabled") return false;
   throw login.problem;
 }
+
+/**
+ * Whether an existing user can log in with a password. etcd reports this only in the error of a login, and only if
+ * authentication is enabled.
+ *
+ * @throws EndpointProblem
+ */
+export async function hasPassword(member: MemberClient, name: string): Promise<boolean> {
+  const login = await settle(
+    member.call((etcd, options) => etcd.auth.authenticate({ name, password: "" }, options), {
+      isAnonymous: true,
+    }),
+  );
+  if (!login.ok && login.problem.detail.includes("no password user")) return false;
+  if (login.ok || isAboutUser(login.problem.kind)) return true;
+  throw login.problem;
+}

@@ -69,3 +69,18 @@ export function checkClientNames(names: readonly string[]): void {
       `a client name must be at most 63 letters, digits, ".", "_" or "-", starting with a letter or digit, got ${wrong.map((name) => JSON.stringify(name)).join(", ")}`,
     );
 }
+
+/**
+ * etcd takes the common name of a certificate as the user, and the users of members can have the role root.
+ *
+ * @throws {UsageError} if there are any such names
+ */
+export function rejectSharedNames([name]: readonly string[]): void {
+  if (name !== undefined)
+    throw new UsageError(
+      `${name} is the name of both a member and a client: the client could get the member's role root`,
+      {
+        remedy: "use a different name for the new one",
+      },
+    );
+}

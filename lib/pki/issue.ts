@@ -1,7 +1,7 @@
 import { dirname, join } from "node:path";
 import { endOf, ENDS_SOON_MS } from "../certificates/facts";
 import { summarize, type FileProblem } from "../certificates/files";
-import { checkClientNames, type KeyPairFiles } from "../cluster/pki-layout";
+import { checkClientNames, rejectSharedNames, type KeyPairFiles } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../errors";
 import {
   endsWithItsCa,
@@ -179,6 +179,7 @@ interface Work {
 async function issueAll(plan: PkiPlan, work: Work, options: PkiWriteOptions): Promise<PkiStep[]> {
   const context = contextOf(options);
   if (!work.authorities) assertNotEmpty(plan, context);
+  rejectSharedNames(work.leaves.filter((leaf) => sharesName(leaf, plan, context)).map(({ owner }) => owner));
   // Read before the CAs: another run writes both CAs before it writes the first certificate.
   const inUse = planesInUse(plan, context);
   const authorities: Record<Plane, Authority> = finishedAuthorities(plan, context);
@@ -227,6 +228,17 @@ async function issueAll(plan: PkiPlan, work: Work, options: PkiWriteOptions): Pr
     );
   }
   return steps;
+}
+
+/** Includes former members, whose users may still exist. */
+function sharesName(
+  { purpose, owner }: LeafPlan,
+  { layout, memberNames }: PkiPlan,
+  context: PkiContext,
+): boolean {
+  return purpose === "client"
+    ? memberNames.includes(owner) || fileExists(layout.server(owner).certFile, context)
+    : fileExists(layout.client(owner).certFile, context);
 }
 
 /** @throws {ExternalError} with all problems, if there are any */

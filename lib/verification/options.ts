@@ -139,6 +139,21 @@ export interface ClusterExpectation {
    * @default - start etcd on the member, or correct the endpoint
    */
   readonly startMembers?: string | undefined;
+  /**
+   * Command that adds and promotes the expected members.
+   * @default - the advice names etcdctl
+   */
+  readonly upCommand?: string | undefined;
+  /**
+   * Additional members that are still joining. They are not checked, and may be in the member list.
+   * @default - none
+   */
+  readonly joining?: readonly ExpectedMember[] | undefined;
+  /**
+   * Users with which members join the cluster. If authentication is enabled, they need the role root.
+   * @default - none
+   */
+  readonly memberUsers?: readonly string[] | undefined;
   /** @default 100, as etcd's */
   readonly heartbeatIntervalMs?: number | undefined;
   /** @default 1000, as etcd's */

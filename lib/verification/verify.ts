@@ -18,6 +18,7 @@ import type { AskOptions, SnapshotFolder } from "./options";
 import {
   getStatus,
   listMembers,
+  type ListedMember,
   type MemberFacts,
   type MemberStatus,
   type StatusAnswer,
@@ -144,10 +145,13 @@ function startRequests(
     peerPorts.set(url, port);
     return port;
   };
+  const joiningUrls = options.expectation?.joining?.flatMap(({ peerUrls }) => peerUrls) ?? [];
+  const withoutJoining = (list: readonly ListedMember[]): ListedMember[] =>
+    list.filter(({ peerUrls }) => !peerUrls.some((url) => joiningUrls.includes(url)));
   const members: CheckedMember[] = session.members.map((member) => {
     const { endpoint } = member;
     const status = session.askStatus(member);
-    const memberList = settle(listMembers(member));
+    const memberList = settle(listMembers(member).then(withoutJoining));
     void memberList.then((list) => list.ok && session.reports.addMemberList(list.value));
     return {
       endpoint,

@@ -1,6 +1,7 @@
-import { readFileSync } from "node:fs";
-import type { Command } from "commander";
+import { existsSync, readFileSync } from "node:fs";
+import { Option, type Command } from "commander";
 import { prefixRange, ROOT, type KeyRange, type ClusterClient } from "../../client";
+import { pkiLayout, rejectSharedNames } from "../../cluster/pki-layout";
 import { allOf, UsageError } from "../../errors";
 import { joinAnd, oneLine, reasonOf, quoteForShell } from "../../messages";
 import { withMembers, type ConnectionOptions } from "../../operations/connection/connect";
@@ -16,6 +17,7 @@ import {
   type Role,
 } from "../../operations/grant";
 import { etcdctlCommand } from "../../operations/connection/endpoints";
+import { ensureMemberUsers } from "../../operations/member-users";
 import { oneOf } from "../../operations/options";
 import { addConnectionOptions, repeated } from "../common-options";
 import { EXIT, type ExitCode } from "../exit-codes";
@@ -38,9 +40,20 @@ export function declare(program: Command, run: Run): void {
       "--password-file <file>",
       "file with the new user's password, or - for stdin (default: no password; the user logs in with a certificate)",
     )
+    .addOption(
+      new Option("--members", "create the users with which members on AWS join the cluster").conflicts([
+        "prefix",
+        "allKeys",
+        "read",
+        "write",
+        "revoke",
+        "passwordFile",
+        "output",
+      ]),
+    )
     .option("-o, --output <format>", "table or json", "table")
     .action((user: string | undefined, options: GrantOptions) =>
-      run((signal) => grant(user, options, signal)),
+      run((signal) => (options.members === true ? grantMembers : grant)(user, options, signal)),
     );
   addConnectionOptions(
     command,
@@ -49,6 +62,7 @@ export function declare(program: Command, run: Run): void {
       "grant dashboard --prefix /micro/ --read",
       "grant my-app --prefix /micro/user-srv/ --write --revoke",
       "grant my-app",
+      "grant --members --target aws",
       "grant --output json",
     ],
     `
@@ -70,7 +84,34 @@ interface GrantOptions extends ConnectionOptions {
   readonly write?: boolean | undefined;
   readonly revoke?: boolean | undefined;
   readonly passwordFile?: string | undefined;
+  readonly members?: boolean | undefined;
   readonly output: string;
+}
+
+async function grantMembers(
+  user: string | undefined,
+  options: GrantOptions,
+  signal: AbortSignal,
+): Promise<ExitCode> {
+  if (user !== undefined) throw new UsageError("--members cannot be combined with a user name");
+  return withMembers(options, signal, async (client, { expectation }) => {
+    const { memberUsers: names, clusterName = "" } = expectation ?? {};
+    if (names === undefined)
+      throw new UsageError("--members requires --target aws, and certificates from `cdktf-etcd pki`", {
+        remedy: "with your own certificates, create the users as described in docs/applications.md",
+      });
+    rejectSharedNames(names.filter((name) => existsSync(pkiLayout(clusterName).client(name).certFile)));
+    const granted = await ensureMemberUsers(client, names, signal);
+    if (granted === undefined)
+      printWarning({
+        message: "authentication is not enabled: no users were created",
+        remedy: "run this command again after you enable it",
+      });
+    else
+      for (const name of names)
+        printLine(`${granted.includes(name) ? "granted  " : "unchanged"} role root to user ${name}`);
+    return EXIT.ok;
+  });
 }
 
 async function grant(

@@ -6,6 +6,7 @@ import { ExternalError, UsageError } from "../../errors";
 import { reasonOf } from "../../messages";
 import { MissingCredentials } from "../../operations/connection/credentials";
 import { withEndpoints, type ConnectionOptions } from "../../operations/connection/connect";
+import { joiningNotice, withoutJoiningMembers } from "../../operations/joining-members";
 import { durationMs, oneOf, splitList } from "../../operations/options";
 import { consoleCommands, hasAccess } from "../../operations/unreachable-members";
 import { packageVersion } from "../../package-root";
@@ -19,6 +20,7 @@ import {
   verify,
   waitUntilHealthy,
   type AskOptions,
+  type ExpectedMember,
   type Format,
   type VerificationReport,
   type VerifyOptions,
@@ -117,8 +119,11 @@ export async function verifyCluster(options: VerifyCommandOptions, signal: Abort
   };
   let report: VerificationReport;
   let outputs: ClusterOutputs | undefined;
+  let joining: readonly ExpectedMember[] = [];
   try {
-    report = await withEndpoints(options, signal, async (connection, deployed) => {
+    report = await withEndpoints(options, signal, async (all, deployed) => {
+      const connection = options.postDeploy === true ? await withoutJoiningMembers(all) : all;
+      joining = connection.expectation?.joining ?? [];
       outputs = deployed;
       const waitMs = parseWait(options, connection);
       if (waitMs === undefined) return verify({ ...connection, ...checks });
@@ -144,6 +149,7 @@ export async function verifyCluster(options: VerifyCommandOptions, signal: Abort
   }
   printStyled(printed(report, format, options));
   for (const paragraph of startProblems(commands)) printLine(`\n${paragraph}`);
+  if (joining.length > 0) printLine(`\n${joiningNotice(joining)}`);
   writeReports(files, report);
   if (isUnreachable && options.allowUnreachable === true) return EXIT.ok;
   return { healthy: EXIT.ok, unhealthy: EXIT.unhealthy, unreachable: EXIT.unreachable }[report.verdict];

@@ -25,6 +25,7 @@ export async function fromDefinition(options: EndpointOptions): Promise<ClusterE
         members: membersOf(cluster),
         release: etcd.release,
         learners,
+        memberUsers: memberUsers(cluster, tls?.operator, cluster.members),
         ...raftTiming(cluster),
       },
     },
@@ -52,6 +53,8 @@ export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpo
         })),
         release,
         learners,
+        upCommand: commandFor("up", target === "aws" ? { ...options, target } : options),
+        memberUsers: memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]),
         ...(target === "local" && {
           startMembers: `Run \`${commandFor("up", options)}\`, which starts stopped members.`,
         }),
@@ -76,6 +79,16 @@ export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpo
     privateNetwork: target === "aws",
     outputs,
   };
+}
+
+/** Only members on AWS join by themselves. Their common names are only known if `pki` has issued the certificates. */
+function memberUsers(
+  { name, target }: Pick<Cluster, "name" | "target">,
+  tls: TlsFiles | undefined,
+  members: readonly { readonly name: string }[],
+): string[] | undefined {
+  if (target !== "aws" || tls?.caFile !== pkiLayout(name).clientCa.certFile) return undefined;
+  return [...new Set(members.map((member) => member.name))];
 }
 
 /** The certificates to connect with. Includes the CA for peers if we have it. */

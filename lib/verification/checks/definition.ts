@@ -18,11 +18,11 @@ export const definition: Check = {
 
 /** Reports changes to the definition since the deploy. */
 export function compareWithDefinition(
-  deployed: Pick<ClusterExpectation, "members" | "release" | "learners">,
+  deployed: Pick<ClusterExpectation, "members" | "release" | "learners" | "joining">,
   defined: DefinedCluster,
 ): Finding[] {
   const changes = [
-    ...changedMembers(deployed.members, defined.members),
+    ...changedMembers([...deployed.members, ...(deployed.joining ?? [])], defined.members),
     ...changedLearners(deployed, defined),
     ...(deployed.release === defined.release
       ? []

@@ -1,6 +1,16 @@
-import { commonNameOf, isAboutUser, ROOT, settle, usersWithFullAccess } from "../../client";
+import {
+  commonNameOf,
+  hasPassword,
+  isAboutUser,
+  isAuthEnabled,
+  ROOT,
+  settle,
+  usersWithFullAccess,
+  type FullAccess,
+  type MemberClient,
+} from "../../client";
 import { joinAnd, quoteForShell } from "../../messages";
-import { passed, respondingMembers, skipped, warned, type Check } from "../check";
+import { passed, respondingMembers, skipped, warned, type Check, type Finding } from "../check";
 
 /** etcd writes each request for a user to its log. */
 const MAX_USERS = 200;
@@ -9,7 +19,7 @@ const MAX_USERS = 200;
 export const fullAccess: Check = {
   id: "full-access",
   title: "users with full access",
-  run: async ({ members, facts, userName, tls }) => {
+  run: async ({ members, facts, userName, tls, expectation }) => {
     const responding = respondingMembers(await facts).find(({ status }) => !status.isLearner);
     const member = members.find(({ endpoint }) => endpoint === responding?.endpoint)?.client;
     if (member === undefined) return [skipped("no member responds")];
@@ -24,13 +34,19 @@ export const fullAccess: Check = {
         ),
       ];
     const expected = [...new Set([ROOT, userName ?? commonNameOf(tls) ?? ROOT])];
-    const others = found.value.filter(({ user }) => !expected.includes(user));
+    const memberUsers = expectation?.memberUsers ?? [];
+    const invalid = await settle(invalidMemberUsers(member, memberUsers, found.value));
+    if (!invalid.ok) return [skipped(invalid.problem.message)];
+    const accepted = [...expected, ...memberUsers.filter((user) => !invalid.value.includes(user))];
+    const others = found.value.filter(({ user }) => !accepted.includes(user));
+    const missing = invalid.value.length === 0 ? [] : [missingUsers(invalid.value)];
     const all = joinAnd(found.value.map(({ user }) => user));
-    if (others.length === 0) return [passed(all === "" ? "none" : all)];
+    if (others.length === 0) return missing.length > 0 ? missing : [passed(all === "" ? "none" : all)];
     const revoke = others.flatMap(({ user, roles }) =>
       roles.map((role) => `etcdctl user revoke-role ${quoteForShell(user)} ${quoteForShell(role)}`),
     );
     return [
+      ...missing,
       warned(
         `besides ${joinAnd(expected)}: ${joinAnd(others.map(({ user }) => user))}`,
         `If this is intended, use \`--skip full-access\`. Otherwise, revoke it: \`${revoke.join("; ")}\`.`,
@@ -38,3 +54,23 @@ export const fullAccess: Check = {
     ];
   },
 };
+
+/** A member's user has the role root and no password. None is needed without authentication. */
+async function invalidMemberUsers(
+  member: MemberClient,
+  names: readonly string[],
+  found: readonly FullAccess[],
+): Promise<string[]> {
+  if (names.length === 0 || !(await isAuthEnabled(member))) return [];
+  const invalid = names.map(async (name) => {
+    const isRoot = found.some(({ user, roles }) => user === name && roles.includes(ROOT));
+    return isRoot && !(await hasPassword(member, name)) ? [] : [name];
+  });
+  return (await Promise.all(invalid)).flat();
+}
+
+const missingUsers = (names: readonly string[]): Finding =>
+  warned(
+    `no member user for ${joinAnd(names)}: a member needs one to join, or to rejoin after it loses its disk`,
+    "Run `cdktf-etcd grant --members --target aws`.",
+  );

@@ -66,7 +66,10 @@ export const learners: Check = {
       outcome: expectation === undefined ? "warned" : "failed",
       endpoint: members.find(({ status }) => status.memberId === id)?.endpoint,
       reason: `${name} is a learner: it does not vote`,
-      remedy: "Promote it with `etcdctl member promote` once it has caught up, or declare it as a learner.",
+      remedy:
+        expectation?.upCommand !== undefined && expectation.members.some((member) => member.name === name)
+          ? `Run \`${expectation.upCommand}\`, which promotes it.`
+          : "Promote it with `etcdctl member promote` once it has caught up, or declare it as a learner.",
     }));
     for (const { endpoint, status } of members) {
       if (declared.has(endpoint.label) && !status.isLearner) {

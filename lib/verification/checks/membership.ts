@@ -21,24 +21,29 @@ import type { MemberFacts, ListedMember, MemberStatus } from "../probes/member-s
 export const membership: Check = {
   id: "membership",
   title: "member list",
-  run: async ({ facts, expectation }) => compareMembership(expectation?.members, await facts),
+  run: async ({ facts, expectation }) =>
+    compareMembership(expectation?.members, await facts, expectation?.upCommand),
 };
 
 /** Compares the definition, if there is one, the member lists and the members' own status. */
 export function compareMembership(
   expected: readonly ExpectedMember[] | undefined,
   facts: readonly MemberFacts[],
+  upCommand?: string,
 ): Finding[] {
   const views = memberViews(facts);
   if (views.length === 0) return [skipped("no member returned its member list")];
   if (areInDifferentClusters(respondingMembers(facts))) return [differentClusters];
-  return expected === undefined ? compareViews(views, facts) : compareWithExpected(expected, views, facts);
+  return expected === undefined
+    ? compareViews(views, facts)
+    : compareWithExpected(expected, views, facts, upCommand);
 }
 
 function compareWithExpected(
   expected: readonly ExpectedMember[],
   views: readonly MemberView[],
   facts: readonly MemberFacts[],
+  upCommand?: string,
 ): Finding[] {
   const foreign = foreignCluster(expected, views);
   if (foreign !== undefined) return [foreign];
@@ -49,7 +54,10 @@ function compareWithExpected(
   const findings = [
     ...removed,
     ...mergeViews(
-      views.map(({ endpoint, list }) => ({ endpoint, findings: differences(expected, list, facts) })),
+      views.map(({ endpoint, list }) => ({
+        endpoint,
+        findings: differences(expected, list, facts, upCommand),
+      })),
     ).filter((finding) => !isRemoved(finding)),
     ...facts.filter((fact) => !isRemoved(fact)).flatMap(wrongEndpoint),
   ];
@@ -78,6 +86,7 @@ function differences(
   expected: readonly ExpectedMember[],
   list: readonly ListedMember[],
   facts: readonly MemberFacts[],
+  upCommand?: string,
 ): Finding[] {
   const endpointOf = (name: string): Endpoint | undefined =>
     facts.find(({ endpoint }) => endpoint.label === name)?.endpoint;
@@ -93,7 +102,9 @@ function differences(
       findings.push(
         failed(
           `${name} is not in the member list`,
-          `Add it with \`etcdctl member add ${name} --peer-urls=${peerUrls.join(",")}\`, then start it with an empty data directory.`,
+          upCommand !== undefined
+            ? `Run \`${upCommand}\`, which adds it.`
+            : `Add it with \`etcdctl member add ${name} --peer-urls=${peerUrls.join(",")}\`, then start it with an empty data directory.`,
           endpointOf(name),
         ),
       );

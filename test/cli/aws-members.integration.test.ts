@@ -1,0 +1,95 @@
+import { mkdirSync, copyFileSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { EXIT } from "../../lib/cli/exit-codes";
+import { pkiLayout } from "../../lib/cluster/pki-layout";
+import { defaultEtcd } from "../support/etcd";
+import { RawCluster } from "../support/raw-cluster";
+import { cli, inEmptyFolder, writeState } from "./in-process";
+
+const layout = pkiLayout("demo");
+const BOOTING = { name: "booting", endpoint: "https://127.0.0.1:1", peerUrl: "https://127.0.0.1:2" };
+
+let cluster: RawCluster;
+beforeAll(async () => {
+  cluster = await RawCluster.start({ binaries: await defaultEtcd(), tls: {}, size: 1 });
+});
+afterAll(() => cluster?.stop());
+beforeEach(() => void inEmptyFolder());
+
+const run = (line: string) => cli(...line.split(" "), "--target", "aws", "--call-timeout", "20s");
+const etcdctl = (line: string) => cluster.etcdctl(line.split(" "));
+
+function define(names: readonly string[]): void {
+  const members = names.map((name) => ({ name }));
+  writeFileSync("cluster.yaml", JSON.stringify({ name: "demo", members, aws: { region: "eu-west-1" } }));
+}
+
+/** Writes the files of a deploy to AWS, with the running member and these. */
+function deployed(...added: (typeof BOOTING)[]): void {
+  const { clientAuthority, operator } = cluster.secrets!;
+  const tls = { caFile: layout.clientCa.certFile, ...layout.client("operator") };
+  mkdirSync(dirname(tls.certFile), { recursive: true });
+  copyFileSync(clientAuthority.caFile, tls.caFile);
+  copyFileSync(operator.certFile, tls.certFile);
+  copyFileSync(operator.keyFile, tls.keyFile);
+  const members = [...cluster.members, ...added].map(({ name, endpoint, peerUrl }) => ({
+    name,
+    endpoint,
+    peerUrl,
+    address: "127.0.0.1",
+  }));
+  define(cluster.members.map(({ name }) => name));
+  writeState("aws", { schemaVersion: 2, name: "demo", target: "aws", members, learners: [], tls });
+}
+
+test("verify: accepts joining members only at the end of a deploy", async () => {
+  const learner = await cluster.addLearner("learner");
+  deployed(learner, BOOTING);
+  const afterDeploy = await run("verify --post-deploy --skip lease-expires");
+  expect(afterDeploy.code, afterDeploy.stdout + afterDeploy.stderr).toBe(EXIT.ok);
+  expect(afterDeploy.stdout).toContain(
+    "learner and booting\n  To finish, run `cdktf-etcd roll --target aws`",
+  );
+
+  const { code, stdout } = await run("verify --checks membership,learners --output json");
+  expect(code).toBe(EXIT.unhealthy);
+  expect(stdout).toContain("Run `cdktf-etcd up --target aws`, which adds it.");
+  expect(stdout).toContain("Run `cdktf-etcd up --target aws`, which promotes it.");
+});
+
+test("grant --members: creates the users that verify reports as missing", async () => {
+  deployed();
+  const verified = async () => (await run("verify --checks full-access --output json")).stdout;
+  expect((await run("grant --members")).stderr).toContain("authentication is not enabled");
+  expect(await verified()).not.toContain("grant --members");
+  for (const user of ["root", "operator"]) {
+    await etcdctl(`user add ${user} --no-password`);
+    await etcdctl(`user grant-role ${user} root`);
+  }
+  await etcdctl("auth enable");
+  expect(await verified()).toContain("cdktf-etcd grant --members --target aws");
+
+  define([...cluster.members.map(({ name }) => name), "b", "c"]);
+  expect((await run("grant --members")).stdout).toMatch(/^granted +role root to user c$/m);
+  expect((await run("grant --members")).stdout).not.toContain("granted");
+  expect(await verified()).not.toMatch(/grant --members|besides/);
+});
+
+test("grant --members: does not give the role root to an application with the name of a member", async () => {
+  deployed(BOOTING);
+  await etcdctl("user add booting:secret");
+  expect((await run("grant --members")).stderr).toContain("has a password or other roles");
+  writeFileSync(layout.client("booting").certFile, "");
+  expect((await run("grant --members")).stderr).toContain(
+    "booting is the name of both a member and a client",
+  );
+});
+
+test("verify: reports a user with the name of a member, the role root and a password", async () => {
+  deployed(BOOTING);
+  await etcdctl("user grant-role booting root");
+  expect((await run("verify --checks full-access --output json")).stdout).toContain(
+    "revoke-role booting root",
+  );
+});
