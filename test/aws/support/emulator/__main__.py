@@ -4,6 +4,7 @@ Prints a line of JSON with its port. With --exit-with-stdin, it exits when its s
 outlive the program that started it. With --require-tag=KEY, it refuses to create resources without this tag.
 """
 
+import io
 import json
 import logging
 import os
@@ -32,6 +33,20 @@ def exit_with_stdin() -> None:
     os._exit(0)
 
 
+def one_at_a_time(application):
+    """moto is not thread-safe: parallel requests fail, or undo each other's changes."""
+    lock = threading.Lock()
+
+    def locked(environ, start_response):
+        # A machine that loses power in the middle of a request must not block the others.
+        if environ.get("CONTENT_LENGTH"):
+            environ["wsgi.input"] = io.BytesIO(environ["wsgi.input"].read(int(environ["CONTENT_LENGTH"])))
+        with lock:
+            return application(environ, start_response)
+
+    return locked
+
+
 def main() -> None:
     for fixes in (
         access_control,
@@ -55,7 +70,7 @@ def main() -> None:
     logging.getLogger("werkzeug").setLevel(logging.ERROR)
     moto = DomainDispatcherApplication(create_backend_app)
     application = DispatcherMiddleware(moto, {"/deploy-permissions": deploy_permissions.compare})
-    server = make_server("127.0.0.1", 0, application, threaded=True)
+    server = make_server("127.0.0.1", 0, one_at_a_time(application), threaded=True)
     if "--exit-with-stdin" in sys.argv:
         threading.Thread(target=exit_with_stdin, daemon=True).start()
     print(json.dumps({"port": server.server_port}), flush=True)
