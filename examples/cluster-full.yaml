@@ -19,7 +19,7 @@ members:
   - # `ETCD_NAME` of the member, unique in the cluster: letters, digits, `.`, `_` and `-`, at most 63 characters.
     name: etcd-a
 
-    # Private IPv4 address on AWS, inside the member's subnet.
+    # Private IPv4 address on AWS, in one of the subnets.
     # Default: the subnet's 11th address (`.10` in a /24), and then the following ones
     address: 10.50.1.21
   - name: etcd-b
@@ -396,7 +396,7 @@ aws:
     # Default: none
     internet: none
 
-    # Subnets, one per availability zone. Members are assigned to them in turn.
+    # Subnets, one per availability zone. Members without an `address` are assigned to them in turn.
     # Default: one /24 (in a small VPC: /28) in each of three zones, usually a, b and c
     subnets:
       - # IPv4 range of the subnet, /16 to /28.
@@ -529,7 +529,7 @@ aws:
     # Default: the bucket's own encryption
     kmsKeyId: arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab
 
-  # Tags for all resources, in addition to `Name`, `etcd-cluster` and `etcd-member`. At most 47 tags, with
+  # Tags for all resources, in addition to `Name`, `etcd-cluster` and `etcd-member`. At most 45 tags, with
   # letters, digits, spaces and `_.:/=+-@`.
   # Default: {}
   tags:

@@ -3,7 +3,7 @@ import LongestFirst from "./support/longest-first.mjs";
 
 const INTEGRATION = "test/**/*.integration.test.ts";
 /** For `npm run drills`. */
-const DRILLS = ["test/machines/deployed.integration.test.ts", "test/machines/releases.drills.ts"];
+const DRILLS = ["test/machines/deployed.integration.test.ts", "test/machines/*.drills.ts"];
 
 export default defineConfig({
   root: new URL("..", import.meta.url).pathname,

@@ -1,8 +1,9 @@
-import { ClusterClient, pause, type TlsOptions, type UserCredentials } from "../client";
+import { ClusterClient, pause } from "../client";
 import { ExternalError } from "../errors";
-import type { ListedMember } from "../verification";
-import { compare, type Situation, type Step } from "./compare";
+import type { AskOptions, ListedMember } from "../verification";
+import { compare, type Situation, type Step, type StepKind } from "./compare";
 import { untilHealthy } from "./health";
+import type { ChangeLock } from "./lock";
 import { addLearner, promote, removeMember, updatePeerUrl } from "./membership";
 
 /** The machines of a cluster's members. */
@@ -15,18 +16,19 @@ export interface Machines {
    */
   start(step: Step, options?: { readonly existingCluster?: string }): Promise<void>;
   stop(memberName: string): Promise<void>;
-  /** Moves the data of a member away, which it cannot use any more. */
-  setDataAside(memberName: string): void;
+  /** Moves the data of a member away, which it cannot use any more. @default - its machine does this */
+  setDataAside?(memberName: string): void;
+  /** Waits until a new member has added itself as a learner. @default - the member is added, then started */
+  untilJoined?(step: Step): Promise<void>;
   /** How to connect to the members. */
-  readonly tls: TlsOptions | undefined;
-  readonly user: UserCredentials | undefined;
+  readonly connection: Pick<AskOptions, "tls" | "user" | "connectTo">;
 }
 
 /** A member cannot start, because its data is damaged. */
 export class DamagedDataError extends ExternalError {}
 
-/** A member stopped while a step waited for it. Nothing was changed, and the member has to be started first. */
-class MemberStoppedError extends Error {}
+/** A step has not been carried out, because another one has to come first: e.g. a member has stopped meanwhile. */
+export class SituationChangedError extends Error {}
 
 interface ApplyOptions {
   readonly signal: AbortSignal;
@@ -35,6 +37,12 @@ interface ApplyOptions {
   readonly timeoutMs: number;
   /** Names of members to restart even if nothing has changed. @default - none */
   readonly restart?: readonly string[] | undefined;
+  /** Is checked before each step. @default - the caller has locked the cluster in another way */
+  readonly lock?: ChangeLock | undefined;
+  /** @default - steps of all kinds */
+  readonly only?: StepKind | undefined;
+  /** Gets all steps before the first one is carried out. */
+  readonly onSteps?: (steps: readonly Step[]) => void;
 }
 
 const CALL_TIMEOUT_MS = 5000;
@@ -48,31 +56,33 @@ const POLL_MS = 100;
  * @throws {ExternalError} at the first step that fails; the other members are left as they are
  */
 export async function applyChanges(machines: Machines, options: ApplyOptions): Promise<boolean> {
-  const { signal, onLine } = options;
+  const { signal, onLine, only } = options;
   const done = new Set<string>();
   const restart = new Set(options.restart);
   let isWithoutQuorum = false;
   for (;;) {
     signal.throwIfAborted();
     const observed = await machines.observe();
+    isWithoutQuorum &&= !observed.hasQuorum;
     const mustRestartTogether = observed.mustRestartTogether === true || isWithoutQuorum;
-    const situation = { ...observed, restart, mustRestartTogether };
-    const steps = compare(situation);
+    const situation = { restart, ...observed, mustRestartTogether };
+    const steps = compare(situation).filter(({ kind }) => kind === (only ?? kind));
+    // Without a quorum, the steps of this kind are not known.
+    if (only !== undefined && !situation.hasQuorum) {
+      if (await hasQuorumInTime(machines, options)) continue;
+      throw noQuorum();
+    }
     const next = nextSteps(steps, situation);
     if (next.length === 0) {
       if (steps.length === 0) return done.size > 0;
       onLine("waiting until the members elect a leader");
       // For example because the project's folder was moved, so that members no longer find their certificates.
       isWithoutQuorum = !(await hasQuorumInTime(machines, options));
-      if (isWithoutQuorum && !steps.some(({ kind }) => kind === "restart"))
-        throw new ExternalError("the members have no quorum, so they cannot be changed", {
-          remedy: "see `cdktf-etcd verify`",
-        });
+      if (isWithoutQuorum && !steps.some(({ kind }) => kind === "restart")) throw noQuorum();
       continue;
     }
-    // For a new cluster, the lines about the start say enough.
-    if (done.size === 0 && steps.some(({ kind }) => kind !== "create"))
-      steps.forEach((step) => onLine(describe(step)));
+    if (done.size === 0) options.onSteps?.(steps);
+    await options.lock?.hold();
     for (const step of next) {
       const key = JSON.stringify(step);
       if (done.has(key))
@@ -85,11 +95,17 @@ export async function applyChanges(machines: Machines, options: ApplyOptions): P
       await carryOutAll(next, situation, machines, options);
       next.forEach(({ member }) => restart.delete(member));
     } catch (error) {
-      if (!(error instanceof MemberStoppedError)) throw error;
+      if (!(error instanceof SituationChangedError)) throw error;
+      if (isWithoutQuorum) throw noQuorum();
       next.forEach((step) => done.delete(JSON.stringify(step)));
     }
   }
 }
+
+const noQuorum = (): ExternalError =>
+  new ExternalError("the members have no quorum, so they cannot be changed", {
+    remedy: "see `cdktf-etcd verify`",
+  });
 
 export const describe = ({ member, renamedFrom, kind, reason }: Step): string =>
   `${member}: ${kind}${renamedFrom === undefined ? "" : ` (was ${renamedFrom})`}, ${reason}`;
@@ -137,7 +153,7 @@ async function carryOut(
         if (!(error instanceof DamagedDataError && situation.hasQuorum && situation.listed.length > 1))
           throw error;
         options.onLine(error.message);
-        machines.setDataAside(step.member);
+        machines.setDataAside?.(step.member);
       });
     case "restart":
       if (situation.mustRestartTogether !== true) {
@@ -153,9 +169,10 @@ async function carryOut(
         const isRunning = situation.actual.some((one) => one.name === name && one.isRunning);
         if (isRunning) await untilOthersHealthy(situation, name, machines, options);
         await withOthers(situation, name, machines, (client) => removeMember(client, own, options));
+        options.onLine(`${name}: removed from the member list`);
       }
       await machines.stop(name);
-      machines.setDataAside(name);
+      machines.setDataAside?.(name);
       return;
     case "add":
       return add(step, situation, machines, options);
@@ -170,17 +187,20 @@ async function add(
 ): Promise<void> {
   const { member: name } = step;
   const peerUrl = situation.wanted.find((one) => one.name === name)?.peerUrl ?? "";
+  await machines.untilJoined?.(step);
   await withOthers(situation, name, machines, async (client) => {
-    const isStarted = situation.listed.some((one) => one.name === name);
+    const isStarted = machines.untilJoined !== undefined || situation.listed.some((one) => one.name === name);
     if (!isStarted) {
       await untilOthersHealthy(situation, name, machines, options);
-      machines.setDataAside(name);
+      machines.setDataAside?.(name);
       const existingCluster = await addLearner(client, { name, peerUrl }, options);
       await machines.start(step, { existingCluster });
     }
     const { listed } = await machines.observe();
     const own = listed.find(({ peerUrls }) => peerUrls.includes(peerUrl));
-    if (own?.isLearner === true) await promote(client, { id: own.id, name }, options);
+    if (own?.isLearner !== true) return;
+    await promote(client, { id: own.id, name }, options);
+    options.onLine(`${name}: promoted to a voting member`);
   });
 }
 
@@ -204,11 +224,11 @@ async function announcePeerUrl(
 async function withOthers<T>(
   { listed }: Situation,
   except: string | undefined,
-  { tls, user }: Machines,
+  { connection: { tls, user, connectTo } }: Machines,
   use: (client: ClusterClient) => Promise<T>,
 ): Promise<T> {
   const endpoints = listed.filter(({ name }) => name !== except).flatMap(({ clientUrls }) => clientUrls);
-  const client = ClusterClient.open({ endpoints, tls, user, callTimeoutMs: CALL_TIMEOUT_MS });
+  const client = ClusterClient.open({ endpoints, tls, user, connectTo, callTimeoutMs: CALL_TIMEOUT_MS });
   try {
     return await use(client);
   } finally {
@@ -223,7 +243,7 @@ async function untilOthersHealthy(
   machines: Machines,
   { signal, onLine, timeoutMs }: ApplyOptions,
 ): Promise<void> {
-  const { tls, user } = machines;
+  const { tls, user, connectTo } = machines.connection;
   const endpoints = listed
     .filter(({ name, isLearner }) => name !== memberName && !isLearner)
     .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
@@ -232,17 +252,24 @@ async function untilOthersHealthy(
   const onUnhealthy = async (): Promise<void> => {
     const stopped = (await machines.observe()).actual.filter(({ isRunning }) => !isRunning);
     if (actual.some(({ name, isRunning }) => isRunning && stopped.some((one) => one.name === name)))
-      throw new MemberStoppedError();
+      throw new SituationChangedError();
   };
-  await untilHealthy({ endpoints, tls, user }, { signal, onLine, timeoutMs, problem, onUnhealthy });
+  await untilHealthy(
+    { endpoints, tls, user, connectTo },
+    { signal, onLine, timeoutMs, problem, onUnhealthy },
+  );
 }
 
 /** Whether the running members elect a leader, or there is something else to do. */
-async function hasQuorumInTime(machines: Machines, { signal, timeoutMs }: ApplyOptions): Promise<boolean> {
+async function hasQuorumInTime(
+  machines: Machines,
+  { signal, timeoutMs, only }: ApplyOptions,
+): Promise<boolean> {
   const until = performance.now() + timeoutMs;
   for (;;) {
     const situation = await machines.observe();
-    if (situation.hasQuorum || nextSteps(compare(situation), situation).length > 0) return true;
+    if (situation.hasQuorum) return true;
+    if (only === undefined && nextSteps(compare(situation), situation).length > 0) return true;
     if (performance.now() > until) return false;
     await pause(POLL_MS, signal);
     signal.throwIfAborted();

@@ -12,6 +12,8 @@ export interface WantedMember {
 /** What is on a member's machine. */
 export interface ActualMember {
   readonly name: string;
+  /** Identifies a member that leaves before it has ever started. @default - unknown */
+  readonly peerUrl?: string | undefined;
   readonly isRunning: boolean;
   /** `lost`: it had data. `none`: it has never started. */
   readonly data: "kept" | "lost" | "none";
@@ -61,9 +63,23 @@ export interface Step {
 
 /**
  * Repairs come first, because every other step needs healthy members. Members are added before a running one is taken
- * away, so that the quorum does not get smaller with each step.
+ * away, so that the quorum does not get smaller with each step. etcd allows one learner at a time, so the one in the
+ * member list is first.
  */
-const ORDER = ["create", "start", "replace stopped", "add", "replace", "restart", "remove"];
+const ORDER = [
+  "create",
+  "start",
+  "replace stopped",
+  "remove stopped",
+  "add listed",
+  "add",
+  "replace",
+  "restart",
+  "remove",
+];
+
+/** Key of a setting that stands for everything on a machine. It is only shown if no other one explains the change. */
+export const USER_DATA = "user data";
 
 /** The steps that lead from the actual members to the wanted ones, in order. Without I/O, and without side effects. */
 export function compare(situation: Situation): Step[] {
@@ -80,7 +96,10 @@ export function compare(situation: Situation): Step[] {
     .filter((one) => !staying.has(one) && !learners.includes(one.name))
     .flatMap((one) => {
       // An interrupted run has added it, and the definition was changed back.
-      if (one.name === "" && one.isLearner && wanted.some(({ peerUrl }) => isSameHost(peerUrl, one)))
+      const isOurs =
+        actual.some(({ peerUrl = "" }) => one.peerUrls.includes(peerUrl)) ||
+        (one.isLearner && wanted.some(({ peerUrl }) => isSameHost(peerUrl, one)));
+      if (one.name === "" && isOurs)
         return [{ step: removalOf(one.peerUrls[0] ?? one.id), isLeader: false, mustWait: false }];
       // Members that were added by hand are on other machines.
       const machine = actual.find(({ name }) => name === one.name);
@@ -98,7 +117,9 @@ export function compare(situation: Situation): Step[] {
     });
   const rank = ({ kind, member }: Step): number => {
     const isStopped = !actual.some((one) => one.name === member && one.isRunning);
-    return ORDER.indexOf(kind === "replace" && isStopped ? "replace stopped" : kind);
+    if (isStopped && (kind === "replace" || kind === "remove")) return ORDER.indexOf(`${kind} stopped`);
+    const isListed = pairs.some((pair) => pair.member.name === member && pair.own !== undefined);
+    return ORDER.indexOf(kind === "add" && isListed ? "add listed" : kind);
   };
   // Members are added before others restart, and removed after that.
   const isOutage = mustRestartTogether || failureTolerance(Math.max(listed.length, wanted.length)) === 0;
@@ -112,7 +133,7 @@ export function compare(situation: Situation): Step[] {
     .map(({ step, isLeader }, index, sorted) => {
       const isLast = sorted.slice(index + 1).every((next) => next.step.kind !== "restart");
       if (step.kind !== "restart" || !((isLeader && isLast) || isOutage)) return step;
-      const note = isOutage ? "the cluster is down for a moment" : "leader, last";
+      const note = isOutage ? "the cluster is down during the restart" : "leader, last";
       return { ...step, reason: `${step.reason} (${note})` };
     });
 }
@@ -178,6 +199,7 @@ function describeChanges(
     .filter((key) => renamed(old[key]) !== wanted[key])
     // Another release is always another file.
     .filter((key, _, keys) => key !== "etcd binary" || !keys.includes("etcd.release"))
+    .filter((key, _, keys) => key !== USER_DATA || keys.length === 1)
     .map(
       (key) => `${key.replace("etcd.settings.", "")} ${old[key] ?? "default"} → ${wanted[key] ?? "default"}`,
     );

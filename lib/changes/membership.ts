@@ -8,6 +8,8 @@ import type { ListedMember } from "../verification";
  * etcdserver).
  */
 const ACCEPT_TIMEOUT_MS = 60_000;
+/** For a learner to get the largest database, 8 GiB, at 15 MiB/s. After that, the next run goes on waiting. */
+const CATCH_UP_TIMEOUT_MS = 600_000;
 const RETRY_MS = 200;
 
 export const NEEDS_ROOT =
@@ -109,14 +111,14 @@ export async function untilAccepted<T>(
   { signal }: MembershipOptions,
   request: () => Promise<T>,
 ): Promise<T> {
-  const until = performance.now() + ACCEPT_TIMEOUT_MS;
+  const began = performance.now();
   for (;;) {
     try {
       return await request();
     } catch (error) {
       if (!(error instanceof EndpointProblem)) throw error;
-      const isCatchingUp = isAbout(error, /in sync with leader/);
-      const mayHelp = isCatchingUp || (!isAboutUser(error.kind) && performance.now() < until);
+      const timeoutMs = isAbout(error, /in sync with leader/) ? CATCH_UP_TIMEOUT_MS : ACCEPT_TIMEOUT_MS;
+      const mayHelp = !isAboutUser(error.kind) && performance.now() - began < timeoutMs;
       if (mayHelp && (await pause(RETRY_MS, signal))) continue;
       signal.throwIfAborted();
       throw new ExternalError(`cannot ${purpose}: ${error.message}`, {

@@ -95,3 +95,8 @@ export function addConnectionOptions(command: Command, examples: readonly string
     .option("--call-timeout <duration>", "timeout of each request (default: 5s)")
     .optionsGroup("Options:");
 }
+
+export const ALLOW_DOWNTIME_OPTION = [
+  "--allow-downtime",
+  "on AWS, replace instances even if there is only one member, or no quorum",
+] as const;

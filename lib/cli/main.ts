@@ -1,6 +1,6 @@
 import { CommanderError } from "commander";
 import { ExternalError } from "../errors";
-import { writeStepResult } from "../terraform/step-result";
+import { writeStepError } from "../terraform/step-error";
 import { EXIT } from "./exit-codes";
 import { reportError, withMissingChecksums } from "./report-error";
 
@@ -36,7 +36,7 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
     const code = reportError(await withMissingChecksums(error, signal));
     const [message = ""] = (error instanceof Error ? error.message : String(error)).split("\n");
-    writeStepResult({ exitCode: code, error: message });
+    writeStepError(message);
     return signal.aborted ? EXIT.interrupted : code;
   }
 }

@@ -2,7 +2,7 @@ import { Command } from "commander";
 import { UsageError } from "../errors";
 import { escapeText, joinAnd } from "../messages";
 import { packageVersion } from "../package-root";
-import { isStep } from "../terraform/step-result";
+import { isStep } from "../terraform/step-error";
 import { EXIT } from "./exit-codes";
 import { terminalOf } from "./output/terminal";
 

@@ -108,8 +108,8 @@ export const MAX_TAGS_PER_RESOURCE = 50;
 export const ALLOWED_IN_TAGS = /^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$/u;
 export const TAG_CHARACTERS_TEXT = "letters, digits, spaces and _ . : / = + - @";
 
-/** Tags that this package sets on each resource. */
-const RESERVED_KEYS: readonly string[] = ["Name", "etcd-cluster", "etcd-member"];
+/** Tags that this package sets. */
+const RESERVED_KEYS: readonly string[] = ["Name", "etcd-cluster", "etcd-member", "etcd-cas", "etcd-replaces"];
 
 const MAX_TAGS = MAX_TAGS_PER_RESOURCE - RESERVED_KEYS.length;
 

@@ -72,7 +72,7 @@ const networkKeys = keys({
   /** IPv4 range of the new VPC, /16 to /24. @default "10.40.0.0/16" */
   cidr: optional(cidr),
   /**
-   * Subnets, one per availability zone. Members are assigned to them in turn.
+   * Subnets, one per availability zone. Members without an `address` are assigned to them in turn.
    * @default - one /24 (in a small VPC: /28) in each of three zones, usually a, b and c
    */
   subnets: z.array(subnetKeys).min(1, "must have at least one item, got a list of 0").optional(),
@@ -252,7 +252,7 @@ const awsKeys = keys({
    */
   state: stateKeys.optional(),
   /**
-   * Tags for all resources, in addition to `Name`, `etcd-cluster` and `etcd-member`. At most 47 tags, with
+   * Tags for all resources, in addition to `Name`, `etcd-cluster` and `etcd-member`. At most 45 tags, with
    * letters, digits, spaces and `_.:/=+-@`.
    * @default {}
    */

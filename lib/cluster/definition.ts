@@ -57,7 +57,7 @@ const memberKeys = keys({
   /** `ETCD_NAME` of the member, unique in the cluster: letters, digits, `.`, `_` and `-`, at most 63 characters. */
   name: required(memberName),
   /**
-   * Private IPv4 address on AWS, inside the member's subnet.
+   * Private IPv4 address on AWS, in one of the subnets.
    * @default - the subnet's 11th address (`.10` in a /24), and then the following ones
    */
   address: optional(ipv4Address),

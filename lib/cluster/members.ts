@@ -98,11 +98,12 @@ export interface PlacedMember extends NamedMember {
   readonly resolvedAddress: string;
 }
 
-/** Members with subnets, which they use in turn, and addresses. */
+/** Members with subnets and addresses. Those without an address use the subnets in turn. */
 export function placedMembers(definition: ParsedDefinition, aws: AwsDefinition): PlacedMember[] {
   const subnets = awsSubnets(aws);
   return namedMembers(definition).flatMap((member, index) => {
-    const subnet = subnets[index % Math.max(1, subnets.length)];
+    const subnet =
+      subnets.find((one) => isInSubnet(member.address, one)) ?? subnets[index % Math.max(1, subnets.length)];
     const range = subnet === undefined ? undefined : parseCidr(subnet.cidr);
     if (subnet === undefined || range?.ok !== true) return [];
     const firstHost = isSmall(range.value) ? FIRST_HOST_OF_A_SMALL_SUBNET : FIRST_HOST;
@@ -111,6 +112,11 @@ export function placedMembers(definition: ParsedDefinition, aws: AwsDefinition):
       { ...member, subnet, range: range.value, resolvedAddress: member.address ?? formatIpv4(counted) },
     ];
   });
+}
+
+function isInSubnet(text: string | undefined, { cidr }: AwsSubnet): boolean {
+  const [range, address] = [parseCidr(cidr), parseIpv4(text ?? "")];
+  return range.ok && address.ok && contains(range.value, address.value);
 }
 
 function isSmall({ prefixLength }: Ipv4Range): boolean {

@@ -26,8 +26,12 @@ const outputsSchema = z.object({
           networkInterfaceId: z.string(),
           dataVolumeId: z.string(),
           availabilityZone: z.string(),
-          /** The variables in `etcd.env` when the instance was created. Absent for the check at the end of a deploy. */
-          environment: z.string().optional(),
+          /** Terraform address of the instance. */
+          resource: z.string().optional(),
+          /** Those of the instance, by key of the definition. Absent for the check at the end of a deploy. */
+          settings: z.record(z.string(), z.string()).optional(),
+          /** Those of a new instance. Absent for the check at the end of a deploy. */
+          definedSettings: z.record(z.string(), z.string()).optional(),
           /** When the root volume was created from the AMI. Absent for the check at the end of a deploy. */
           installedAt: z.string().optional(),
         })

@@ -13,6 +13,8 @@ import { readOutputsFile } from "./outputs-file";
 export interface DeployedOptions extends DefinitionOptions {
   /** File with the Terraform outputs. @default - they are read from the state of the cluster in the definition */
   readonly outputs?: string | undefined;
+  /** The outputs, if the caller has already read them. */
+  readonly deployed?: ClusterOutputs | undefined;
 }
 
 /**
@@ -22,6 +24,7 @@ export interface DeployedOptions extends DefinitionOptions {
  * @throws {DefinitionError} if the definition is invalid
  */
 export async function deployedOutputs(options: DeployedOptions): Promise<ClusterOutputs> {
+  if (options.deployed !== undefined) return options.deployed;
   if (options.outputs !== undefined) {
     const { value, origin } = readOutputsFile(options.outputs);
     return outputsFrom(value, origin);
@@ -98,7 +101,8 @@ export async function clusterOn(target: Target, options: DefinitionOptions): Pro
   }
 }
 
-function outputsFrom(value: unknown, origin: string): ClusterOutputs {
+/** @throws {ExternalError} if the value is not the output of a cluster */
+export function outputsFrom(value: unknown, origin: string): ClusterOutputs {
   const outputs = parseOutputs(value);
   if (outputs === undefined) {
     throw new ExternalError(`this version of cdktf-etcd cannot read the outputs in ${origin}`, {

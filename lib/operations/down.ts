@@ -2,10 +2,10 @@ import { existsSync } from "node:fs";
 import { AwsTarget } from "../targets/aws/target";
 import { targetOf } from "../targets/target";
 import { userOption } from "./connection/credentials";
-import { definitionFile, loadCluster, type DefinitionOptions } from "./definition-file";
+import { loadCluster, type DefinitionOptions } from "./definition-file";
 import { alsoDeployedOn } from "./deployed";
 import { downLocal, findLostMembers } from "./local-cluster";
-import { runTerraform, type ApplyOptions } from "./run-terraform";
+import { withTerraform, type ApplyOptions } from "./run-terraform";
 
 export interface DownOptions extends DefinitionOptions {
   /** Whether to delete the data and logs of local members. */
@@ -44,11 +44,12 @@ export async function down(options: DownOptions, apply: ApplyOptions): Promise<v
     if (options.deleteData === true) new AwsTarget(cluster).checkProtection();
     // Only Terraform can read a remote state. If it has no resources, `destroy` does nothing.
     if (isDeployed)
-      await runTerraform(cluster, {
-        ...apply,
-        command: "destroy",
-        definitionFile: definitionFile(options),
-        verbose: options.verbose,
+      await withTerraform(cluster, { ...options, ...apply }, async (terraform) => {
+        const { hasChanges, resources, summary } = await terraform.plan(["-destroy"]);
+        onLine(summary);
+        if (resources.length > 0) await apply.confirm(resources);
+        if (hasChanges) await terraform.apply();
+        new AwsTarget(cluster).remainsAfter(resources).forEach(onLine);
       });
   }
   const { pkiFolder } = cluster.tls ?? {};

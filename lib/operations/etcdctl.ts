@@ -24,7 +24,7 @@ import {
   requireTlsVerification,
 } from "./connection/etcdctl-environment";
 import { openSockets, type TunnelSockets } from "./connection/tunnel-sockets";
-import { openTunnels } from "./connection/tunnels";
+import { tunnelsIfNeeded } from "./connection/tunnels";
 import { definitionFile, loadCluster } from "./definition-file";
 import { deployedOutputs, type DeployedOptions } from "./deployed";
 import { explainDenied } from "./denied";
@@ -69,8 +69,12 @@ export async function runEtcdctl(
   if (notice !== undefined) printNotice(notice);
   const isDefined = cluster.expectation !== undefined;
   const { file } = await findProgram("etcdctl", isDefined ? options : undefined, signal, outputs);
-  const tunnels =
-    options.via === undefined ? undefined : await openTunnels(outputs, { signal, isOptional: false });
+  const tunnels = await tunnelsIfNeeded(
+    options.via,
+    outputs,
+    { ...cluster, tls, privateNetwork: true },
+    signal,
+  );
   let sockets: TunnelSockets | undefined;
   let errors = "";
   try {

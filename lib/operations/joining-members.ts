@@ -31,5 +31,5 @@ export async function withoutJoiningMembers(connection: AskOptions): Promise<Ask
 
 export function joiningNotice(joining: readonly ExpectedMember[]): string {
   const names = joinAnd(joining.map(({ name }) => name));
-  return `still joining, and not verified: ${names}\n  To finish, run \`cdktf-etcd roll --target aws\`.`;
+  return `still joining, and not verified: ${names}\n  To finish, run \`cdktf-etcd roll --target aws\`; for your own stack, with --stack FOLDER instead.`;
 }

@@ -92,11 +92,15 @@ export async function upLocal(
       if (change < 0) {
         onLine(`preparing the data for etcd ${version}`);
         await withRunningMembers(cluster, user, (client) =>
-          prepareDowngrade(client, { version, tls: machines.tls, signal, timeoutMs }),
+          prepareDowngrade(client, { version, tls: machines.connection.tls, signal, timeoutMs }),
         );
       }
       machines.remember();
-      await applyChanges(machines, { signal, onLine, timeoutMs, restart });
+      const onSteps = (all: readonly Step[]): void => {
+        // For a new cluster, the lines about the start say enough.
+        if (all.some(({ kind }) => kind !== "create")) all.forEach((step) => onLine(describe(step)));
+      };
+      await applyChanges(machines, { signal, onLine, timeoutMs, restart, onSteps });
     }
     const trigger = process.env[TRIGGER_VARIABLE];
     machines.finish(trigger === undefined ? undefined : (JSON.parse(trigger) as string));

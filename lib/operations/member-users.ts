@@ -39,6 +39,22 @@ export async function ensureMemberUsers(
   return granted;
 }
 
+/**
+ * Deletes the users of removed members, whose certificates are still valid.
+ *
+ * @throws EndpointProblem
+ */
+export async function deleteMemberUsers(
+  client: ClusterClient,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { member, value: users = [] } = await client.hedged(listUsers, { signal });
+  for (const name of names.filter((one) => users.includes(one)))
+    if (!(await hasPassword(member, name)))
+      await member.call(({ auth }, call) => auth.userDelete({ name }, call));
+}
+
 async function listUsers(member: MemberClient): Promise<string[] | undefined> {
   if (!(await isAuthEnabled(member))) return undefined;
   return (await member.call(({ auth }, call) => auth.userList(call))).users;

@@ -1,6 +1,6 @@
 import { parseDuration } from "../cluster/units";
 import { UsageError } from "../errors";
-import { joinOr } from "../messages";
+import { joinAnd, joinOr } from "../messages";
 
 /** @throws {UsageError} if `text` is not one of `known` */
 export function oneOf<T extends string>(option: string, text: string, known: readonly T[]): T {
@@ -25,4 +25,16 @@ export function splitList(text: string): string[] {
     .split(",")
     .map((item) => item.trim())
     .filter((item) => item !== "");
+}
+
+/** @throws {UsageError} if a member does not exist */
+export function selectMembers(
+  { members }: { readonly members: readonly { readonly name: string }[] },
+  selected: readonly string[] | "all",
+): readonly string[] {
+  const names = members.map(({ name }) => name);
+  if (selected === "all") return names;
+  const unknown = selected.filter((name) => !names.includes(name));
+  if (unknown.length === 0) return selected;
+  throw new UsageError(`no such member: ${joinAnd(unknown)}`, { remedy: `members are ${joinAnd(names)}` });
 }

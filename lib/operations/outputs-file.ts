@@ -21,26 +21,50 @@ interface OutputInFile {
  * @throws {ExternalError} if it is not JSON
  */
 export function readOutputsFile(option: string): OutputInFile {
-  const [, name, file = ""] = /^(?:([\w.-]+)=)?(.*)$/s.exec(option) ?? [];
+  const { name, path: file } = splitClusterName(option);
   if (file === "") throw new UsageError("--outputs is empty", { remedy: "use --outputs FILE" });
   const origin = file === "-" ? "standard input" : file;
   const json = parseOutputJson(readText(file), origin, "write it with `terraform output -json`");
-  const clusters = withUniqueNames(clustersIn(json));
-  const names = joinAnd([...clusters.keys()]);
-  const [first, ...others] = clusters;
-  if (first === undefined)
+  const value = selectCluster(json, name, origin, (first) => `--outputs ${first}=${file}`);
+  if (value === undefined)
     throw new UsageError(`no output of an etcd cluster found in ${origin}`, {
       remedy:
         "write it with `terraform output -json` after the deploy, or with `cdktf deploy --outputs-file FILE`. If the output is sensitive, also use --outputs-file-include-sensitive-outputs",
     });
+  return { value, origin };
+}
+
+/** Splits `[NAME=]PATH`. */
+export function splitClusterName(option: string): { name: string | undefined; path: string } {
+  const [, name, path = ""] = /^(?:([\w.-]+)=)?(.*)$/s.exec(option) ?? [];
+  return { name, path };
+}
+
+/**
+ * Finds a cluster in Terraform's outputs.
+ *
+ * @param optionFor returns the option that selects a cluster, for advice
+ * @returns undefined if they contain no cluster
+ * @throws {UsageError} if they contain several, or none with this name
+ */
+export function selectCluster(
+  json: unknown,
+  name: string | undefined,
+  origin: string,
+  optionFor: (name: string) => string,
+): object | undefined {
+  const clusters = withUniqueNames(clustersIn(json));
+  const names = joinAnd([...clusters.keys()]);
+  const [first, ...others] = clusters;
+  if (first === undefined) return undefined;
   if (name === undefined && others.length > 0)
     throw new UsageError(`${origin} contains several clusters: ${names}`, {
-      remedy: `select one, for example with --outputs ${first[0]}=${file}`,
+      remedy: `select one, for example with ${optionFor(first[0])}`,
     });
   const value = name === undefined ? first[1] : clusters.get(name);
   if (value === undefined)
     throw new UsageError(`cluster ${name} not found in ${origin}, which contains ${names}`);
-  return { value, origin };
+  return value;
 }
 
 function readText(file: string): string {
@@ -63,7 +87,9 @@ interface FoundCluster {
  */
 function clustersIn(json: unknown, path: readonly string[] = []): FoundCluster[] {
   if (typeof json !== "object" || json === null) return [];
-  if ("schemaVersion" in json && "members" in json) return [{ path, value: json }];
+  // `terraform output -json` also has the type of each output, with the same keys.
+  if ("schemaVersion" in json && typeof json.schemaVersion === "number" && "members" in json)
+    return [{ path, value: json }];
   return Object.entries(json).flatMap(([key, value]) => clustersIn(value, [...path, key]));
 }
 

@@ -1,87 +1,60 @@
-import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
-import { homedir } from "node:os";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { homedir, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import type { AwsCluster } from "../cluster/cluster";
 import { ExternalError, UsageError } from "../errors";
 import { joinAnd, quoteForShell } from "../messages";
 import { AwsTarget } from "../targets/aws/target";
 import type { StepOptions } from "../targets/target";
-import type { OutdatedMember, PlannedChange } from "../terraform/json-output";
+import type { PlannedChange } from "../terraform/json-output";
 import { Terraform } from "../terraform/terraform";
+import { definitionFile, type DefinitionOptions } from "./definition-file";
 
 const LOCK_FILE = ".terraform.lock.hcl";
 
 export interface ApplyOptions extends StepOptions {
   /**
-   * Asks the user whether to apply a plan that changes these resources.
+   * Asks the user whether to change these resources, and to carry out these steps for members.
    *
    * @throws {UsageError} if the user does not agree
    */
-  readonly confirm: (changes: readonly PlannedChange[]) => Promise<void>;
+  readonly confirm: (changes: readonly PlannedChange[], steps?: readonly string[]) => Promise<void>;
 }
 
-interface TerraformRunOptions extends ApplyOptions {
-  readonly command: "deploy" | "destroy";
-  /** Path of the definition. */
-  readonly definitionFile: string;
-  /** Environment variables for these steps. @default {} */
-  readonly env?: Readonly<Record<string, string>>;
-  /** Address of a resource to replace even if nothing has changed. @default - none */
-  readonly replace?: string | undefined;
-  /** Print warnings and the summary of the plan. @default true */
-  readonly isPlanReported?: boolean | undefined;
-  /** Do not apply the plan. @default false */
-  readonly dryRun?: boolean | undefined;
+interface TerraformRunOptions extends StepOptions, DefinitionOptions {
   /** @default false */
   readonly verbose?: boolean | undefined;
 }
 
-interface TerraformResult {
-  /** That of the check at the end of a deploy; undefined if it did not run, because nothing changed. */
-  readonly exitCode: number | undefined;
-  readonly outdated: readonly OutdatedMember[];
-}
-
 /**
- * Synthesizes the cluster's stack, creates a plan and applies it.
+ * Synthesizes the cluster's stack and initializes Terraform for it.
  *
- * @throws {UsageError} if the user does not confirm the plan, or has selected a Terraform workspace
+ * @param use also gets the warnings of the synthesis
+ * @throws {UsageError} if the user has selected a Terraform workspace
  * @throws {ExternalError} if Terraform is missing, fails or was interrupted
  */
-export async function runTerraform(
+export async function withTerraform<T>(
   cluster: AwsCluster,
   options: TerraformRunOptions,
-): Promise<TerraformResult> {
+  use: (terraform: Terraform, warnings: readonly string[]) => Promise<T>,
+): Promise<T> {
   const workspace = process.env["TF_WORKSPACE"] ?? "";
   if (!["", "default"].includes(workspace))
     throw new UsageError(`TF_WORKSPACE is ${workspace}, but cdktf-etcd only uses the workspace "default"`, {
       remedy: "unset TF_WORKSPACE. For another environment, use a definition with another name",
     });
-  const {
-    command,
-    definitionFile,
-    env,
-    replace,
-    isPlanReported = true,
-    dryRun = false,
-    verbose = false,
-    signal,
-    onLine,
-    confirm,
-  } = options;
+  const { verbose = false, signal, onLine } = options;
   const { synthesizeRun } = await import("../targets/synthesize.js");
   const target = new AwsTarget(cluster);
   const { folder, sharedFolder, warnings } = await synthesizeRun(cluster);
   try {
-    if (command === "deploy" && isPlanReported) for (const warning of warnings) onLine(`warning: ${warning}`);
     const terraform = new Terraform({
       folder,
       env: {
-        CLUSTER: definitionFile,
+        CLUSTER: definitionFile(options),
         TARGET: cluster.target,
         TF_WORKSPACE: "default",
         ...pluginCache(),
-        ...env,
       },
       verbose,
       signal,
@@ -99,16 +72,7 @@ export async function runTerraform(
       mkdirSync(sharedFolder, { recursive: true });
       copyFileSync(lockFile, sharedLockFile);
     }
-    const { hasChanges, resources, outdated } = await terraform.plan({
-      destroy: command === "destroy",
-      replace,
-      isReported: isPlanReported,
-    });
-    if (resources.length > 0) await confirm(resources);
-    if (dryRun) return { exitCode: undefined, outdated };
-    const exitCode = hasChanges ? await terraform.apply() : undefined;
-    target.remainsAfter(resources).forEach(onLine);
-    return { exitCode, outdated };
+    return await use(terraform, warnings);
   } finally {
     // Terraform writes it if it cannot save the state, which is then the only record of the resources.
     if (existsSync(join(folder, "errored.tfstate")))
@@ -116,6 +80,31 @@ export async function runTerraform(
         `Terraform could not save its state. When the cause is fixed, run: terraform -chdir=${quoteForShell(folder)} state push errored.tfstate`,
       );
     else rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Initializes Terraform for a stack that the user's own app has synthesized.
+ *
+ * @throws {UsageError} if the folder does not contain one
+ */
+export async function withOwnStack<T>(
+  folder: string,
+  { verbose = false, signal, onLine }: TerraformRunOptions,
+  use: (terraform: Terraform) => Promise<T>,
+): Promise<T> {
+  if (!["cdk.tf.json", "cdk.tf"].some((file) => existsSync(join(folder, file))))
+    throw new UsageError(`--stack: ${folder} is not the folder of a synthesized stack`, {
+      remedy: "run `npx cdktf synth`, and use --stack cdktf.out/stacks/NAME",
+    });
+  // Another run must not overwrite the plan that the user has confirmed.
+  const runFolder = mkdtempSync(join(tmpdir(), "cdktf-etcd-run-"));
+  try {
+    const terraform = new Terraform({ folder, runFolder, env: pluginCache(), verbose, signal, onLine });
+    await terraform.init();
+    return await use(terraform);
+  } finally {
+    rmSync(runFolder, { recursive: true, force: true });
   }
 }
 

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { isOutOfReach } from "../client";
 import { contains, parseCidr, parseIpv4 } from "../cluster/ipv4";
 import type { ClusterOutputs } from "../cluster/outputs";
+import { consoleCommand } from "../targets/aws/machines";
 import type { EndpointStatus } from "../verification";
 
 /** The largest VPC is a /16. Wider ranges, e.g. 10.0.0.0/8, also contain addresses of home networks and CI runners. */
@@ -44,18 +45,9 @@ async function sourceAddress(destination: string): Promise<number | undefined> {
 }
 
 /** Commands that print the console of the instances that do not respond, which shows why a member did not start. */
-export function consoleCommands(
-  { aws: shared, members }: ClusterOutputs,
-  endpoints: readonly EndpointStatus[],
-): string[] {
-  const silent = endpoints.flatMap(({ member, problem }) =>
-    problem?.kind === "refused" || isOutOfReach(problem?.kind) ? [member] : [],
-  );
-  return members.flatMap(({ name, aws }) =>
-    shared === undefined || aws === undefined || !silent.includes(name)
-      ? []
-      : [
-          `aws ec2 get-console-output --latest --output text --region ${shared.region} --instance-id ${aws.instanceId}`,
-        ],
-  );
+export function consoleCommands(outputs: ClusterOutputs, endpoints: readonly EndpointStatus[]): string[] {
+  if (outputs.aws === undefined) return [];
+  return endpoints
+    .filter(({ problem }) => problem?.kind === "refused" || isOutOfReach(problem?.kind))
+    .map(({ member = "" }) => consoleCommand(outputs, member));
 }

@@ -1,21 +1,24 @@
 import type { Step } from "../changes/compare";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
-import { UsageError } from "../errors";
-import { counted, joinAnd } from "../messages";
+import type { ClusterOutputs } from "../cluster/outputs";
+import { counted } from "../messages";
 import { targetOf } from "../targets/target";
+import type { PlannedChange } from "../terraform/json-output";
 import { userOption } from "./connection/credentials";
 import { loadCluster, type DefinitionOptions } from "./definition-file";
-import { durationMs } from "./options";
+import { durationMs, selectMembers } from "./options";
 import { upLocal } from "./local-cluster";
 import type { ApplyOptions } from "./run-terraform";
 
 export interface UpOptions extends DefinitionOptions {
-  /** How long the check at the end of the deploy waits until the cluster is healthy. */
+  /** How long to wait until members are healthy, for each step and at the end. */
   readonly timeout?: string | undefined;
   /** For a cluster with authentication: a user with the role `root`. */
   readonly user?: string | undefined;
-  /** Names of local members to restart even if nothing has changed. @default - none */
-  readonly restart?: readonly string[] | undefined;
+  /** Members to restart even if nothing has changed. @default - none */
+  readonly restart?: readonly string[] | "all" | undefined;
+  /** Replace instances even with only one member or without a quorum. @default false */
+  readonly allowDowntime?: boolean | undefined;
   /** Only print what would change. */
   readonly dryRun?: boolean | undefined;
   readonly verbose?: boolean | undefined;
@@ -24,12 +27,17 @@ export interface UpOptions extends DefinitionOptions {
 /** For each step of a local cluster. */
 const DEFAULT_TIMEOUT_MS = 60_000;
 
-interface UpResult {
+/** What a run has changed, or would change. */
+export interface Changes {
+  readonly steps: readonly Step[];
+  /** Only on AWS. */
+  readonly resources?: readonly PlannedChange[];
+  /** The cluster after the run, if it is known without reading Terraform's state again. */
+  readonly deployed?: ClusterOutputs;
+}
+
+interface UpResult extends Changes {
   readonly cluster: Cluster;
-  /** Changes of local members. */
-  readonly steps?: readonly Step[];
-  /** That of the check at the end of Terraform's deploy; undefined if it did not run. */
-  readonly exitCode: number | undefined;
 }
 
 /**
@@ -48,18 +56,9 @@ export async function up(options: UpOptions, apply: ApplyOptions): Promise<UpRes
   );
   if (cluster.target === "local") {
     const user = userOption(options.user);
-    const steps = await upLocal(cluster, { ...options, timeoutMs, user }, apply);
-    return { cluster, steps, exitCode: undefined };
+    const restart = options.restart && selectMembers(cluster, options.restart);
+    return { cluster, steps: await upLocal(cluster, { ...options, timeoutMs, user, restart }, apply) };
   }
-  const { upOnAws } = await import("./up-on-aws.js");
-  return { cluster, exitCode: await upOnAws(cluster, options, apply) };
-}
-
-/** @throws {UsageError} if a member does not exist */
-export function selectMembers({ members }: Cluster, selected: readonly string[] | "all"): readonly string[] {
-  const names = members.map(({ name }) => name);
-  if (selected === "all") return names;
-  const unknown = selected.filter((name) => !names.includes(name));
-  if (unknown.length === 0) return selected;
-  throw new UsageError(`no such member: ${joinAnd(unknown)}`, { remedy: `members are ${joinAnd(names)}` });
+  const { upOnAws } = await import("./aws-cluster.js");
+  return { cluster, ...(await upOnAws(cluster, options, apply)) };
 }

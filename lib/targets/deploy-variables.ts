@@ -1,4 +1,4 @@
-/** Environment variables for the steps that Terraform runs. */
+/** Variables for Terraform, and for the steps that it runs. */
 
 /** The stack's outputs, which are not in Terraform's state until the deploy has finished. */
 export const OUTPUTS_VARIABLE = "CDKTF_ETCD_OUTPUTS";
@@ -8,3 +8,6 @@ export const TIMEOUT_VARIABLE = "CDKTF_ETCD_TIMEOUT";
 
 /** The trigger of a local deploy with `cdktf`. */
 export const TRIGGER_VARIABLE = "CDKTF_ETCD_TRIGGER";
+
+/** Terraform variable with which `up` and `roll` promise to remove members from etcd before their instances go. */
+export const REMOVES_MEMBERS_VARIABLE = "cdktf_etcd_removes_members";

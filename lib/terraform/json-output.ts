@@ -31,11 +31,29 @@ export interface PlannedChange {
   readonly address: string;
 }
 
-/** A member whose instance does not match the definition, because deploys do not replace it. */
-export interface OutdatedMember {
-  readonly name: string;
-  /** e.g. `still has the instance type t4g.small, not m7g.large` */
-  readonly reason: string;
+/** Parts of https://developer.hashicorp.com/terraform/internals/json-format#plan-representation */
+export interface PlanJson {
+  /** Includes the resources that do not change. */
+  readonly resource_changes?: readonly {
+    readonly address: string;
+    readonly type: string;
+    readonly action_reason?: string;
+    readonly change: {
+      readonly actions: readonly string[];
+      readonly before: ResourceValues | null;
+      readonly after: ResourceValues | null;
+    };
+  }[];
+  readonly output_changes?: Readonly<Record<string, { readonly after?: unknown }>>;
+}
+
+/** The attributes of AWS resources that are read from a plan. */
+export interface ResourceValues {
+  readonly id?: string;
+  readonly tags?: Readonly<Record<string, string>> | null;
+  readonly instance_id?: string;
+  readonly instance_state?: string;
+  readonly disable_api_termination?: boolean;
 }
 
 export interface Diagnostic {
@@ -60,17 +78,4 @@ export function plannedChange({ type, change }: Message): PlannedChange[] {
   if (type !== "planned_change" || change === undefined || action === undefined) return [];
   const { addr: address, resource_type: resourceType } = change.resource;
   return resourceType === "terraform_data" ? [] : [{ action, type: resourceType, address }];
-}
-
-export const isFailedCheck = ({ diagnostic }: Message): boolean =>
-  diagnostic?.summary === "Check block assertion failed";
-
-/** Reads the messages of `OutdatedMemberCheck`. */
-export function outdatedMembers(failedChecks: readonly string[]): OutdatedMember[] {
-  const found = new Map<string, string>();
-  for (const text of failedChecks) {
-    const [, name, reason = ""] = /^Member (\S+) ([^]+?)\. After this deploy/.exec(text) ?? [];
-    if (name !== undefined && !found.has(name)) found.set(name, reason);
-  }
-  return [...found].map(([name, reason]) => ({ name, reason }));
 }

@@ -1,27 +1,24 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, openSync, readSync } from "node:fs";
-import { join } from "node:path";
+import { closeSync, existsSync, openSync, readSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { StringDecoder } from "node:string_decoder";
 import { stripVTControlCharacters } from "node:util";
 import { ExternalError } from "../errors";
 import { counted, joinAnd } from "../messages";
+import { runProgram } from "../run-program";
 import { failureAdvice } from "./failure-advice";
 import {
-  isFailedCheck,
-  outdatedMembers,
   parseMessage,
   plannedChange,
   type Diagnostic,
   type Message,
-  type OutdatedMember,
+  type PlanJson,
   type PlannedChange,
 } from "./json-output";
-import { readStepResult, stepResultEnvironment } from "./step-result";
+import { parseOutputJson } from "./state";
+import { readStepError, stepEnvironment } from "./step-error";
 import { terraformBinary } from "./terraform-binary";
-
-/** File name of the plan. */
-const PLAN = "plan";
 
 /** Number of lines that are kept to report errors which are not JSON. */
 const KEPT_LINES = 60;
@@ -48,9 +45,19 @@ const WITHOUT_REASON = ["local-exec provisioner error", "execution halted"];
 /** The error for each resource with `prevent_destroy`. They are summarized, because a cluster has many. */
 const PROTECTED = "Instance cannot be destroyed";
 
+/** Warnings about outdated members, which our commands report as steps, and about options that they use on purpose. */
+const HANDLED = [
+  "Check block assertion failed",
+  "Check block assertion known after apply",
+  "Resource targeting is in effect",
+  "Applied changes may be incomplete",
+];
+
 interface TerraformOptions {
   /** Folder of the synthesized configuration. */
   readonly folder: string;
+  /** Folder for the plan and the logs. @default - `folder` */
+  readonly runFolder?: string;
   /** Added to the environment of this process. @default {} */
   readonly env?: NodeJS.ProcessEnv;
   /** Print everything that Terraform prints. @default false */
@@ -60,21 +67,12 @@ interface TerraformOptions {
   readonly onLine: (line: string) => void;
 }
 
-interface Plan {
+export interface Plan {
   /** Whether there is anything to apply. */
   readonly hasChanges: boolean;
-  readonly outdated: readonly OutdatedMember[];
+  readonly summary: string;
   /** Without `terraform_data`, which only runs our own steps. */
   readonly resources: readonly PlannedChange[];
-}
-
-interface PlanOptions {
-  /** Destroy all resources. @default false */
-  readonly destroy?: boolean | undefined;
-  /** Address of a resource to replace even if nothing has changed. @default - none */
-  readonly replace?: string | undefined;
-  /** Print what Terraform concludes, including warnings about outdated members. @default true */
-  readonly isReported?: boolean | undefined;
 }
 
 /** Runs Terraform or OpenTofu for a synthesized stack. */
@@ -82,8 +80,14 @@ export class Terraform {
   private readonly binary = terraformBinary();
   /** Texts that were printed, e.g. because `apply` repeats the warnings of `plan`. */
   private readonly reported = new Set<string>();
+  private readonly runFolder: string;
+  private readonly planFile: string;
+  private planned: readonly PlannedChange[] = [];
 
-  constructor(private readonly options: TerraformOptions) {}
+  constructor(private readonly options: TerraformOptions) {
+    this.runFolder = resolve(options.runFolder ?? options.folder);
+    this.planFile = join(this.runFolder, "plan");
+  }
 
   /** @throws {ExternalError} if the backend or a provider cannot be initialized */
   async init(): Promise<void> {
@@ -95,43 +99,78 @@ export class Terraform {
     if (result.exitCode !== 0) throw this.failure("init", result);
   }
 
-  /** @throws {ExternalError} if the plan fails */
-  async plan({ destroy = false, replace, isReported = true }: PlanOptions = {}): Promise<Plan> {
+  /**
+   * @param args more options of `terraform plan`
+   * @throws {ExternalError} if the plan fails
+   */
+  async plan(args: readonly string[] = []): Promise<Plan> {
     const result = await this.run([
-      ...["plan", "-json", "-input=false", "-detailed-exitcode", `-out=${PLAN}`],
-      ...(destroy ? ["-destroy"] : []),
-      ...(replace === undefined ? [] : [`-replace=${replace}`]),
+      "plan",
+      "-json",
+      "-input=false",
+      "-detailed-exitcode",
+      `-out=${this.planFile}`,
+      ...args,
     ]);
     if (result.exitCode !== 0 && result.exitCode !== 2) throw this.failure("plan", result);
-    if (isReported) result.conclusions.forEach(this.options.onLine);
-    if (this.options.verbose === true) await this.run(["show", "-no-color", PLAN]);
-    return {
-      hasChanges: result.exitCode === 2,
-      resources: result.changes,
-      outdated: outdatedMembers(result.failedChecks),
-    };
+    if (this.options.verbose === true) await this.run(["show", "-no-color", this.planFile]);
+    const changes = (this.planned = result.changes);
+    const [add, change, destroy] = countsOf(changes);
+    const summary =
+      changes.length === 0
+        ? "No changes."
+        : `Plan: ${add} to add, ${change} to change, ${destroy} to destroy.`;
+    return { hasChanges: result.exitCode === 2, resources: changes, summary };
+  }
+
+  /** The plan that {@link plan} has created. */
+  async planJson(): Promise<PlanJson> {
+    return (await this.readJson("show", this.planFile)) as PlanJson;
+  }
+
+  /** The outputs in the state. */
+  outputs(): Promise<unknown> {
+    return this.readJson("output");
   }
 
   /**
    * Applies the plan that {@link plan} has created.
    *
-   * @returns exit code of the check at the end of a deploy; undefined if it did not run
-   * @throws {ExternalError} if another step fails, or the state has changed since the plan
+   * @throws {ExternalError} if a step fails, or the state has changed since the plan
    */
-  async apply(): Promise<number | undefined> {
-    const result = await this.run(["apply", "-json", "-input=false", PLAN]);
-    const step = readStepResult(this.options.folder);
-    if (result.exitCode === 0) result.conclusions.forEach(this.options.onLine);
-    // If only the check has failed, it has printed the problems.
-    else if (step === undefined || step.exitCode === 0 || step.error !== undefined)
-      throw this.failure("apply", result, step?.error);
-    return step?.exitCode;
+  async apply(): Promise<void> {
+    const result = await this.run(["apply", "-json", "-input=false", this.planFile]);
+    if (result.exitCode !== 0) throw this.failure("apply", result, readStepError(this.runFolder));
+    const [added, changed, destroyed] = countsOf(this.planned);
+    if (this.planned.length > 0)
+      this.options.onLine(
+        `Apply complete! Resources: ${added} added, ${changed} changed, ${destroyed} destroyed.`,
+      );
+  }
+
+  private get env(): NodeJS.ProcessEnv {
+    const automation = { CHECKPOINT_DISABLE: "1", TF_IN_AUTOMATION: "1" };
+    return { ...process.env, ...automation, ...stepEnvironment(this.runFolder), ...this.options.env };
+  }
+
+  /** Does not write a log, because the user's own stack can have secrets. */
+  private async readJson(command: string, ...args: readonly string[]): Promise<unknown> {
+    const { folder: cwd, signal } = this.options;
+    const { stdout, stderr, failure } = await runProgram(
+      this.binary,
+      [command, "-json", "-no-color", ...args],
+      { cwd, env: this.env, signal },
+    );
+    if (failure !== undefined)
+      throw this.failure(command, { errors: [], plain: (stderr || failure).split("\n") });
+    return parseOutputJson(stdout, `the output of terraform ${command}`, "run the same command again");
   }
 
   private async run(args: readonly string[]): Promise<Result> {
-    const { folder, env, verbose, signal } = this.options;
+    const { folder, verbose, signal } = this.options;
     throwIfInterrupted(signal, args);
-    const reason = WAITING[args[0] ?? ""];
+    // Later plans are part of a step that has been announced.
+    const reason = existsSync(this.planFile) ? undefined : WAITING[args[0] ?? ""];
     const silence = reason === undefined ? undefined : setTimeout(() => onLine(reason), LONG_SILENCE_MS);
     const onLine = (line: string): void => {
       clearTimeout(silence);
@@ -139,17 +178,11 @@ export class Terraform {
     };
     // Not a pipe: if this process is killed, Terraform's next output would fail with SIGPIPE, before it has saved its
     // state.
-    const outputFile = join(folder, `${args[0] ?? ""}.log`);
+    const outputFile = join(this.runFolder, `${args[0] ?? ""}.log`);
     const output = openSync(outputFile, "w");
     const child = spawn(this.binary, args, {
       cwd: folder,
-      env: {
-        ...process.env,
-        CHECKPOINT_DISABLE: "1",
-        TF_IN_AUTOMATION: "1",
-        ...stepResultEnvironment(folder),
-        ...env,
-      },
+      env: this.env,
       stdio: ["ignore", output, output],
       // Ctrl-C on a terminal would also interrupt Terraform, which exits without saving its state at the second
       // interrupt.
@@ -162,9 +195,7 @@ export class Terraform {
     };
     signal.addEventListener("abort", interrupt, { once: true });
     const errors: Diagnostic[] = [];
-    const failedChecks: string[] = [];
     const changes: PlannedChange[] = [];
-    const conclusions: string[] = [];
     let plain: string[] = [];
     const accept = (line: string): void => {
       const message = parseMessage(line);
@@ -177,14 +208,8 @@ export class Terraform {
         return;
       }
       if (message.diagnostic?.severity === "error") errors.push(message.diagnostic);
-      if (isFailedCheck(message)) failedChecks.push(message.diagnostic?.detail ?? "");
       changes.push(...plannedChange(message));
-      const lines =
-        message["@message"]?.startsWith("Plan: ") === true && changes.length > 0
-          ? [summaryOf(changes)]
-          : this.linesOf(message).map(stripVTControlCharacters);
-      if (isConclusion(message)) conclusions.push(...lines);
-      else lines.forEach(onLine);
+      this.linesOf(message).map(stripVTControlCharacters).forEach(onLine);
     };
     const lines = new LineReader(outputFile, accept);
     const timer = setInterval(() => lines.read(), OUTPUT_INTERVAL_MS);
@@ -192,7 +217,7 @@ export class Terraform {
       const [exitCode] = (await once(child, "exit")) as [number | null];
       lines.end();
       throwIfInterrupted(signal, args);
-      return { exitCode, errors, failedChecks, changes, conclusions, plain };
+      return { exitCode, errors, changes, plain };
     } finally {
       clearTimeout(silence);
       clearInterval(timer);
@@ -216,10 +241,9 @@ export class Terraform {
         if ((isOwnStep || isDataSource) && !isVerbose) return [];
         return [`  ${text}`, ...this.reasonToWait(hook)];
       }
-      case "change_summary":
-        return [text.startsWith("Plan: 0 to add, 0 to change, 0 to destroy") ? "No changes." : text];
       case "diagnostic":
-        return diagnostic === undefined || [...WITHOUT_REASON, PROTECTED].includes(diagnostic.summary)
+        return diagnostic === undefined ||
+          [...WITHOUT_REASON, ...HANDLED, PROTECTED].includes(diagnostic.summary)
           ? []
           : this.report(diagnostic);
       default:
@@ -257,7 +281,11 @@ export class Terraform {
     return lines;
   }
 
-  private failure(command: string, { errors, plain }: Result, stepError?: string): ExternalError {
+  private failure(
+    command: string,
+    { errors, plain }: Pick<Result, "errors" | "plain">,
+    stepError?: string,
+  ): ExternalError {
     const isReported = errors.length > 0;
     const begin = plain.findIndex((line) => line.startsWith("Error"));
     if (!isReported && this.options.verbose !== true)
@@ -282,27 +310,16 @@ export class Terraform {
 interface Result {
   readonly exitCode: number | null;
   readonly errors: readonly Diagnostic[];
-  /** Messages of failed `check` blocks. */
-  readonly failedChecks: readonly string[];
   readonly changes: readonly PlannedChange[];
-  /** Lines that only apply if the command succeeds. */
-  readonly conclusions: readonly string[];
   /** Lines that are not JSON. */
   readonly plain: readonly string[];
 }
 
-/**
- * Terraform also summarizes plans that fail, e.g. as "No changes.", and their `check` blocks recommend to replace
- * members, which would fail for the same reason.
- */
-const isConclusion = (message: Message): boolean =>
-  message.type === "change_summary" || isFailedCheck(message);
-
-/** Like Terraform's summary, but without `terraform_data`, which is not in the table of changes either. */
-function summaryOf(changes: readonly PlannedChange[]): string {
+/** Counts like Terraform, but omits `terraform_data`, as the table of changes does. */
+function countsOf(changes: readonly PlannedChange[]): [add: number, change: number, destroy: number] {
   const count = (...actions: readonly string[]): number =>
     changes.filter(({ action }) => actions.includes(action)).length;
-  return `Plan: ${count("create", "replace")} to add, ${count("update")} to change, ${count("delete", "replace")} to destroy.`;
+  return [count("create", "replace"), count("update"), count("delete", "replace")];
 }
 
 function protectedResources(errors: readonly Diagnostic[]): string | undefined {

@@ -134,7 +134,7 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
   /** Changes almost all resources. */
   let planned: Evidence[];
 
-  test("deploy: changes tags, volumes, roles and certificates in place, and CAs and a data volume as documented", async () => {
+  test("deploy: changes tags, volumes, roles, certificates and CAs in place, and a data volume as documented", async () => {
     const pki = join(life.project.folder, "pki");
     const added = await readFile(join(pki, "demo", "client-ca.crt"));
     await rm(join(pki, "demo"), { recursive: true });
@@ -153,16 +153,11 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     planned = await evidenceOfPlan(life.project.terraform, await life.project.synth(), ["-refresh=false"]);
     expect(plannedActions(planned).filter((action) => !action.startsWith("update "))).toEqual([]);
 
+    // Like the first step of a rotation.
+    const cas = ["client-ca.crt", "peer-ca.crt"].map((name) => readFile(join(pki, "demo", name)));
+    await life.project.write("pki/demo/previous-cas.crt", Buffer.concat(await Promise.all(cas)));
     await appendFile(join(pki, "demo", "client-ca.crt"), added);
-    const replaceCas = await documented("certificates.md", /^ *stack=[^]*?npx cdktf deploy .*$/m);
-    const replaceVolume = await documented("aws.md", /^terraform .* state rm [^]*?npx cdktf deploy .*$/m);
-    const [forget = "", replaceInstance = ""] = replaceVolume.split("\n");
-    const [option = ""] = /-replace=\S+/.exec(replaceInstance) ?? [];
-    // One deploy for both.
-    const command = replaceCas.replace(
-      "TF_CLI_ARGS_apply=$replace",
-      `${forget}\n  TF_CLI_ARGS_apply="$replace ${option}"`,
-    );
+    const command = await documented("aws.md", /^terraform .* state rm [^]*?npx cdktf deploy .*$/m);
     const ec2 = (operation: string, parameters: Record<string, unknown>) =>
       life.project.emulator.response("ec2", operation, parameters);
     await ec2("modify_instance_attribute", {
@@ -171,9 +166,8 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     });
     const { code, output } = await life.runPrinted(command);
     expect(code, output).toBe(0);
-    // Both CAs of three members; an instance with its attachment, and its volume, which is not destroyed; the check at
-    // the end.
-    expect(output).toMatch(/Resources: 10 added, \d+ changed, 9 destroyed/);
+    // An instance with its attachment and its record, its volume, which is not destroyed, and the check at the end.
+    expect(output).toMatch(/Resources: 5 added, \d+ changed, 4 destroyed/);
     const before = state;
     const [oldVolume, brokenVolume] = [dataVolume("etcd-0"), dataVolume("etcd-1")];
     state = await life.readBack();
@@ -192,12 +186,43 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     for (const role of state.roles) expect(role).toMatchObject({ path: "/", permissionsBoundary });
     expect(objectHashes()).toMatchObject(await tlsFileHashes());
     // Only the replaced instance has the new setting.
-    expect(await life.deployedSettings("etcd-1")).toContain("ETCD_HEARTBEAT_INTERVAL=150");
-    expect(await life.deployedSettings("etcd-0")).toContain("ETCD_HEARTBEAT_INTERVAL=100");
+    expect(await life.deployedSettings("etcd-1")).toMatchObject({
+      "etcd.settings.heartbeatInterval": "150ms",
+    });
+    expect(await life.deployedSettings("etcd-0")).toMatchObject({
+      "etcd.settings.heartbeatInterval": "100ms",
+    });
+  });
+
+  test("up: replaces no instance if it cannot reach the members, and names the command for that", async () => {
+    const { code, output } = await life.deploy();
+    expect(code, output).toBe(0);
+    expect(output).toMatch(
+      /^etcd-0: replace its instance, CA certificates \w+ → \w+, heartbeatInterval 100ms → 150ms$/m,
+    );
+    expect(output).toContain(
+      "the steps for etcd-0 and etcd-2 remain, because the members are not reachable: run `cdktf-etcd roll",
+    );
+    expect(instanceIds(await life.readBack())).toEqual(instanceIds(state));
+  });
+
+  test("roll: replaces no instance if connections are refused, as by a firewall", async () => {
+    await life.project.shell("ip route add local 10.40.0.0/16 dev lo");
+    const { output } = await life.cli("roll", "--yes", "--timeout", "1s");
+    await life.project.shell("ip route del local 10.40.0.0/16 dev lo");
+    expect(output).toContain("etcd-0: not replaced, because no quorum responds");
+    expect(instanceIds(await life.readBack())).toEqual(instanceIds(state));
   });
 
   test("private keys: are not in any file, output or request", async () => {
     expect(await findPrivateKeys(life, state, planned)).toEqual([]);
+  });
+
+  test("plan: fails if it would delete members that have lost their instances", async () => {
+    const InstanceIds = ["etcd-1", "etcd-2"].map((member) => instanceOf(state, member).id);
+    await life.project.emulator.response("ec2", "terminate_instances", { InstanceIds });
+    const { errors } = await life.with({ members: 1 }, () => life.synthAndPlan());
+    expect(errors.join()).toContain("A member without an instance is no longer in the definition");
   });
 
   test("destroy: deletes all resources, and does not need the certificates", async () => {

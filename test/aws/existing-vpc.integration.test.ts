@@ -143,7 +143,7 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
       expect(await planOf(project.terraform, await project.synth())).toMatchObject({ isEmpty: true });
       const replaced = ["aws_iam_role.etcd-0_role", "aws_instance.etcd-0_instance"];
       await project.write("cluster.yaml", moved.replace(".small", ".2xlarge"));
-      const refused = await project.deploy({
+      const refused = await project.run(["up", "--yes"], {
         TF_CLI_ARGS_plan: replaced.map((address) => `-replace=${address}`).join(" "),
       });
       expect(refused.code, refused.output).toBe(4);

@@ -70,7 +70,29 @@ test.each<[title: string, changes: Partial<Situation>, steps: string[]]>([
   [
     "a setting of a single member was changed",
     { wanted: wanted("a", { x: "1" }), actual: [member("a")], listed: listed("a") },
-    ["a: restart, x default → 1 (the cluster is down for a moment)"],
+    ["a: restart, x default → 1 (the cluster is down during the restart)"],
+  ],
+  [
+    "the second of two new members has added itself first",
+    {
+      wanted: wanted("abcde"),
+      actual: Array.from("abcde", (name) => member(name)),
+      listed: [...listed("abc"), ...listed("e", { isLearner: true })],
+    },
+    ["e: add, still a learner", "d: add, new member"],
+  ],
+  [
+    "one of two members that leave is down",
+    { wanted: wanted("a"), actual: [member("a"), member("b"), member("c", stopped)] },
+    ["c: remove, not in the definition", "b: remove, not in the definition"],
+  ],
+  [
+    "a member leaves that has added itself, but has never started",
+    {
+      actual: [...HEALTHY.actual, member("d", { ...stopped, peerUrl: url(4) })],
+      listed: [...listed("abc"), ...listed("d", { name: "" })],
+    },
+    [`${url(4)}: remove, not in the definition`],
   ],
   [
     "a member is down",
@@ -96,8 +118,8 @@ test.each<[title: string, changes: Partial<Situation>, steps: string[]]>([
     "a setting was changed in a cluster of two",
     { wanted: wanted("ab", { x: "1" }), actual: [member("a"), member("b")], listed: listed("ab") },
     [
-      "b: restart, x default → 1 (the cluster is down for a moment)",
-      "a: restart, x default → 1 (the cluster is down for a moment)",
+      "b: restart, x default → 1 (the cluster is down during the restart)",
+      "a: restart, x default → 1 (the cluster is down during the restart)",
     ],
   ],
   [
@@ -158,7 +180,9 @@ test.each<[title: string, changes: Partial<Situation>, steps: string[]]>([
   [
     "the CAs were replaced",
     { wanted: wanted("abc", { ca: "2" }), actual: HEALTHY.actual, mustRestartTogether: true },
-    ["b", "c", "a"].map((name) => `${name}: restart, ca default → 2 (the cluster is down for a moment)`),
+    ["b", "c", "a"].map(
+      (name) => `${name}: restart, ca default → 2 (the cluster is down during the restart)`,
+    ),
   ],
   [
     "the leader and a member in the middle were removed",

@@ -38,6 +38,7 @@ function useTerraform({ init = "", plan = [], apply = [], step, ...others }: Fak
   writeFileSync("apply.txt", jsonLines(apply));
   const program = [
     "#!/bin/sh",
+    `[ "$1" != output ] || exec echo {}`,
     `[ "$1" != plan ] || sleep ${planSeconds}`,
     `cat "${resolve(".")}/$1.txt"`,
     step === undefined ? "" : `[ "$1" = apply ] && { ${step}; }`,
@@ -101,21 +102,6 @@ test("up: does not summarize a plan that failed", async () => {
   expect(stdout + stderr).not.toMatch(/to destroy\.|Check block/);
 });
 
-test("roll: names outdated instances, and refuses to change anything else", async () => {
-  const detail = "Member etcd-1 still runs on older user data. After this deploy, replace its instance";
-  const diagnostic = { severity: "warning", summary: "Check block assertion failed", detail };
-  const roll = (): ReturnType<typeof cli> => cli("roll", "--target", "aws", "--dry-run");
-  useTerraform({ plan: [{ type: "diagnostic", diagnostic }] });
-  expect(await roll()).toMatchObject({
-    code: EXIT.ok,
-    stdout: "etcd-1: replace its instance, still runs on older user data\n",
-  });
-  useTerraform({ plan: [{ type: "diagnostic", diagnostic }, planned("a")] });
-  const { code, stderr } = await roll();
-  expect(code).toBe(EXIT.usage);
-  expect(stderr).toContain("first deploy these changes with `cdktf-etcd up --target aws`");
-});
-
 test("up: explains once why AWS may not start instances", async () => {
   const waiting = (elapsed: number): object => ({
     type: "apply_progress",
@@ -171,15 +157,4 @@ test("up: repeats the error of a step at the end", async () => {
   const { code, stderr } = await cli("up", "--target", "aws", "--yes");
   expect(code, stderr).toBe(EXIT.external);
   expect(stderr).toContain("error: terraform apply failed: this command is a step of a deploy on AWS");
-});
-
-test.each([
-  ["unhealthy", EXIT.unhealthy],
-  ["unreachable", EXIT.unreachable],
-])("up: has the exit code of the check at the end, if the cluster is %s", async (_, exitCode) => {
-  useTerraform({
-    plan: [planned("a")],
-    step: `echo '{"exitCode":${exitCode}}' > "$CDKTF_ETCD_RESULT"`,
-  });
-  expect(await cli("up", "--target", "aws", "--yes")).toMatchObject({ code: exitCode, stderr: "" });
 });

@@ -1,14 +1,13 @@
-/** Faults whose result can depend on the etcd release, on the other supported releases. */
+/** Upgrades, and faults whose result can depend on the etcd release. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { etcdBinaries, type TestEtcd } from "../support/etcd";
+import { secondMemberFails, upgraded } from "./drills/changes";
 import { replacedWithAnEmptyDisk } from "./drills/disks";
-import { DrillRunner } from "./drills/drill-runner";
+import { runDrills } from "./drills/drill-runner";
 import { powerCut } from "./drills/power";
-import { drillLine } from "./drills/table";
 import { labProblem } from "./image/requirements";
 import { expectBooted } from "./lab/boot-check";
 import { Lab } from "./lab/lab";
-import { reinstall } from "./lab/reinstall";
 import { stopAfterFailure } from "../support/stop-after-failure";
 
 const STEP_MS = 1_800_000;
@@ -18,31 +17,22 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
   stopAfterFailure();
 
   let lab: Lab;
-  let newest: TestEtcd;
+  let releases: readonly TestEtcd[];
   beforeAll(async () => {
-    const [oldest, , latest] = await etcdBinaries();
-    newest = latest!;
-    lab = await Lab.create(oldest);
+    releases = await etcdBinaries();
+    lab = await Lab.create(releases[0]);
     const { code, output } = await lab.deploy();
     expect(code, output).toBe(0);
     await expectBooted(lab);
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
 
-  async function runFaults(): Promise<void> {
-    const runner = await DrillRunner.prepare(lab);
-    try {
-      for (const drill of FAULTS) console.log(drillLine(await runner.run(drill)));
-    } finally {
-      await runner.dispose();
-    }
-  }
+  test("etcd 3.5: no acknowledged write is lost by a fault", () => runDrills(lab, ...FAULTS));
 
-  test("etcd 3.5: no acknowledged write is lost by a fault", runFaults);
+  test("up: upgrades to etcd 3.6 without an outage", () => runDrills(lab, upgraded(releases[1]!)));
 
-  test("etcd 3.7: no acknowledged write is lost by a fault", async () => {
-    await reinstall(lab, newest);
-    await expectBooted(lab);
-    await runFaults();
-  });
+  test("up: upgrades to etcd 3.7 without an outage", () => runDrills(lab, upgraded(releases[2]!)));
+
+  test("etcd 3.7: no acknowledged write is lost by a fault", () =>
+    runDrills(lab, secondMemberFails, ...FAULTS));
 });

@@ -1,26 +1,26 @@
 import { expect, test } from "vitest";
 import { outputsOf } from "../../lib/cluster/outputs";
 import { definedSettings, runningSettings } from "../../lib/operations/connection/member-settings";
-import { renderUserData } from "../../lib/rendering/user-data";
 import { ALL_KEYS, aws } from "../targets/definitions";
+import { synthesize } from "../targets/synthesized";
+import { useProject } from "../targets/use-project";
+
+useProject();
 
 test.each([
   ["the default definition", {}],
   ["every key", ALL_KEYS],
   ["plain HTTP", { tls: false as const }],
-])("runningSettings: reads the settings of the definition from user data: %s", (_, definition) => {
+])("runningSettings: finds no drift in what the stack records: %s", async (_, definition) => {
   const cluster = aws(definition);
+  const { locals = {} } = (await synthesize(cluster)).json;
   for (const member of cluster.members) {
-    // The same expression as in `MemberInstance`.
-    const environment = renderUserData(cluster, member)
-      .match(/^ *ETCD_[A-Z0-9_]+=.*$/gm)!
-      .join("\n");
     const ids = {
       instanceId: "",
       networkInterfaceId: "",
       dataVolumeId: "",
       availabilityZone: "",
-      environment,
+      settings: locals[`${member.name}_settings_defined`] as Record<string, string>,
       installedAt: "",
     };
     const outputs = outputsOf(cluster, {

@@ -83,12 +83,15 @@ describe("EtcdCluster in a user's stack", () => {
     new EtcdCluster(alone, "locks", MINIMAL);
     expect(synthesized.all("aws_instance")).toHaveLength(8);
     expect(synthesized.all("aws_vpc")).toHaveLength(2);
-    expect(synthesized.all("terraform_data")).toHaveLength(4);
+    expect(
+      Object.keys(synthesized.resources("terraform_data")).filter((id) => id.includes("verify")),
+    ).toHaveLength(2);
     const messages = Object.values(synthesized.json.check ?? {}).map(
       ({ assert }) => assert[0]?.error_message,
     );
-    for (const name of Object.keys(synthesized.resources("aws_instance")))
-      expect(messages).toContainEqual(expect.stringContaining(`-replace=aws_instance\\.${name} npx cdktf`));
+    expect(messages).toEqual(
+      Array(8).fill(expect.stringContaining("cdktf-etcd roll --stack cdktf.out/stacks/")),
+    );
     expect(Object.values(synthesized.json.output ?? {}).map(({ value }) => value)).toMatchObject([
       { name: "discovery" },
       { name: "locks" },
@@ -186,9 +189,7 @@ describe("EtcdCluster in a user's stack", () => {
   test("postDeployCheck: false omits the check at the end of a deploy", () => {
     const stack = userStack();
     new EtcdCluster(stack, "etcd", { ...MINIMAL, postDeployCheck: false });
-    expect(Object.keys(Synthesized.of(stack).resources("terraform_data"))).toEqual([
-      expect.stringMatching(/^etcd_tarball_/),
-    ]);
+    expect(JSON.stringify(Synthesized.of(stack).json)).not.toContain("--post-deploy");
   });
 
   const zones = (names: readonly string[]) => ({
@@ -243,7 +244,7 @@ describe("certificates", () => {
     await ensurePki(aws(MANAGED));
     // The commands need a cluster.yaml.
     expect(JSON.stringify(without.json)).toContain("call ensurePki(cluster)");
-    expect(JSON.stringify(without.json)).not.toMatch(/cdktf-etcd (?:pki|up)/);
+    expect(JSON.stringify(without.json)).not.toMatch(/cdktf-etcd pki|run `cdktf-etcd up/);
     const objects = synthesize().all("aws_s3_object");
     expect(objects).toHaveLength(3 * 7 + programs().length + 1);
     const withoutLifecycle = (all: readonly Attributes[]) => all.map((one) => ({ ...one, lifecycle: {} }));

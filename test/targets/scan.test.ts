@@ -230,7 +230,9 @@ describe.each(variants)("%s", (_, cluster) => {
         const isAllowed =
           ["", "${local.storage_key_arn}"].includes(path) ||
           new RegExp(`^(members|status|backups)/${name}/\\*$`).test(path) ||
-          ["programs/*", "etcd/*"].includes(path);
+          ["programs/*", "etcd/*"].includes(path) ||
+          // A prefix for listing, not an object: the names show whether the cluster exists.
+          text === "status/*";
         expect(isAllowed, `${name}: ${text}`).toBe(true);
       }
       const instance = stack.resources("aws_instance")[`${name}_instance`];
@@ -263,7 +265,11 @@ describe.each(variants)("%s", (_, cluster) => {
 
   test("has outputs that the commands can read", () => {
     expect(Object.keys(stack.json.output ?? {})).toEqual([CLUSTER_OUTPUT]);
-    const value = stack.json.output?.[CLUSTER_OUTPUT]?.value;
+    // Terraform evaluates the settings to maps.
+    const value: unknown = JSON.parse(
+      JSON.stringify(stack.json.output?.[CLUSTER_OUTPUT]?.value),
+      (key, one: unknown) => (/settings$/i.test(key) ? {} : one),
+    );
     expect(parseOutputs(value)).toEqual(value);
     // The check at the end of a deploy gets the IDs of the instances, not the escaped references.
     expect(stack.text).not.toContain("$${aws_");

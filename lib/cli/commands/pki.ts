@@ -14,6 +14,7 @@ import { pkiWarnings } from "../../pki/mistakes";
 import { reasons } from "../../pki/examine";
 import {
   addExamples,
+  ALLOW_DOWNTIME_OPTION,
   CLUSTER_OPTION,
   repeated,
   TARGET_OPTION,
@@ -75,8 +76,9 @@ export function declare(program: Command, run: Run): void {
     "pki rotate-ca --target aws",
   ])
     .option(...TARGET_OPTION)
-    .option("--timeout <duration>", "how long to wait until the cluster is healthy (default: as for up)")
+    .option("--timeout <duration>", "how long to wait until members are healthy (default: 60s; 10m on AWS)")
     .option(...USER_OPTION)
+    .option(...ALLOW_DOWNTIME_OPTION)
     .option("-y, --yes", "start and deploy the step without asking for confirmation")
     .option(...VERBOSE_OPTION)
     .action((options: RotateCaOptions) =>

@@ -1,11 +1,12 @@
 import type { Command } from "commander";
 import { UsageError } from "../../errors";
-import { definitionFile, loadCluster, type DefinitionOptions } from "../../operations/definition-file";
-import { durationMs } from "../../operations/options";
-import { selectMembers } from "../../operations/up";
+import { loadCluster } from "../../operations/definition-file";
+import { selectMembers } from "../../operations/options";
+import type { UpOptions } from "../../operations/up";
 import { printLine } from "../../print";
 import {
   addExamples,
+  ALLOW_DOWNTIME_OPTION,
   CLUSTER_OPTION,
   TARGET_OPTION,
   USER_OPTION,
@@ -13,64 +14,66 @@ import {
   YES_OPTION,
 } from "../common-options";
 import { EXIT } from "../exit-codes";
-import { ask } from "../output/confirm-plan";
+import { confirmPlan, type ConfirmOptions } from "../output/confirm-plan";
 import type { Run } from "../program";
-import { up } from "./up";
+import { up, verifyChanges } from "./up";
 
-interface RollOptions extends DefinitionOptions {
+interface RollOptions extends UpOptions, ConfirmOptions {
   readonly all?: boolean | undefined;
-  readonly timeout: string;
-  readonly user?: string | undefined;
-  readonly dryRun?: boolean | undefined;
-  readonly yes?: boolean | undefined;
-  readonly verbose?: boolean | undefined;
+  readonly stack?: string | undefined;
 }
 
 export function declare(program: Command, run: Run): void {
   const command = program
     .command("roll")
     .description("Restart members one at a time; on AWS, replace their instances")
-    .argument("[members...]", "names of the members (default on AWS: those with an outdated instance)")
+    .argument("[members...]", "members to restart even if they are up to date")
     .option("--all", "all members")
     .option(...CLUSTER_OPTION)
     .option(...TARGET_OPTION)
-    .option("--timeout <duration>", "how long to wait until the other members are healthy", "60s")
+    .option("--stack <folder>", "synthesized stack with your own EtcdCluster; NAME=FOLDER if it has several")
+    .option("--timeout <duration>", "how long to wait until members are healthy (default: 60s; 10m on AWS)")
     .option(...USER_OPTION)
     .option("--dry-run", "only print what would change")
+    .option(...ALLOW_DOWNTIME_OPTION)
     .option(...YES_OPTION)
     .option(...VERBOSE_OPTION)
     .action((members: string[], options: RollOptions) => run((signal) => roll(members, options, signal)));
   addExamples(
     command,
-    ["roll etcd-1", "roll --all", "roll --target aws"],
+    ["roll etcd-1", "roll --all", "roll --target aws", "roll --stack cdktf.out/stacks/platform"],
     `
-For a local cluster, this also applies changes in the definition, like \`cdktf-etcd up\`. On AWS,
-first deploy them with \`cdktf-etcd up\`.
+For a local cluster, this also applies changes in the definition, like \`cdktf-etcd up\`.
+On AWS, it does what \`cdktf deploy\` leaves out: it promotes new members, replaces outdated
+instances, and removes members that are no longer defined.
 `,
   );
 }
 
 async function roll(members: readonly string[], options: RollOptions, signal: AbortSignal): Promise<number> {
-  const { all = false, dryRun, verbose } = options;
+  const { all = false, stack } = options;
   if (all && members.length > 0) throw new UsageError("use either names of members or --all");
-  const cluster = await loadCluster(options, "local");
-  const selected = selectMembers(cluster, all ? "all" : members);
-  if (cluster.target === "local") {
-    if (selected.length === 0) throw new UsageError("name the members to restart, or use --all");
-    return up({ ...options, target: "local", restart: selected }, signal);
+  if (stack !== undefined && (options.cluster ?? options.target) !== undefined)
+    throw new UsageError("--stack cannot be combined with --cluster or --target");
+  const source = stack ?? (await loadCluster(options, "local"));
+  const selected = all ? "all" : members;
+  const restart = typeof source === "string" ? selected : selectMembers(source, selected);
+  if (typeof source !== "string" && source.target === "local") {
+    if (restart.length === 0) throw new UsageError("name the members to restart, or use --all");
+    return up({ ...options, target: "local", restart }, signal);
   }
-  const { rollOnAws } = await import("../../operations/roll-on-aws.js");
-  await rollOnAws(
-    cluster,
+  const { rollOnAws } = await import("../../operations/aws-cluster.js");
+  const changes = await rollOnAws(
+    source,
+    { ...options, restart },
     {
-      definitionFile: definitionFile(options),
-      members: selected.length === 0 ? undefined : selected,
-      timeoutMs: durationMs("--timeout", options.timeout),
-      dryRun,
-      verbose,
-      ask: (question) => ask(question, options, signal),
+      signal,
+      onLine: printLine,
+      confirm: (resources, steps) => confirmPlan(resources, options, signal, steps),
     },
-    { signal, onLine: printLine },
   );
-  return EXIT.ok;
+  // Removed members are in Terraform's output until the next deploy, which verifies the cluster.
+  return changes.deployed === undefined
+    ? EXIT.ok
+    : verifyChanges(changes, { ...options, target: "aws" }, signal);
 }

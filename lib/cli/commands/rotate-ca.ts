@@ -1,3 +1,5 @@
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import type { Cluster } from "../../cluster/cluster";
 import { ExternalError, UsageError } from "../../errors";
 import { loadForAllTargets } from "../../operations/certificates";
@@ -23,9 +25,12 @@ export async function rotateCa(options: RotateCaOptions, signal: AbortSignal): P
   await checkTarget(cluster, options);
   const context = contextOf({});
   const rotation = rotationOf(plan, context);
+  // A run that fails after the last member has not told the user what applications need before the next step.
+  const doneFile = join(plan.layout.folder, "finished-rotation-step");
+  const done = existsSync(doneFile) ? Number(readFileSync(doneFile, "utf8")) : undefined;
   const isUnfinished =
     rotation !== undefined &&
-    (!rotation.isWritten || rotation.step === 3 || (await hasPendingMembers(options, signal)));
+    (!rotation.isWritten || rotation.step !== done || (await hasPendingMembers(options, signal)));
   const step = isUnfinished ? rotation.step : nextStep(rotation);
   const again = `run \`${commandFor("pki rotate-ca", options)}\` again`;
   const { title, question, next } = stepTexts(plan, again)[step];
@@ -41,7 +46,9 @@ export async function rotateCa(options: RotateCaOptions, signal: AbortSignal): P
     throw new ExternalError(`step ${step} of 3 has not reached all members`, {
       remedy: `${again} on a machine that can reach them`,
     });
+  rmSync(doneFile, { force: true });
   if (step === 3) endRotation(plan, context);
+  else writeFileSync(doneFile, `${step}\n`);
   printLine(`step ${step} of 3 is done`);
   printLine(`next: ${next}`);
   return EXIT.ok;
@@ -67,11 +74,11 @@ function stepTexts({ clusterName, layout: { folder, clientCa } }: PkiPlan, again
   };
 }
 
-/** If `up` cannot list the steps, the members count as pending: advancing too early would lock them out. */
+/** Advancing before all members have the present step would lock them out. */
 async function hasPendingMembers(options: UpOptions, signal: AbortSignal): Promise<boolean> {
   const quiet = { signal, onLine: () => undefined, confirm: () => Promise.resolve() };
   const { steps } = await planUp({ ...options, dryRun: true }, quiet);
-  return steps?.length !== 0;
+  return steps.length > 0;
 }
 
 /** All targets share the certificates, so a rotation on the wrong target would leave the real cluster behind. */

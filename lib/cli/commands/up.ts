@@ -1,9 +1,10 @@
 import type { Command } from "commander";
 import { UsageError } from "../../errors";
 import { oneOf } from "../../operations/options";
-import type { UpOptions } from "../../operations/up";
+import type { Changes, UpOptions } from "../../operations/up";
 import {
   addExamples,
+  ALLOW_DOWNTIME_OPTION,
   CLUSTER_OPTION,
   TARGET_OPTION,
   USER_OPTION,
@@ -13,7 +14,6 @@ import {
 import { EXIT } from "../exit-codes";
 import { confirmPlan, type ConfirmOptions } from "../output/confirm-plan";
 import { printLine, printNotice } from "../../print";
-import type { PlannedChange } from "../../terraform/json-output";
 import type { Run } from "../program";
 
 export function declare(program: Command, run: Run): void {
@@ -29,6 +29,7 @@ export function declare(program: Command, run: Run): void {
     .option(...USER_OPTION)
     .option("--dry-run", "only print what would change")
     .option("-o, --output <format>", "with --dry-run: text or json", "text")
+    .option(...ALLOW_DOWNTIME_OPTION)
     .option(...YES_OPTION)
     .option(...VERBOSE_OPTION)
     .action((options: UpCommandOptions) => run((signal) => up(options, signal)));
@@ -40,7 +41,7 @@ export function declare(program: Command, run: Run): void {
   ]);
 }
 
-/** If nothing was deployed, no instance has to boot. */
+/** For the check at the end, if no instance has to boot. */
 const TIMEOUT_WITHOUT_CHANGE = "60s";
 
 interface UpCommandOptions extends UpOptions, ConfirmOptions {
@@ -52,29 +53,27 @@ export async function up(options: UpCommandOptions, signal: AbortSignal): Promis
   const isJson = oneOf("--output", options.output ?? "text", ["text", "json"]) === "json";
   if (isJson && !dryRun) throw new UsageError("--output json can only be used with --dry-run");
   const operation = await import("../../operations/up.js");
-  let planned: readonly PlannedChange[] | undefined;
-  const { cluster, steps, exitCode } = await operation.up(options, {
+  const { cluster, ...changes } = await operation.up(options, {
     signal,
     onLine: isJson ? printNotice : printLine,
-    confirm: async (changes) => {
-      planned = changes;
-      if (!isJson) await confirmPlan(changes, options, signal);
+    confirm: async (resources, steps) => {
+      if (!isJson) await confirmPlan(resources, options, signal, steps);
     },
   });
-  if (isJson)
-    printLine(JSON.stringify(steps === undefined ? { resources: planned ?? [] } : { steps }, null, 2));
-  if (dryRun) return EXIT.ok;
-  // On AWS, Terraform has already verified the cluster, unless nothing changed.
-  if (exitCode !== undefined) return exitCode;
-  const { verifyCluster } = await import("./verify.js");
-  return verifyCluster(
-    {
-      cluster: options.cluster,
-      target: cluster.target,
-      user: options.user,
-      wait: options.timeout ?? TIMEOUT_WITHOUT_CHANGE,
-      afterDeploy: true,
-    },
-    signal,
+  if (isJson) printLine(JSON.stringify({ resources: changes.resources, steps: changes.steps }, null, 2));
+  return dryRun ? EXIT.ok : verifyChanges(changes, { ...options, target: cluster.target }, signal);
+}
+
+/** The check at the end of `up` and `roll`. */
+export async function verifyChanges(
+  { resources = [], deployed }: Changes,
+  { cluster, target, user, timeout }: UpOptions,
+  signal: AbortSignal,
+): Promise<number> {
+  const isBooting = resources.some(
+    ({ type, action }) => type === "aws_volume_attachment" && action !== "delete",
   );
+  const wait = timeout ?? (isBooting || TIMEOUT_WITHOUT_CHANGE);
+  const { verifyCluster } = await import("./verify.js");
+  return verifyCluster({ cluster, target, user, deployed, wait, afterDeploy: true }, signal);
 }

@@ -12,7 +12,7 @@ import { consoleCommands, hasAccess } from "../../operations/unreachable-members
 import { packageVersion } from "../../package-root";
 import { replaceFile } from "../../replace-file";
 import { TIMEOUT_VARIABLE } from "../../targets/deploy-variables";
-import { writeStepResult } from "../../terraform/step-result";
+import { isStep } from "../../terraform/step-error";
 import {
   allChecks,
   formats,
@@ -71,9 +71,9 @@ export function declare(program: Command, run: Run): void {
     )
     .action((options: VerifyCommandOptions) =>
       run(async (signal) => {
-        const exitCode = await verifyCluster({ ...options, afterDeploy: options.postDeploy }, signal);
-        if (options.postDeploy === true) writeStepResult({ exitCode });
-        return exitCode;
+        // `up` and `roll` verify the cluster themselves, after the last member.
+        if (options.postDeploy === true && isStep()) return EXIT.ok;
+        return verifyCluster({ ...options, afterDeploy: options.postDeploy }, signal);
       }),
     );
 }

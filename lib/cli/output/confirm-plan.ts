@@ -4,7 +4,7 @@ import { createColors } from "picocolors";
 import { renderColumns } from "../../columns";
 import { UsageError } from "../../errors";
 import { counted } from "../../messages";
-import { printStyled } from "../../print";
+import { printLine, printStyled } from "../../print";
 import type { PlannedChange } from "../../terraform/json-output";
 import { terminalOf } from "./terminal";
 
@@ -16,7 +16,7 @@ export interface ConfirmOptions {
 }
 
 /**
- * Prints a summary of the plan, and asks whether to apply it.
+ * Prints a summary of the plan and the steps for members, and asks whether to apply it.
  *
  * @throws {UsageError} if the answer is not yes, or there is no terminal to ask on
  */
@@ -24,8 +24,10 @@ export async function confirmPlan(
   changes: readonly PlannedChange[],
   { yes, dryRun = false }: ConfirmOptions,
   signal: AbortSignal,
+  steps: readonly string[] = [],
 ): Promise<void> {
-  printStyled(renderPlan(changes, terminalOf(process.stdout).color));
+  if (changes.length > 0) printStyled(renderPlan(changes, terminalOf(process.stdout).color));
+  for (const step of steps) printLine(step);
   if (!dryRun) await ask("Apply this plan?", { yes }, signal);
 }
 

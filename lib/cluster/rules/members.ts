@@ -58,8 +58,8 @@ export const memberRules: readonly Rule[] = [
         if (!contains(range, address))
           yield mistakeAt(
             place,
-            `must be in its subnet ${subnet}, got "${text}"`,
-            "members are assigned to the subnets in turn, starting with the first subnet",
+            `must be in one of the subnets, got "${text}"`,
+            `use an address in ${subnet}, or remove it`,
           );
     },
   },

@@ -64,7 +64,7 @@ export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpo
             members: defined.members.map((member) => ({
               ...expectedMember(member.name, member.clientUrl, member.peerUrl),
               // At the end of a deploy to AWS, Terraform reports outdated members itself.
-              ...(target === "aws" && !members.some(({ aws }) => aws?.environment !== undefined)
+              ...(target === "aws" && !members.some(({ aws }) => aws?.settings !== undefined)
                 ? {}
                 : { settings: definedSettings(defined, member) }),
             })),
@@ -82,7 +82,7 @@ export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpo
 }
 
 /** Only members on AWS join by themselves. Their common names are only known if `pki` has issued the certificates. */
-function memberUsers(
+export function memberUsers(
   { name, target }: Pick<Cluster, "name" | "target">,
   tls: TlsFiles | undefined,
   members: readonly { readonly name: string }[],

@@ -8,15 +8,14 @@ import { durationMs } from "../options";
 import { parseUser } from "./credentials";
 import { resolveEndpoints, type EndpointOptions } from "./endpoints";
 import { etcdctlVariables } from "./etcdctl-environment";
-import { needsTunnels, openTunnels } from "./tunnels";
+import { tunnelsIfNeeded } from "./tunnels";
 
 /** Options of all commands that connect to a cluster. */
 export interface ConnectionOptions extends EndpointOptions {
   readonly callTimeout?: string | undefined;
   /**
    * The check at the end of a deploy. Ignores the user's ETCDCTL_* variables, because they may be for another cluster
-   * than the one that `up` deploys. Uses AWS Session Manager if the cluster has it, and this machine has no other
-   * access.
+   * than the one that `up` deploys.
    */
   readonly afterDeploy?: boolean | undefined;
 }
@@ -25,7 +24,8 @@ export interface ConnectionOptions extends EndpointOptions {
 const MAX_CALL_TIMEOUT_MS = 60 * 60 * 1000;
 
 /**
- * Resolves endpoints and credentials. With `--via`, opens tunnels and closes them when `use` has settled.
+ * Resolves endpoints and credentials. With `--via`, or if the members can only be reached through AWS Session Manager,
+ * opens tunnels and closes them when `use` has settled.
  *
  * @param use gets the Terraform outputs if the endpoints are from a deployed cluster
  * @throws {UsageError} for invalid or conflicting options
@@ -47,10 +47,7 @@ export async function withEndpoints<T>(
   const { cluster, tls, privateNetwork, outputs } = resolved;
   const user = resolved.user && parseUser(resolved.user, variables.password);
   const connection: AskOptions = { ...cluster, tls, user, privateNetwork, callTimeoutMs, signal };
-  const isOptional = options.via === undefined;
-  if (isOptional && !(options.afterDeploy === true && (await needsTunnels(outputs, connection))))
-    return use(connection, outputs);
-  const tunnels = await openTunnels(outputs, { signal, isOptional });
+  const tunnels = await tunnelsIfNeeded(options.via, outputs, connection, signal);
   if (tunnels === undefined) return use(connection, outputs);
   try {
     return await use({ ...connection, connectTo: tunnels.connectTo, noWay: tunnels.noWay }, outputs);

@@ -2,10 +2,10 @@
 import type { Cluster, Member } from "../../cluster/cluster";
 import { DEFAULT_RELEASE } from "../../cluster/etcd-release";
 import type { ClusterOutputs, MemberOutput } from "../../cluster/outputs";
-import { namedSettings } from "../../cluster/settings/named";
+import { isNamedSetting, namedSettings } from "../../cluster/settings/named";
 import { envVariables } from "../../rendering/env-file";
 import { memberFolder } from "../../targets/local/process/member-folder";
-import { parseEnvFile, readEnvFile } from "../../targets/local/process/env-file";
+import { readEnvFile } from "../../targets/local/process/env-file";
 import { readRecord } from "../../targets/local/process/record";
 import { stateDirOf } from "../../targets/local/cluster-record";
 import { withAbsoluteTls } from "../../targets/local/tls-paths";
@@ -21,8 +21,9 @@ export function runningSettings(
     const variables = readEnvFile(memberFolder(stateDirOf(clusterName), name).envFile);
     return variables && namedSettings(variables);
   }
-  const text = aws?.environment ?? "";
-  return text === "" ? undefined : namedSettings(parseEnvFile(text, "user data"));
+  return (
+    aws?.settings && Object.fromEntries(Object.entries(aws.settings).filter(([key]) => isNamedSetting(key)))
+  );
 }
 
 /** The settings with which the next deploy would start the member. */

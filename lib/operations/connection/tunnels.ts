@@ -7,13 +7,22 @@ import type { MemberInstance, SsmTunnels } from "../../targets/aws/session-manag
 import { printNotice, printWarning } from "../../print";
 import { status, type AskOptions } from "../../verification";
 
-/** Whether the cluster has Session Manager, and no member can be reached without it. */
-export async function needsTunnels(
+/**
+ * Opens tunnels if the option `--via` asks for them, or if the cluster has Session Manager and no member can be reached
+ * without it. The caller must close them.
+ */
+export async function tunnelsIfNeeded(
+  via: string | undefined,
   outputs: ClusterOutputs | undefined,
   connection: AskOptions,
-): Promise<boolean> {
-  if (outputs?.aws?.sessionManager !== true) return false;
-  return (await status(connection)).every(({ problem }) => isOutOfReach(problem?.kind));
+  signal: AbortSignal,
+): Promise<SsmTunnels | undefined> {
+  if (via !== undefined) return openTunnels(outputs, { signal, isOptional: false });
+  if (outputs?.aws?.sessionManager !== true) return undefined;
+  const isNeeded = (await status({ ...connection, signal })).every(({ problem }) =>
+    isOutOfReach(problem?.kind),
+  );
+  return isNeeded ? openTunnels(outputs, { signal, isOptional: true }) : undefined;
 }
 
 interface TunnelOptions {

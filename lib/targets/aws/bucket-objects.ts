@@ -80,11 +80,11 @@ export function tlsObject(
 }
 
 /**
- * Whether Terraform ignores changes of the file. This applies to CAs, and to certificates whose key is not on this
- * machine. If they have to be replaced, the plan fails: see certificate-check.ts.
+ * Whether Terraform ignores changes of the file. This applies to certificates whose key is not on this machine. If they
+ * have to be replaced, the plan fails: see certificate-check.ts.
  */
 export function isKept(name: TlsFile, files: Readonly<Record<TlsFile, string>>): boolean {
-  if (name === "client-ca.crt" || name === "peer-ca.crt") return true;
+  if (name === "client-ca.crt" || name === "peer-ca.crt") return false;
   return !existsSync(files[name.startsWith("server") ? "server.key" : "peer.key"]);
 }
 

@@ -2,11 +2,33 @@ import { S3Object } from "@cdktf/provider-aws/lib/s3-object";
 import { TerraformLocal, type Precondition } from "cdktf";
 import type { Construct } from "constructs";
 import type { AwsCluster } from "../../cluster/cluster";
+import { pkiLayout } from "../../cluster/pki-layout";
 import { PKI_ADVICE } from "../../pki/advice";
 import { pkiMistakes } from "../../pki/mistakes";
 import { projectFolder } from "../cli-command";
 import { hclString, literal } from "../hcl-string";
 import { isKept, localFiles, NOT_FOUND, tlsObjectId, type TlsFile } from "./bucket-objects";
+
+interface CheckedMembers {
+  /** By name, each the scope of its objects in the bucket. */
+  readonly members: ReadonlyMap<string, Construct>;
+  /** Terraform expression for the {@link casDigest} of each deployed instance. */
+  readonly deployedCas: string;
+}
+
+const NO_DIGEST = '"none"';
+
+function digestOf(scope: Construct, ...files: readonly string[]): string {
+  const contents = files.map((file) => `file(${hclString(`${projectFolder(scope)}/${file}`)})`);
+  // Git on Windows changes line ends.
+  return `try(substr(sha256(replace(join("", [${contents.join(", ")}]), "\\r", "")), 0, 12), ${NO_DIGEST})`;
+}
+
+/** Returns a Terraform expression that identifies the project's CA files, which etcd only reads when it starts. */
+export function casDigest(scope: Construct, { name, tls }: AwsCluster): string {
+  const { clientCa, peerCa } = pkiLayout(name);
+  return tls?.pkiFolder === undefined ? NO_DIGEST : digestOf(scope, clientCa.certFile, peerCa.certFile);
+}
 
 /**
  * Fails the plan when the cluster cannot run with the certificates in the project. All problems are reported at once.
@@ -14,25 +36,19 @@ import { isKept, localFiles, NOT_FOUND, tlsObjectId, type TlsFile } from "./buck
  *
  * The plan itself looks for the files, so that a stack can be synthesized before they exist, or on another machine.
  * Terraform cannot read certificates, so expired and unsuitable ones are found at synthesis.
- *
- * @param members by name, each the scope of its objects in the bucket
  */
-export function addCertificateCheck(
-  scope: Construct,
-  cluster: AwsCluster,
-  members: ReadonlyMap<string, Construct>,
-): void {
-  const [first] = members.values();
+export function addCertificateCheck(scope: Construct, cluster: AwsCluster, checked: CheckedMembers): void {
+  const [first] = checked.members.values();
   if (first === undefined || cluster.tls?.pkiFolder === undefined) return;
   // An object that all deployed clusters have, so that their plan stays empty, and that the conditions do not refer to.
   // Preconditions of an output would also fail `destroy`.
-  objectOf(first, "data_volume").lifecycle = { precondition: preconditions(scope, cluster, members) };
+  objectOf(first, "data_volume").lifecycle = { precondition: preconditions(scope, cluster, checked) };
 }
 
 function preconditions(
   scope: Construct,
   cluster: AwsCluster,
-  members: ReadonlyMap<string, Construct>,
+  { members, deployedCas }: CheckedMembers,
 ): Precondition[] {
   const { name, tls } = cluster;
   const restore = `copy ${tls?.pkiFolder ?? ""} from the machine that deployed ${name}, or from a backup`;
@@ -46,7 +62,13 @@ function preconditions(
     const { fqn } = new TerraformLocal(scope, id, `\${distinct(compact([${expressions.join(", ")}]))}`);
     return [{ condition: `\${length(${fqn}) == 0}`, errorMessage: message(`\${join("\\n", ${fqn})}`) }];
   };
-  const { missing, otherCas, missingKeys } = findings(scope, cluster, members);
+  const { missing, missingKeys } = findings(scope, cluster, members);
+  const { clientCa, peerCa, previousCasFile } = pkiLayout(name);
+  // Each step of a rotation only works with members that have the step before it.
+  const [present, previous] = [casDigest(scope, cluster), digestOf(scope, previousCasFile)];
+  const otherCas = [
+    `${present} == ${NO_DIGEST} || length(setsubtract(${deployedCas}, [${present}, ${previous}])) == 0 ? "" : "  ${clientCa.certFile}\\n  ${peerCa.certFile}"`,
+  ];
   const unusable = pkiMistakes(cluster).filter(({ kind }) => kind !== "missing");
   return [
     ...expectNone(
@@ -81,7 +103,6 @@ function findings(scope: Construct, cluster: AwsCluster, members: ReadonlyMap<st
   const path = (file: string): string => hclString(`${projectFolder(scope)}/${file}`);
   const fileIf = (condition: string, file: string): string => `${condition} ? "  ${file}" : ""`;
   const missing: string[] = [];
-  const otherCas: string[] = [];
   const missingKeys: string[] = [];
   for (const [memberName, member] of members) {
     const files = localFiles(cluster, memberName);
@@ -100,13 +121,12 @@ function findings(scope: Construct, cluster: AwsCluster, members: ReadonlyMap<st
       const hasCertificate = `fileexists(${path(files[certificate])})`;
       missing.push(fileIf(`!fileexists(${path(files[ca])})`, files[ca]));
       missing.push(fileIf(`!${hasCertificate}`, files[certificate]));
-      otherCas.push(fileIf(isDifferent(ca), files[ca]));
       if (!isKept(key, files)) continue;
       const isNeeded = `(${plannedHash(key)} == "${NOT_FOUND}" || ${isDifferent(certificate)})`;
       missingKeys.push(fileIf(`${hasCertificate} && ${isNeeded}`, files[key]));
     }
   }
-  return { missing, otherCas, missingKeys };
+  return { missing, missingKeys };
 }
 
 function objectOf(member: Construct, id: string): S3Object {

@@ -4,7 +4,7 @@ import { TerraformStack } from "cdktf";
 import type { Construct } from "constructs";
 import { ALLOWED_IN_TAGS, TAG_CHARACTERS_TEXT, MAX_TAGS_PER_RESOURCE } from "../../cluster/aws-value-types";
 import type { AwsCluster } from "../../cluster/cluster";
-import { MEMBER_TAG, tagsFor } from "./tags";
+import { CAS_TAG, MEMBER_TAG, REPLACES_TAG, tagsFor } from "./tags";
 
 /**
  * Fails the plan if IAM would reject the tags that the AWS provider adds to all resources. Otherwise, the deploy would
@@ -12,7 +12,7 @@ import { MEMBER_TAG, tagsFor } from "./tags";
  * @see https://docs.aws.amazon.com/IAM/latest/UserGuide/id_tags.html
  */
 export function checkDefaultTags(scope: Construct, id: string, cluster: AwsCluster): void {
-  const own = JSON.stringify([...Object.keys(tagsFor(cluster, "")), MEMBER_TAG]);
+  const own = JSON.stringify([...Object.keys(tagsFor(cluster, "")), MEMBER_TAG, CAS_TAG, REPLACES_TAG]);
   const all = `setunion(keys(self.tags), ${own})`;
   const sameKeys = `[for key in ${all} : key if length([for other in ${all} : other if lower(other) == lower(key)]) > 1]`;
   const invalid = `[for key, value in self.tags : key if !can(regex(${JSON.stringify(ALLOWED_IN_TAGS.source)}, join("", [key, value])))]`;

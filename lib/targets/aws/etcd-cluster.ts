@@ -142,10 +142,8 @@ export class EtcdCluster extends Construct {
         ...securityGroup.outbound,
       ],
     });
-    // All members have the same release, so one check is sufficient.
-    const [first] = this.instances.values();
-    if (first !== undefined) deployed.checkReleaseBefore(first.instance);
-    addCertificateCheck(this, cluster, this.instances);
+    deployed.preventParallelReplacements([...this.instances.values()].map(({ instance }) => instance));
+    addCertificateCheck(this, cluster, { members: this.instances, deployedCas: deployed.casDigests() });
     const { dns, sessionManager, region } = cluster.aws;
     if (dns !== undefined) new DnsRecords(this, "dns", { cluster, dns, vpcId: network.vpcId });
 
@@ -240,7 +238,10 @@ export class EtcdCluster extends Construct {
         members: this.outputs.members.map(({ aws, ...member }) =>
           aws === undefined
             ? member
-            : { ...member, aws: { ...aws, environment: undefined, installedAt: undefined } },
+            : {
+                ...member,
+                aws: { ...aws, settings: undefined, definedSettings: undefined, installedAt: undefined },
+              },
         ),
       },
       triggers: Object.fromEntries(members.map(([name, { instance }]) => [name, instance.id])),

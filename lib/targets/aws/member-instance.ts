@@ -8,7 +8,7 @@ import { Instance } from "@cdktf/provider-aws/lib/instance";
 import { NetworkInterface } from "@cdktf/provider-aws/lib/network-interface";
 import { PlacementGroup } from "@cdktf/provider-aws/lib/placement-group";
 import { VolumeAttachment } from "@cdktf/provider-aws/lib/volume-attachment";
-import { type ITerraformDependable, Lazy } from "cdktf";
+import { type ITerraformDependable, Lazy, Token } from "cdktf";
 import { Construct } from "constructs";
 import type { Architecture, AwsCluster, AwsMember, Image } from "../../cluster/cluster";
 import type { MemberOutput } from "../../cluster/outputs";
@@ -16,14 +16,15 @@ import { MACHINE } from "../../rendering/machine-layout";
 import { renderUserData } from "../../rendering/user-data";
 import type { Storage } from "./bucket";
 import { memberObjects } from "./bucket-objects";
+import { casDigest } from "./certificate-check";
 import { hasDefaultTags } from "./default-tags";
 import type { DeployedMembers } from "./deployed-members";
 import { joinedLines } from "../hcl-string";
-import { IGNORED_CHANGES, OutdatedMemberCheck } from "./outdated-member-check";
+import { IGNORED_CHANGES, InstanceSettings } from "./instance-settings";
 import { memberRole } from "./member-role";
 import type { Network } from "./network";
 import type { SecurityGroup } from "./security-group";
-import { memberTags, tagsFor } from "./tags";
+import { CAS_TAG, memberTags, REPLACES_TAG, tagsFor } from "./tags";
 import type { VpcRestriction } from "./vpc-restriction";
 
 /** The provider's default of ten minutes is too short for snapshots of large databases. */
@@ -120,7 +121,11 @@ export class MemberInstance extends Construct {
       volumeTags: named("-root"),
       ebsOptimized: true,
       userData: `\${${userData}}`,
-      tags: named(),
+      tags: {
+        ...named(),
+        [CAS_TAG]: `\${${casDigest(this, cluster)}}`,
+        [REPLACES_TAG]: `\${${props.deployed.instanceIdOf(member)}}`,
+      },
       dependsOn: [...routes, ...policies, ...objects, ...props.needed],
       lifecycle: {
         ignoreChanges: Lazy.listValue({
@@ -131,12 +136,11 @@ export class MemberInstance extends Construct {
       },
     });
     props.deployed.preventReplacementIfProtected(this.instance, member);
-    new OutdatedMemberCheck(this, "is_current", {
+    const settings = new InstanceSettings(this, "settings", {
       cluster,
-      memberName: member.name,
+      member,
       instance: this.instance,
       userData,
-      placementGroupName,
     });
 
     this.attachment = new VolumeAttachment(this, "data_attachment", {
@@ -156,7 +160,9 @@ export class MemberInstance extends Construct {
       networkInterfaceId: networkInterface.id,
       dataVolumeId: volume.id,
       availabilityZone: network.availabilityZone(member.subnet),
-      environment: `\${join("\\n", regexall("(?m)^ *ETCD_[A-Z0-9_]+=.*$", ${props.deployed.userDataOf(this.instance, userData)}))}`,
+      resource: `aws_instance.${this.instance.friendlyUniqueId}`,
+      settings: Token.asStringMap(`\${${settings.actual}}`),
+      definedSettings: Token.asStringMap(`\${${settings.defined}}`),
     };
   }
 

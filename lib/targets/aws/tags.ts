@@ -5,6 +5,10 @@ import type { AwsCluster, Member } from "../../cluster/cluster";
 export const CLUSTER_TAG = "etcd-cluster";
 /** Contains the member's name, for resources of a single member. */
 export const MEMBER_TAG = "etcd-member";
+/** Contains a digest of the CA files with which an instance was created. */
+export const CAS_TAG = "etcd-cas";
+/** Contains the ID of the member's previous instance. */
+export const REPLACES_TAG = "etcd-replaces";
 
 /** The tags in the definition, the cluster's tag and `Name`. */
 export function tagsFor(cluster: AwsCluster, name: string): Record<string, string> {

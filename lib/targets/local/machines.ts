@@ -45,8 +45,7 @@ interface KnownMembers {
 
 /** The members of a local cluster, which are processes on this machine. */
 export class LocalMachines implements Machines {
-  readonly tls: TlsOptions | undefined;
-  readonly user: UserCredentials | undefined;
+  readonly connection: Machines["connection"];
   private readonly stateDir: string;
 
   constructor(
@@ -54,8 +53,7 @@ export class LocalMachines implements Machines {
     private readonly options: LocalMachinesOptions,
   ) {
     this.stateDir = stateDirOf(cluster.name);
-    this.user = options.user;
-    this.tls = operatorTls(cluster);
+    this.connection = { tls: operatorTls(cluster), user: options.user };
   }
 
   async observe(): Promise<Situation> {
@@ -113,7 +111,7 @@ export class LocalMachines implements Machines {
   private async askMembers(endpoints: readonly string[]): Promise<KnownMembers> {
     const unknown = { leaderId: undefined, followers: 0, listed: this.savedMembers() };
     if (endpoints.length === 0) return unknown;
-    const { tls, user } = this;
+    const { tls, user } = this.connection;
     const client = ClusterClient.open({ endpoints, tls, user, callTimeoutMs: STATUS_TIMEOUT_MS });
     try {
       const answers = await Promise.all(client.all.map((member) => settle(getStatus(member))));

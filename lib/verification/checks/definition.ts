@@ -63,12 +63,7 @@ function compareSettings(deployed: readonly DefinedMember[], defined: readonly D
   return [
     ...(changes.length === 0
       ? []
-      : [
-          warned(
-            `the members were started with other settings: ${changes.join("; ")}`,
-            `${DEPLOY_OR_REVERT} On AWS, \`up\` prints how to replace the members, which keep their settings until then.`,
-          ),
-        ]),
+      : [warned(`the members were started with other settings: ${changes.join("; ")}`, DEPLOY_OR_REVERT)]),
     ...(unknown.length === 0
       ? []
       : [

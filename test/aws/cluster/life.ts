@@ -102,6 +102,18 @@ export class ClusterLife {
     await this.project.write("cluster.yaml", stringify(definition));
   }
 
+  /** Changes the definition until `use` has settled. */
+  async with<T>(changes: Changes, use: () => Promise<T>): Promise<T> {
+    const before = this.changes;
+    await this.define(changes);
+    try {
+      return await use();
+    } finally {
+      this.changes = before;
+      await this.define({});
+    }
+  }
+
   cli(...args: readonly string[]): Promise<CliResult> {
     return this.recorded(`cdktf-etcd ${args.join(" ")}`, this.project.run(args, SHORT_CHECK));
   }
@@ -138,12 +150,12 @@ export class ClusterLife {
   }
 
   /** The settings with which a member's instance was created, as `verify` compares them. */
-  async deployedSettings(member: string): Promise<string> {
+  async deployedSettings(member: string): Promise<Readonly<Record<string, string>>> {
     const { stdout } = await this.project.terraform.run(this.project.stackFolder, ["output", "-json"]);
     const outputs = parseOutputs(
       (JSON.parse(stdout) as Record<string, { value: unknown }>)[CLUSTER_OUTPUT]?.value,
     );
-    return outputs?.members.find(({ name }) => name === member)?.aws?.environment ?? "";
+    return outputs?.members.find(({ name }) => name === member)?.aws?.settings ?? {};
   }
 
   async dispose(): Promise<void> {

@@ -10,6 +10,7 @@ import { NetworkNamespace } from "./network-namespace";
 
 /** High, because the provider mostly waits for responses. */
 const PARALLELISM = 30;
+export const PARALLEL = { TF_CLI_ARGS_apply: `-parallelism=${PARALLELISM}` } as const;
 
 /** Options that make `cdktf deploy` run without confirmation and without access to the provider registry. */
 export const DEPLOY_OPTIONS = [
@@ -110,16 +111,13 @@ export class AwsProject {
     return this.runProgram(["/bin/sh", "-c", line], { TARGET: "aws", ...env });
   }
 
-  deploy(env: NodeJS.ProcessEnv = {}): Promise<CliResult> {
-    return this.run(["up", "--yes"], {
-      ...SHORT_CHECK,
-      TF_CLI_ARGS_apply: `-parallelism=${PARALLELISM}`,
-      ...env,
-    });
+  /** @param timeout for the check at the end */
+  deploy(timeout: string = SHORT_CHECK[TIMEOUT_VARIABLE]): Promise<CliResult> {
+    return this.run(["up", "--yes", "--timeout", timeout], PARALLEL);
   }
 
   destroy(env: NodeJS.ProcessEnv = {}): Promise<CliResult> {
-    return this.run(["down", "--yes"], { TF_CLI_ARGS_apply: `-parallelism=${PARALLELISM}`, ...env });
+    return this.run(["down", "--yes"], { ...PARALLEL, ...env });
   }
 
   readBack(): Promise<AwsState> {

@@ -28,8 +28,7 @@ def answer_to(call: dict[str, Any]) -> dict[str, Any]:
             return {"ok": True, "response": json.load(response)}
     client = client_of(call["service"], *credentials_of(call), call.get("fromVpc", False))
     try:
-        body = {"Body": open(call["bodyFile"], "rb")} if "bodyFile" in call else {}
-        response = getattr(client, call["operation"])(**call.get("parameters", {}), **body)
+        response = getattr(client, call["operation"])(**call.get("parameters", {}))
     except ClientError as error:
         return {"ok": False, "code": error.response["Error"]["Code"], "message": str(error)}
     del response["ResponseMetadata"]

@@ -20,8 +20,6 @@ export interface AwsCall {
   readonly service: string;
   readonly operation: string;
   readonly parameters?: Readonly<Record<string, unknown>>;
-  /** Path of a file to upload as the object's content. */
-  readonly bodyFile?: string;
   /** @default - the environment's */
   readonly credentials?: Credentials;
   /** Sends the request through the VPC's gateway endpoint for S3. @default false */

@@ -1,4 +1,4 @@
-/** A mirror of etcd's releases in a namespace, with one real tarball. */
+/** A mirror of etcd's releases in a namespace, with real tarballs. */
 import { createHash } from "node:crypto";
 import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -22,6 +22,8 @@ export interface ReleaseMirror {
   /** Key of the tarball in the cluster's bucket. */
   readonly key: string;
   readonly server: FolderServer;
+  /** Adds another release. @returns the SHA-256 of its tarball */
+  add(etcd: TestEtcd): Promise<string>;
   remove(): Promise<void>;
 }
 
@@ -29,18 +31,22 @@ export interface ReleaseMirror {
 export async function releaseMirror(namespace: NetworkNamespace, etcd?: TestEtcd): Promise<ReleaseMirror> {
   const architecture = hostArchitecture()!;
   etcd ??= await defaultEtcd();
-  const tarball = await createTarball(etcd);
-  const path = `/v${etcd.release}/${tarballName(etcd.release, architecture)}`;
+  const pathOf = ({ release }: TestEtcd): string => `/v${release}/${tarballName(release, architecture)}`;
   const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-mirror-"));
   const reaper = new Reaper(folder);
-  await mkdir(join(folder, `v${etcd.release}`));
-  await writeFile(join(folder, path), tarball);
-  const sha256 = createHash("sha256").update(tarball).digest("hex");
+  const add = async (added: TestEtcd): Promise<string> => {
+    const tarball = await createTarball(added);
+    await mkdir(join(folder, `v${added.release}`));
+    await writeFile(join(folder, pathOf(added)), tarball);
+    return createHash("sha256").update(tarball).digest("hex");
+  };
+  const sha256 = await add(etcd);
   return {
     release: etcd.release,
     architecture,
     sha256,
-    path,
+    path: pathOf(etcd),
+    add,
     key: `etcd/${sha256.slice(0, 12)}/${tarballName(etcd.release, architecture)}`,
     server: await serveFolder(namespace, folder),
     remove: () => reaper.reap(),

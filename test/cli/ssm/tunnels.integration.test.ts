@@ -2,7 +2,7 @@
 import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer, type Server } from "node:net";
 import { delimiter, dirname, join } from "node:path";
-import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterOutputs } from "../../../lib/cluster/outputs";
 import { NetworkNamespace } from "../../aws/support/network-namespace";
 import { CLI, CliProject, STACK, type CliResult, type RunOptions } from "../../support/cli";
@@ -69,7 +69,6 @@ function outputs(aws: Partial<ClusterOutputs["aws"]> = {}) {
         networkInterfaceId: "eni-0",
         dataVolumeId: "vol-0",
         availabilityZone: "eu-central-1a",
-        environment: "",
         installedAt: new Date().toISOString(),
       },
     })),
@@ -82,8 +81,8 @@ function outputs(aws: Partial<ClusterOutputs["aws"]> = {}) {
   };
 }
 
-function state(): string {
-  const output = { value: outputs(), type: "dynamic" };
+function state(aws: Partial<ClusterOutputs["aws"]> = {}): string {
+  const output = { value: outputs(aws), type: "dynamic" };
   return JSON.stringify({ version: 4, outputs: { etcd_cluster: output }, resources: [] });
 }
 
@@ -320,7 +319,7 @@ describe("--via ssm", { timeout: TEST_MS }, () => {
 });
 
 /** Runs in a network namespace, because the members' addresses may exist in the real network. */
-describe("check at the end of a deploy", { timeout: TEST_MS }, () => {
+describe("without --via", { timeout: TEST_MS }, () => {
   let namespace: NetworkNamespace;
   /** Connect the namespace to the members. */
   let sockets: Server[];
@@ -358,13 +357,47 @@ describe("check at the end of a deploy", { timeout: TEST_MS }, () => {
   const console = (index: number): string =>
     `\n  aws ec2 get-console-output --latest --output text --region eu-central-1 --instance-id ${INSTANCES[index]}\n`;
 
-  test("connects through Session Manager", async () => {
+  test.each([
+    ["status", [], "etcd-2"],
+    ["etcdctl", ["put", "a", "b"], "OK\n"],
+  ])("%s: uses tunnels if no member is reachable directly", async (command, words, expected) => {
+    await project.write("terraform.demo-aws.tfstate", state({ sessionManager: true }));
+    onTestFinished(async () => {
+      await project.write("terraform.demo-aws.tfstate", state());
+    });
+    const { code, stdout, stderr, output } = await run([process.execPath, ...CLI, command, ...words], {
+      PATH: `${environment()["PATH"]}:${dirname(project.etcd.etcdctl)}`,
+    });
+    expect(code, output).toBe(0);
+    expect(stdout).toContain(expected);
+    expect(stderr).toContain("opening 3 tunnels through AWS Session Manager");
+    expect(log().match(/^terminated /gm)).toHaveLength(processes().length);
+  });
+
+  test("AwsAccess: keeps the lock, and reaches a member's new instance after reconnecting", async () => {
+    const replacement = "i-0bbbbbbbbbbbbbbb0";
+    behavior.set(replacement, { does: "connected", port: socketOf(1) });
+    instance(1, "TargetNotConnected");
+    const before = JSON.stringify(outputs({ sessionManager: true }));
+    const after = before.replace(INSTANCES[1]!, replacement);
+    const program = [process.execPath, CLI[0], join(__dirname, "observe-members.ts")];
+    const { code, stdout, output } = await run([...program, before, after]);
+    expect(code, output).toBe(0);
+    expect(JSON.parse(stdout)).toMatchObject({
+      connected: { running: [true, false, true], isLocked: true },
+      reconnected: { hasQuorum: true, running: [true, true, true], isLocked: true },
+      released: { isLocked: false },
+    });
+    expect(log().match(/^terminated /gm)).toHaveLength(processes().length);
+  });
+
+  test("verify --post-deploy: connects through Session Manager", async () => {
     const { code, output } = await verify({ sessionManager: true }, "60s");
     expect(code, output).toBe(0);
     expect(output).toContain("cluster demo is healthy");
   });
 
-  test("fails if a member does not start, and names the command that shows the reason", async () => {
+  test("verify --post-deploy: fails if a member does not start, and names the command that shows the reason", async () => {
     instance(1, "TargetNotConnected");
     const { code, output } = await verify({ sessionManager: true });
     expect(code, output).toBe(1);
@@ -372,7 +405,7 @@ describe("check at the end of a deploy", { timeout: TEST_MS }, () => {
     expect(output).not.toContain(console(0));
   });
 
-  test("fails if Session Manager cannot be used, and says why", async () => {
+  test("verify --post-deploy: fails if Session Manager cannot be used, and says why", async () => {
     INSTANCES.forEach((_, index) => instance(index, "no-plugin"));
     const { code, output } = await verify({ sessionManager: true });
     expect(code, output).toBe(3);
@@ -380,14 +413,14 @@ describe("check at the end of a deploy", { timeout: TEST_MS }, () => {
     expect(output).toContain("cluster demo is not reachable from this machine");
   });
 
-  test("succeeds in a private network without Session Manager, and says that nothing was verified", async () => {
+  test("verify --post-deploy: succeeds in a private network without Session Manager, and says that nothing was verified", async () => {
     const { code, output } = await verify({ sessionManager: false, clientCidrs: ["10.40.0.0/16"] });
     expect(code, output).toBe(0);
     expect(output).toMatch(/^cluster demo is not verified: its members are in a private network/m);
     for (const index of INSTANCES.keys()) expect(output).toContain(console(index));
   });
 
-  test("fails if this machine is in the network of the clients", async () => {
+  test("verify --post-deploy: fails if this machine is in the network of the clients", async () => {
     const setUp =
       "ip link add lan type veth peer far && ip link set lan up && ip address add 10.40.9.9/16 dev lan";
     const { code, output } = await run(["/bin/sh", "-c", setUp]);

@@ -1,8 +1,5 @@
 /** Full, missing and replaced disks. */
-import { readFile } from "node:fs/promises";
-import { join } from "node:path";
 import { expect } from "vitest";
-import { planOf } from "../../aws/support/plan";
 import type { Lab } from "../lab/lab";
 import { QUOTA_MIB } from "../lab/lab-definition";
 import type { Drill } from "./drill";
@@ -48,56 +45,6 @@ export const quotaExceeded: Drill = {
       /raised the alarm NOSPACE/,
     );
     await repair(freeSpace);
-  },
-};
-
-export const replacedByDeploy: Drill = {
-  title: "an instance is replaced by the command that `cdktf deploy` prints for it",
-  async run({ lab, followers, causeFault, waitForReport, note }) {
-    const [name = ""] = await followers();
-    const member = await memberId(lab, name);
-    const { instanceId } = lab.machine(name);
-    const command = await commandToReplace(lab, name);
-    const deploy = async (): Promise<void> => {
-      const { code, output } = await lab.deploy(command);
-      expect(code, output).toBe(0);
-      expect(output).toContain("is healthy");
-    };
-    await causeFault(() => Promise.all([deploy(), waitForReport(name, OFF, { checks: "member-answers" })]));
-    expect(lab.machine(name).instanceId).not.toBe(instanceId);
-    expect(await memberId(lab, name)).toBe(member);
-    note(`the deploy's own check at its end: cluster ${lab.cluster.name} is healthy`);
-  },
-};
-
-/** Returns the command that a plan prints for a member with outdated user data. */
-async function commandToReplace({ project }: Lab, name: string): Promise<string> {
-  const definition = await readFile(join(project.folder, "cluster.yaml"), "utf8");
-  await project.write("cluster.yaml", definition.replace(`${QUOTA_MIB}MiB`, `${QUOTA_MIB + 1}MiB`));
-  const { actions, warnings } = await planOf(project.terraform, await project.synth(), ["-refresh=false"]);
-  expect(actions).toEqual([]);
-  const warning = warnings.find((text) => text.includes(`Member ${name} still runs on older user data`));
-  const command = /^ +(TF_CLI_ARGS_apply=.*)$/m.exec(warning ?? "")?.[1];
-  if (command === undefined)
-    throw new Error(`the plan has no command to replace ${name}:\n${warnings.join("\n")}`);
-  return command;
-}
-
-export const rolled: Drill = {
-  title: "a setting is changed, and `cdktf-etcd roll` replaces all instances",
-  async run({ lab, leader, causeFault, note }) {
-    const { project, machines } = lab;
-    const definition = await readFile(join(project.folder, "cluster.yaml"), "utf8");
-    await project.write("cluster.yaml", definition.replace(/\d+MiB/, `${QUOTA_MIB + 2}MiB`));
-    const last = await leader();
-    const before = machines.map(({ instanceId }) => instanceId);
-    const { code, output } = await causeFault(() => lab.roll());
-    expect(code, output).toBe(0);
-    const replaced = [...output.matchAll(/^(\S+): replace its instance, still runs on older user data$/gm)];
-    expect(replaced.map(([, name]) => name)).toHaveLength(machines.length);
-    expect(replaced.at(-1)?.[1]).toBe(last);
-    for (const { instanceId } of machines) expect(before).not.toContain(instanceId);
-    note("one member at a time, the leader last");
   },
 };
 

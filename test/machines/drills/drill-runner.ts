@@ -4,6 +4,7 @@ import type { Lab, Verification } from "../lab/lab";
 import { leaderOf } from "../lab/leader";
 import { WriteLoad } from "../load/write-load";
 import type { Drill, DrillContext, DrillRecord } from "./drill";
+import { drillLine } from "./table";
 import { HANG_MS } from "../hypervisor/machine";
 
 /** Runs drills in a cluster, one after another, under a recorded write load. */
@@ -58,6 +59,7 @@ export class DrillRunner {
     const seen: string[] = [];
     let faultAt = Date.now();
     let repairedAt: number | undefined;
+    lab.unsafeStops.length = 0;
     await drill.run({
       lab,
       health,
@@ -79,7 +81,11 @@ export class DrillRunner {
       },
       note: (text) => seen.push(text),
     });
-    const healthyAt = await health.healthy(lab.endpoints);
+    if (lab.unsafeStops.length > 0) throw new Error(lab.unsafeStops.join("\n"));
+    const endedAt = Date.now();
+    const healthySince = await health.healthy(lab.endpoints);
+    // During a change, the watched members may be healthy all the time.
+    const healthyAt = drill.isChange === true ? Math.max(healthySince, endedAt) : healthySince;
     await expectVerified(lab);
     const recoveredAt = Math.max(healthyAt, await load.acknowledgedAfter(healthyAt));
     const { problems } = await load.check();
@@ -92,6 +98,16 @@ export class DrillRunner {
       longestWriteGapMs: load.longestGapMs(faultAt, recoveredAt),
       acknowledged: load.acknowledged.filter(({ atMs }) => atMs >= faultAt && atMs <= recoveredAt).length,
     };
+  }
+}
+
+/** Runs drills with a write load of their own, and prints the results. */
+export async function runDrills(lab: Lab, ...drills: readonly Drill[]): Promise<void> {
+  const runner = await DrillRunner.prepare(lab);
+  try {
+    for (const drill of drills) console.log(drillLine(await runner.run(drill)));
+  } finally {
+    await runner.dispose();
   }
 }
 

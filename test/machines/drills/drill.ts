@@ -5,6 +5,8 @@ import type { Lab } from "../lab/lab";
 export interface Drill {
   /** Description in the table. */
   readonly title: string;
+  /** Whether it is a command that changes the cluster, and lasts until that has ended. @default false */
+  readonly isChange?: boolean;
   /** Causes the fault and repairs it. `drill-runner.ts` has the checks after each drill. */
   readonly run: (drill: DrillContext) => Promise<void>;
 }

@@ -1,4 +1,5 @@
-import { quotaExceeded, replacedByDeploy, replacedWithAnEmptyDisk, rolled, volumeMissing } from "./disks";
+import { grownAndShrunk, oneReplaced, settingChanged } from "./changes";
+import { quotaExceeded, replacedWithAnEmptyDisk, volumeMissing } from "./disks";
 import type { Drill } from "./drill";
 import { bucketUnreachable, foreignCertificates, wrongTarball } from "./first-boot";
 import { cablePulled, leaderCutOff } from "./network";
@@ -7,6 +8,9 @@ import { etcdKilled, leaderFrozen } from "./processes";
 
 /** `npm run drills` runs all, in this order. */
 const ALL: readonly Drill[] = [
+  oneReplaced,
+  grownAndShrunk,
+  settingChanged,
   etcdKilled,
   leaderFrozen,
   leaderCutOff,
@@ -16,8 +20,6 @@ const ALL: readonly Drill[] = [
   twoOfThreeLost,
   allOff,
   volumeMissing,
-  replacedByDeploy,
-  rolled,
   replacedWithAnEmptyDisk,
   bucketUnreachable,
   wrongTarball,
@@ -27,7 +29,14 @@ const ALL: readonly Drill[] = [
 ];
 
 /** One of each kind, for CI. */
-const SELECTED: readonly Drill[] = [etcdKilled, leaderCutOff, powerCut, replacedWithAnEmptyDisk];
+const SELECTED: readonly Drill[] = [
+  oneReplaced,
+  grownAndShrunk,
+  etcdKilled,
+  leaderCutOff,
+  powerCut,
+  replacedWithAnEmptyDisk,
+];
 
 export const areAllRun = process.env["DRILLS"] === "all";
 export const DRILLS = areAllRun ? ALL : SELECTED;

@@ -18,22 +18,13 @@ export async function overwriteObjects(
   });
 }
 
-export async function uploadFile(lab: Lab, key: string, bodyFile: string): Promise<void> {
-  await s3(lab, "put_object", { Key: key }, { bodyFile });
-}
-
-export async function deleteObject(lab: Lab, key: string): Promise<void> {
-  await s3(lab, "delete_object", { Key: key });
-}
-
 async function s3(
   lab: Lab,
   operation: string,
   parameters: Readonly<Record<string, unknown>>,
-  more: { readonly bodyFile?: string } = {},
 ): Promise<Readonly<Record<string, unknown>>> {
   const Bucket = bucketName(lab.cluster, ACCOUNT_ID);
-  const call = { service: "s3", operation, parameters: { Bucket, ...parameters }, ...more };
+  const call = { service: "s3", operation, parameters: { Bucket, ...parameters } };
   const answer = await lab.project.emulator.call(call);
   if (!answer.ok) throw new Error(`${operation}: ${answer.code}: ${answer.message}`);
   return answer.response;

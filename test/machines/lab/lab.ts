@@ -1,13 +1,16 @@
 import { randomBytes } from "node:crypto";
+import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { join } from "node:path";
-import { stringify } from "yaml";
+import { parse, stringify } from "yaml";
 import { TIMEOUT_VARIABLE } from "../../../lib/targets/deploy-variables";
-import type { AwsCluster } from "../../../lib/cluster/cluster";
+import { quorum, type AwsCluster } from "../../../lib/cluster/cluster";
 import { defineCluster } from "../../../lib/cluster/define";
+import type { ClusterDefinition } from "../../../lib/cluster/definition";
+import type { SettingsInput } from "../../../lib/cluster/settings";
 import { OPERATOR, pkiLayout } from "../../../lib/cluster/pki-layout";
 import type { VerificationJson } from "../../../lib/verification/printers/json";
-import { AwsProject, DEPLOY_OPTIONS } from "../../aws/support/aws-project";
+import { AwsProject, DEPLOY_OPTIONS, PARALLEL } from "../../aws/support/aws-project";
 import { readBack, type AwsInstance, type AwsState } from "../../aws/support/aws-state";
 import { releaseMirror, type ReleaseMirror } from "../../aws/support/release-mirror";
 import type { CliResult } from "../../support/cli";
@@ -58,12 +61,14 @@ export interface Verification {
  * disks, roles and security groups that a deploy has created in the emulator.
  */
 export class Lab {
+  /** Members whose next instance cannot reach the others. */
+  readonly cutOffAtBoot = new Set<string>();
+  /** Instances that were stopped through AWS while the quorum needed them. */
+  readonly unsafeStops: string[] = [];
   private readonly machinesByName = new Map<string, Machine>();
   /** The emulator's instance for each machine. The lab may have replaced it by another one. */
   private readonly emulated = new Map<string, string>();
   private readonly volumes = new Map<string, DataVolume>();
-  /** Latest user data of replaced instances, by member, for the next replacement. */
-  private readonly newUserData = new Map<string, string>();
   private readonly repairs = new Set<() => Promise<void>>();
   private syncing: Promise<unknown> = Promise.resolve();
 
@@ -140,16 +145,31 @@ export class Lab {
     if (pki.code !== 0) throw new Error(pki.output);
     const deploy =
       command === undefined
-        ? this.project.deploy(DEPLOY_TIMEOUT)
+        ? this.project.deploy(DEPLOY_TIMEOUT[TIMEOUT_VARIABLE])
         : this.project.shell([command, ...DEPLOY_OPTIONS].join(" "), DEPLOY_TIMEOUT);
     const result = await this.syncDuring(deploy);
     if (result.code === 0) return result;
     return { ...result, output: [result.output, ...(await this.problems())].join("\n") };
   }
 
-  /** Runs `cdktf-etcd roll`, which replaces outdated instances. */
-  roll(): Promise<CliResult> {
-    return this.syncDuring(this.project.run(["roll", "--target", "aws", "--yes"], DEPLOY_TIMEOUT));
+  /** Runs a command that changes the cluster, e.g. `up`. */
+  async change(...args: readonly string[]): Promise<CliResult> {
+    const result = await this.syncDuring(this.project.run([...args, "--yes"], PARALLEL));
+    console.log(`$ cdktf-etcd ${args.join(" ")}\n${result.output.replace(/^ {2}aws_.*\n/gm, "")}`);
+    return result;
+  }
+
+  /** Changes `cluster.yaml`. Earlier changes are kept. */
+  async define(changes: { members?: number; settings?: SettingsInput; etcd?: TestEtcd }): Promise<void> {
+    const { project } = this;
+    const old = parse(await readFile(join(project.folder, "cluster.yaml"), "utf8")) as ClusterDefinition;
+    const { members = old.members, settings, etcd } = changes;
+    const release = etcd && {
+      release: etcd.release,
+      sha256: { [this.mirror.architecture]: await this.mirror.add(etcd) },
+    };
+    const changed = { ...old.etcd, ...release, settings: { ...old.etcd?.settings, ...settings } };
+    await project.write("cluster.yaml", stringify({ ...old, members, etcd: changed }));
   }
 
   /** Applies changes in AWS to the machines while a program runs. */
@@ -207,8 +227,8 @@ export class Lab {
 
   /** Separates a machine from the other members, but not from its clients. */
   async cutOff(name: string): Promise<void> {
-    for (const other of this.machinesByName.keys())
-      if (other !== name) await this.network.cutOff(name, other);
+    for (const { machine: other } of this.network.plan.interfaces)
+      if (other !== null && other !== name) await this.network.cutOff(name, other);
   }
 
   /** Registers an action that undoes a fault. {@link undoFaults} runs it unless the caller has done so before. */
@@ -244,16 +264,11 @@ export class Lab {
   }
 
   /** Replaces the instance of a machine. The new one has its address, and its data volume or a new one. */
-  async replace(name: string, options: { disk: "kept" | "empty"; userData?: string }): Promise<void> {
+  async replace(name: string, options: { disk: "kept" | "empty" }): Promise<void> {
     const machine = this.machine(name);
     await machine.cutPower();
     const instanceId = `i-0${randomBytes(8).toString("hex")}`;
-    const userData = options.userData ?? this.newUserData.get(name);
-    if (userData !== undefined) this.newUserData.set(name, userData);
-    await this.services.setInstance(machine.address, {
-      instanceId,
-      ...(userData === undefined ? {} : { userData }),
-    });
+    await this.services.setInstance(machine.address, { instanceId });
     await machine.replaceInstance(instanceId);
     if (options.disk === "empty") await this.volumeOf(name).wipe();
     await machine.powerOn();
@@ -288,10 +303,22 @@ export class Lab {
     const gone = this.machines.filter(({ name }) => !names.includes(name) && this.machine(name).isOn);
     await Promise.all(gone.map((machine) => this.stop(machine)));
     await Promise.all(running.map((instance) => this.run(instance, state)));
+    for (const { name, address } of this.machines)
+      if (!state.interfaces.some(({ privateIp }) => privateIp === address)) this.machinesByName.delete(name);
   }
 
   private async stop(machine: Machine): Promise<void> {
+    if (!machine.isOn) return;
     await machine.powerOff();
+    // etcd is active from the moment when it serves clients.
+    const states = this.machines.flatMap((other) =>
+      other.isOn ? other.exec(["systemctl", "is-active", "etcd"]) : [],
+    );
+    const active = (await Promise.allSettled(states)).filter(
+      (one) => one.status === "fulfilled" && one.value.exitCode === 0,
+    );
+    if (active.length < quorum(this.cluster.members.length))
+      this.unsafeStops.push(`${machine.name} was stopped while only ${active.length} others were running`);
     console.log(`${machine.name}: ${machine.instanceId} is off`);
   }
 
@@ -299,11 +326,12 @@ export class Lab {
     const name = memberOf(instance);
     const machine = this.machinesByName.get(name) ?? this.newMachine(instance);
     if (this.emulated.get(name) !== instance.id) {
-      await machine.powerOff();
+      await this.stop(machine);
       await machine.replaceInstance(instance.id);
       await machine.detach();
       this.volumes.delete(name);
       this.emulated.set(name, instance.id);
+      if (this.cutOffAtBoot.delete(name)) await this.cutOff(name);
       await machine.powerOn();
       console.log(`${name}: ${instance.id} is on, with the address ${machine.address}`);
     }

@@ -15,7 +15,6 @@ export type { S3Connectivity } from "./s3-endpoint";
 export interface InstanceOverrides {
   /** ID of the replacement instance. */
   readonly instanceId?: string;
-  readonly userData?: string;
   /** `null` for no role. */
   readonly profileArn?: string | null;
 }
@@ -134,9 +133,7 @@ export class Ec2Services {
       this.replacements.delete(address);
       return instance;
     }
-    const { instanceId = instance.id, userData, profileArn = instance.profileArn } = replacement.overrides;
-    const userDataBase64 =
-      userData === undefined ? instance.userDataBase64 : Buffer.from(userData).toString("base64");
-    return { ...instance, id: instanceId, userDataBase64, profileArn };
+    const { instanceId = instance.id, profileArn = instance.profileArn } = replacement.overrides;
+    return { ...instance, id: instanceId, profileArn };
   }
 }

@@ -372,7 +372,7 @@ write_files:
 - path: /etc/etcd/programs.sha256
   content: |
    0ddbca2938ee4be7941368ecfed1b9595cdec61d1a623b95e113d6f201877c0a  etcd-sync
-   deb361a9f5615d182d43ac58b9dad0df3d1ea793f1145d59e4f2f4a35c63377b  etcd-join
+   d68d38699e1c493d68795aeedf2b165357ded8398eced0ff54646f6f9b14b5c6  etcd-join
    93d4344155fc9cdced2c5a7df21ae4a3601fc1addfce1ee07de44b15162e5198  etcd-data-volume
 - path: /etc/profile.d/etcdctl.sh
   content: |

@@ -1,0 +1,276 @@
+import { isDeepStrictEqual } from "node:util";
+import { describe, SituationChangedError, type Machines } from "../../changes/apply";
+import { compare, type Situation, type Step } from "../../changes/compare";
+import type { ChangeLock } from "../../changes/lock";
+import { NEEDS_ROOT } from "../../changes/membership";
+import { isAboutUser, pause, settle, type ClusterClient } from "../../client";
+import { quorum } from "../../cluster/cluster";
+import type { ClusterOutputs } from "../../cluster/outputs";
+import { ExternalError } from "../../errors";
+import type { Terraform } from "../../terraform/terraform";
+import { status, type AskOptions, type EndpointStatus, type ListedMember } from "../../verification";
+import { humanizeDuration } from "../../verification/printers/text";
+import { listMembers } from "../../verification/probes/member-status";
+import type { StepOptions } from "../target";
+import { refuseOtherChanges, type PlannedMember, type PlannedMembers } from "./planned-members";
+
+/** The way to the deployed members. */
+export interface MemberAccess {
+  readonly outputs: ClusterOutputs;
+  readonly connection: AskOptions;
+  withClient<T>(use: (client: ClusterClient) => Promise<T>): Promise<T>;
+  /** Connects to the instances that Terraform has just created. */
+  reconnect(): Promise<void>;
+}
+
+interface AwsMachinesOptions extends StepOptions {
+  readonly terraform: Terraform;
+  readonly access: MemberAccess;
+  readonly lock: ChangeLock;
+  /** Names of members whose instances are replaced even if they are up to date. */
+  readonly requested: readonly string[];
+  /** Replace instances even if the cluster seems to have no quorum. */
+  readonly allowDowntime?: boolean | undefined;
+  /** How long to wait for a member. */
+  readonly timeoutMs: number;
+  /** `cdktf-etcd roll` with the options for this cluster, for advice. */
+  readonly rollCommand: string;
+}
+
+/** How long a new instance must be healthy before the next step. Vault's autopilot waits as long. */
+const STABLE_MS = 10_000;
+const POLL_MS = 1000;
+/** Estimate for the first replacement: stopping, terminating, launching and booting an instance. */
+const TYPICAL_REPLACEMENT_MS = 180_000;
+
+/** The members of a cluster on AWS. To restart one, Terraform replaces its instance; address and data volume stay. */
+export class AwsMachines implements Machines {
+  /** Names of the members whose instances this run has replaced. */
+  private readonly replaced = new Set<string>();
+  /** The members before the plan is applied. */
+  private readonly deployed: ClusterOutputs["members"];
+  private listed: readonly ListedMember[];
+  private rows: readonly EndpointStatus[] = [];
+  /** Terraform runs once at a time, even if several members are repaired together. */
+  private queue: Promise<unknown> = Promise.resolve();
+  private replacementMs = TYPICAL_REPLACEMENT_MS;
+
+  constructor(
+    private readonly planned: PlannedMembers,
+    private readonly options: AwsMachinesOptions,
+  ) {
+    this.deployed = options.access.outputs.members;
+    this.listed = this.deployed.map(({ name, peerUrl, endpoint }) => ({
+      id: name,
+      name,
+      peerUrls: [peerUrl],
+      clientUrls: [endpoint],
+      isLearner: false,
+    }));
+  }
+
+  get connection(): AskOptions {
+    return this.options.access.connection;
+  }
+
+  async observe(): Promise<Situation> {
+    const rows = (this.rows = await status(this.connection));
+    const denied = rows.find(({ problem }) => isAboutUser(problem?.kind))?.problem;
+    if (denied !== undefined && rows.every((row) => row.status === undefined))
+      throw new ExternalError(denied.message, { remedy: NEEDS_ROOT });
+    const leader = rows.findIndex((row) => row.status?.isLeader === true);
+    const leaderId = rows[leader]?.status?.memberId;
+    // Followers may not have applied the last change yet.
+    const list =
+      leaderId === undefined
+        ? undefined
+        : await settle(this.options.access.withClient((client) => listMembers(client.all[leader]!)));
+    if (list?.ok === true) this.listed = list.value;
+    const voters = this.listed.filter(({ isLearner }) => !isLearner);
+    const following = voters.filter(({ id }) =>
+      rows.some((row) => row.status?.memberId === id && row.status.leaderId === leaderId),
+    );
+    const hasQuorum = list?.ok === true && following.length >= quorum(voters.length);
+    return {
+      ...this.assume((name) => this.responds(name)),
+      hasQuorum,
+      leaderId: hasQuorum ? leaderId : undefined,
+    };
+  }
+
+  /** The situation without asking the members. */
+  assume(isRunning: (name: string) => boolean = () => true): Situation {
+    const { wanted, leaving, learners } = this.planned;
+    const machines = [
+      ...wanted.map(({ name, settings, actualSettings }) => ({
+        name,
+        settings: this.replaced.has(name) ? settings : actualSettings,
+      })),
+      ...leaving.map(({ name }) => ({
+        name,
+        settings: {},
+        peerUrl: this.deployed.find((one) => one.name === name)?.peerUrl,
+      })),
+    ];
+    return {
+      wanted,
+      // A member that has lost its data rejoins by itself.
+      actual: machines.map((machine) => ({ ...machine, isRunning: isRunning(machine.name), data: "kept" })),
+      listed: this.listed,
+      hasQuorum: true,
+      learners,
+      restart: new Set(this.options.requested.filter((name) => !this.replaced.has(name))),
+    };
+  }
+
+  /** The members that still need a new instance. */
+  get outdated(): readonly PlannedMember[] {
+    return this.planned.wanted.filter(
+      ({ name, settings, actualSettings }) =>
+        !this.replaced.has(name) &&
+        (!isDeepStrictEqual(settings, actualSettings) ||
+          this.options.requested.includes(name) ||
+          this.isStopped(name)),
+    );
+  }
+
+  describe(step: Step): string {
+    if (this.outdated.some(({ name }) => name === step.member))
+      return `${step.member}: replace its instance, ${step.reason}`;
+    return step.kind === "start" ? `${step.member}: wait for it, ${step.reason}` : describe(step);
+  }
+
+  async start(step: Step): Promise<void> {
+    const { member: name } = step;
+    const began = performance.now();
+    const isReplaced = await this.replaceIfOutdated(step);
+    if (step.kind === "restart" && !isReplaced) throw new SituationChangedError();
+    let healthySince = Infinity;
+    await this.waitFor(name, "is healthy", () => {
+      if (this.rowOf(name)?.problem?.kind === "learner") return true;
+      const hasLeader = this.rowOf(name)?.status?.leaderId !== undefined;
+      healthySince = hasLeader ? Math.min(healthySince, performance.now()) : Infinity;
+      return performance.now() - healthySince >= STABLE_MS;
+    });
+    if (isReplaced) this.replacementMs = performance.now() - began;
+    this.options.onLine(`${name}: healthy after ${humanizeDuration(performance.now() - began)}`);
+  }
+
+  async untilJoined(step: Step): Promise<void> {
+    const hasStarted = (name: string): boolean =>
+      this.listed.some((one) => one.name === name) && this.responds(name);
+    if (hasStarted(step.member)) return;
+    await this.replaceIfOutdated(step);
+    await this.waitFor(step.member, "has joined the cluster", (situation) => {
+      if (hasStarted(step.member)) return true;
+      // etcd allows one learner at a time, and another new member may be first.
+      if (compare(situation)[0]?.member !== step.member) throw new SituationChangedError();
+      return false;
+    });
+  }
+
+  /** Terraform stops an instance when it replaces or deletes it. */
+  stop(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  /** @returns false if the instance is up to date, or cannot be replaced safely now */
+  private replaceIfOutdated(step: Step): Promise<boolean> {
+    const member = this.outdated.find(({ name }) => name === step.member);
+    if (member === undefined) return Promise.resolve(false);
+    const result = this.queue.then(() => this.replace(member, step));
+    this.queue = result;
+    return result;
+  }
+
+  private async replace({ name, resource }: PlannedMember, step: Step): Promise<boolean> {
+    const { terraform, access, lock, onLine } = this.options;
+    const isSafe = async (): Promise<boolean> => {
+      const situation = await this.observe();
+      if (this.canSpare(step, situation)) return true;
+      onLine(
+        situation.hasQuorum
+          ? `${name}: not replaced yet, because the health of the members has changed`
+          : `${name}: not replaced, because no quorum responds; if the cluster is down anyway, use --allow-downtime`,
+      );
+      return false;
+    };
+    if (!(await isSafe())) return false;
+    const [done, left] = [this.replaced.size, this.outdated.length];
+    const minutes = Math.ceil((left * this.replacementMs) / 60_000);
+    onLine(`${name}: replacing its instance (${done + 1} of ${done + left}, about ${minutes} min left)`);
+    // Without a refresh, the plan cannot contain changes that the user has not seen.
+    const { resources } = await terraform.plan([`-replace=${resource}`, "-refresh=false"]);
+    refuseOtherChanges(resources, resource);
+    await lock.hold();
+    // A plan takes long enough for another member to fail.
+    if (!(await isSafe())) return false;
+    await terraform.apply();
+    this.replaced.add(name);
+    await access.reconnect();
+    return true;
+  }
+
+  /** Whether stopping the member's instance takes nothing away that the quorum needs. */
+  private canSpare({ member, kind }: Step, { hasQuorum, listed, actual }: Situation): boolean {
+    const others = listed.filter(({ name, isLearner }) => name !== member && !isLearner);
+    if (others.length === 0 || this.isStopped(member)) return true;
+    // From here, a firewall that rejects connections looks like members that are down.
+    if (!hasQuorum) return this.options.allowDowntime === true;
+    return kind === "restart"
+      ? actual.every((one) => one.isRunning || !others.some(({ name }) => name === one.name))
+      : !this.responds(member);
+  }
+
+  /** @param goal completes "until it …" */
+  private async waitFor(
+    name: string,
+    goal: string,
+    isReached: (situation: Situation) => boolean,
+  ): Promise<void> {
+    const { access, signal, onLine, timeoutMs, rollCommand } = this.options;
+    const until = performance.now() + timeoutMs;
+    let reported: string | undefined;
+    while (!isReached(await this.observe())) {
+      const row = this.rowOf(name);
+      const problem =
+        row?.problem?.message ?? (row?.status?.leaderId === undefined ? "no leader" : undefined);
+      const state = problem ?? `etcd responds, and must do so for ${STABLE_MS / 1000} s`;
+      if (state !== reported) onLine(`${name}: waiting until it ${goal} (${state})`);
+      reported = state;
+      if (performance.now() > until + (problem === undefined ? 2 * STABLE_MS : 0))
+        throw new ExternalError(
+          `timed out after ${humanizeDuration(timeoutMs)} waiting until ${name} ${goal}: ${state}`,
+          {
+            remedy: [
+              `to see why, run: ${consoleCommand(access.outputs, name)}`,
+              "fix the cause or undo the change in the definition, then run the same command again",
+              `if the machine is broken or the member was removed, replace the instance: ${rollCommand} ${name}${this.planned.wanted.length === 1 ? " --allow-downtime" : ""}`,
+            ].join("\n"),
+          },
+        );
+      await pause(POLL_MS, signal);
+      signal.throwIfAborted();
+    }
+  }
+
+  /** A learner rejects logins, and with them requests for its status. */
+  private responds(name: string): boolean {
+    const row = this.rowOf(name);
+    return row?.status !== undefined || row?.problem?.kind === "learner";
+  }
+
+  private isStopped(name: string): boolean {
+    return this.planned.staying.some(({ member, isStopped }) => member === name && isStopped);
+  }
+
+  private rowOf(name: string): EndpointStatus | undefined {
+    return this.rows.find(({ member }) => member === name);
+  }
+}
+
+/** The command that prints the console of a member's instance, which shows why the member did not start. */
+export function consoleCommand({ aws, members }: ClusterOutputs, memberName: string): string {
+  const instanceId = members.find(({ name }) => name === memberName)?.aws?.instanceId;
+  return `aws ec2 get-console-output --latest --output text --region ${aws?.region} --instance-id ${instanceId}`;
+}

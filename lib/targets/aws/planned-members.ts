@@ -1,0 +1,142 @@
+/** What a Terraform plan means for the members of a deployed cluster. */
+import type { WantedMember } from "../../changes/compare";
+import { quorum } from "../../cluster/cluster";
+import type { MemberOutput } from "../../cluster/outputs";
+import { UsageError } from "../../errors";
+import { joinAnd } from "../../messages";
+import type { PlanJson, PlannedChange, ResourceValues } from "../../terraform/json-output";
+import { CLUSTER_TAG, MEMBER_TAG } from "./tags";
+
+/** A member's instance before the plan is applied. */
+export interface DeployedInstance {
+  readonly member: string;
+  readonly isStopped: boolean;
+  /** Whether it has termination protection after the plan. */
+  readonly isProtected: boolean;
+}
+
+/** A member that is no longer defined. */
+export interface LeavingMember {
+  readonly name: string;
+  /**
+   * Terraform address of the attachment of its data volume, or of its network interface if it has no instance. `roll`
+   * deletes this resource after the member has left the cluster, which allows a deploy to delete the rest.
+   */
+  readonly guard: string | undefined;
+}
+
+export interface PlannedMember extends WantedMember {
+  /** Those of its instance after the plan. */
+  readonly actualSettings: WantedMember["settings"];
+  /** Terraform address of its instance. */
+  readonly resource: string;
+}
+
+export interface PlannedMembers {
+  readonly wanted: readonly PlannedMember[];
+  readonly learners: readonly string[];
+  /** Those of wanted members that the plan keeps. */
+  readonly staying: readonly DeployedInstance[];
+  readonly leaving: readonly LeavingMember[];
+}
+
+/** The cluster's output in a plan, which omits the values that are not known yet. */
+export interface PlannedOutput {
+  readonly name: string;
+  readonly learners: readonly string[];
+  readonly members: readonly (Pick<MemberOutput, "name" | "peerUrl"> & {
+    readonly aws: Partial<NonNullable<MemberOutput["aws"]>>;
+  })[];
+}
+
+/** Resources that a member cannot lose, and those that the whole cluster depends on. */
+const ESSENTIAL = ["aws_ebs_volume", "aws_network_interface", "aws_s3_bucket", "aws_kms_key"];
+
+/** @throws {UsageError} if the plan deletes data of a member that stays, or replaces too many members at once */
+export function plannedMembers(plan: PlanJson, output: PlannedOutput): PlannedMembers {
+  const changes = plan.resource_changes ?? [];
+  const own = changes.filter(({ change }) => change.before?.tags?.[CLUSTER_TAG] === output.name);
+  const memberOf = (values: ResourceValues | null): string | undefined => values?.tags?.[MEMBER_TAG];
+  const isWanted = (name: string): boolean => output.members.some((member) => member.name === name);
+
+  const lost = own.filter(({ type, change, action_reason: reason }) => {
+    const member = memberOf(change.before);
+    if (!change.actions.includes("delete") || (member !== undefined && !isWanted(member))) return false;
+    // The user can ask for one new instance with `-replace`. An instance is tainted if its creation was interrupted.
+    return (
+      ESSENTIAL.includes(type) || (type === "aws_instance" && reason === "replace_because_cannot_update")
+    );
+  });
+  if (lost.length > 0)
+    throw new UsageError(
+      `this change would destroy ${joinAnd(lost.map(({ address }) => address))}, which the running cluster needs`,
+      { remedy: "undo the change in the definition; nothing was changed" },
+    );
+
+  const instances = own
+    .filter(({ type, change }) => type === "aws_instance" && !change.actions.includes("create"))
+    .map(({ change: { before, after } }) => ({
+      member: memberOf(before) ?? "",
+      isStopped: before?.instance_state === "stopped",
+      isProtected: after?.disable_api_termination === true,
+    }));
+  const staying = instances.filter(({ member }) => isWanted(member));
+  const names = new Set(own.flatMap(({ change }) => memberOf(change.before) ?? []));
+  const leaving = [...names]
+    .filter((name) => !isWanted(name))
+    .map((name) => {
+      const find = (type: string) =>
+        own.find((one) => one.type === type && memberOf(one.change.before) === name);
+      const id = find("aws_instance")?.change.before?.id;
+      const guard =
+        id === undefined
+          ? find("aws_network_interface")
+          : changes.find(
+              ({ type, change }) => type === "aws_volume_attachment" && change.before?.instance_id === id,
+            );
+      return { name, guard: guard?.address };
+    });
+  // Members leave before the new ones exist, so the data would have fewer copies than either definition asks for.
+  if (leaving.length > 0 && staying.length < quorum(Math.min(instances.length, output.members.length)))
+    throw new UsageError(
+      `cannot exchange ${joinAnd(leaving.map(({ name }) => name))} for new members at once: too few members would have the data`,
+      { remedy: "first add the new members and deploy, then remove the old ones; nothing was changed" },
+    );
+
+  const wanted = output.members.map(({ name, peerUrl, aws }) => ({
+    name,
+    peerUrl,
+    resource: aws.resource ?? "",
+    settings: aws.definedSettings ?? {},
+    actualSettings: (aws.instanceId === undefined ? aws.definedSettings : aws.settings) ?? {},
+  }));
+  return { wanted, learners: output.learners, staying, leaving };
+}
+
+/** The changes of a plan that do more than finish an interrupted replacement, or clean up after an upgrade. */
+export function infrastructureChanges(changes: readonly PlannedChange[]): PlannedChange[] {
+  return changes.filter(({ type, action, address }) =>
+    action === "delete"
+      ? !address.includes("tarball_object")
+      : action === "update" || !["aws_instance", "aws_volume_attachment"].includes(type),
+  );
+}
+
+/**
+ * Resources of the user's own stack may depend on the instance, e.g. an alarm, and change with it.
+ *
+ * @param resource Terraform address of the instance to replace
+ * @throws {UsageError} if the plan affects other members, too
+ */
+export function refuseOtherChanges(changes: readonly PlannedChange[], resource: string): void {
+  const others = [
+    ...changes.filter(({ type, address }) => type === "aws_instance" && address !== resource),
+    ...changes.filter(({ type }) => type === "aws_volume_attachment").slice(1),
+    ...infrastructureChanges(changes).filter(({ type }) => [...ESSENTIAL, "aws_s3_object"].includes(type)),
+  ];
+  if (others.length === 0) return;
+  throw new UsageError(
+    `replacing ${resource} would also change ${joinAnd(others.map(({ address }) => address))}`,
+    { remedy: "run the same command again to review these changes" },
+  );
+}
