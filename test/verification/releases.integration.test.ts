@@ -1,7 +1,7 @@
 /** `verify` and `status` with healthy clusters of each supported release, compared with etcdctl and under load. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Etcd3 } from "etcd3";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { MemberClient, openEtcd3, parseEndpoints } from "../../lib/client";
 import { allChecks, status, verify, type EndpointStatus } from "../../lib/verification";
 import { hashKv } from "../../lib/verification/checks/same-data";
@@ -89,6 +89,29 @@ describe.each(kinds)("$title:", ({ index }) => {
     }
   });
 
+  // Runs before the load, because a learner replays every write and compaction before it is ready.
+  test("verify: accepts a declared learner, and skips the checks that it does not support", async () => {
+    const { name, endpoint, peerUrl } = await cluster.addLearner("etcd-4");
+    onTestFinished(() =>
+      vi.waitFor(async () => {
+        const [list] = await ofEach(listMembers);
+        for (const { id } of list!.filter(({ isLearner }) => isLearner))
+          await cluster.etcdctl(["member", "remove", id]);
+        expect((await ofEach(listMembers)).map(({ length }) => length)).toEqual([3, 3, 3]);
+      }, retry),
+    );
+    const members = [...cluster.expectation.members, { name, endpoint, peerUrls: [peerUrl] }];
+    const expectation = { members, learners: [name] };
+    const report = await verify({ expectation, tls: cluster.tls, skip: ["lease-expires"] });
+    expect(failedChecks(report)).toEqual([]);
+    expect(report.checks.map(({ id }) => id)).toHaveLength(allChecks.length - 1);
+    for (const [id, reason] of [
+      ["write-read", "learners do not accept writes"],
+      ["same-data", "learners do not support hashes"],
+    ] as const)
+      expect(check(report, id).results).toContainEqual(expect.objectContaining({ member: name, reason }));
+  });
+
   test("verify: finds no problems while keys are written, deleted and compacted", async () => {
     const load = Load.on(cluster);
     const wrong: ReportedFinding[] = [];
@@ -108,20 +131,6 @@ describe.each(kinds)("$title:", ({ index }) => {
       await load.stop();
     }
     expect(describeFindings(wrong)).toBe("none");
-  });
-
-  test("verify: accepts a declared learner, and skips the checks that it does not support", async () => {
-    const { name, endpoint, peerUrl } = await cluster.addLearner("etcd-4");
-    const members = [...cluster.expectation.members, { name, endpoint, peerUrls: [peerUrl] }];
-    const expectation = { members, learners: [name] };
-    const report = await verify({ expectation, tls: cluster.tls, skip: ["lease-expires"] });
-    expect(failedChecks(report)).toEqual([]);
-    expect(report.checks.map(({ id }) => id)).toHaveLength(allChecks.length - 1);
-    for (const [id, reason] of [
-      ["write-read", "learners do not accept writes"],
-      ["same-data", "learners do not support hashes"],
-    ] as const)
-      expect(check(report, id).results).toContainEqual(expect.objectContaining({ member: name, reason }));
   });
 });
 
@@ -206,7 +215,6 @@ class Load {
         // On a busy machine, single calls time out. The test goes on until enough have succeeded.
         console.warn(`a call of the load failed: ${String(error)}`);
       }
-      // A learner must apply all of this before it is ready.
       await sleep(50);
     }
   }
