@@ -30,6 +30,7 @@ export type {
   Cluster,
   LocalCluster,
   Member,
+  SshCluster,
   Target,
   Tls,
   TlsFiles,

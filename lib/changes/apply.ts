@@ -17,7 +17,7 @@ export interface Machines {
   start(step: Step, options?: { readonly existingCluster?: string }): Promise<void>;
   stop(memberName: string): Promise<void>;
   /** Moves the data of a member away, which it cannot use any more. @default - its machine does this */
-  setDataAside?(memberName: string): void;
+  setDataAside?(memberName: string): Promise<void> | void;
   /** Waits until a new member has added itself as a learner. @default - the member is added, then started */
   untilJoined?(step: Step): Promise<void>;
   /** How to connect to the members. */
@@ -148,12 +148,12 @@ async function carryOut(
     case "create":
       return machines.start(step);
     case "start":
-      return machines.start(step).catch((error: unknown) => {
+      return machines.start(step).catch(async (error: unknown) => {
         // The others have the data. The next comparison lets the member join them again.
         if (!(error instanceof DamagedDataError && situation.hasQuorum && situation.listed.length > 1))
           throw error;
         options.onLine(error.message);
-        machines.setDataAside?.(step.member);
+        await machines.setDataAside?.(step.member);
       });
     case "restart":
       if (situation.mustRestartTogether !== true) {
@@ -172,7 +172,7 @@ async function carryOut(
         options.onLine(`${name}: removed from the member list`);
       }
       await machines.stop(name);
-      machines.setDataAside?.(name);
+      await machines.setDataAside?.(name);
       return;
     case "add":
       return add(step, situation, machines, options);
@@ -192,7 +192,7 @@ async function add(
     const isStarted = machines.untilJoined !== undefined || situation.listed.some((one) => one.name === name);
     if (!isStarted) {
       await untilOthersHealthy(situation, name, machines, options);
-      machines.setDataAside?.(name);
+      await machines.setDataAside?.(name);
       const existingCluster = await addLearner(client, { name, peerUrl }, options);
       await machines.start(step, { existingCluster });
     }

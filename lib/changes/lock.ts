@@ -16,6 +16,10 @@ interface LockOptions {
   readonly onLine: (line: string) => void;
 }
 
+/** Names this run to others that find its lock. */
+export const runName = (): string =>
+  `${process.env["USER"] ?? "a user"} on ${hostname()} (pid ${process.pid}, since ${new Date().toISOString()})`;
+
 interface Holder {
   readonly name: string;
   /** Changes with each renewal. */
@@ -29,7 +33,7 @@ interface Holder {
  * be the repair.
  */
 export class ChangeLock {
-  private readonly name = `${process.env["USER"] ?? "a user"} on ${hostname()} (pid ${process.pid}, since ${new Date().toISOString()})`;
+  private readonly name = runName();
   private readonly released = new AbortController();
   private hasWarned = false;
   private renewing: Promise<void> | undefined;

@@ -1,7 +1,8 @@
 /** Changes of etcd's member list. Each request can be repeated. */
-import { EndpointProblem, isAboutUser, pause, type ClusterClient } from "../client";
+import { ClusterClient, EndpointProblem, isAboutUser, pause, settle } from "../client";
 import { ExternalError } from "../errors";
-import type { ListedMember } from "../verification";
+import { defaultCallTimeoutMs, type AskOptions, type ListedMember } from "../verification";
+import { getStatus, listMembers } from "../verification/probes/member-status";
 
 /**
  * After a restart, etcd rejects new members until its members have been connected for 5 s (`HealthInterval` in
@@ -9,7 +10,7 @@ import type { ListedMember } from "../verification";
  */
 const ACCEPT_TIMEOUT_MS = 60_000;
 /** For a learner to get the largest database, 8 GiB, at 15 MiB/s. After that, the next run goes on waiting. */
-const CATCH_UP_TIMEOUT_MS = 600_000;
+export const CATCH_UP_TIMEOUT_MS = 600_000;
 const RETRY_MS = 200;
 
 export const NEEDS_ROOT =
@@ -22,6 +23,37 @@ export const decimal = (id: string): string => BigInt(`0x${id}`).toString();
 
 export interface MembershipOptions {
   readonly signal: AbortSignal;
+}
+
+export interface KnownMembers {
+  readonly leaderId: string | undefined;
+  /** Number of members that have this leader, including itself. */
+  readonly followers: number;
+  readonly listed: readonly ListedMember[];
+}
+
+/** The leader and the member list; undefined if no member that responds has a leader. */
+export async function askMembers(
+  endpoints: readonly string[],
+  connection: Pick<AskOptions, "tls" | "user" | "connectTo">,
+): Promise<KnownMembers | undefined> {
+  if (endpoints.length === 0) return undefined;
+  const client = ClusterClient.open({ ...connection, endpoints, callTimeoutMs: defaultCallTimeoutMs });
+  try {
+    const answers = await Promise.all(client.all.map((member) => settle(getStatus(member))));
+    const denied = answers.find((answer) => !answer.ok && isAboutUser(answer.problem.kind));
+    if (denied?.ok === false) throw new ExternalError(denied.problem.message, { remedy: NEEDS_ROOT });
+    const leaders = answers.map((answer) => (answer.ok ? answer.value.leaderId : undefined));
+    const leaderId = leaders.find((id) => id !== undefined);
+    if (leaderId === undefined) return undefined;
+    // Followers may not have applied the last change yet.
+    const leader = answers.findIndex((answer) => answer.ok && answer.value.memberId === leaderId);
+    const first = client.all[leader] ?? client.all[leaders.indexOf(leaderId)];
+    const { value } = await client.hedged(listMembers, { first });
+    return { leaderId, followers: leaders.filter((id) => id === leaderId).length, listed: value };
+  } finally {
+    client.close();
+  }
 }
 
 /**
@@ -45,9 +77,14 @@ export async function addLearner(
     );
     return added.members;
   });
+  // While a member moves to another machine, two have its name. etcd would merge their entries.
+  const names = [name, ...members.map((member) => member.name)];
+  const isUnique = (one: string): boolean => one !== "" && names.indexOf(one) === names.lastIndexOf(one);
   return members
     .flatMap((member) =>
-      member.peerURLs.map((url) => `${url === peerUrl ? name : member.name || member.ID}=${url}`),
+      member.peerURLs.map(
+        (url) => `${url === peerUrl ? name : isUnique(member.name) ? member.name : member.ID}=${url}`,
+      ),
     )
     .join(",");
 }

@@ -12,7 +12,7 @@ export const CLUSTER_OPTION = [
 ] as const;
 export const TARGET_OPTION = [
   "-t, --target <target>",
-  "aws or local (default: $TARGET, then `target` in cluster.yaml, then local)",
+  "aws, ssh or local (default: $TARGET, then `target` in cluster.yaml, then local)",
 ] as const;
 export const FROM_OPTION = [
   "--from <source>",
@@ -26,7 +26,7 @@ export const CLIENT_OPTION = [
   "--client <name>",
   "client certificate created by `pki issue --client` (default: operator)",
 ] as const;
-export const YES_OPTION = ["-y, --yes", "apply the plan on AWS without asking for confirmation"] as const;
+export const YES_OPTION = ["-y, --yes", "do not ask for confirmation"] as const;
 export const VERBOSE_OPTION = ["-v, --verbose", "print the full output of Terraform"] as const;
 
 /** Collects the values of an option that may be repeated. */
@@ -82,7 +82,10 @@ export function addEndpointOptions(command: Command): Command {
     .optionsGroup("Connection options:")
     .option(...FROM_OPTION)
     .option(...OUTPUTS_OPTION)
-    .option("--via <method>", "ssm: connect through AWS Session Manager, for members in a private network");
+    .option(
+      "--via <method>",
+      "connect through ssm (AWS Session Manager) or ssh, for members in a private network",
+    );
   return addOtherClusterOptions(command).option(...USER_OPTION);
 }
 
@@ -98,5 +101,5 @@ export function addConnectionOptions(command: Command, examples: readonly string
 
 export const ALLOW_DOWNTIME_OPTION = [
   "--allow-downtime",
-  "on AWS, replace instances even if there is only one member, or no quorum",
+  "on AWS and over SSH, restart members even if there is only one, or no quorum",
 ] as const;

@@ -1,8 +1,8 @@
 import type { AwsDefinition } from "./definition";
 import type { EtcdSettings } from "./settings";
 
-/** Where the members run: `aws` on EC2 instances, `local` as processes on this machine. */
-export const TARGETS = ["aws", "local"] as const;
+/** Where the members run: `aws` on EC2 instances, `local` as processes on this machine, `ssh` on existing ones. */
+export const TARGETS = ["aws", "local", "ssh"] as const;
 export type Target = (typeof TARGETS)[number];
 
 /** CPU architecture, as in the names of etcd's release tarballs. */
@@ -90,8 +90,28 @@ export interface AwsCluster extends ClusterOf<AwsMember> {
   readonly aws: Aws;
 }
 
+/** An existing machine for a member. */
+export interface SshMachine extends Pick<Member, "name" | "address"> {
+  /** Undefined if `ssh` connects to the address. */
+  readonly sshHost?: string | undefined;
+  /** Undefined if it is in the user's known hosts. */
+  readonly hostKey?: string | undefined;
+}
+
+/** What is undefined comes from the user's SSH configuration. */
+export interface SshLogin {
+  readonly user?: string | undefined;
+  readonly port?: number | undefined;
+}
+
+export interface SshCluster extends ClusterOf<Member & SshMachine> {
+  readonly target: "ssh";
+  readonly etcd: EtcdConfig & { readonly release: string };
+  readonly ssh: SshLogin;
+}
+
 /** A valid definition with all names, addresses and defaults. */
-export type Cluster = LocalCluster | AwsCluster;
+export type Cluster = LocalCluster | AwsCluster | SshCluster;
 
 export interface AwsSubnet {
   /** ID of an existing subnet. */

@@ -3,7 +3,7 @@ import { TARGETS, type AwsCluster, type Cluster, type Target } from "./cluster";
 import { definitionSchema, type ClusterDefinition } from "./definition";
 import { resolve, type KnownMembers } from "./resolve";
 import { RULES } from "./rules";
-import type { Rule } from "./rules/rule";
+import { mistakeAt, type Rule } from "./rules/rule";
 import {
   formatPath,
   isRecord,
@@ -42,6 +42,7 @@ export function defineCluster(
  * @param file only named in the mistakes
  * @param target wins over the definition's own
  * @param localMembers members of existing local clusters, which keep their ports. @default - there are none
+ * @param readMembers reads the file that `ssh.membersFrom` names. @default - the key is ignored
  * @throws {DefinitionError} with all mistakes at once, each with its line
  */
 export function parseCluster(
@@ -50,18 +51,28 @@ export function parseCluster(
   target: Target | undefined,
   defaultTarget: Target,
   localMembers?: KnownMembers,
+  readMembers?: (file: string) => unknown,
 ): Cluster {
   const read = readYaml(text, file);
   if ("mistakes" in read) throw new DefinitionError(read.mistakes);
   const { source } = read;
+  const from = valueAt(source.value, ["ssh", "membersFrom"]);
+  const isImported = typeof from === "string" && from !== "" && readMembers !== undefined;
+  if (isImported && valueAt(source.value, ["members"]) !== undefined)
+    throw new DefinitionError([
+      source.place(mistakeAt("members", "cannot be combined with ssh.membersFrom", "remove one of them")),
+    ]);
+  const place = (mistake: PlacedMistake): Mistake =>
+    isImported && mistake.path[0] === "members"
+      ? { ...mistake, file: from, path: `etcd_${formatPath(mistake.path)}` }
+      : source.place(mistake);
   const { cluster, mistakes } = examine(
-    source.value,
+    isImported ? { ...(source.value as object), members: readMembers(from) } : source.value,
     target ?? targetOf(source.value) ?? defaultTarget,
     "yaml",
     localMembers,
   );
-  if (cluster === undefined)
-    throw new DefinitionError(inFileOrder(mistakes.map((mistake) => source.place(mistake))));
+  if (cluster === undefined) throw new DefinitionError(inFileOrder(mistakes.map(place)));
   return cluster;
 }
 

@@ -53,14 +53,43 @@ const sha256 = text(
   "copy it from the release's SHA256SUMS file",
 );
 
+/** Cannot be mistaken for an option of `ssh`. */
+export const SSH_HOST = /^\w[\w.:-]*$/;
+export const SSH_USER = /^\w[\w.@-]*$/;
+/** Terraform's keys end with a line break. */
+export const HOST_KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [A-Za-z0-9+/]+=*(?: .*)?\n?$/;
+
 const memberKeys = keys({
   /** `ETCD_NAME` of the member, unique in the cluster: letters, digits, `.`, `_` and `-`, at most 63 characters. */
   name: required(memberName),
   /**
-   * Private IPv4 address on AWS, in one of the subnets.
-   * @default - the subnet's 11th address (`.10` in a /24), and then the following ones
+   * IPv4 address for clients and other members. Required for the target `ssh`. On AWS, it must be in one of the subnets.
+   * @default - on AWS, the subnet's 11th address (`.10` in a /24), and then the following ones
    */
   address: optional(ipv4Address),
+  /**
+   * For the target `ssh`: a public address, a host name, or a `Host` in `~/.ssh/config`.
+   * @default - `address`
+   */
+  sshHost: optional(text(SSH_HOST, "a host name or an address")),
+  /**
+   * For the target `ssh`: the machine's public key, as in `/etc/ssh/ssh_host_ed25519_key.pub`.
+   * @default - from your known hosts
+   */
+  hostKey: optional(text(HOST_KEY, 'a public key like "ssh-ed25519 AAAA…"')),
+});
+
+const sshKeys = keys({
+  /** Login name: `root`, or a user with `sudo`. @default - as for `ssh` */
+  user: optional(text(SSH_USER, "a user name")),
+  /** Port of sshd. @default - as for `ssh` */
+  port: optional(port),
+  /**
+   * File with the output of `terraform output -json` or `cdktf deploy --outputs-file`, relative to this one. Its output
+   * `etcd_members` replaces `members`.
+   * @default - none
+   */
+  membersFrom: optional(text(/^.+$/, "the path of a file")),
 });
 
 const etcdKeys = keys({
@@ -72,7 +101,7 @@ const etcdKeys = keys({
   source: optional(oneOf(ETCD_SOURCES)),
   /**
    * Exact etcd release, e.g. `3.6.14`.
-   * @default - aws: the newest 3.6 release with a pinned sha256; local: any supported etcd that is installed
+   * @default - the newest 3.6 release with a pinned sha256; local: any supported etcd that is installed
    */
   release: optional(release),
   /**
@@ -151,8 +180,8 @@ export const definitionSchema = keys({
     ),
   ),
   /**
-   * Where the members run: `aws` (EC2) or `local` (this machine). `--target` and the environment variable `TARGET`
-   * take precedence.
+   * Where the members run: `aws` (EC2), `ssh` (your own machines) or `local` (this machine). `--target` and the
+   * environment variable `TARGET` take precedence.
    * @default - `aws` for `cdktf`, `local` for the `cdktf-etcd` commands
    */
   target: optional(oneOf(TARGETS)),
@@ -173,7 +202,7 @@ export const definitionSchema = keys({
   learners: z.array(required(memberName)).optional(),
   /**
    * etcd's release and settings.
-   * @default - the newest pinned 3.6 release (aws) or the installed one (local), with default settings
+   * @default - the newest pinned 3.6 release (aws, ssh) or the installed one (local), with default settings
    */
   etcd: etcdKeys.optional(),
   /**
@@ -190,6 +219,8 @@ export const definitionSchema = keys({
    * @default - loopback, client ports from 2379, peer ports from 2380
    */
   local: localKeys.optional(),
+  /** Settings for the target `ssh`. @default - those of your SSH configuration */
+  ssh: sshKeys.optional(),
   /** Settings for AWS, needed for the target `aws`. */
   aws: awsSchema.optional(),
 });

@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { TARGETS, type Cluster } from "./cluster";
+import { HOST_KEY, SSH_HOST, SSH_USER } from "./definition";
 import type { Immutable } from "./value-types";
 
 /**
@@ -19,6 +20,8 @@ const outputsSchema = z.object({
       /** The member's client URL. */
       endpoint: z.string(),
       address: z.string(),
+      sshHost: z.string().regex(SSH_HOST).optional(),
+      hostKey: z.string().regex(HOST_KEY).optional(),
       /** Absent on the local target. */
       aws: z
         .object({
@@ -39,6 +42,8 @@ const outputsSchema = z.object({
     }),
   ),
   learners: z.array(z.string()),
+  /** Only on the target ssh. */
+  ssh: z.object({ user: z.string().regex(SSH_USER).optional(), port: z.number().optional() }).optional(),
   /** PEM files on the operator's machine, absolute or relative to the project. Absent for plain HTTP. */
   tls: z.object({ caFile: z.string(), certFile: z.string(), keyFile: z.string() }).optional(),
   /** Absent on the local target. */
@@ -77,11 +82,20 @@ export function outputsOf(cluster: Cluster, aws?: AwsOutputs): ClusterOutputs {
     name: cluster.name,
     target: cluster.target,
     ...(cluster.etcd.release === undefined ? {} : { release: cluster.etcd.release }),
-    members: cluster.members.map(({ name, peerUrl, clientUrl, address }) => {
+    members: cluster.members.map(({ name, peerUrl, clientUrl, address }, index) => {
+      const { sshHost = address, hostKey } = cluster.target === "ssh" ? cluster.members[index]! : {};
       const ofAws = aws?.members.get(name);
-      return { name, peerUrl, endpoint: clientUrl, address, ...(ofAws === undefined ? {} : { aws: ofAws }) };
+      return {
+        name,
+        peerUrl,
+        endpoint: clientUrl,
+        address,
+        ...(cluster.target === "ssh" && { sshHost, hostKey }),
+        ...(ofAws === undefined ? {} : { aws: ofAws }),
+      };
     }),
     learners: cluster.learners,
+    ...(cluster.target === "ssh" && { ssh: cluster.ssh }),
     ...(cluster.tls === undefined ? {} : { tls: cluster.tls.operator }),
     ...(aws === undefined ? {} : { aws: withoutMembers(aws) }),
   };

@@ -25,7 +25,7 @@ export function plainHttpSettings(cluster: Cluster, { name, address }: Member): 
 /** @returns undefined for clusters with TLS */
 export function plainHttpWarning({ name, tls, target, etcd }: Cluster): string | undefined {
   if (tls !== undefined) return undefined;
-  const users = target === "aws" ? "everyone with access to port 2379" : "every user of this machine";
+  const users = target === "local" ? "every user of this machine" : "everyone with access to port 2379";
   const pages = etcd.settings.enableGrpcGateway === true ? ", and every web page that they open," : "";
   return `${name} does not use TLS: ${users}${pages} can read and write all keys. Use it only for tests, or create a cluster without tls: false`;
 }

@@ -58,19 +58,31 @@ export function resolve(
     };
     return cluster;
   }
+  const ports = { clientPort: CLIENT_PORT, peerPort: PEER_PORT, metricsPort: definition.etcd?.metricsPort };
+  const release = definition.etcd?.release ?? DEFAULT_RELEASE;
+  if (target === "ssh") {
+    const { members, ssh: { user, port } = {} } = definition;
+    return {
+      ...common,
+      target,
+      members: (Array.isArray(members) ? members : []).map(
+        ({ name, address = "", sshHost, hostKey }, index) => ({
+          ...member(index, name, address, scheme, ports),
+          sshHost,
+          hostKey: hostKey?.trim(),
+        }),
+      ),
+      etcd: { ...resolveEtcdConfig(definition, release), release },
+      ssh: { user, port },
+    };
+  }
   const aws = definition.aws;
   if (aws === undefined)
     throw new TypeError("the rule aws-needed-for-target-aws should have rejected a definition without aws");
-  const metricsPort = definition.etcd?.metricsPort;
   const members = placedMembers(definition, aws).map((placed, index): AwsMember => ({
-    ...member(index, placed.name, placed.resolvedAddress, scheme, {
-      clientPort: CLIENT_PORT,
-      peerPort: PEER_PORT,
-      metricsPort,
-    }),
+    ...member(index, placed.name, placed.resolvedAddress, scheme, ports),
     subnet: placed.subnet,
   }));
-  const release = definition.etcd?.release ?? DEFAULT_RELEASE;
   return {
     ...common,
     target,

@@ -71,7 +71,7 @@ async function onAllTargets(cluster: Cluster, options: DefinitionOptions): Promi
 /** One line for all new certificates, and one for each that was changed. */
 function summarize({ target, tls }: Cluster, steps: readonly PkiStep[]): string[] {
   const created = steps.filter(({ kind }) => kind === "created").length;
-  const backup = target === "aws" ? "; back up this folder: the CA keys cannot be recreated" : "";
+  const backup = target === "local" ? "" : "; back up this folder: the CA keys cannot be recreated";
   return [
     ...(created === 0
       ? []
@@ -99,8 +99,8 @@ export async function loadForAllTargets(
       others.push(await loadCluster({ ...options, target }, target));
     } catch (error) {
       if (!(error instanceof DefinitionError)) throw error;
-      // Without the section `aws`, the definition is for local clusters only. With errors in it, the user should know.
-      if (error.mistakes.some(({ path }) => path !== target)) {
+      // Without its section, the definition is not meant for a target. With errors in it, the user should know.
+      if (!error.mistakes.some(({ path }) => path === target)) {
         printWarning({
           message: `${definitionFile(options)} has errors for the target ${target}; the certificates will not be valid for its members`,
         });

@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { dirname, isAbsolute, join } from "node:path";
 import { TARGETS, type Cluster, type Target } from "../cluster/cluster";
 import { UsageError } from "../errors";
 import { joinOr, quoteForShell, reasonOf } from "../messages";
@@ -61,6 +62,7 @@ export async function loadCluster(
   const file = definitionFile(options);
   const target = selectedTarget(options);
   const text = readDefinition(file, alternative);
+  const { readMembers } = await import("./outputs-file.js");
   const { parseCluster } = await import("../cluster/define.js");
   return parseCluster(
     text,
@@ -68,6 +70,7 @@ export async function loadCluster(
     target,
     defaultTarget,
     (name) => readClusterRecord(stateDirOf(name))?.indexes ?? [],
+    (path) => readMembers(isAbsolute(path) ? path : join(dirname(file), path)),
   );
 }
 

@@ -79,16 +79,16 @@ export async function alsoDeployedOn(
 
 async function otherDeployments(cluster: Cluster, options: DefinitionOptions): Promise<OtherDeployment[]> {
   const targets = TARGETS.filter((target) => target !== cluster.target);
-  return Promise.all(
+  const found = await Promise.all(
     targets.map(async (target) => {
       const other = await clusterOn(target, options);
-      const state =
-        other === undefined
-          ? stateInFile(stateFileName({ name: cluster.name, target }))
-          : (await targetOf(other)).state;
-      return { target, state };
+      if (other !== undefined) return { target, state: (await targetOf(other)).state };
+      return target === "ssh"
+        ? []
+        : { target, state: stateInFile(stateFileName({ name: cluster.name, target })) };
     }),
   );
+  return found.flat();
 }
 
 /** The cluster on another target; undefined if the definition is not valid for it. */

@@ -40,7 +40,10 @@ export async function down(options: DownOptions, apply: ApplyOptions): Promise<v
       deleteData: options.deleteData === true,
       user: userOption(options.user),
     });
-  else {
+  else if (cluster.target === "ssh") {
+    const { downOverSsh } = await import("./ssh-cluster.js");
+    await downOverSsh(cluster, { deleteData: options.deleteData === true }, apply);
+  } else {
     if (options.deleteData === true) new AwsTarget(cluster).checkProtection();
     // Only Terraform can read a remote state. If it has no resources, `destroy` does nothing.
     if (isDeployed)

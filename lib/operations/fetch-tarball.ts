@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import { TARBALL_VARIABLE, type TarballRequest } from "../cluster/bucket";
+import type { CachedTarball } from "../downloads/tarball";
 import { ExternalError, UsageError } from "../errors";
 import type { StepOptions } from "../targets/target";
 
@@ -17,27 +18,39 @@ export async function fetchTarball(
   { url, sha256, file }: TarballRequest,
   { signal, onLine }: StepOptions,
 ): Promise<void> {
-  const { defaultCacheDir, placeFile } = await import("../downloads/cache.js");
-  const { cachedTarball, sha256OfFile, tarballPath } = await import("../downloads/tarball.js");
+  const { placeFile } = await import("../downloads/cache.js");
+  const { sha256OfFile } = await import("../downloads/tarball.js");
   const target = resolve(file);
   if ((await sha256OfFile(target)) === sha256) {
     onLine(`${file}: already downloaded`);
     return;
   }
-  const cacheDir = resolve(defaultCacheDir());
-  const tarball = await cachedTarball({ url, sha256, cacheDir, signal, say: onLine }).catch(
-    (error: unknown) => {
-      if (!(error instanceof ExternalError) || signal.aborted) throw error;
-      throw new ExternalError(`cannot download etcd: ${error.message}`, {
-        remedy: `set HTTPS_PROXY if this network needs a proxy, set etcd.downloadBaseUrl to a reachable mirror, or download the file yourself to ${tarballPath({ cacheDir, sha256 })} (sha256 ${sha256})`,
-        cause: error,
-      });
-    },
-  );
+  const tarball = await downloadTarball({ url, sha256 }, { signal, onLine });
   await placeFile(tarball.file, target);
   onLine(
     `${file}: ${tarball.from === "cache" ? `from the cache, ${tarball.file}` : `downloaded from ${url}`}`,
   );
+}
+
+/**
+ * Downloads a release tarball to the cache, unless it is there.
+ *
+ * @throws {ExternalError} if it cannot be downloaded
+ */
+export async function downloadTarball(
+  { url, sha256 }: Omit<TarballRequest, "file">,
+  { signal, onLine }: StepOptions,
+): Promise<CachedTarball> {
+  const { defaultCacheDir } = await import("../downloads/cache.js");
+  const { cachedTarball, tarballPath } = await import("../downloads/tarball.js");
+  const cacheDir = resolve(defaultCacheDir());
+  return cachedTarball({ url, sha256, cacheDir, signal, say: onLine }).catch((error: unknown) => {
+    if (!(error instanceof ExternalError) || signal.aborted) throw error;
+    throw new ExternalError(`cannot download etcd: ${error.message}`, {
+      remedy: `set HTTPS_PROXY if this network needs a proxy, set etcd.downloadBaseUrl to a reachable mirror, or download the file yourself to ${tarballPath({ cacheDir, sha256 })} (sha256 ${sha256})`,
+      cause: error,
+    });
+  });
 }
 
 function readTarballRequest(): TarballRequest {

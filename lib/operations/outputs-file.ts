@@ -34,6 +34,29 @@ export function readOutputsFile(option: string): OutputInFile {
   return { value, origin };
 }
 
+const MEMBERS_OUTPUT = "etcd_members";
+
+/**
+ * Reads the machines from the outputs of any Terraform project. They are not validated.
+ *
+ * @throws {UsageError} if the file cannot be read, or does not have the output exactly once
+ */
+export function readMembers(file: string): unknown {
+  const remedy = `write it with \`terraform output -json\` or \`cdktf deploy --outputs-file\`, with one output ${MEMBERS_OUTPUT}: a list of { name, address }`;
+  const find = (json: unknown): unknown[] =>
+    Object.entries(typeof json === "object" ? (json ?? {}) : {}).flatMap(([key, value]: [string, unknown]) =>
+      key === MEMBERS_OUTPUT ? [(value as { value?: unknown } | null)?.value ?? value] : find(value),
+    );
+  const found = find(parseOutputJson(readText(file, "ssh.membersFrom", remedy), file, remedy));
+  if (found.length !== 1)
+    throw new UsageError(
+      `${file} has ${found.length === 0 ? "no output" : "several outputs named"} ${MEMBERS_OUTPUT}`,
+      { remedy },
+    );
+  // Terraform writes null for attributes that are not set.
+  return JSON.parse(JSON.stringify(found[0]), (_, value: unknown) => value ?? undefined);
+}
+
 /** Splits `[NAME=]PATH`. */
 export function splitClusterName(option: string): { name: string | undefined; path: string } {
   const [, name, path = ""] = /^(?:([\w.-]+)=)?(.*)$/s.exec(option) ?? [];
@@ -67,11 +90,14 @@ export function selectCluster(
   return value;
 }
 
-function readText(file: string): string {
+function readText(file: string, origin = "--outputs", remedy?: string): string {
   try {
     return readFileSync(file === "-" ? STANDARD_INPUT : file, "utf8");
   } catch (error) {
-    throw new UsageError(`cannot read --outputs ${file}: ${reasonOf(error)}`, { cause: error });
+    throw new UsageError(`cannot read ${origin} ${file}: ${reasonOf(error)}`, {
+      ...(remedy && { remedy }),
+      cause: error,
+    });
   }
 }
 

@@ -17,14 +17,14 @@ export interface UpOptions extends DefinitionOptions {
   readonly user?: string | undefined;
   /** Members to restart even if nothing has changed. @default - none */
   readonly restart?: readonly string[] | "all" | undefined;
-  /** Replace instances even with only one member or without a quorum. @default false */
+  /** Restart members even with only one member or without a quorum. @default false */
   readonly allowDowntime?: boolean | undefined;
   /** Only print what would change. */
   readonly dryRun?: boolean | undefined;
   readonly verbose?: boolean | undefined;
 }
 
-/** For each step of a local cluster. */
+/** For each step, except on AWS. */
 const DEFAULT_TIMEOUT_MS = 60_000;
 
 /** What a run has changed, or would change. */
@@ -54,11 +54,13 @@ export async function up(options: UpOptions, apply: ApplyOptions): Promise<UpRes
   apply.onLine(
     `cluster ${cluster.name} ${(await targetOf(cluster)).location}: ${counted(count, "member")}, tolerates ${counted(failureTolerance(count), "failure")}`,
   );
-  if (cluster.target === "local") {
-    const user = userOption(options.user);
-    const restart = options.restart && selectMembers(cluster, options.restart);
-    return { cluster, steps: await upLocal(cluster, { ...options, timeoutMs, user, restart }, apply) };
+  if (cluster.target === "aws") {
+    const { upOnAws } = await import("./aws-cluster.js");
+    return { cluster, ...(await upOnAws(cluster, options, apply)) };
   }
-  const { upOnAws } = await import("./aws-cluster.js");
-  return { cluster, ...(await upOnAws(cluster, options, apply)) };
+  const restart = options.restart && selectMembers(cluster, options.restart);
+  const resolved = { ...options, timeoutMs, user: userOption(options.user), restart };
+  if (cluster.target === "local") return { cluster, steps: await upLocal(cluster, resolved, apply) };
+  const { upOverSsh } = await import("./ssh-cluster.js");
+  return { cluster, steps: await upOverSsh(cluster, resolved, apply) };
 }

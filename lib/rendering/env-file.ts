@@ -92,9 +92,9 @@ function listeners(cluster: Cluster, member: Member): Group {
   };
 }
 
-/** On AWS, members also listen on loopback, where etcdctl connects by default. */
+/** On their own machines, members also listen on loopback, where etcdctl connects by default. */
 function clientListeners(cluster: Cluster, member: Member): string[] {
-  if (cluster.target !== "aws") return [member.clientUrl];
+  if (cluster.target === "local") return [member.clientUrl];
   const loopback = new URL(member.clientUrl);
   loopback.hostname = "127.0.0.1";
   return [member.clientUrl, loopback.origin];

@@ -27,8 +27,22 @@ export const MACHINE = {
   bootstrappedMarker: `${MOUNT_POINT}/bootstrapped`,
   /** Exists while a voting member that lost its data leaves the cluster and joins it again. */
   voterMarker: `${MOUNT_POINT}/rejoining-as-voter`,
-  /** Created on the root volume before etcd starts on this instance for the first time. */
+  /** On AWS, created before etcd starts on this instance for the first time. Over SSH, written when etcd is ready. */
   startedMarker: "/etc/etcd/started",
+  /** Over SSH: which cluster the machine belongs to, and its members. */
+  recordFile: "/etc/etcd/cdktf-etcd.json",
+  /** Over SSH: release and checksum of the installed etcd. */
+  releaseFile: "/etc/etcd/release",
+  /** Over SSH: exists if `up` has created the user `etcd`. */
+  ownUserMarker: "/etc/etcd/created-user",
+  /** Over SSH: allows one start without data. A reboot deletes it. */
+  firstStartFile: "/run/etcd-first-start",
+  checkDataScript: `${PROGRAM_FOLDER}/etcd-check-data`,
+  /** Folders with data that the member no longer uses. */
+  oldDataPrefix: `${MOUNT_POINT}/old-data-`,
+  binFolder: "/usr/local/bin",
+  /** Over SSH: the next release, until the member restarts. */
+  stageFolder: "/usr/local/bin/.etcd-next",
   envFile: "/etc/etcd/etcd.env",
   /** Additional settings of a member that joins an existing cluster; empty for others. */
   joinEnvFile: "/run/etcd/join.env",

@@ -15,6 +15,8 @@ export type TemplateName =
   | "etcd-data-volume.service"
   | "etcdctl-profile.sh"
   | "cloud-config.yaml"
+  | "scripts/ssh-machine.bash"
+  | "scripts/etcd-check-data.sh"
   | "scripts/etcd-setup.sh"
   | "scripts/etcd-install.sh"
   | "scripts/etcd-data-volume.sh"

@@ -1,6 +1,6 @@
-import { tlsFilesOf, type AwsCluster, type Cluster, type Member } from "../cluster/cluster";
+import { tlsFilesOf, type AwsCluster, type Cluster, type Member, type SshCluster } from "../cluster/cluster";
 import { DefinitionError } from "../errors";
-import { renderEnvFile } from "./env-file";
+import { renderEnvFile, type EnvFileOptions } from "./env-file";
 import { fetchesKeys, MACHINE } from "./machine-layout";
 import {
   programs,
@@ -98,7 +98,7 @@ export function renderUserDataFiles(cluster: AwsCluster, member: Member): Machin
         architecture: aws.architecture,
       }),
     ),
-    unit("etcd.service", { clusterName: escapeUnitValue(name), clientUrls }),
+    unit("etcd.service", { clusterName: escapeUnitValue(name), isAws: true, clientUrls }),
     unit(MACHINE.mountUnit),
     unit("etcd-data-volume.service"),
     unit("etcd-sync.service", { fetchesKeys: fetchesKeys(cluster) }),
@@ -108,6 +108,24 @@ export function renderUserDataFiles(cluster: AwsCluster, member: Member): Machin
     program(MACHINE.installScript, renderInstallScript(cluster)),
     program(MACHINE.bucketProgram, renderBucketProgram(cluster)),
     text(MACHINE.checksumFile, renderChecksums()),
+    text("/etc/profile.d/etcdctl.sh", renderEtcdctlProfile(cluster, member)),
+  ];
+}
+
+/** The files that `up` copies to a machine over SSH, without etcd and the certificates. */
+export function renderSshFiles(
+  cluster: SshCluster,
+  member: Member,
+  options: Pick<EnvFileOptions, "architecture" | "existingCluster"> = { architecture: "amd64" },
+): MachineFile[] {
+  const { name, etcd } = cluster;
+  return [
+    text(
+      MACHINE.envFile,
+      renderEnvFile(cluster, member, { ...options, release: etcd.release, dataDir: MACHINE.dataDir }),
+    ),
+    program(MACHINE.checkDataScript, renderTemplate("scripts/etcd-check-data.sh", {})),
+    unit("etcd.service", { clusterName: name, isAws: false }),
     text("/etc/profile.d/etcdctl.sh", renderEtcdctlProfile(cluster, member)),
   ];
 }

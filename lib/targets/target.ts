@@ -27,6 +27,10 @@ export async function targetOf(cluster: Cluster): Promise<DeploymentTarget> {
     const { AwsTarget } = await import("./aws/target.js");
     return new AwsTarget(cluster);
   }
+  if (cluster.target === "ssh") {
+    const { SshTarget } = await import("./ssh/target.js");
+    return new SshTarget(cluster);
+  }
   const { LocalTarget } = await import("./local/target.js");
   return new LocalTarget(cluster);
 }

@@ -16,10 +16,10 @@ import type { Run } from "../program";
 export function declare(program: Command, run: Run): void {
   const command = program
     .command("down")
-    .description("Destroy the cluster; local data is kept, data on AWS is deleted")
+    .description("Destroy the cluster; data is kept locally and over SSH, and deleted on AWS")
     .option(...CLUSTER_OPTION)
     .option(...TARGET_OPTION)
-    .option("--delete-data", "also delete the data and logs of local members")
+    .option("--delete-data", "also delete the data of the members; over SSH, uninstall etcd")
     .option(...USER_OPTION)
     .option(...YES_OPTION)
     .option(...VERBOSE_OPTION)
@@ -29,7 +29,7 @@ export function declare(program: Command, run: Run): void {
         await down(options, {
           signal,
           onLine: printLine,
-          confirm: (changes) => confirmPlan(changes, options, signal),
+          confirm: (changes, steps) => confirmPlan(changes, options, signal, steps),
         });
         return EXIT.ok;
       }),

@@ -43,7 +43,7 @@ export function declare(program: Command, run: Run): void {
     command,
     ["roll etcd-1", "roll --all", "roll --target aws", "roll --stack cdktf.out/stacks/platform"],
     `
-For a local cluster, this also applies changes in the definition, like \`cdktf-etcd up\`.
+Locally and over SSH, this also applies changes in the definition, like \`cdktf-etcd up\`.
 On AWS, it does what \`cdktf deploy\` leaves out: it promotes new members, replaces outdated
 instances, and removes members that are no longer defined.
 `,
@@ -58,9 +58,9 @@ async function roll(members: readonly string[], options: RollOptions, signal: Ab
   const source = stack ?? (await loadCluster(options, "local"));
   const selected = all ? "all" : members;
   const restart = typeof source === "string" ? selected : selectMembers(source, selected);
-  if (typeof source !== "string" && source.target === "local") {
+  if (typeof source !== "string" && source.target !== "aws") {
     if (restart.length === 0) throw new UsageError("name the members to restart, or use --all");
-    return up({ ...options, target: "local", restart }, signal);
+    return up({ ...options, target: source.target, restart }, signal);
   }
   const { rollOnAws } = await import("../../operations/aws-cluster.js");
   const changes = await rollOnAws(

@@ -127,7 +127,7 @@ export async function verifyCluster(options: VerifyCommandOptions, signal: Abort
       outputs = deployed;
       const waitMs = parseWait(options, connection);
       if (waitMs === undefined) return verify({ ...connection, ...checks });
-      const isLocalDeploy = options.afterDeploy === true && connection.privateNetwork !== true;
+      const isLocalDeploy = options.afterDeploy === true && deployed?.target === "local";
       return isLocalDeploy
         ? whileMembersRun(connection, signal, (ended) =>
             wait({ ...connection, signal: ended }, checks, waitMs),

@@ -42,11 +42,12 @@ export const etcdRules: readonly Rule[] = [
     *check(definition, target) {
       const { release, sha256, downloadBaseUrl } = definition.etcd ?? {};
       if (release === undefined || releaseLine(release) === undefined || target === "local") return;
-      const architecture = architectureOf(definition);
+      const architecture = target === "ssh" ? undefined : architectureOf(definition);
       const missing = (architecture === undefined ? (["amd64", "arm64"] as const) : [architecture]).filter(
         (candidate) => sha256?.[candidate] === undefined && pinnedSha256(release, candidate) === undefined,
       );
-      if (missing.length > 0)
+      // Over SSH, the architectures are only known when the machines are checked.
+      if (missing.length > (target === "ssh" ? 1 : 0))
         yield mistakeAt(
           "etcd.release",
           `has no known SHA-256 checksum for ${joinAnd(missing)}, got "${release}"`,
@@ -78,7 +79,7 @@ export const etcdRules: readonly Rule[] = [
     needs: ["etcd.release"],
     *check({ etcd }, target) {
       // Without a release, the local target uses the installed etcd, which is checked when a member starts.
-      const release = etcd?.release ?? (target === "aws" ? DEFAULT_RELEASE : undefined);
+      const release = etcd?.release ?? (target === "local" ? undefined : DEFAULT_RELEASE);
       if (release === undefined || releaseLine(release) === undefined) return;
       for (const key of SETTING_KEYS)
         if (etcd?.settings?.[key] !== undefined && !isKnownTo(key, release))
@@ -189,7 +190,7 @@ export const etcdRules: readonly Rule[] = [
   {
     id: "tls-files-visible-to-etcd",
     *check({ tls }, target) {
-      if (tls === undefined || tls === false || target !== "aws") return;
+      if (tls === undefined || tls === false || target === "local") return;
       for (const plane of ["client", "peer"] as const)
         for (const file of ["caFile", "certFile", "keyFile"] as const)
           if (HIDDEN_FROM_ETCD.test(tls[plane][file]))
@@ -214,12 +215,12 @@ export const etcdRules: readonly Rule[] = [
   },
   {
     id: "metrics-port-conflict",
-    *check({ etcd, aws }) {
+    *check({ etcd, aws }, target) {
       const port = etcd?.metricsPort;
-      if (aws !== undefined && (port === CLIENT_PORT || port === PEER_PORT))
+      if ((aws !== undefined || target === "ssh") && (port === CLIENT_PORT || port === PEER_PORT))
         yield mistakeAt(
           "etcd.metricsPort",
-          `must not be the ${port === CLIENT_PORT ? "client" : "peer"} port of members on AWS, got ${port}`,
+          `must not be the ${port === CLIENT_PORT ? "client" : "peer"} port of the members, got ${port}`,
           "use e.g. 2381",
         );
     },

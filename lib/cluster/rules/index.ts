@@ -5,6 +5,7 @@ import { expressionRules } from "./expressions";
 import { memberRules } from "./members";
 import type { Rule } from "./rule";
 import { sizingRules } from "./sizing";
+import { sshRules } from "./ssh";
 
 /** All rules between several keys. */
 export const RULES: readonly Rule[] = [
@@ -12,6 +13,7 @@ export const RULES: readonly Rule[] = [
   ...etcdRules,
   ...awsNetworkRules,
   ...awsRules,
+  ...sshRules,
   ...sizingRules,
   ...expressionRules,
 ];

@@ -17,7 +17,7 @@ type ClusterEndpoints = Omit<ResolvedEndpoints, "user">;
 export async function fromDefinition(options: EndpointOptions): Promise<ClusterEndpoints> {
   const cluster = await loadCluster(options, "local");
   const { name, target, learners, etcd, tls } = cluster;
-  const where = target === "aws" ? "on AWS" : "on this machine";
+  const where = { aws: "on AWS", local: "on this machine", ssh: "on their machines" }[target];
   return {
     cluster: {
       expectation: {
@@ -53,26 +53,28 @@ export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpo
         })),
         release,
         learners,
-        upCommand: commandFor("up", target === "aws" ? { ...options, target } : options),
+        upCommand: commandFor("up", target === "local" ? options : { ...options, target }),
         memberUsers: memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]),
-        ...(target === "local" && {
+        ...(target !== "aws" && {
           startMembers: `Run \`${commandFor("up", options)}\`, which starts stopped members.`,
         }),
-        ...(defined && {
-          defined: {
-            source: definitionFile(options),
-            members: defined.members.map((member) => ({
-              ...expectedMember(member.name, member.clientUrl, member.peerUrl),
-              // At the end of a deploy to AWS, Terraform reports outdated members itself.
-              ...(target === "aws" && !members.some(({ aws }) => aws?.settings !== undefined)
-                ? {}
-                : { settings: definedSettings(defined, member) }),
-            })),
-            release: defined.etcd.release,
-            learners: defined.learners,
-          },
-          ...raftTiming(defined),
-        }),
+        ...(defined && raftTiming(defined)),
+        // Over SSH, the expectation is the definition. `up --dry-run` compares the settings.
+        ...(defined &&
+          target !== "ssh" && {
+            defined: {
+              source: definitionFile(options),
+              members: defined.members.map((member) => ({
+                ...expectedMember(member.name, member.clientUrl, member.peerUrl),
+                // At the end of a deploy to AWS, Terraform reports outdated members itself.
+                ...(target === "aws" && !members.some(({ aws }) => aws?.settings !== undefined)
+                  ? {}
+                  : { settings: definedSettings(defined, member) }),
+              })),
+              release: defined.etcd.release,
+              learners: defined.learners,
+            },
+          }),
       },
     },
     tls,

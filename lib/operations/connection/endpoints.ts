@@ -22,7 +22,7 @@ export interface EndpointOptions extends DeployedOptions, ClientCertificateOptio
   readonly discoverySrvName?: string | undefined;
   /** One of {@link SOURCES}. */
   readonly from?: string | undefined;
-  /** `ssm`: connect through AWS Session Manager. */
+  /** `ssm` or `ssh`: connect through AWS Session Manager or SSH. */
   readonly via?: string | undefined;
   /** `name` or `name:password`. */
   readonly user?: string | undefined;
@@ -103,7 +103,7 @@ export function splitEndpoints(text: string): string[] {
 /** @throws {UsageError} if the options select several sources of endpoints, or an unknown one */
 function checkConflicts(options: EndpointOptions): void {
   const { endpoints, discoverySrv, discoverySrvName, outputs, from, via, client } = options;
-  if (via !== undefined) oneOf("--via", via, ["ssm"]);
+  if (via !== undefined) oneOf("--via", via, ["ssm", "ssh"]);
   if (from !== undefined) oneOf("--from", from, SOURCES);
   const given = [
     ...(endpoints === undefined ? [] : ["--endpoints"]),

@@ -6,7 +6,7 @@ import { pipeline } from "node:stream";
 import { addressOf } from "../../client";
 import { ExternalError } from "../../errors";
 import { printWarning } from "../../print";
-import type { SsmTunnels } from "../../targets/aws/session-manager/tunnels";
+import type { Tunnels } from "./tunnels";
 
 /** macOS has the shortest limit. */
 const MAX_SOCKET_PATH_BYTES = 103;
@@ -25,7 +25,7 @@ export interface TunnelSockets {
  *
  * @throws {ExternalError} if no tunnel is open
  */
-export function openSockets(endpoints: readonly string[], tunnels: SsmTunnels): TunnelSockets {
+export function openSockets(endpoints: readonly string[], tunnels: Tunnels): TunnelSockets {
   const problems = endpoints.flatMap((endpoint) => {
     const problem = tunnels.noWay(endpoint);
     return problem === undefined ? [] : [{ endpoint, ...problem }];

@@ -1,4 +1,4 @@
-/** Tunnels through AWS Session Manager, for members in a private network. */
+/** Tunnels through AWS Session Manager or SSH, for members in a private network. */
 import { isOutOfReach } from "../../client";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { ExternalError, UsageError } from "../../errors";
@@ -7,22 +7,53 @@ import type { MemberInstance, SsmTunnels } from "../../targets/aws/session-manag
 import { printNotice, printWarning } from "../../print";
 import { status, type AskOptions } from "../../verification";
 
+export type Tunnels = Pick<SsmTunnels, "connectTo" | "noWay" | "close">;
+
 /**
- * Opens tunnels if the option `--via` asks for them, or if the cluster has Session Manager and no member can be reached
- * without it. The caller must close them.
+ * Opens tunnels if the option `--via` asks for them, or if the cluster has Session Manager or SSH, and no member can be
+ * reached directly. The caller must close them.
  */
 export async function tunnelsIfNeeded(
   via: string | undefined,
   outputs: ClusterOutputs | undefined,
   connection: AskOptions,
   signal: AbortSignal,
-): Promise<SsmTunnels | undefined> {
+): Promise<Tunnels | undefined> {
+  if (outputs?.target === "ssh" && via !== "ssm") return sshTunnels(outputs, via !== undefined, signal);
+  if (via === "ssh") throw new UsageError("--via ssh is only for the target ssh", { remedy: "omit --via" });
   if (via !== undefined) return openTunnels(outputs, { signal, isOptional: false });
   if (outputs?.aws?.sessionManager !== true) return undefined;
   const isNeeded = (await status({ ...connection, signal })).every(({ problem }) =>
     isOutOfReach(problem?.kind),
   );
   return isNeeded ? openTunnels(outputs, { signal, isOptional: true }) : undefined;
+}
+
+async function sshTunnels(
+  { members, ssh = {} }: ClusterOutputs,
+  isRequested: boolean,
+  signal: AbortSignal,
+): Promise<Tunnels | undefined> {
+  const { isDirectlyReachable, SshConnection } = await import("../../targets/ssh/connection.js");
+  if (!isRequested) {
+    if ((await Promise.all(members.map(isDirectlyReachable))).includes(true)) return undefined;
+    printNotice("no client port is reachable from here; connecting through SSH");
+  }
+  const connections = new Map(members.map((member) => [member.endpoint, new SshConnection(member, ssh)]));
+  const all = [...connections.values()];
+  const close = (): Promise<void> => Promise.resolve(all.forEach((connection) => connection.close()));
+  try {
+    await SshConnection.openAll(all, signal);
+    await Promise.all(all.map((connection) => connection.openTunnel()));
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return {
+    connectTo: (endpoint) => connections.get(endpoint)?.tunnel,
+    noWay: (endpoint) => connections.get(endpoint)?.tunnelFailure,
+    close,
+  };
 }
 
 interface TunnelOptions {
@@ -56,7 +87,7 @@ export async function openTunnels(
 
 function instancesOf(outputs: ClusterOutputs | undefined): { members: MemberInstance[]; region: string } {
   if (outputs?.aws === undefined)
-    throw new UsageError("--via ssm is only for clusters on AWS, but this cluster runs on this machine", {
+    throw new UsageError("--via ssm is only for clusters on AWS", {
       remedy: "omit --via, or use --target aws",
     });
   const members = outputs.members.flatMap(({ endpoint, aws }) =>

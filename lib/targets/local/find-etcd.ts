@@ -74,7 +74,11 @@ export function preflightMembersOf(cluster: LocalCluster): PreflightMember[] {
   }));
 }
 
-function checkReleaseChange(current: CurrentEtcd | undefined, release: string): void {
+/** @throws UsageError if the members cannot change to this release next */
+export function checkReleaseChange(
+  current: Pick<CurrentEtcd, "dataRelease" | "running"> | undefined,
+  release: string,
+): void {
   if (current === undefined) return;
   const { dataRelease, running } = current;
   if (canDowngrade(dataRelease, release)) {

@@ -1,15 +1,13 @@
 import { existsSync, readFileSync } from "node:fs";
 import type { Machines } from "../../changes/apply";
 import type { ActualMember, Situation, Step } from "../../changes/compare";
-import { NEEDS_ROOT } from "../../changes/membership";
-import { ClusterClient, isAboutUser, settle, type TlsOptions, type UserCredentials } from "../../client";
+import { askMembers, type KnownMembers } from "../../changes/membership";
+import type { TlsOptions, UserCredentials } from "../../client";
 import { quorum, type LocalCluster, type Member } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
 import { namedSettings } from "../../cluster/settings/named";
-import { ExternalError } from "../../errors";
 import { renderEnvFile } from "../../rendering/env-file";
 import type { ListedMember } from "../../verification";
-import { getStatus, listMembers } from "../../verification/probes/member-status";
 import type { FoundEtcd } from "./binary/etcd-source";
 import {
   readClusterRecord,
@@ -33,16 +31,6 @@ interface LocalMachinesOptions {
   readonly onLine: (line: string) => void;
 }
 
-/** Healthy members on a busy machine have taken more than 2 s to respond. */
-const STATUS_TIMEOUT_MS = 5000;
-
-interface KnownMembers {
-  readonly leaderId: string | undefined;
-  /** Number of members that have this leader, including itself. */
-  readonly followers: number;
-  readonly listed: readonly ListedMember[];
-}
-
 /** The members of a local cluster, which are processes on this machine. */
 export class LocalMachines implements Machines {
   readonly connection: Machines["connection"];
@@ -61,7 +49,8 @@ export class LocalMachines implements Machines {
     const endpoints = [...records.values()].flatMap((state) =>
       state.kind === "running" ? [state.record.clientUrl] : [],
     );
-    const situation = this.situationOf(records, await this.askMembers(endpoints));
+    const unknown = { leaderId: undefined, followers: 0, listed: this.savedMembers() };
+    const situation = this.situationOf(records, (await askMembers(endpoints, this.connection)) ?? unknown);
     if (situation.hasQuorum) this.rememberMembers(situation.listed);
     return situation;
   }
@@ -105,27 +94,6 @@ export class LocalMachines implements Machines {
         ({ member, trust }) => trust !== "" && !keepsTrust(trust, trustOf(cluster.tls, member) ?? trust),
       ),
     };
-  }
-
-  /** The leader and the member list, as far as members respond. */
-  private async askMembers(endpoints: readonly string[]): Promise<KnownMembers> {
-    const unknown = { leaderId: undefined, followers: 0, listed: this.savedMembers() };
-    if (endpoints.length === 0) return unknown;
-    const { tls, user } = this.connection;
-    const client = ClusterClient.open({ endpoints, tls, user, callTimeoutMs: STATUS_TIMEOUT_MS });
-    try {
-      const answers = await Promise.all(client.all.map((member) => settle(getStatus(member))));
-      const denied = answers.find((answer) => !answer.ok && isAboutUser(answer.problem.kind));
-      if (denied?.ok === false) throw new ExternalError(denied.problem.message, { remedy: NEEDS_ROOT });
-      const leaders = answers.map((answer) => (answer.ok ? answer.value.leaderId : undefined));
-      const leaderId = leaders.find((id) => id !== undefined);
-      if (leaderId === undefined) return unknown;
-      const first = client.all[leaders.indexOf(leaderId)];
-      const { value } = await client.hedged(listMembers, { first });
-      return { leaderId, followers: leaders.filter((id) => id === leaderId).length, listed: value };
-    } finally {
-      client.close();
-    }
   }
 
   private savedMembers(): readonly ListedMember[] {
@@ -269,7 +237,7 @@ const ofProcess = ({
   "CA certificates": trust,
 });
 
-export function operatorTls({ tls }: LocalCluster): TlsOptions | undefined {
+export function operatorTls({ tls }: Pick<LocalCluster, "tls">): TlsOptions | undefined {
   if (tls === undefined) return undefined;
   const { caFile, certFile, keyFile } = tls.operator;
   if (![caFile, certFile, keyFile].every((file) => existsSync(file))) return undefined;

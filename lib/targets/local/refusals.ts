@@ -24,7 +24,7 @@ export function refuseDataLoss(cluster: LocalCluster, situation: Situation): voi
     otherToken(cluster, situation) ??
     otherScheme(situation) ??
     unannouncedPorts(situation) ??
-    smallQuota(cluster, situation) ??
+    smallQuota(cluster, databaseSizes(cluster.name, situation)) ??
     copiedData(cluster.name, situation) ??
     lostData(cluster.name, situation);
   if (problem !== undefined) throw problem;
@@ -45,7 +45,7 @@ const isRestored = ({ wanted, actual }: Pick<Situation, "wanted" | "actual">): b
   wanted.every(({ name }) => actual.some((one) => one.name === name && one.data === "kept"));
 
 /** The members could not connect to each other during the change. */
-function otherScheme({ wanted, listed }: Situation): UsageError | undefined {
+export function otherScheme({ wanted, listed }: Situation): UsageError | undefined {
   const schemes = (urls: readonly string[]): Set<string> => new Set(urls.map((url) => new URL(url).protocol));
   const old = schemes(listed.flatMap(({ peerUrls }) => peerUrls));
   const isSame = [...schemes(wanted.map(({ peerUrl }) => peerUrl))].every((scheme) => old.has(scheme));
@@ -82,17 +82,26 @@ function unannouncedPorts({
 /** The file of a database can be larger than its pages by this much: `AllocSize` in https://github.com/etcd-io/bbolt. */
 const PREALLOCATED_BYTES = 16 * 2 ** 20;
 
+interface DatabaseSize {
+  readonly name: string;
+  readonly bytes: number;
+}
+
+const databaseSizes = (clusterName: string, { actual }: Situation): DatabaseSize[] =>
+  actual.map(({ name }) => {
+    const file = join(memberFolder(stateDirOf(clusterName), name).dataDir, "member", "snap", "db");
+    return { name, bytes: statSync(file, { throwIfNoEntry: false })?.size ?? 0 };
+  });
+
 /** etcd would reject all writes. It compares the size of all pages, including free ones. */
-function smallQuota(
-  { name: clusterName, etcd }: LocalCluster,
-  { actual }: Situation,
+export function smallQuota(
+  { etcd }: Pick<LocalCluster, "etcd">,
+  sizes: readonly DatabaseSize[],
 ): UsageError | undefined {
   const { quotaBackendBytes = 0 } = etcd.settings;
-  const sizes = actual.map(({ name }) => {
-    const file = join(memberFolder(stateDirOf(clusterName), name).dataDir, "member", "snap", "db");
-    return { name, bytes: (statSync(file, { throwIfNoEntry: false })?.size ?? 0) - PREALLOCATED_BYTES };
-  });
-  const largest = sizes.find(({ bytes }) => quotaBackendBytes > 0 && bytes >= quotaBackendBytes);
+  const largest = sizes.find(
+    ({ bytes }) => quotaBackendBytes > 0 && bytes - PREALLOCATED_BYTES >= quotaBackendBytes,
+  );
   if (largest === undefined) return undefined;
   return new UsageError(
     `etcd.settings.quotaBackendBytes is ${formatSize(quotaBackendBytes)}, but the database of ${largest.name} is larger: etcd would reject all writes`,

@@ -34,7 +34,12 @@ export function withAbsoluteTls(cluster: LocalCluster): LocalCluster {
  */
 export function trustOf(tls: Tls | undefined, memberName: string): string | undefined {
   if (tls === undefined) return "";
-  const files = [tls.client, tls.peer].map((plane) => readPemFile(tlsFilesOf(plane, memberName).caFile));
+  return trustInFiles([tls.client, tls.peer].map((plane) => tlsFilesOf(plane, memberName).caFile));
+}
+
+/** Like {@link trustOf}, for the CA files of clients and of peers. */
+export function trustInFiles(caFiles: readonly string[]): string | undefined {
+  const files = caFiles.map((file) => readPemFile(file));
   if (!files.every(isPemFile)) return undefined;
   return files
     .map(({ content }) =>

@@ -49,6 +49,10 @@ const DAMAGED: Advice = {
     'Otherwise restore a snapshot: see "Restore a local cluster" in docs/local.md of cdktf-etcd',
 };
 
+/** Whether etcd's last errors have no other explanation than damaged data. */
+export const isDamagedData = (errors: readonly string[]): boolean =>
+  [...ADVICE, DAMAGED].find(({ pattern }) => errors.some((line) => pattern.test(line))) === DAMAGED;
+
 function moveAway({ dataDir }: MemberFolder, suffix: string): string {
   const path = relative("", dataDir);
   return `move its data away and run the same command again; the member then gets the data of the others:\n  mv ${path} ${path}-${suffix}`;

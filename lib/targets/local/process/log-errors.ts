@@ -6,9 +6,11 @@ const MAX_LINE_LENGTH = 400;
 
 /** Returns the errors in etcd's log after `offset`, or else its last lines. */
 export function lastErrors(logFile: string, offset = 0): string[] {
-  const lines = readTail(logFile, offset)
-    .split("\n")
-    .filter((line) => line.trim() !== "");
+  return errorsIn(readTail(logFile, offset));
+}
+
+export function errorsIn(log: string): string[] {
+  const lines = log.split("\n").filter((line) => line.trim() !== "");
   const reasons = lines.map(reasonIn).filter((reason) => reason !== undefined);
   const chosen =
     reasons.length > 0 ? [...new Set(reasons)] : lines.map((line) => messageIn(parseEntry(line)) ?? line);

@@ -1,0 +1,232 @@
+import { spawn, type ChildProcessWithoutNullStreams as Child } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { connect, createServer, type AddressInfo, type Server } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pipeline } from "node:stream";
+import type { SshLogin, SshMachine } from "../../cluster/cluster";
+import { CLIENT_PORT } from "../../cluster/members";
+import { ExternalError } from "../../errors";
+import { findOnPath } from "../../run-program";
+import type { Address, NoWay } from "../../verification";
+
+/** Everything else comes from the user's configuration. A connection counts as lost after 20 s without a response. */
+const MASTER_OPTIONS = [
+  "ControlMaster=yes",
+  "ControlPersist=no",
+  "ConnectTimeout=15",
+  "ServerAliveInterval=5",
+  "ServerAliveCountMax=4",
+  "ClearAllForwardings=yes",
+  "ForwardAgent=no",
+  "RemoteCommand=none",
+  "LogLevel=INFO",
+];
+
+/** Ends with its input, so that the connection is closed even if this process is killed. */
+const MASTER_COMMAND = "sh -c 'echo; echo @user $(id -u); exec cat >/dev/null'";
+
+/** Leaves room for the names of sockets: on macOS, their paths have at most 103 bytes. */
+const MAX_TMPDIR_LENGTH = 60;
+
+const asOptions = (options: readonly string[]): string[] => options.flatMap((option) => ["-o", option]);
+
+/** One connection of the user's `ssh` to a machine. All commands and the tunnel share it. */
+export class SshConnection {
+  isRoot = false;
+  /** Why there is no connection. */
+  failure: NoWay | undefined;
+  /** Local address that leads to the client port, after {@link openTunnel}. */
+  tunnel: Address | undefined;
+  private readonly folder = mkdtempSync(
+    join(tmpdir().length > MAX_TMPDIR_LENGTH ? "/tmp" : tmpdir(), "etcd-ssh-"),
+  );
+  private master: Child | undefined;
+  private server: Server | undefined;
+  private errors = "";
+
+  constructor(
+    readonly machine: SshMachine,
+    private readonly login: SshLogin,
+  ) {}
+
+  /** Arguments of `ssh` that select the machine. */
+  private get destination(): string[] {
+    const { user, port } = this.login;
+    const host = this.machine.sshHost ?? this.machine.address;
+    return [
+      ...(port === undefined ? [] : ["-p", String(port)]),
+      user === undefined ? host : `${user}@${host}`,
+    ];
+  }
+
+  /** The command that logs in, for advice. */
+  get command(): string {
+    return ["ssh", ...this.destination].join(" ");
+  }
+
+  /**
+   * Connects to all machines at once. On a terminal, `ssh` then asks for host keys and passwords, one machine at a time.
+   * Connections that cannot be opened have a {@link failure}. The caller must close all of them.
+   */
+  static async openAll(connections: readonly SshConnection[], signal: AbortSignal): Promise<void> {
+    if (findOnPath("ssh").length === 0)
+      throw new ExternalError("ssh not found in PATH", { remedy: "install the OpenSSH client" });
+    await Promise.all(connections.map((connection) => connection.open(false, signal)));
+    for (const connection of connections) {
+      const canAsk = /Permission denied|Host key verification failed/.test(connection.errors);
+      if (connection.failure !== undefined && canAsk && process.stdin.isTTY)
+        await connection.open(true, signal);
+    }
+  }
+
+  private async open(mayAsk: boolean, signal: AbortSignal): Promise<void> {
+    const { hostKey } = this.machine;
+    const knownHosts = join(this.folder, "known_hosts");
+    if (hostKey !== undefined) writeFileSync(knownHosts, `member ${hostKey}\n`);
+    const options = asOptions([
+      ...MASTER_OPTIONS,
+      `BatchMode=${mayAsk ? "no" : "yes"}`,
+      `StrictHostKeyChecking=${mayAsk && hostKey === undefined ? "ask" : "yes"}`,
+      ...(hostKey === undefined
+        ? []
+        : ["HostKeyAlias=member", `UserKnownHostsFile="${knownHosts}"`, "GlobalKnownHostsFile=/dev/null"]),
+    ]);
+    this.errors = "";
+    // Detached, it has no terminal, on which the `ssh` for a jump host would ask despite BatchMode.
+    const args = [
+      "-T",
+      "-S",
+      this.socket,
+      ...options,
+      ...this.destination.toSpliced(-1, 0, "--"),
+      MASTER_COMMAND,
+    ];
+    const master = (this.master = spawn("ssh", args, { detached: !mayAsk }));
+    master.stderr
+      .setEncoding("utf8")
+      .on("data", (text: string) => (this.errors = (this.errors + text).slice(-8000)));
+    const user = await untilPrinted(master, /^@user (\d+)\n/m, signal);
+    this.failure = user === undefined ? this.explain() : undefined;
+    this.isRoot = user?.[1] === "0";
+    master.once("exit", () => (this.failure ??= LOST));
+  }
+
+  private get socket(): string {
+    return join(this.folder, "control");
+  }
+
+  /** Starts a command in the login shell. It exits with 255 if the connection is lost. */
+  spawn(command: string): Child {
+    return this.client([], [command]);
+  }
+
+  private client(options: readonly string[], command: readonly string[] = []): Child {
+    // Without its master, `ssh` would open a connection of its own.
+    const shared = ["-F", "/dev/null", "-T", "-S", this.socket, "-o", "ProxyCommand=false"];
+    const child = spawn("ssh", [...shared, ...options, "--", this.machine.address, ...command], {
+      detached: true,
+    });
+    // The exit code says why the command has not read its input.
+    child.stdin.on("error", () => undefined);
+    return child;
+  }
+
+  /** `ssh` cannot choose a free port, so it listens on a Unix socket. */
+  async openTunnel(): Promise<void> {
+    if (this.server !== undefined) return;
+    const file = join(this.folder, "client");
+    const server = (this.server = createServer({ noDelay: true }, (near) => {
+      const far = connect(file);
+      pipeline(near, far, () => undefined);
+      pipeline(far, near, () => undefined);
+    }).listen(0, "127.0.0.1"));
+    await once(server, "listening");
+    await once(
+      this.client(["-O", "forward", "-L", `${file}:${this.machine.address}:${CLIENT_PORT}`]),
+      "exit",
+    );
+    this.tunnel = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
+  }
+
+  /** Why the tunnel does not lead to etcd, as far as `ssh` has reported it. */
+  get tunnelFailure(): NoWay | undefined {
+    if (this.failure !== undefined) return this.failure;
+    const reason = [...this.errors.matchAll(/open failed: (.*)/g)].at(-1)?.[1] ?? "";
+    if (reason.includes("prohibited"))
+      return {
+        message: `port ${CLIENT_PORT} is not reachable from here, and sshd does not allow tunnels`,
+        remedy: "open the port for this computer, or set AllowTcpForwarding local in sshd_config",
+      };
+    if (!reason.includes("refused")) return undefined;
+    const remedy = `run \`cdktf-etcd up\`, or see \`${this.command} sudo journalctl -u etcd\``;
+    return { kind: "refused", message: "connection refused", remedy };
+  }
+
+  close(): void {
+    this.server?.close();
+    this.master?.kill();
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  private explain(): NoWay {
+    const { errors, command, machine } = this;
+    const accept = `run \`${command}\`, and compare the fingerprint`;
+    if (/Host key for member has changed|host key is known for member /.test(errors))
+      return {
+        message: "its host key differs from hostKey",
+        remedy: "if the machine was replaced, update hostKey",
+      };
+    if (errors.includes("IDENTIFICATION HAS CHANGED")) {
+      const host = /Host key for ([\w.:[\]-]+) has changed/.exec(errors)?.[1] ?? machine.address;
+      const remedy = `if the machine was replaced, run \`ssh-keygen -R '${host}'\`; then ${accept}`;
+      return { message: "its host key has changed", remedy };
+    }
+    if (errors.includes("Host key verification failed"))
+      return { message: "its host key is unknown", remedy: accept };
+    const lines = errors.split(/[\r\n]+/).filter((line) => line !== "");
+    const reason =
+      lines.findLast((line) => /^ssh:|denied|open failed/.test(line)) ?? lines.at(-1) ?? "no shell";
+    return reason.includes("denied")
+      ? { message: `login denied: ${reason}`, remedy: `check ssh.user and your key with \`${command}\`` }
+      : {
+          message: `not reachable: ${reason.split(": ").at(-1)}`,
+          remedy: `check \`${command}\`; if the machine is gone, give the member another address`,
+        };
+  }
+}
+
+export const LOST = { message: "the SSH connection was lost", remedy: "run the same command again" } as const;
+
+/** @returns undefined if the program ends before it prints this */
+export function untilPrinted(
+  child: Child,
+  pattern: RegExp,
+  signal: AbortSignal,
+): Promise<string[] | undefined> {
+  let text = "";
+  const printed = new Promise<string[]>((resolve) =>
+    child.stdout.setEncoding("utf8").on("data", (part: string) => {
+      const match = pattern.exec((text += part));
+      if (match !== null) resolve(match);
+    }),
+  );
+  return Promise.race([printed, once(child, "close", { signal }).then(() => undefined)]);
+}
+
+/** Longer than a round trip to any continent. A wrong result only costs the detour through SSH. */
+const DIRECT_TIMEOUT_MS = 1000;
+
+/** Whether this computer can connect to the client port without SSH. */
+export async function isDirectlyReachable({ address }: Pick<SshMachine, "address">): Promise<boolean> {
+  const socket = connect(CLIENT_PORT, address);
+  try {
+    await once(socket, "connect", { signal: AbortSignal.timeout(DIRECT_TIMEOUT_MS) });
+    return true;
+  } catch {
+    return false;
+  } finally {
+    socket.destroy();
+  }
+}

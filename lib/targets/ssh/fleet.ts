@@ -1,0 +1,226 @@
+import { randomUUID } from "node:crypto";
+import { setMaxListeners } from "node:events";
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { dirname } from "node:path";
+import * as z from "zod";
+import { runName } from "../../changes/lock";
+import type { SshCluster, SshMachine } from "../../cluster/cluster";
+import { HOST_KEY, SSH_HOST } from "../../cluster/definition";
+import { ExternalError } from "../../errors";
+import { makePrivateFolder } from "../../private-folder";
+import { MACHINE } from "../../rendering/machine-layout";
+import { replaceFile } from "../../replace-file";
+import type { StepOptions } from "../target";
+import { SshConnection } from "./connection";
+import { HOLD_SECONDS, Host, type Facts } from "./host";
+import { installedPaths, parseInstalled, tlsSources, type Installed } from "./installation";
+import { sudoPassword } from "./sudo-password";
+import { localRecordFile } from "./target";
+
+/**
+ * Marks a machine as part of a cluster, and has what `up` needs while etcd is stopped. Every machine has a copy, so
+ * that any computer with the definition and `pki/` can change the cluster.
+ */
+const recordSchema = z.object({
+  name: z.string(),
+  /** Distinguishes clusters of the same name. */
+  id: z.string(),
+  /** Grows with each change. */
+  serial: z.number(),
+  /** Including those that are about to join or leave. */
+  machines: z.array(
+    z.object({
+      name: z.string(),
+      address: z.ipv4(),
+      sshHost: z.string().regex(SSH_HOST).optional(),
+      hostKey: z.string().regex(HOST_KEY).optional(),
+    }),
+  ),
+  /** etcd's member list; empty until the members have formed the cluster. */
+  members: z
+    .array(
+      z.object({
+        id: z.string(),
+        name: z.string(),
+        peerUrls: z.array(z.url()).readonly(),
+        clientUrls: z.array(z.string()).readonly(),
+        isLearner: z.boolean(),
+      }),
+    )
+    .readonly(),
+});
+type ClusterRecord = z.infer<typeof recordSchema>;
+
+function parseRecord(text = ""): ClusterRecord | undefined {
+  try {
+    return recordSchema.parse(JSON.parse(text));
+  } catch {
+    return undefined;
+  }
+}
+
+interface FleetOptions extends StepOptions {
+  /** Do not lock the machines, because nothing will be changed. @default false */
+  readonly dryRun?: boolean | undefined;
+}
+
+/** The machines of a cluster: those in the definition, and former ones that still have a member. */
+export class Fleet {
+  readonly wanted: Host[] = [];
+  former: Host[] = [];
+  record: ClusterRecord;
+  private readonly connections: SshConnection[] = [];
+  private readonly facts = new Map<Host, Facts>();
+
+  private constructor(
+    readonly cluster: SshCluster,
+    private readonly options: FleetOptions,
+  ) {
+    this.record = { name: cluster.name, id: randomUUID(), serial: 0, machines: [], members: [] };
+  }
+
+  /**
+   * Connects to the machines, and locks them until `use` has settled. Hosts that cannot be used have a `failure`.
+   *
+   * @throws {ExternalError} if another run has the lock
+   */
+  static async with<T>(
+    cluster: SshCluster,
+    options: FleetOptions,
+    use: (fleet: Fleet) => Promise<T>,
+  ): Promise<T> {
+    setMaxListeners(0, options.signal);
+    const fleet = new Fleet(cluster, options);
+    try {
+      fleet.wanted.push(...(await fleet.connect(cluster.members)));
+      const file = localRecordFile(cluster.name);
+      // The copy on this computer is for the case that all machines in the definition are new or empty.
+      const local = existsSync(file) ? parseRecord(readFileSync(file, "utf8")) : undefined;
+      fleet.record = fleet.latestRecord(local?.id) ?? local ?? fleet.record;
+      const isFormer = ({ address }: SshMachine): boolean =>
+        !cluster.members.some((one) => one.address === address);
+      fleet.former = await fleet.connect(fleet.record.machines.filter(isFormer));
+      return await use(fleet);
+    } finally {
+      for (const connection of fleet.connections) connection.close();
+    }
+  }
+
+  get hosts(): Host[] {
+    return [...this.wanted, ...this.former];
+  }
+
+  /** The hosts that can be used, and on which this cluster is installed. */
+  get own(): Host[] {
+    return this.hosts.filter((host) => this.recordOn(host)?.id === this.record.id);
+  }
+
+  recordOn(host: Host): ClusterRecord | undefined {
+    return parseRecord(this.facts.get(host)?.["record"]);
+  }
+
+  /** As of the last {@link inspect}. Nothing is installed on machines that do not belong to the cluster. */
+  installedOn(host: Host): Installed {
+    return parseInstalled(this.recordOn(host)?.id === this.record.id ? this.facts.get(host)! : {});
+  }
+
+  async inspect(hosts: readonly Host[] = this.own): Promise<void> {
+    const tls = tlsSources(this.cluster, "").map(([name]) => `${MACHINE.tlsFolder}/${name}`);
+    const call = ["inspect", ...installedPaths(this.cluster), ...tls];
+    await Promise.all(hosts.map(async (host) => this.facts.set(host, await host.run([call]))));
+  }
+
+  /** Writes the record where it differs. This makes the machines in the definition part of the cluster. */
+  async save(members = this.record.members): Promise<void> {
+    const machines = this.hosts.map(({ machine }) => machine);
+    const record = recordSchema.parse({ ...this.record, machines, members });
+    if (JSON.stringify(record) !== JSON.stringify(this.record)) record.serial += 1;
+    this.record = record;
+    const text = JSON.stringify(record, undefined, 2);
+    const file = localRecordFile(record.name);
+    makePrivateFolder(dirname(file));
+    replaceFile(file, text);
+    await Promise.all(
+      [...new Set([...this.wanted, ...this.own])].map(async (host) => {
+        if (this.facts.get(host)?.["record"] === text) return;
+        await host.change(["put", MACHINE.recordFile, "0644", text]);
+        this.facts.set(host, { ...this.facts.get(host), record: text });
+      }),
+    );
+  }
+
+  /** Stops a member, so that it stays stopped after a reboot. */
+  async stop(host: Host): Promise<void> {
+    await host.change(["stop_units", "etcd.service"]);
+  }
+
+  /** Removes what `up` has installed. */
+  async uninstall(host: Host, data: "delete_data" | "set_data_aside"): Promise<void> {
+    await this.stop(host);
+    await host.change([data], ["uninstall", ...installedPaths(this.cluster)]);
+    this.facts.delete(host);
+  }
+
+  /** Lets the next `up` create an empty cluster. */
+  forget(): void {
+    rmSync(localRecordFile(this.cluster.name), { force: true });
+  }
+
+  private async connect(machines: readonly SshMachine[]): Promise<Host[]> {
+    const { signal, dryRun = false } = this.options;
+    const hosts = machines.map((machine) => {
+      const { name, address } = machine;
+      const label = this.wanted.some((host) => host.label === name) ? `${name} (${address})` : name;
+      return new Host(label, new SshConnection(machine, this.cluster.ssh), signal);
+    });
+    const connections = hosts.map(({ connection }) => connection);
+    this.connections.push(...connections);
+    await SshConnection.openAll(connections, signal);
+    await Promise.all(hosts.map((host) => host.becomeRoot(() => sudoPassword(signal))));
+    const usable = hosts.filter(({ failure }) => failure === undefined);
+    if (!dryRun) {
+      // Of two runs, the one that gets the first machine gets all.
+      const [first, ...others] = usable.toSorted((a, b) =>
+        a.machine.address.localeCompare(b.machine.address),
+      );
+      if (first !== undefined) await this.lock(first);
+      await Promise.all(others.map((host) => this.lock(host)));
+    }
+    await this.inspect(usable);
+    return hosts;
+  }
+
+  /** The lock is on the machines, so that it also works without a quorum. */
+  private async lock(host: Host, waitSeconds = 2): Promise<void> {
+    try {
+      host.lock = await host.hold(["lock", waitSeconds, RUN_NAME]);
+    } catch (error) {
+      if (!(error instanceof ExternalError && error.message.includes(": locked by "))) throw error;
+      if (error.message.includes(RUN_NAME) && waitSeconds > HOLD_SECONDS)
+        throw new ExternalError(`${host.label}: another member has the same machine`, {
+          remedy:
+            "give each member a machine of its own; to change a member's address, first move it to another one",
+        });
+      if (waitSeconds > HOLD_SECONDS)
+        throw new ExternalError(error.message, {
+          remedy: "wait until that run has finished, then run the same command again",
+        });
+      this.options.onLine(`${error.message}; checking whether that run has ended`);
+      await this.lock(host, HOLD_SECONDS + 5);
+    }
+  }
+
+  /** If machines belong to different clusters of this name, the one with the most machines is meant. */
+  private latestRecord(knownId: string | undefined): ClusterRecord | undefined {
+    const records = this.wanted
+      .flatMap((host) => this.recordOn(host) ?? [])
+      .filter(({ name }) => name === this.cluster.name);
+    const count = ({ id }: ClusterRecord): number => records.filter((one) => one.id === id).length;
+    const isKnown = ({ id }: ClusterRecord): number => Number(id === knownId);
+    return records.toSorted(
+      (a, b) => isKnown(b) - isKnown(a) || count(b) - count(a) || b.serial - a.serial,
+    )[0];
+  }
+}
+
+const RUN_NAME = runName();

@@ -1,0 +1,153 @@
+import type { ChildProcessWithoutNullStreams as Child } from "node:child_process";
+import { once } from "node:events";
+import { createReadStream } from "node:fs";
+import { text } from "node:stream/consumers";
+import type { SshMachine } from "../../cluster/cluster";
+import { ExternalError } from "../../errors";
+import { renderTemplate } from "../../rendering/template";
+import type { NoWay } from "../../verification";
+import { LOST, untilPrinted, type SshConnection } from "./connection";
+
+/** A function of `templates/scripts/ssh-machine.bash.hbs`, and its arguments. */
+export type Call = readonly (string | number)[];
+
+/** What the functions have reported with `fact`. */
+export type Facts = Readonly<Partial<Record<string, string>>>;
+
+/** How long the lock of a run that has lost its connection blocks the next one. */
+export const HOLD_SECONDS = 30;
+const HEARTBEAT_MS = 5000;
+const SSH_FAILED = 255;
+
+/** A function that runs on a machine until it is released. */
+export interface Held {
+  readonly isHeld: () => boolean;
+  readonly release: () => Promise<void>;
+}
+
+/** Runs commands as root on a machine. */
+export class Host {
+  /** If set, commands only run while it is held. */
+  lock: Held | undefined;
+  private sudoFailure: NoWay | undefined;
+  private password: string | undefined;
+
+  /** @param label the member's name, with the address if another machine has taken over that name */
+  constructor(
+    readonly label: string,
+    readonly connection: SshConnection,
+    private readonly signal: AbortSignal,
+  ) {}
+
+  get machine(): SshMachine {
+    return this.connection.machine;
+  }
+
+  /** Why commands cannot run. */
+  get failure(): NoWay | undefined {
+    return this.connection.failure ?? this.sudoFailure;
+  }
+
+  /** @param askPassword resolves with undefined if there is no terminal */
+  async becomeRoot(askPassword: () => Promise<string | undefined>): Promise<void> {
+    if (this.failure !== undefined || this.connection.isRoot) return;
+    const attempt = (): ReturnType<Host["result"]> => {
+      const child = this.shell();
+      child.stdin.end();
+      return this.result(child);
+    };
+    let { code, stderr } = await attempt();
+    if (code !== 0 && /(password|authentication) is required/.test(stderr)) {
+      this.password = await askPassword();
+      if (this.password !== undefined) ({ code, stderr } = await attempt());
+    }
+    if (code === 0) return;
+    const reason = lastLine(stderr).replace(/^sudo: /, "");
+    const onTerminal = reason.includes("is required") ? "run this on a terminal, " : "";
+    this.sudoFailure = {
+      message: `cannot use sudo: ${reason}`,
+      remedy: `${onTerminal}let the user run all commands with sudo and NOPASSWD, or set ssh.user: root`,
+    };
+  }
+
+  /**
+   * @param inputFile local file for the standard input of the calls
+   * @throws {ExternalError} if a call fails, or the connection is lost
+   */
+  async run(calls: readonly Call[], inputFile?: string): Promise<Facts> {
+    const child = this.start(calls);
+    if (inputFile === undefined) child.stdin.end();
+    else
+      createReadStream(inputFile)
+        .on("error", () => child.kill())
+        .pipe(child.stdin);
+    const { code, stdout, stderr } = await this.result(child);
+    if (code !== 0) throw this.error(code, stderr);
+    const facts = [...stdout.matchAll(/^@(\w+) (.*)$/gm)];
+    return Object.fromEntries(facts.map(([, name = "", value = ""]) => [name, value.replaceAll("\v", "\n")]));
+  }
+
+  /** Like {@link run}, for calls that must not be cut short. */
+  change(...calls: readonly Call[]): Promise<Facts> {
+    return this.run([["begin"], ...calls]);
+  }
+
+  /** Starts a function that ends with `hold`. */
+  async hold(call: Call): Promise<Held> {
+    const child = this.start([call]);
+    const stderr = text(child.stderr);
+    if ((await untilPrinted(child, /^@ready/m, this.signal)) === undefined)
+      throw this.error(child.exitCode, await stderr);
+    const heartbeat = setInterval(() => child.stdin.write("\n"), HEARTBEAT_MS).unref();
+    const ended = stderr.then(() => clearInterval(heartbeat));
+    return {
+      isHeld: () => child.exitCode === null && child.signalCode === null,
+      release: () => {
+        child.stdin.end();
+        return ended;
+      },
+    };
+  }
+
+  private start(calls: readonly Call[]): Child {
+    this.signal.throwIfAborted();
+    if (this.lock?.isHeld() === false) throw this.error(SSH_FAILED, "");
+    const quote = (word: string | number): string => `'${String(word).replaceAll("'", "'\\''")}'`;
+    const functions = renderTemplate("scripts/ssh-machine.bash", { holdSeconds: HOLD_SECONDS });
+    const child = this.shell();
+    // Bash runs nothing before it has read the closing brace, and leaves the input after it to the calls.
+    child.stdin.write(
+      `{\n${functions}\n${calls.map((call) => call.map(quote).join(" ")).join("\n")}\nexit\n}\n`,
+    );
+    return child;
+  }
+
+  /** With `-k`, sudo always reads the password, so that it never reaches the shell. */
+  private shell(): Child {
+    const { connection, password } = this;
+    if (connection.isRoot) return connection.spawn("bash -s");
+    const child = connection.spawn(
+      `env LC_ALL=C sudo -k ${password === undefined ? "-n" : "-S -p ''"} bash -s`,
+    );
+    if (password !== undefined) child.stdin.write(`${password}\n`);
+    return child;
+  }
+
+  private async result(child: Child): Promise<{ code: number | null; stdout: string; stderr: string }> {
+    const closed = once(child, "close", { signal: this.signal });
+    const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr), closed]);
+    return { code: child.exitCode, stdout, stderr };
+  }
+
+  private error(code: number | null, stderr: string): ExternalError {
+    if (code === SSH_FAILED || code === null)
+      return new ExternalError(`${this.label}: ${LOST.message}`, LOST);
+    return new ExternalError(`${this.label}: ${lastLine(stderr) || `exit code ${code}`}`, {
+      remedy: "fix the cause on this machine, then run the same command again",
+    });
+  }
+}
+
+/** tar ends with a line that does not name the cause. */
+const lastLine = (output: string): string =>
+  output.split(/[\r\n]+/).findLast((line) => line !== "" && !line.startsWith("tar: Exiting")) ?? "";

@@ -1,0 +1,189 @@
+/** What should be on a member's machine, and what is there. */
+import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import type { ActualMember } from "../../changes/compare";
+import type { Architecture, Member, SshCluster } from "../../cluster/cluster";
+import { parseRelease } from "../../cluster/etcd-release";
+import { pkiLayout } from "../../cluster/pki-layout";
+import { namedSettings } from "../../cluster/settings/named";
+import { MACHINE } from "../../rendering/machine-layout";
+import { renderSshFiles, type MachineFile } from "../../rendering/user-data";
+import { parseEnvFile } from "../local/process/env-file";
+import { trustInFiles } from "../local/tls-paths";
+import type { Call, Facts } from "./host";
+
+const UNIT_FILE = "/etc/systemd/system/etcd.service";
+
+const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
+
+/** What is installed on a machine. */
+export interface Installed extends Pick<ActualMember, "isRunning" | "data" | "settings"> {
+  readonly variables: ReadonlyMap<string, string>;
+  /** Release and checksum of the tarball. */
+  readonly build: string | undefined;
+  /** The release that was last ready with the data. */
+  readonly dataRelease: string | undefined;
+  readonly databaseBytes: number;
+  readonly trust: string | undefined;
+  readonly isEnabled: boolean;
+  /** Output of `sha256sum`. */
+  readonly checksums: string;
+}
+
+/** @param facts those of `inspect` */
+export function parseInstalled(facts: Facts): Installed {
+  const {
+    unit = "",
+    env = "",
+    files = "",
+    logs = "0",
+    databaseBytes = "",
+    started,
+    release,
+    binary,
+    trust,
+  } = facts;
+  const variables = variablesIn(env);
+  const build = binary === undefined ? undefined : release;
+  const unitChecksum = files.split("\n").find((line) => line.endsWith(UNIT_FILE));
+  const [dataRelease = ""] = (started ?? "").split(" ");
+  return {
+    isRunning: /^MainPID=[1-9]/m.test(unit),
+    isEnabled: /^UnitFileState=enabled$/m.test(unit),
+    data: logs !== "0" ? "kept" : started === undefined ? "none" : "lost",
+    settings: settingsOf(variables, build, trust, unitChecksum),
+    variables,
+    build,
+    dataRelease: parseRelease(dataRelease) && dataRelease,
+    databaseBytes: Number(databaseBytes),
+    trust,
+    checksums: files,
+  };
+}
+
+/** A line that was edited by hand must not hide the others. */
+function variablesIn(env: string): Map<string, string> {
+  return new Map(
+    env.split("\n").flatMap((line) => {
+      try {
+        return [...parseEnvFile(line, MACHINE.envFile)];
+      } catch {
+        return [];
+      }
+    }),
+  );
+}
+
+/** What a member has to be restarted for. */
+function settingsOf(
+  variables: ReadonlyMap<string, string>,
+  build = "none none",
+  trust = "none",
+  unitChecksum = "none",
+): Record<string, string> {
+  const [release = "", checksum = ""] = build.split(" ");
+  return {
+    name: variables.get("ETCD_NAME") ?? "none",
+    "client URL": variables.get("ETCD_LISTEN_CLIENT_URLS") ?? "none",
+    ...namedSettings(variables),
+    "etcd.release": release,
+    "etcd binary": checksum.slice(0, 8),
+    "CA certificates": trust,
+    "etcd.service": unitChecksum.slice(0, 8),
+  };
+}
+
+/** Local files of the certificates that `pki` manages, by their names on the machine. */
+export function tlsSources({ name, tls }: SshCluster, memberName: string): [string, string][] {
+  if (tls?.pkiFolder === undefined) return [];
+  const { clientCa, peerCa, server, peer } = pkiLayout(name);
+  return Object.entries({
+    "client-ca.crt": clientCa.certFile,
+    "peer-ca.crt": peerCa.certFile,
+    "server.crt": server(memberName).certFile,
+    "server.key": server(memberName).keyFile,
+    "peer.crt": peer(memberName).certFile,
+    "peer.key": peer(memberName).keyFile,
+  });
+}
+
+/** Hashes of the CAs in `pki/`; undefined if there are none. */
+export function wantedTrust({ name, tls }: SshCluster): string | undefined {
+  const { clientCa, peerCa } = pkiLayout(name);
+  return tls?.pkiFolder === undefined ? undefined : trustInFiles([clientCa.certFile, peerCa.certFile]);
+}
+
+/** Paths of the configuration files, which are the same on all machines. */
+export function installedPaths(cluster: SshCluster): string[] {
+  return renderSshFiles(cluster, cluster.members[0]!).map(({ path }) => path);
+}
+
+/** The files of a member, as the definition asks for them. */
+export class Installation {
+  constructor(
+    private readonly cluster: SshCluster,
+    readonly member: Member,
+    readonly architecture: Architecture,
+  ) {}
+
+  get sha256(): string {
+    return this.cluster.etcd.sha256[this.architecture] ?? "";
+  }
+
+  get build(): string {
+    return `${this.cluster.etcd.release} ${this.sha256}`;
+  }
+
+  get settings(): Record<string, string> {
+    const files = this.files();
+    const content = (file: string): string => files.find(({ path }) => path === file)?.content ?? "";
+    const variables = variablesIn(content(MACHINE.envFile));
+    return settingsOf(variables, this.build, wantedTrust(this.cluster), sha256(content(UNIT_FILE)));
+  }
+
+  /** Installs everything while etcd is stopped. A new build must have been staged. */
+  install(installed: Installed, existingCluster?: string): Call[] {
+    return [
+      ["prepare"],
+      ...(installed.build === this.build ? [] : [["install_binaries", this.build]]),
+      ...this.write(installed, this.files(existingCluster)),
+      ...this.enable(),
+    ];
+  }
+
+  /** Installs what needs no restart, such as renewed certificates. Empty if nothing has changed. */
+  refresh(installed: Installed): Call[] {
+    const calls = this.write(
+      installed,
+      this.files().filter(({ path }) => path !== MACHINE.envFile),
+    );
+    return calls.length === 0 && installed.isEnabled ? [] : [...calls, ...this.enable()];
+  }
+
+  private enable(): Call[] {
+    return [["enable_units", "etcd.service"]];
+  }
+
+  private write({ checksums, trust }: Installed, files: readonly MachineFile[]): Call[] {
+    const differs = (path: string, content: string): boolean =>
+      !checksums.split("\n").includes(`${sha256(content)}  ${path}`);
+    const tls = tlsSources(this.cluster, this.member.name).map(
+      ([name, file]) => [name, readFileSync(file, "utf8")] as const,
+    );
+    const wanted = wantedTrust(this.cluster);
+    const hasNewTls = tls.some(
+      ([name, content]) => trust !== wanted || differs(`${MACHINE.tlsFolder}/${name}`, content),
+    );
+    return [
+      ...(hasNewTls ? [["put_tls", "trust", wanted ?? "", ...tls.flat()]] : []),
+      ...(wanted === undefined && trust !== undefined ? [["rm", `${MACHINE.tlsFolder}/trust`]] : []),
+      ...files.flatMap(({ path, mode, content }) =>
+        differs(path, content) ? [["put", path, mode, content]] : [],
+      ),
+    ];
+  }
+
+  private files(existingCluster?: string): MachineFile[] {
+    return renderSshFiles(this.cluster, this.member, { architecture: this.architecture, existingCluster });
+  }
+}

@@ -1,0 +1,300 @@
+/** Finds all problems of the machines before anything is changed. */
+import { tlsFilesOf, type Architecture, type SshCluster } from "../../cluster/cluster";
+import { checksumsUrl } from "../../cluster/etcd-release";
+import { CLIENT_PORT, PEER_PORT } from "../../cluster/members";
+import { effectiveSettings } from "../../cluster/settings";
+import { renderColumns } from "../../columns";
+import { ExternalError } from "../../errors";
+import { counted, joinAnd } from "../../messages";
+import { BACKDATED_MS } from "../../pki/profile";
+import { MACHINE } from "../../rendering/machine-layout";
+import type { Fleet } from "./fleet";
+import type { Facts, Host } from "./host";
+import { installedPaths } from "./installation";
+
+interface Problem {
+  readonly message: string;
+  readonly remedy: string;
+  /** etcd can run despite it. @default false */
+  readonly isWarning?: boolean;
+}
+
+export interface HostProblem extends Problem {
+  readonly host: Host;
+}
+
+const ARCHITECTURES: Readonly<Record<string, Architecture>> = { x86_64: "amd64", aarch64: "arm64" };
+/** The first with `ProtectSystem=strict`. Older ones would also ignore the check for lost data. */
+const OLDEST_SYSTEMD = 232;
+const MIB = 2 ** 20;
+/** Room for etcd's five log files of 64 MB and a small database, and for two releases. */
+const MIN_FREE_MIB: Readonly<Record<string, number>> = {
+  [MACHINE.mountPoint]: 512,
+  [MACHINE.binFolder]: 200,
+};
+/** What the kernel leaves of 512 MiB. */
+const MIN_MEMORY_MIB = 400;
+/** https://etcd.io/docs/v3.6/faq/#what-does-the-etcd-warning-failed-to-send-out-heartbeat-on-time-mean */
+const SLOW_DISK_MS = 10;
+const DISK_WRITES = 20;
+/** etcd warns about more than this: "prober found high clock drift". */
+const MAX_CLOCK_DIFFERENCE_MS = 1000;
+
+/**
+ * Checks the machines in the definition. What only degrades a member that already has data is a warning, so that it
+ * does not prevent repairs.
+ *
+ * @returns the architecture of each machine
+ * @throws {ExternalError} with a table of all problems
+ */
+export async function preflight(
+  fleet: Fleet,
+  onLine: (line: string) => void,
+): Promise<Map<Host, Architecture>> {
+  const { cluster, wanted } = fleet;
+  const usable = wanted.filter(({ failure }) => failure === undefined);
+  const isNew = (host: Host): boolean => fleet.installedOn(host).data !== "kept";
+  const surveys = await Promise.all(
+    usable.map(async (host) => {
+      const paths = [...ownPaths(cluster), ...givenCertificates(cluster, host)];
+      const sentAt = Date.now();
+      const facts = await host.run([
+        ["survey", ...paths],
+        ...(isNew(host) ? [["measure_disk", DISK_WRITES]] : []),
+      ]);
+      const clockMs = Number(facts["seconds"]) * 1000;
+      return { host, facts, minAheadMs: clockMs - Date.now(), maxAheadMs: clockMs + 1000 - sentAt };
+    }),
+  );
+  const problems = [
+    ...unusable(wanted),
+    ...surveys.flatMap(({ host, facts }) =>
+      [
+        ...systemProblems(cluster, host, facts),
+        ...conflicts(fleet, host, facts),
+        ...capacityProblems(cluster, facts, isNew(host)),
+      ].map((problem) => ({ host, ...problem })),
+    ),
+    ...clockProblems(surveys).map((problem) => ({ ...problem, isWarning: !isNew(problem.host) })),
+    ...(await firewallProblems(surveys, isNew)),
+  ].sort((a, b) => wanted.indexOf(a.host) - wanted.indexOf(b.host));
+  const count = problems.filter(({ isWarning }) => isWarning !== true).length;
+  if (count > 0)
+    throw new ExternalError(
+      `found ${counted(count, "problem")}; nothing was changed\n${problemTable(problems)}`,
+    );
+  for (const { host, message, remedy } of problems) onLine(`warning: ${host.label}: ${message}; ${remedy}`);
+  return new Map(
+    surveys.map(({ host, facts: { architecture = "" } }) => [host, ARCHITECTURES[architecture]!]),
+  );
+}
+
+export const unusable = (hosts: readonly Host[]): HostProblem[] =>
+  hosts.flatMap((host) => (host.failure === undefined ? [] : [{ host, ...host.failure }]));
+
+export const problemTable = (problems: readonly HostProblem[]): string =>
+  renderColumns(
+    ["MACHINE", "PROBLEM", "FIX"],
+    problems.map(({ host, message, remedy, isWarning = false }) => [
+      host.label,
+      `${isWarning ? "warning: " : ""}${message}`,
+      remedy,
+    ]),
+  );
+
+const lines = (text = ""): string[] => text.split("\n").filter((line) => line !== "");
+
+const ownPaths = (cluster: SshCluster): string[] => [
+  ...installedPaths(cluster),
+  ...(cluster.tls?.pkiFolder === undefined ? [] : [MACHINE.tlsFolder]),
+];
+
+function givenCertificates({ tls }: SshCluster, { machine }: Host): string[] {
+  if (tls === undefined || tls.pkiFolder !== undefined) return [];
+  const planes = [tls.client, tls.peer].map((plane) => tlsFilesOf(plane, machine.name));
+  return [...new Set(planes.flatMap(({ caFile, certFile, keyFile }) => [caFile, certFile, keyFile]))];
+}
+
+function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterable<Problem> {
+  const { architecture: reported = "", systemd = "", addresses = "", missing, existing, selinux } = facts;
+  const { release, sha256, downloadBaseUrl } = cluster.etcd;
+  const architecture = ARCHITECTURES[reported];
+  if (architecture === undefined)
+    yield {
+      message: `architecture ${reported} is not supported`,
+      remedy: "use 64-bit Linux on amd64 or arm64",
+    };
+  else if (sha256[architecture] === undefined)
+    yield {
+      message: `no checksum of etcd ${release} for the architecture ${architecture}`,
+      remedy: `set etcd.sha256.${architecture} from ${checksumsUrl(release, downloadBaseUrl)}`,
+    };
+  const version = Number(/\d+/.exec(systemd)?.[0] ?? 0);
+  if (version < OLDEST_SYSTEMD)
+    yield {
+      message: version === 0 ? "systemd is not running" : `systemd ${version} is too old`,
+      remedy: `use a distribution with systemd ${OLDEST_SYSTEMD} or later`,
+    };
+  for (const program of lines(missing)) yield { message: `${program} not found`, remedy: "install it" };
+  const { address } = host.machine;
+  if (!addresses.split(/\s+/).includes(address))
+    yield {
+      message: `${address} is not an address of this machine`,
+      remedy: `set address to one that \`ip address\` shows there, and sshHost to ${host.machine.sshHost ?? address}`,
+    };
+  for (const file of givenCertificates(cluster, host))
+    if (!lines(existing).includes(file))
+      yield {
+        message: `${file} not found`,
+        remedy: "copy it there, or remove tls to let cdktf-etcd create certificates",
+      };
+  if (selinux === "Enforcing")
+    yield {
+      message: "SELinux is enforcing",
+      remedy: "if etcd does not start, see `sudo ausearch -m avc -ts recent`",
+      isWarning: true,
+    };
+}
+
+function* conflicts(fleet: Fleet, host: Host, { existing, ports, listeners }: Facts): Iterable<Problem> {
+  const { cluster } = fleet;
+  const record = fleet.recordOn(host);
+  if (record !== undefined && record.id !== fleet.record.id) {
+    yield {
+      message: `belongs to another etcd cluster, named ${record.name}`,
+      remedy: `use another machine${record.name === cluster.name ? "" : `, or set name: ${record.name} if it is this cluster`}`,
+    };
+    return;
+  }
+  const given = givenCertificates(cluster, host);
+  const foreign = lines(existing).find(
+    (path) => !given.includes(path) && !path.startsWith(MACHINE.oldDataPrefix),
+  );
+  if (record === undefined && foreign !== undefined)
+    yield {
+      message: `another etcd is installed: ${foreign}`,
+      remedy: "use another machine; if that etcd is unused, uninstall it and move its data away",
+    };
+  const { isRunning, variables } = fleet.installedOn(host);
+  const urls = [...variables].flatMap(([name, value]) => (name.startsWith("ETCD_LISTEN") ? [value] : []));
+  const { metricsUrl } = cluster.members[0]!;
+  for (const port of [CLIENT_PORT, PEER_PORT, ...(metricsUrl?.split(":").slice(-1) ?? [])]) {
+    const name = lines(listeners)
+      .find((line) => line.includes(`:${port} `))
+      ?.match(/"(.+?)",pid=(\d+)/);
+    // systemd may have started the member since it was inspected.
+    const isOwn = (isRunning || name?.[1] === "etcd") && urls.some((url) => url.endsWith(`:${port}`));
+    if (!isOwn && lines(ports).includes(String(port)))
+      yield {
+        message: `port ${port} is in use${name ? ` by ${name[1]} (pid ${name[2]})` : ""}`,
+        remedy: "stop that program, or use another machine",
+      };
+  }
+}
+
+function* capacityProblems(
+  { etcd }: SshCluster,
+  { mounts, memory = "", dd = "" }: Facts,
+  isNew: boolean,
+): Iterable<Problem> {
+  const { quotaBackendBytes = 0 } = effectiveSettings(etcd.settings, etcd.release);
+  for (const [path = "", blocks, blockBytes, options = ""] of lines(mounts).map((line) => line.split(" "))) {
+    const freeMiB = Math.floor((Number(blocks) * Number(blockBytes)) / MIB);
+    const neededMiB = MIN_FREE_MIB[path] ?? 1;
+    const message = `only ${freeMiB} MiB of disk space for ${path}`;
+    if (options.split(",").includes("ro"))
+      yield {
+        message: `${path} is on a read-only disk`,
+        remedy: "check `dmesg` for disk errors, and mount it read-write",
+      };
+    else if (freeMiB < neededMiB)
+      yield { message, remedy: `make room for ${neededMiB} MiB`, isWarning: !isNew };
+    // Defragmenting and restoring need a second copy.
+    else if (isNew && path === MACHINE.mountPoint && freeMiB * MIB < 2 * quotaBackendBytes)
+      yield { message, remedy: "make room for twice etcd.settings.quotaBackendBytes", isWarning: true };
+    if (path === MACHINE.binFolder && options.split(",").includes("noexec"))
+      yield { message: `${path} is mounted with noexec`, remedy: "mount it without noexec" };
+  }
+  const memoryMiB = Math.round(Number(/\d+/.exec(memory)?.[0]) / 1024);
+  if (memoryMiB < MIN_MEMORY_MIB)
+    yield {
+      message: `only ${memoryMiB} MiB of memory`,
+      remedy: "give the machine at least 512 MiB",
+      isWarning: !isNew,
+    };
+  const writeMs = (Number(/copied, ([\d.]+) s/.exec(dd)?.[1]) * 1000) / DISK_WRITES;
+  if (writeMs > SLOW_DISK_MS)
+    yield {
+      message: `slow disk: a write takes ${Math.ceil(writeMs)} ms, and etcd needs less than ${SLOW_DISK_MS} ms`,
+      remedy: `mount an SSD at ${MACHINE.mountPoint}`,
+      isWarning: true,
+    };
+}
+
+interface Survey {
+  readonly host: Host;
+  readonly facts: Facts;
+  /** Bounds for how far its clock is ahead of this computer's. */
+  readonly minAheadMs: number;
+  readonly maxAheadMs: number;
+}
+
+function clockProblems(surveys: readonly Survey[]): HostProblem[] {
+  const [best] = surveys.toSorted((a, b) => Math.abs(a.maxAheadMs) - Math.abs(b.maxAheadMs));
+  const remedy = "turn on time synchronization: `sudo timedatectl set-ntp true`";
+  return surveys.flatMap(({ host, minAheadMs, maxAheadMs }) => {
+    const [aheadMs, behindMs] = [minAheadMs - best!.maxAheadMs, best!.minAheadMs - maxAheadMs];
+    const off = (ms: number, other: string): HostProblem[] => [
+      {
+        host,
+        message: `its clock is ${Math.round(Math.abs(ms) / 1000)} s ${ms > 0 ? "ahead of" : "behind"} ${other}`,
+        remedy,
+      },
+    ];
+    if (Math.max(aheadMs, behindMs) > MAX_CLOCK_DIFFERENCE_MS)
+      return off(maxAheadMs - best!.maxAheadMs, best!.host.label);
+    // New certificates would not be valid yet.
+    return maxAheadMs < -BACKDATED_MS / 2 ? off(maxAheadMs, "this computer") : [];
+  });
+}
+
+/** Tries the connections from and to new members. */
+async function firewallProblems(
+  surveys: readonly Survey[],
+  isNew: (host: Host) => boolean,
+): Promise<HostProblem[]> {
+  if (surveys.length < 2 || !surveys.some(({ host }) => isNew(host))) return [];
+  const listening = surveys.flatMap(({ host, facts }) =>
+    lines(facts["ports"]).includes(String(PEER_PORT)) ? [host] : [],
+  );
+  // If this fails, another check names the reason.
+  const listeners = await Promise.allSettled(
+    surveys
+      .filter(({ host }) => isNew(host) && !listening.includes(host))
+      .map(async ({ host }) => ({
+        host,
+        held: await host.hold(["listen", host.machine.address, PEER_PORT]),
+      })),
+  );
+  const started = listeners.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+  try {
+    const problems = surveys.map(async ({ host }) => {
+      const peers = [...listening, ...started.map((one) => one.host)].filter(
+        (peer) => peer !== host && (isNew(peer) || isNew(host)),
+      );
+      const { blocked } = await host.run([
+        ["reach", PEER_PORT, ...peers.map(({ machine }) => machine.address)],
+      ]);
+      const names = peers
+        .filter(({ machine }) => lines(blocked).includes(machine.address))
+        .map(({ label }) => label);
+      const remedy = `allow TCP port ${PEER_PORT} from ${host.machine.address} in the firewall`;
+      return names.length === 0
+        ? []
+        : [{ host, message: `cannot reach port ${PEER_PORT} of ${joinAnd(names)}`, remedy }];
+    });
+    return (await Promise.all(problems)).flat();
+  } finally {
+    await Promise.all(started.map(({ held }) => held.release()));
+  }
+}
