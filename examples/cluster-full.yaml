@@ -7,8 +7,8 @@
 # Lowercase letters, digits and hyphens, at most 32 characters.
 name: full
 
-# Where the members run: `aws` (EC2) or `local` (this machine). `--target` and the environment variable `TARGET`
-# take precedence.
+# Where the members run: `aws` (EC2), `ssh` (your own machines) or `local` (this machine). `--target` and the
+# environment variable `TARGET` take precedence.
 # Default: `aws` for `cdktf`, `local` for the `cdktf-etcd` commands
 target: local
 
@@ -19,9 +19,18 @@ members:
   - # `ETCD_NAME` of the member, unique in the cluster: letters, digits, `.`, `_` and `-`, at most 63 characters.
     name: etcd-a
 
-    # Private IPv4 address on AWS, in one of the subnets.
-    # Default: the subnet's 11th address (`.10` in a /24), and then the following ones
+    # IPv4 address for clients and other members. Required for the target `ssh`. On AWS, it must be in one of the
+    # subnets.
+    # Default: on AWS, the subnet's 11th address (`.10` in a /24), and then the following ones
     address: 10.50.1.21
+
+    # For the target `ssh`: a public address, a host name, or a `Host` in `~/.ssh/config`.
+    # Default: `address`
+    # sshHost:
+
+    # For the target `ssh`: the machine's public key, as in `/etc/ssh/ssh_host_ed25519_key.pub`.
+    # Default: from your known hosts
+    # hostKey:
   - name: etcd-b
     address: 10.50.2.21
   - name: etcd-c
@@ -33,7 +42,7 @@ learners:
   - spare
 
 # etcd's release and settings.
-# Default: the newest pinned 3.6 release (aws) or the installed one (local), with default settings
+# Default: the newest pinned 3.6 release (aws, ssh) or the installed one (local), with default settings
 etcd:
   # Where members on AWS download etcd: `bucket` is the cluster's bucket, to which the deploy uploads the tarball,
   # so that members do not need internet access; `download` is `downloadBaseUrl`.
@@ -41,7 +50,7 @@ etcd:
   source: bucket
 
   # Exact etcd release, e.g. `3.6.14`.
-  # Default: aws: the newest 3.6 release with a pinned sha256; local: any supported etcd that is installed
+  # Default: the newest 3.6 release with a pinned sha256; local: any supported etcd that is installed
   release: 3.6.14
 
   # sha256 of the release tarballs, only needed for releases whose checksums are not included in this package.
@@ -553,3 +562,7 @@ aws:
   # KMS key.
   # Default: none
   # rolePolicyArns:
+
+# Settings for the target `ssh`.
+# Default: those of your SSH configuration
+# ssh:

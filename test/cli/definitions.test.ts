@@ -34,7 +34,7 @@ test("target: taken from the option, then $TARGET, then the definition", async (
   expect(await rendered()).toBe("a on aws");
   expect(await rendered("--target", "local")).toBe("a on local");
   vi.stubEnv("TARGET", "gcp");
-  expect(await rendered()).toContain('the environment variable TARGET must be aws or local, got "gcp"');
+  expect(await rendered()).toContain('the environment variable TARGET must be aws, local or ssh, got "gcp"');
 });
 
 const MANY = `name: Demo Cluster

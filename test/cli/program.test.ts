@@ -120,7 +120,7 @@ test.each<[string[], string]>([
   [["status", ...ENDPOINT, "--via", "ssh"], '--via must be ssm, got "ssh"'],
   [["status", ...ENDPOINT, "--user", "root"], "no password for the user root"],
   [["up", "--timeout", "a while"], "--timeout "],
-  [["down", "--target", "azure"], '--target must be aws or local, got "azure"'],
+  [["down", "--target", "azure"], '--target must be aws, local or ssh, got "azure"'],
 ])("rejects the options %j", async (argv, words) => {
   const { code, stdout, stderr } = await cli(...argv);
   expect(code, stderr).toBe(EXIT.usage);
