@@ -56,9 +56,9 @@ export const CHANGES: readonly ImageChange[] = [
       writeMachineFile(root, "etc/systemd/resolved.conf.d/no-llmnr.conf", "[Resolve]\nLLMNR=no\n"),
   },
   {
-    title: "no SSH host keys",
-    why: "There is no sshd. Without ssh-keygen, cloud-init would report a degraded state.",
-    apply: (root) => cloudConfig(root, "91_no_ssh.cfg", "ssh_genkeytypes: []"),
+    title: "no sshd and no SSH host keys",
+    why: "Creating keys takes time. Only the SSH lab needs sshd: it enables it, and gives each machine its own key.",
+    apply: disableSshd,
   },
   {
     title: "no calendar timers",
@@ -83,6 +83,19 @@ async function emulateAws(root: string): Promise<void> {
   await inImage(root, "python3", "-m", "compileall", "-q", `/${EC2_DATA_SOURCE}`);
   // UUIDs of EC2 instances start with ec2.
   await writeMachineFile(root, OWN_UUID_FILE, "ec2e1916-9099-7caf-fd21-012345abcdef\n");
+}
+
+async function disableSshd(root: string): Promise<void> {
+  await cloudConfig(root, "91_no_ssh.cfg", "ssh_genkeytypes: []");
+  const commands = [
+    "rm /etc/ssh/ssh_host_*",
+    "systemctl disable ssh.service",
+    "systemctl mask sshd-keygen.service",
+    // This generator would create sockets that start sshd.
+    "mkdir -p /etc/systemd/system-generators",
+    "ln -s /dev/null /etc/systemd/system-generators/systemd-ssh-generator",
+  ];
+  await inImage(root, "sh", "-ec", commands.join("\n"));
 }
 
 function cloudConfig(root: string, name: string, content: string): Promise<void> {

@@ -11,7 +11,6 @@ export const SUITE = "trixie";
  * - netplan.io: it identifies NICs by their permanent MAC address, which a veth does not have. cloud-init configures
  *   networkd directly.
  * - udev: containers get no events from the kernel. cloud-init would try to reload its rules, and fail.
- * - openssh-server: it is not used, and creating its keys takes time.
  */
 export const PACKAGES = {
   "systemd-sysv": "systemd as process 1",
@@ -26,6 +25,8 @@ export const PACKAGES = {
   "ca-certificates": "etcd-bucket checks S3's certificate",
   curl: "etcd-install fetches a tarball that is not in the bucket",
   e2fsprogs: "mkfs.ext4 and e2fsck of the data volume",
+  "openssh-server": "the ssh target logs in through it",
+  sudo: "the ssh target becomes root with it",
 } as const satisfies Readonly<Record<string, string>>;
 
 /** Files that are not needed, such as documentation. */

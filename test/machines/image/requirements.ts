@@ -14,6 +14,7 @@ const HOST_PACKAGES: Readonly<Record<string, readonly string[]>> = {
   "util-linux": ["flock", "nsenter", "setpriv", "unshare"],
   mount: ["losetup", "mount", "umount"],
   e2fsprogs: ["mkfs.ext4"],
+  "openssh-client": ["ssh", "ssh-keygen"],
   procps: ["sysctl"],
 };
 
