@@ -1,0 +1,7 @@
+# yaml-language-server: $schema=../../lib/cluster/cluster.schema.json
+name: prod
+target: ssh
+ssh:
+  user: admin
+  # Create this file with: terraform output -json > outputs.json
+  membersFrom: outputs.json
