@@ -5,6 +5,7 @@ import { benchIdle } from "./idle";
 import { benchManyEndpoints } from "./many-endpoints";
 import { benchRoll } from "./roll";
 import { benchServices } from "./services";
+import { benchSsh } from "./ssh";
 import { benchStart } from "./start";
 import { benchSynth } from "./synth";
 import { benchUp } from "./up";
@@ -18,6 +19,7 @@ const benches: Readonly<Record<string, () => string[][] | Promise<string[][]>>> 
   synth: () => benchSynth(ROUNDS),
   start: () => benchStart(ROUNDS),
   up: () => benchUp(FEW_ROUNDS),
+  ssh: () => benchSsh(FEW_ROUNDS),
   roll: () => benchRoll(FEW_ROUNDS),
   verify: async () => [...(await benchVerify(ROUNDS, false)), ...(await benchVerify(ROUNDS, true))],
   dead: () => benchDeadMembers(FEW_ROUNDS),
