@@ -37,6 +37,22 @@ test("target: taken from the option, then $TARGET, then the definition", async (
   expect(await rendered()).toContain('the environment variable TARGET must be aws, local or ssh, got "gcp"');
 });
 
+test("ssh.membersFrom: reads Terraform's outputs, and reports their mistakes with that file", async () => {
+  writeFileSync("cluster.yaml", "name: a\ntarget: ssh\nssh: { membersFrom: out.json }\n");
+  const render = (outputs: object): ReturnType<typeof cli> => {
+    writeFileSync("out.json", JSON.stringify(outputs));
+    return cli("render", "one");
+  };
+  expect((await cli("render", "one")).stderr).toContain("cannot read ssh.membersFrom out.json");
+  const members = [{ name: "one", address: "192.0.2.1", hostKey: null }];
+  for (const outputs of [{ etcd_members: { value: members } }, { stack: { etcd_members: members } }])
+    expect((await render(outputs)).stdout).toContain("ETCD_INITIAL_CLUSTER=one=https://192.0.2.1:2380\n");
+  expect((await render({})).stderr).toContain("out.json has no output etcd_members");
+  expect((await render({ etcd_members: [{ name: "one" }] })).stderr).toContain(
+    "out.json etcd_members[0].address: is required",
+  );
+});
+
 const MANY = `name: Demo Cluster
 target: azure
 members: 4
@@ -69,7 +85,7 @@ test.each<[string, string | Buffer, string[]]>([
     MANY,
     [
       "cluster.yaml:1:7 name: ",
-      'cluster.yaml:2:9 target: must be "aws" or "local", got "azure"',
+      'cluster.yaml:2:9 target: must be "aws", "local" or "ssh", got "azure"',
       "cluster.yaml:3:10 members: ",
       "cluster.yaml:7:22 etcd.settings.electionTimeout: ",
       "cluster.yaml:8:5 etcd.settings.hartbeatInterval: ",

@@ -4,7 +4,6 @@ import { readdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
-import { TARGETS } from "../../lib/cluster/cluster";
 import { defineCluster, parseCluster } from "../../lib/cluster/define";
 import type { JsonSchema } from "../../lib/cluster/schema-mistakes";
 import { definitionJsonSchema, describedYaml } from "./definition-docs";
@@ -39,6 +38,9 @@ test.each([
   expect(validate(definition)).toBe(false);
   expect(validate.errors?.map(({ message }) => message).join("\n")).toContain(reason);
 });
+
+/** The target ssh needs a list of machines. */
+const TARGETS = ["aws", "local"] as const;
 
 test.each(TARGETS)("a documented default has the same effect as omitting the key: %s", (target) => {
   const minimal = { name: "demo", aws: { region: "eu-central-1" } };

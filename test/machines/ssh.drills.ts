@@ -117,7 +117,8 @@ describe("interrupted first deploy", OPTIONS, () => {
     ["Ctrl-C", "installing etcd"],
     ["a lost connection", "installing etcd"],
     ["a power cut", "installing etcd"],
-    ["SIGKILL", "started"],
+    ["SIGKILL", "starting"],
+    ["a power cut", "starting"],
     ["a power cut", "started"],
   ])("up: completes after %s at the step %j", async (by, step) => {
     await boot();
@@ -132,11 +133,11 @@ describe("interrupted change", OPTIONS, () => {
   useCluster();
 
   test.each<[Interruption, string, number]>([
-    ["Ctrl-C", "stopped", 20_001],
-    ["SIGKILL", "stopped", 20_002],
+    ["Ctrl-C", "restarting", 20_001],
+    ["SIGKILL", "restarting", 20_002],
     ["SIGKILL", "started", 20_003],
-    ["a lost connection", "stopped", 20_004],
-    ["a power cut", "stopped", 20_005],
+    ["a lost connection", "restarting", 20_004],
+    ["a power cut", "restarting", 20_005],
   ])("up: completes after %s at the step %j", async (by, step, snapshotCount) => {
     const before = await voters(lab);
     await lab.define({ settings: { snapshotCount } });
@@ -151,7 +152,7 @@ describe("interrupted change", OPTIONS, () => {
 
   test("down --delete-data: completes after SIGKILL", async () => {
     const down = ["down", "--yes", "--delete-data"];
-    await interrupt(lab, down, "stopped", "SIGKILL");
+    await interrupt(lab, down, "uninstalled", "SIGKILL");
     await succeeds(lab, ...down);
     expect((await lab.fingerprint()).filter((line) => line.includes("/etcd"))).toEqual([]);
   });

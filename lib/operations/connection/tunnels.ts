@@ -39,20 +39,14 @@ async function sshTunnels(
     if ((await Promise.all(members.map(isDirectlyReachable))).includes(true)) return undefined;
     printNotice("no client port is reachable from here; connecting through SSH");
   }
-  const connections = new Map(members.map((member) => [member.endpoint, new SshConnection(member, ssh)]));
-  const all = [...connections.values()];
-  const close = (): Promise<void> => Promise.resolve(all.forEach((connection) => connection.close()));
-  try {
-    await SshConnection.openAll(all, signal);
-    await Promise.all(all.map((connection) => connection.openTunnel()));
-  } catch (error) {
-    await close();
-    throw error;
-  }
+  const connections = await SshConnection.to(members, ssh, signal);
+  await Promise.all(connections.map((connection) => connection.openTunnel()));
+  const byEndpoint = new Map(members.map(({ endpoint }, index) => [endpoint, connections[index]]));
   return {
-    connectTo: (endpoint) => connections.get(endpoint)?.tunnel,
-    noWay: (endpoint) => connections.get(endpoint)?.tunnelFailure,
-    close,
+    connectTo: (endpoint) => byEndpoint.get(endpoint)?.tunnel,
+    noWay: (endpoint) => byEndpoint.get(endpoint)?.tunnelFailure,
+    // The rest of the command reuses the connections.
+    close: () => Promise.resolve(),
   };
 }
 

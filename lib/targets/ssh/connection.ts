@@ -1,5 +1,5 @@
 import { spawn, type ChildProcessWithoutNullStreams as Child } from "node:child_process";
-import { once } from "node:events";
+import { once, setMaxListeners } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
@@ -32,8 +32,9 @@ const MAX_TMPDIR_LENGTH = 60;
 
 const asOptions = (options: readonly string[]): string[] => options.flatMap((option) => ["-o", option]);
 
-/** One connection of the user's `ssh` to a machine. All commands and the tunnel share it. */
+/** One connection of the user's `ssh` to a machine. All calls and the tunnel share it, until this process exits. */
 export class SshConnection {
+  private static readonly all = new Map<string, SshConnection>();
   isRoot = false;
   /** Why there is no connection. */
   failure: NoWay | undefined;
@@ -46,7 +47,7 @@ export class SshConnection {
   private server: Server | undefined;
   private errors = "";
 
-  constructor(
+  private constructor(
     readonly machine: SshMachine,
     private readonly login: SshLogin,
   ) {}
@@ -68,17 +69,29 @@ export class SshConnection {
 
   /**
    * Connects to all machines at once. On a terminal, `ssh` then asks for host keys and passwords, one machine at a time.
-   * Connections that cannot be opened have a {@link failure}. The caller must close all of them.
+   * Connections that cannot be opened have a {@link failure}.
    */
-  static async openAll(connections: readonly SshConnection[], signal: AbortSignal): Promise<void> {
+  static async to(
+    machines: readonly SshMachine[],
+    login: SshLogin,
+    signal: AbortSignal,
+  ): Promise<SshConnection[]> {
     if (findOnPath("ssh").length === 0)
       throw new ExternalError("ssh not found in PATH", { remedy: "install the OpenSSH client" });
+    const { all } = SshConnection;
+    if (all.size === 0) process.once("exit", () => all.forEach((connection) => connection.close()));
+    setMaxListeners(0, signal);
+    const connections = machines
+      .filter(({ address }) => !all.has(address))
+      .map((machine) => new SshConnection(machine, login));
+    for (const connection of connections) all.set(connection.machine.address, connection);
     await Promise.all(connections.map((connection) => connection.open(false, signal)));
     for (const connection of connections) {
       const canAsk = /Permission denied|Host key verification failed/.test(connection.errors);
       if (connection.failure !== undefined && canAsk && process.stdin.isTTY)
         await connection.open(true, signal);
     }
+    return machines.map(({ address }) => all.get(address)!);
   }
 
   private async open(mayAsk: boolean, signal: AbortSignal): Promise<void> {
@@ -164,8 +177,7 @@ export class SshConnection {
     return { kind: "refused", message: "connection refused", remedy };
   }
 
-  close(): void {
-    this.server?.close();
+  private close(): void {
     this.master?.kill();
     rmSync(this.folder, { recursive: true, force: true });
   }

@@ -1,5 +1,4 @@
 import { randomUUID } from "node:crypto";
-import { setMaxListeners } from "node:events";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import * as z from "zod";
@@ -12,7 +11,7 @@ import { MACHINE } from "../../rendering/machine-layout";
 import { replaceFile } from "../../replace-file";
 import type { StepOptions } from "../target";
 import { SshConnection } from "./connection";
-import { HOLD_SECONDS, Host, type Facts } from "./host";
+import { HOLD_SECONDS, Host, type Facts, type Held } from "./host";
 import { installedPaths, parseInstalled, tlsSources, type Installed } from "./installation";
 import { sudoPassword } from "./sudo-password";
 import { localRecordFile } from "./target";
@@ -69,7 +68,7 @@ export class Fleet {
   readonly wanted: Host[] = [];
   former: Host[] = [];
   record: ClusterRecord;
-  private readonly connections: SshConnection[] = [];
+  private readonly locks: Held[] = [];
   private readonly facts = new Map<Host, Facts>();
 
   private constructor(
@@ -89,7 +88,6 @@ export class Fleet {
     options: FleetOptions,
     use: (fleet: Fleet) => Promise<T>,
   ): Promise<T> {
-    setMaxListeners(0, options.signal);
     const fleet = new Fleet(cluster, options);
     try {
       fleet.wanted.push(...(await fleet.connect(cluster.members)));
@@ -102,7 +100,8 @@ export class Fleet {
       fleet.former = await fleet.connect(fleet.record.machines.filter(isFormer));
       return await use(fleet);
     } finally {
-      for (const connection of fleet.connections) connection.close();
+      // Not awaited, because a lost connection takes long to fail.
+      for (const lock of fleet.locks) void lock.release();
     }
   }
 
@@ -168,14 +167,11 @@ export class Fleet {
 
   private async connect(machines: readonly SshMachine[]): Promise<Host[]> {
     const { signal, dryRun = false } = this.options;
-    const hosts = machines.map((machine) => {
-      const { name, address } = machine;
+    const hosts = (await SshConnection.to(machines, this.cluster.ssh, signal)).map((connection) => {
+      const { name, address } = connection.machine;
       const label = this.wanted.some((host) => host.label === name) ? `${name} (${address})` : name;
-      return new Host(label, new SshConnection(machine, this.cluster.ssh), signal);
+      return new Host(label, connection, signal);
     });
-    const connections = hosts.map(({ connection }) => connection);
-    this.connections.push(...connections);
-    await SshConnection.openAll(connections, signal);
     await Promise.all(hosts.map((host) => host.becomeRoot(() => sudoPassword(signal))));
     const usable = hosts.filter(({ failure }) => failure === undefined);
     if (!dryRun) {
@@ -194,6 +190,7 @@ export class Fleet {
   private async lock(host: Host, waitSeconds = 2): Promise<void> {
     try {
       host.lock = await host.hold(["lock", waitSeconds, RUN_NAME]);
+      this.locks.push(host.lock);
     } catch (error) {
       if (!(error instanceof ExternalError && error.message.includes(": locked by "))) throw error;
       if (error.message.includes(RUN_NAME) && waitSeconds > HOLD_SECONDS)

@@ -14,6 +14,7 @@ export const UP = ["up", "--yes", "--timeout", TIMEOUT] as const;
 async function runChecked(lab: SshLab, args: readonly string[]): Promise<CliResult> {
   const result = await lab.run(...args);
   const { code, output } = result;
+  if (process.env["DRILLS"] === "all") console.log(`$ cdktf-etcd ${args.join(" ")}\n${output}`);
   if (code !== 0) expect.fail(`${args[0]} exited with ${code}:\n${output}\n${await lab.journals()}`);
   expect(output).not.toContain("PRIVATE KEY");
   return result;
@@ -45,6 +46,7 @@ export async function refuses(
 ): Promise<string> {
   const before = await lab.fingerprint(machines);
   const { code, output } = await lab.run(...args);
+  if (process.env["DRILLS"] === "all") console.log(output);
   expect(code ?? 0, output).toBeGreaterThan(0);
   expect(output).not.toMatch(STACK);
   expect(await lab.fingerprint(machines), output).toEqual(before);
@@ -90,10 +92,10 @@ export async function expectSetting(
 
 /** Checks that each member was restarted once, and that no two were stopped at the same time. */
 export function expectRolled(output: string): void {
-  const steps = output.match(/\betcd\d+: (stopped|started)/g) ?? [];
+  const steps = output.match(/\betcd\d+: (restarting|started)/g) ?? [];
   const order = [...new Set(steps.map((step) => step.replace(/:.*/, "")))];
   expect(order.toSorted(), output).toEqual(THREE);
-  expect(steps, output).toEqual(order.flatMap((name) => [`${name}: stopped`, `${name}: started`]));
+  expect(steps, output).toEqual(order.flatMap((name) => [`${name}: restarting`, `${name}: started`]));
 }
 
 /**
