@@ -42,7 +42,7 @@ export async function down(options: DownOptions, apply: ApplyOptions): Promise<v
     });
   else if (cluster.target === "ssh") {
     const { downOverSsh } = await import("./ssh-cluster.js");
-    await downOverSsh(cluster, { deleteData: options.deleteData === true }, apply);
+    await downOverSsh(cluster, options, apply);
   } else {
     if (options.deleteData === true) new AwsTarget(cluster).checkProtection();
     // Only Terraform can read a remote state. If it has no resources, `destroy` does nothing.

@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { refuseDuringRestore } from "../backups/restore";
 import { applyChanges, describe } from "../changes/apply";
 import { compare, type Situation, type Step } from "../changes/compare";
 import { cancelDowngrade, prepareDowngrade } from "../changes/downgrade";
@@ -15,14 +16,18 @@ import { checkReleaseChange } from "../targets/local/find-etcd";
 import { timestamp } from "../targets/local/process/member-folder";
 import { otherScheme, smallQuota } from "../targets/local/refusals";
 import { keepsTrust } from "../targets/local/tls-paths";
+import { SshBackupStore } from "../targets/ssh/backups";
 import { Fleet } from "../targets/ssh/fleet";
 import { wantedTrust } from "../targets/ssh/installation";
 import { SshMachines } from "../targets/ssh/machines";
 import { preflight, problemTable, unusable } from "../targets/ssh/preflight";
 import type { StepOptions } from "../targets/target";
 import { ensureCertificates } from "./certificates";
+import { memberUsers } from "./connection/cluster-endpoints";
+import type { DownOptions } from "./down";
 import { downloadTarball } from "./fetch-tarball";
 import type { LocalUpOptions } from "./local-cluster";
+import { deleteMemberUsers, ensureMemberUsers } from "./member-users";
 import type { ApplyOptions } from "./run-terraform";
 
 interface SshUpOptions extends LocalUpOptions {
@@ -45,7 +50,8 @@ export function upOverSsh(
   const { signal, onLine } = apply;
   const warning = plainHttpWarning(cluster);
   if (warning !== undefined) onLine(`warning: ${warning}`);
-  return Fleet.with(cluster, { ...apply, dryRun }, async (fleet) => {
+  return Fleet.with(cluster, { ...apply, withoutLock: dryRun }, async (fleet) => {
+    refuseDuringRestore(fleet.record.restore);
     const architectures = await preflight(fleet, onLine);
     if (!allowDowntime) refuseOtherCas(fleet);
     if (!dryRun) await ensureCertificates(cluster, options, apply);
@@ -62,7 +68,7 @@ export function upOverSsh(
     if (steps.some(({ kind }) => kind !== "create" && kind !== "start"))
       await apply.confirm([], steps.map(describe));
     await stageEtcd(machines, apply);
-    await fleet.save(situation.listed);
+    await fleet.save({ members: situation.listed });
     if (dataRelease !== undefined && situation.hasQuorum)
       await prepareRelease(machines, dataRelease, { ...apply, timeoutMs });
     if (steps.length > 0) await applyChanges(machines, { signal, onLine, timeoutMs, restart });
@@ -70,9 +76,29 @@ export function upOverSsh(
       [...machines.installations].every(([host, one]) => one.refresh(fleet.installedOn(host)).length === 0)
     )
       onLine("no changes");
+    if (situation.hasQuorum) await updateMemberUsers(machines, apply);
     await machines.finish();
     return steps;
   });
+}
+
+/** With authentication, members need users to take backups. The certificates of former members are still valid. */
+export async function updateMemberUsers(
+  machines: SshMachines,
+  { signal, onLine }: StepOptions,
+): Promise<void> {
+  const { cluster, former } = machines.fleet;
+  const names = memberUsers(cluster, cluster.tls?.operator, cluster.members);
+  if (names === undefined) return;
+  const gone = former.map(({ machine }) => machine.name).filter((name) => !names.includes(name));
+  const granted = await untilAccepted("update the users of the members", { signal }, () =>
+    machines.withClient(async (client) => {
+      if (gone.length > 0) await deleteMemberUsers(client, gone, signal);
+      return ensureMemberUsers(client, names, signal);
+    }),
+  );
+  for (const name of granted ?? [])
+    onLine(`${name}: created its user with the role root, which it needs for backups`);
 }
 
 /** In a checkout without `pki/`, `up` would create new CAs, and lock out all clients. */
@@ -88,7 +114,7 @@ export function refuseOtherCas(fleet: Fleet): void {
   throw new UsageError(
     `${tls.pkiFolder} does not contain the CAs that the members use; nothing was changed`,
     {
-      remedy: `copy ${tls.pkiFolder} from the computer that last ran \`cdktf-etcd up\`, or from your backup\nif it is lost, use --allow-downtime: all members restart at once, and all clients need new certificates`,
+      remedy: `copy ${tls.pkiFolder} from the computer that last ran \`cdktf-etcd up\`, or from your backup\nif it is lost, run \`cdktf-etcd up --allow-downtime\`: all members restart at once, and all clients need new certificates`,
     },
   );
 }
@@ -143,9 +169,14 @@ function refuseDowntime(steps: readonly Step[], { listed, wanted }: Situation): 
 }
 
 /** Copies etcd to all machines that need it, before any member stops. */
-export async function stageEtcd({ fleet, installations }: SshMachines, options: StepOptions): Promise<void> {
+export async function stageEtcd(
+  { fleet, installations, staged }: SshMachines,
+  options: StepOptions,
+): Promise<void> {
   const { release, downloadBaseUrl } = fleet.cluster.etcd;
-  const outdated = [...installations].filter(([host, { build }]) => fleet.installedOn(host).build !== build);
+  const outdated = [...installations].filter(
+    ([host, { build }]) => fleet.installedOn(host).build !== build && !staged.has(host),
+  );
   if (outdated.length === 0) return;
   const files = new Map<string, string>();
   for (const [, { architecture, sha256 }] of outdated) {
@@ -158,6 +189,7 @@ export async function stageEtcd({ fleet, installations }: SshMachines, options: 
     outdated.map(async ([host, { sha256 }]) => {
       options.onLine(`${host.label}: installing etcd ${release}`);
       await host.run([["stage", sha256]], files.get(sha256));
+      staged.add(host);
     }),
   );
 }
@@ -189,7 +221,7 @@ async function prepareRelease(
  */
 export function downOverSsh(
   cluster: SshCluster,
-  { deleteData }: { readonly deleteData: boolean },
+  { deleteData = false, deleteBackups = false }: DownOptions,
   apply: ApplyOptions,
 ): Promise<void> {
   const { onLine } = apply;
@@ -197,11 +229,13 @@ export function downOverSsh(
     const { own } = fleet;
     const problems = unusable(fleet.hosts);
     const action = deleteData ? "uninstall etcd, and DELETE its data" : "stop etcd, and keep its data";
-    if (own.length > 0)
+    const backups = new SshBackupStore(fleet, onLine);
+    if (own.length > 0 || deleteBackups)
       await apply.confirm(
         [],
         [
           ...own.map(({ label, machine }) => `${label}: ${action} on ${machine.address}`),
+          ...(deleteBackups ? [`DELETE the backups in ${backups.location}`] : []),
           ...problems.map(({ host, message }) => `${host.label}: skip, ${message}`),
         ],
       );
@@ -214,6 +248,9 @@ export function downOverSsh(
         );
       }),
     );
+    if (deleteBackups) await backups.deleteAll();
+    if (deleteBackups || own.length > 0)
+      onLine(`${deleteBackups ? "deleted" : "kept"} the backups in ${backups.location}`);
     if (deleteData && unusable(fleet.wanted).length === 0) fleet.forget();
     if (problems.length > 0)
       throw new ExternalError(`skipped ${counted(problems.length, "machine")}\n${problemTable(problems)}`);

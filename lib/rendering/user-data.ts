@@ -1,5 +1,6 @@
 import { tlsFilesOf, type AwsCluster, type Cluster, type Member, type SshCluster } from "../cluster/cluster";
 import { DefinitionError } from "../errors";
+import { backupFolderOf, renderBackupFiles } from "./backup-files";
 import { renderEnvFile, type EnvFileOptions } from "./env-file";
 import { fetchesKeys, MACHINE } from "./machine-layout";
 import {
@@ -126,6 +127,7 @@ export function renderSshFiles(
     ),
     program(MACHINE.checkDataScript, renderTemplate("scripts/etcd-check-data.sh", {})),
     unit("etcd.service", { clusterName: name, isAws: false }),
+    ...renderBackupFiles(backupFolderOf(cluster)),
     text("/etc/profile.d/etcdctl.sh", renderEtcdctlProfile(cluster, member)),
   ];
 }

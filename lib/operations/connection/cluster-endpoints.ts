@@ -83,13 +83,13 @@ export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpo
   };
 }
 
-/** Only members on AWS join by themselves. Their common names are only known if `pki` has issued the certificates. */
+/** Members need users to take backups, and on AWS to join. Their names are known if `pki` issued the certificates. */
 export function memberUsers(
   { name, target }: Pick<Cluster, "name" | "target">,
   tls: TlsFiles | undefined,
   members: readonly { readonly name: string }[],
 ): string[] | undefined {
-  if (target !== "aws" || tls?.caFile !== pkiLayout(name).clientCa.certFile) return undefined;
+  if (target === "local" || tls?.caFile !== pkiLayout(name).clientCa.certFile) return undefined;
   return [...new Set(members.map((member) => member.name))];
 }
 

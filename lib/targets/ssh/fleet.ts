@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import * as z from "zod";
+import type { Restore } from "../../backups/backup";
 import { runName } from "../../changes/lock";
 import type { SshCluster, SshMachine } from "../../cluster/cluster";
 import { HOST_KEY, SSH_HOST } from "../../cluster/definition";
@@ -12,7 +13,7 @@ import { replaceFile } from "../../replace-file";
 import type { StepOptions } from "../target";
 import { SshConnection } from "./connection";
 import { HOLD_SECONDS, Host, type Facts, type Held } from "./host";
-import { installedPaths, parseInstalled, tlsSources, type Installed } from "./installation";
+import { BACKUP_TIMER, installedPaths, parseInstalled, tlsSources, type Installed } from "./installation";
 import { sudoPassword } from "./sudo-password";
 import { localRecordFile } from "./target";
 
@@ -47,6 +48,8 @@ const recordSchema = z.object({
       }),
     )
     .readonly(),
+  /** The latest one. Its token becomes part of paths. */
+  restore: z.custom<Restore>((value) => /^[\w-]+$/.test((value as Restore).token)).optional(),
 });
 type ClusterRecord = z.infer<typeof recordSchema>;
 
@@ -59,8 +62,8 @@ function parseRecord(text = ""): ClusterRecord | undefined {
 }
 
 interface FleetOptions extends StepOptions {
-  /** Do not lock the machines, because nothing will be changed. @default false */
-  readonly dryRun?: boolean | undefined;
+  /** For runs that do not change the members. @default false */
+  readonly withoutLock?: boolean | undefined;
 }
 
 /** The machines of a cluster: those in the definition, and former ones that still have a member. */
@@ -130,9 +133,9 @@ export class Fleet {
   }
 
   /** Writes the record where it differs. This makes the machines in the definition part of the cluster. */
-  async save(members = this.record.members): Promise<void> {
+  async save(changes: Partial<Pick<ClusterRecord, "members" | "restore">> = {}): Promise<void> {
     const machines = this.hosts.map(({ machine }) => machine);
-    const record = recordSchema.parse({ ...this.record, machines, members });
+    const record = recordSchema.parse({ ...this.record, machines, ...changes });
     if (JSON.stringify(record) !== JSON.stringify(this.record)) record.serial += 1;
     this.record = record;
     const text = JSON.stringify(record, undefined, 2);
@@ -150,7 +153,7 @@ export class Fleet {
 
   /** Stops a member, so that it stays stopped after a reboot. */
   async stop(host: Host): Promise<void> {
-    await host.change(["stop_units", "etcd.service"]);
+    await host.change(["stop_units", BACKUP_TIMER, "etcd-backup.service", "etcd.service"]);
   }
 
   /** Removes what `up` has installed. */
@@ -166,7 +169,7 @@ export class Fleet {
   }
 
   private async connect(machines: readonly SshMachine[]): Promise<Host[]> {
-    const { signal, dryRun = false } = this.options;
+    const { signal, withoutLock = false } = this.options;
     const hosts = (await SshConnection.to(machines, this.cluster.ssh, signal)).map((connection) => {
       const { name, address } = connection.machine;
       const label = this.wanted.some((host) => host.label === name) ? `${name} (${address})` : name;
@@ -174,7 +177,7 @@ export class Fleet {
     });
     await Promise.all(hosts.map((host) => host.becomeRoot(() => sudoPassword(signal))));
     const usable = hosts.filter(({ failure }) => failure === undefined);
-    if (!dryRun) {
+    if (!withoutLock) {
       // Of two runs, the one that gets the first machine gets all.
       const [first, ...others] = usable.toSorted((a, b) =>
         a.machine.address.localeCompare(b.machine.address),

@@ -1,7 +1,8 @@
 import type { ChildProcessWithoutNullStreams as Child } from "node:child_process";
 import { once } from "node:events";
-import { createReadStream } from "node:fs";
+import { createReadStream, createWriteStream } from "node:fs";
 import { text } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
 import type { SshMachine } from "../../cluster/cluster";
 import { ExternalError } from "../../errors";
 import { renderTemplate } from "../../rendering/template";
@@ -92,6 +93,16 @@ export class Host {
     return this.run([["begin"], ...calls]);
   }
 
+  /** Copies a file of the machine to a new local one that only its owner can read. */
+  async download(path: string, file: string): Promise<void> {
+    const { signal } = this;
+    const child = this.start([["send", path]]);
+    child.stdin.end();
+    const copied = pipeline(child.stdout, sentData, createWriteStream(file, { mode: 0o600 }), { signal });
+    const [stderr] = await Promise.all([text(child.stderr), copied, once(child, "close", { signal })]);
+    if (child.exitCode !== 0) throw this.error(child.exitCode, stderr);
+  }
+
   /** Starts a function that ends with `hold`. */
   async hold(call: Call): Promise<Held> {
     const child = this.start([call]);
@@ -145,6 +156,19 @@ export class Host {
     return new ExternalError(`${this.label}: ${lastLine(stderr) || `exit code ${code}`}`, {
       remedy: "fix the cause on this machine, then run the same command again",
     });
+  }
+}
+
+/** Skips what login scripts print. */
+async function* sentData(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
+  const marker = "\n@data follows\n";
+  let head = Buffer.alloc(0);
+  for await (const chunk of chunks) {
+    if (head.includes(marker)) yield chunk;
+    else {
+      head = Buffer.concat([head, chunk]);
+      if (head.includes(marker)) yield head.subarray(head.indexOf(marker) + marker.length);
+    }
   }
 }
 

@@ -6,13 +6,15 @@ import type { Architecture, Member, SshCluster } from "../../cluster/cluster";
 import { parseRelease } from "../../cluster/etcd-release";
 import { pkiLayout } from "../../cluster/pki-layout";
 import { namedSettings } from "../../cluster/settings/named";
-import { MACHINE } from "../../rendering/machine-layout";
-import { renderSshFiles, type MachineFile } from "../../rendering/user-data";
+import { MACHINE, type MachineFile } from "../../rendering/machine-layout";
+import { renderSshFiles } from "../../rendering/user-data";
 import { parseEnvFile } from "../local/process/env-file";
 import { trustInFiles } from "../local/tls-paths";
 import type { Call, Facts } from "./host";
 
 const UNIT_FILE = "/etc/systemd/system/etcd.service";
+
+export const BACKUP_TIMER = "etcd-backup.timer";
 
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 
@@ -26,6 +28,7 @@ export interface Installed extends Pick<ActualMember, "isRunning" | "data" | "se
   readonly databaseBytes: number;
   readonly trust: string | undefined;
   readonly isEnabled: boolean;
+  readonly takesBackups: boolean;
   /** Output of `sha256sum`. */
   readonly checksums: string;
 }
@@ -50,6 +53,7 @@ export function parseInstalled(facts: Facts): Installed {
   return {
     isRunning: /^MainPID=[1-9]/m.test(unit),
     isEnabled: /^UnitFileState=enabled$/m.test(unit),
+    takesBackups: facts["timer"] === "enabled",
     data: logs !== "0" ? "kept" : started === undefined ? "none" : "lost",
     settings: settingsOf(variables, build, trust, unitChecksum),
     variables,
@@ -157,11 +161,21 @@ export class Installation {
       installed,
       this.files().filter(({ path }) => path !== MACHINE.envFile),
     );
-    return calls.length === 0 && installed.isEnabled ? [] : [...calls, ...this.enable()];
+    const hasUnits =
+      installed.isEnabled && installed.takesBackups === (this.cluster.etcd.backup !== undefined);
+    return calls.length === 0 && hasUnits ? [] : [...calls, ...this.enable()];
   }
 
   private enable(): Call[] {
-    return [["enable_units", "etcd.service"]];
+    if (this.cluster.etcd.backup === undefined)
+      return [
+        ["enable_units", "etcd.service"],
+        ["stop_units", BACKUP_TIMER],
+      ];
+    return [
+      ["enable_units", "etcd.service", BACKUP_TIMER],
+      ["systemctl", "start", "--no-block", BACKUP_TIMER],
+    ];
   }
 
   private write({ checksums, trust }: Installed, files: readonly MachineFile[]): Call[] {

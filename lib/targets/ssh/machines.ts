@@ -36,6 +36,8 @@ const JOIN_RETRY_MS = 1000;
 /** The members on machines that are reached over SSH. A member is identified by its address. */
 export class SshMachines implements Machines {
   readonly installations: ReadonlyMap<Host, Installation>;
+  /** Machines to which this run has copied etcd. */
+  readonly staged = new Set<Host>();
   private readonly direct = new Set<Host>();
   private hasQuorum = false;
 
@@ -88,7 +90,7 @@ export class SshMachines implements Machines {
   async observe(): Promise<Situation> {
     await this.fleet.inspect();
     const situation = await this.situation();
-    if (situation.hasQuorum) await this.fleet.save(situation.listed);
+    if (situation.hasQuorum) await this.fleet.save({ members: situation.listed });
     return situation;
   }
 
