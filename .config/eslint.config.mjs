@@ -9,6 +9,7 @@ const layers = [
   "downloads",
   "terraform",
   "changes",
+  "backups",
   "targets",
   "operations",
   "cli",

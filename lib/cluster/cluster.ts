@@ -55,6 +55,8 @@ export interface EtcdConfig {
   /** The tarball is `<downloadBaseUrl>/v<release>/etcd-v<release>-linux-<architecture>.tar.gz`. */
   readonly downloadBaseUrl: string;
   readonly initialClusterToken: string;
+  /** Hourly backups; undefined if they are turned off. Local members ignore it. */
+  readonly backup: { readonly folder: string; readonly maxDiskPercent: number } | undefined;
   /** Settings from the definition, without defaults. */
   readonly settings: Readonly<Partial<EtcdSettings>>;
 }

@@ -63,6 +63,16 @@ const memberKeys = keys({
   address: optional(ipv4Address),
 });
 
+const backupKeys = keys({
+  /** Over SSH: folder on each member's machine, ideally a network share. @default "/var/backups/etcd" */
+  folder: optional(absolutePath("/mnt/backups/etcd")),
+  /**
+   * Over SSH: how much of the folder's disk the backups may use, in percent. The latest backup is always kept.
+   * @default 25
+   */
+  maxDiskPercent: optional(integer({ min: 1, max: 100 })),
+});
+
 const etcdKeys = keys({
   /**
    * Where members on AWS download etcd: `bucket` is the cluster's bucket, to which the deploy uploads the tarball, so
@@ -92,7 +102,7 @@ const etcdKeys = keys({
    */
   downloadBaseUrl: optional(baseUrl),
   /**
-   * `ETCD_INITIAL_CLUSTER_TOKEN`: unique for each cluster. Change it after each restore.
+   * `ETCD_INITIAL_CLUSTER_TOKEN`: unique for each cluster.
    * @default - the cluster's name
    */
   initialClusterToken: optional(memberName),
@@ -101,6 +111,16 @@ const etcdKeys = keys({
    * @default - none; both are served on the client URL only
    */
   metricsPort: optional(port),
+  /**
+   * Hourly backups, or `false` for none. Local clusters have only those of `cdktf-etcd backup take`.
+   * @default - the last 24 are kept, and one per day for 30 days
+   */
+  backup: z
+    .union([z.literal(false), backupKeys], {
+      error:
+        "must be false (no backups), a mapping with folder or maxDiskPercent, or omitted (hourly backups)",
+    })
+    .optional(),
   /** etcd's own settings, the same on all members. @default - the default of each setting */
   settings: settingsSchema.optional(),
 });

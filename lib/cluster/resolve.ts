@@ -106,6 +106,13 @@ function resolveEtcdConfig({ name, etcd = {} }: ParsedDefinition, release: strin
     sha256: { ...(amd64 === undefined ? {} : { amd64 }), ...(arm64 === undefined ? {} : { arm64 }) },
     downloadBaseUrl: (etcd.downloadBaseUrl ?? DEFAULT_DOWNLOAD_BASE_URL).replace(/\/+$/, ""),
     initialClusterToken: etcd.initialClusterToken ?? name,
+    backup:
+      etcd.backup === false
+        ? undefined
+        : {
+            folder: etcd.backup?.folder ?? "/var/backups/etcd",
+            maxDiskPercent: etcd.backup?.maxDiskPercent ?? 25,
+          },
     settings: etcd.settings ?? {},
   };
 }

@@ -1,0 +1,111 @@
+/** Backups, and what a target implements to store and restore them. */
+
+/**
+ * - `regular`: from a member that had a quorum. Only these are pruned, and only these count as the latest backup.
+ * - `before-restore`: the state that a restore replaced.
+ * - `no-quorum`: from a member that may have been out of date.
+ * - `imported`: the file of `restore --from`.
+ */
+export type BackupKind = "regular" | "before-restore" | "no-quorum" | "imported";
+
+export interface BackupFacts {
+  readonly kind: BackupKind;
+  /** ISO 8601 in UTC, in whole seconds: `2026-12-25T14:05:00Z`. */
+  readonly time: string;
+  readonly member: string;
+  /** `revision` of `etcdutl snapshot status`. */
+  readonly revision: number;
+  /** `totalKey` of `etcdutl snapshot status`. */
+  readonly keys: number;
+  readonly release: string;
+}
+
+/** An etcd snapshot with its checksum, compressed with gzip. */
+export interface Backup extends BackupFacts {
+  /** Identifies it in its store, e.g. a path. Users see {@link backupName}. */
+  readonly id: string;
+  /** Compressed size. */
+  readonly sizeBytes: number;
+}
+
+/** For example `20261225T140500Z_r3214_k120_v3.6.14_etcd-0.db.gz`. Kinds other than `regular` are a prefix. */
+export function backupName({ kind, time, revision, keys, release, member }: BackupFacts): string {
+  const prefix = kind === "regular" ? "" : `${kind}_`;
+  return `${prefix}${time.replace(/[-:]/g, "")}_r${revision}_k${keys}_v${release}_${member}.db.gz`;
+}
+
+const NAME =
+  /^(?:(before-restore|no-quorum|imported)_)?(\d{8}T\d{6}Z)_r(\d+)_k(\d+)_v([\dA-Za-z.-]+)_([\w.-]+)\.db\.gz$/;
+
+/** @returns undefined if it is not the name of a backup */
+export function parseBackupName(name: string): BackupFacts | undefined {
+  const [, kind = "regular", stamp = "", revision, keys, release = "", member = ""] = NAME.exec(name) ?? [];
+  const time = stamp.replace(/^(....)(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:");
+  if (Number.isNaN(Date.parse(time))) return undefined;
+  return { kind: kind as BackupKind, time, member, revision: Number(revision), keys: Number(keys), release };
+}
+
+/** Where the backups of one cluster are. Failures are `ExternalError`s. */
+export interface BackupStore {
+  /** For messages: a folder or a URL. */
+  readonly location: string;
+  /** In any order. */
+  list(): Promise<readonly Backup[]>;
+  /** Writes the compressed backup to a new file with mode 0600. */
+  download(backup: Backup, file: string): Promise<void>;
+  /** Stores a compressed and checked snapshot. It is listed only when it is complete. */
+  add(file: string, facts: BackupFacts): Promise<Backup>;
+  /** What `verify` warns about, e.g. that the backups are on the members' own disks. */
+  warnings?(): Promise<readonly { readonly message: string; readonly remedy: string }[]>;
+}
+
+/** The record of a restore. It is stored as JSON outside of etcd. */
+export interface Restore {
+  /** It is in the store. */
+  readonly backup: Backup;
+  /** The new `--initial-cluster-token`, which also identifies the restore. It is safe in file names. */
+  readonly token: string;
+  /** For `etcdutl snapshot restore --mark-compacted --bump-revision`. */
+  readonly bumpRevision: number;
+  /**
+   * - `stopping`: the new data is prepared. Members may be stopped, and all have their old data.
+   * - `switching`: members may have the new data.
+   */
+  readonly phase: "stopping" | "switching" | "done";
+  /** Name of the backup that undoes the restore. */
+  readonly undo?: string | undefined;
+}
+
+/**
+ * Restores the members of the definition. The order of the calls is `prepare`, `write` (stopping), `stop`, `databases`,
+ * `write` (switching), `start`, `write` (done). After an interruption, the next run repeats `start` if the phase is
+ * `switching`. In any other phase, or for a different backup, it begins again with a new token.
+ */
+export interface RestoreMachines {
+  /** Keeps other runs out, without a quorum. */
+  withLock<T>(use: () => Promise<T>): Promise<T>;
+  /** The latest restore. `up` must refuse to run unless it is done. */
+  read(): Promise<Restore | undefined>;
+  write(restore: Restore): Promise<void>;
+  /**
+   * Creates the new data directory of each member beside the one in use, and deletes those prepared for other tokens.
+   *
+   * @param snapshot the backup on this machine, checked and not compressed
+   */
+  prepare(restore: Restore, snapshot: string): Promise<void>;
+  /** Stops all members, including those that are no longer defined. */
+  stop(restore: Restore): Promise<void>;
+  /**
+   * Copies `member/snap/db` of the stopped members into `folder`. The one with the highest revision is enough.
+   *
+   * @returns nothing if the target cannot read the members' disks
+   */
+  databases(folder: string): Promise<readonly { readonly member: string; readonly file: string }[]>;
+  /** Moves the old data aside and the new data in, where this is not done yet, and starts all members. */
+  start(restore: Restore): Promise<void>;
+}
+
+export interface BackupTarget {
+  readonly store: BackupStore;
+  readonly machines: RestoreMachines;
+}

@@ -1,0 +1,16 @@
+import type { BackupTarget } from "../backups/backup";
+import type { Cluster } from "../cluster/cluster";
+import { UsageError } from "../errors";
+import type { StepOptions } from "../targets/target";
+import type { ConnectionOptions } from "./connection/connect";
+
+/** Opens the backups of a cluster until `use` has settled. `verify` calls it too, so opening must be cheap. */
+export async function withBackupTarget<T>(
+  cluster: Cluster,
+  options: ConnectionOptions & StepOptions,
+  use: (target: BackupTarget) => Promise<T>,
+): Promise<T> {
+  // LOCAL
+
+  throw new UsageError(`backups are not supported for the target ${cluster.target}`);
+}
