@@ -83,6 +83,19 @@ export function joinedKey(
   return `${statusPrefix(member)}joined-${etcd.initialClusterToken}`;
 }
 
+/** How many hourly backups are kept, and for how many days one per day. */
+export const KEPT_BACKUPS = { hourly: 24, days: 30 } as const;
+
+export const BACKUP_KEYS = {
+  all: "backups/",
+  /** One object, whose versions are the backups. Only replaced versions expire, so the latest backup never does. */
+  hourly: "backups/hourly.db.gz",
+  /** A copy of the first backup of each day. */
+  daily: "backups/daily/",
+  /** Backups of `backup take` and `restore`, which do not expire. */
+  manual: "backups/manual/",
+} as const;
+
 /** Snapshots of the member. */
 export function backupPrefix({ name }: Pick<Member, "name">): string {
   return `backups/${name}/`;

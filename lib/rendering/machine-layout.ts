@@ -36,6 +36,8 @@ export const MACHINE = {
   setupUnit: "etcd-setup.service",
   /** Installed from the tarball, beside etcd. */
   etcdctl: "/usr/local/bin/etcdctl",
+  etcdutl: "/usr/local/bin/etcdutl",
+  unitFolder: "/etc/systemd/system",
   programFolder: PROGRAM_FOLDER,
   /** Checksums of the programs that come from the bucket. */
   checksumFile: "/etc/etcd/programs.sha256",
@@ -45,7 +47,15 @@ export const MACHINE = {
   bucketProgram: `${PROGRAM_FOLDER}/etcd-bucket`,
   syncProgram: `${PROGRAM_FOLDER}/etcd-sync`,
   joinProgram: `${PROGRAM_FOLDER}/etcd-join`,
+  backupProgram: `${PROGRAM_FOLDER}/etcd-backup`,
 } as const;
+
+/** A file on the machine, owned by root. */
+export interface MachineFile {
+  readonly path: string;
+  readonly content: string;
+  readonly mode: "0644" | "0755";
+}
 
 /** Whether the member's certificates and keys come from the bucket. */
 export function fetchesKeys({ tls }: Pick<Cluster, "tls">): boolean {

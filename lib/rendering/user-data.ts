@@ -1,7 +1,7 @@
 import { tlsFilesOf, type AwsCluster, type Cluster, type Member } from "../cluster/cluster";
 import { DefinitionError } from "../errors";
 import { renderEnvFile } from "./env-file";
-import { fetchesKeys, MACHINE } from "./machine-layout";
+import { fetchesKeys, MACHINE, type MachineFile } from "./machine-layout";
 import {
   programs,
   renderBucketProgram,
@@ -51,13 +51,6 @@ export function renderUserData(cluster: AwsCluster, member: Member): string {
  */
 function needsTimeServer({ aws: { image, amiId } }: AwsCluster): boolean {
   return amiId === undefined && image !== "amazon-linux-2023";
-}
-
-/** A file on the machine, owned by root. */
-export interface MachineFile {
-  readonly path: string;
-  readonly content: string;
-  readonly mode: "0644" | "0755";
 }
 
 const text = (path: string, content: string): MachineFile => ({ path, content, mode: "0644" });

@@ -1,0 +1,36 @@
+import { BACKUP_KEYS, KEPT_BACKUPS } from "../cluster/bucket";
+import type { EtcdConfig } from "../cluster/cluster";
+import { MACHINE, type MachineFile } from "./machine-layout";
+import { escapeUnitValue, quoteValue, refuseUnwritable } from "./quoting";
+import { renderTemplate } from "./template";
+
+/** Memory limit of a backup, including the page cache. */
+export const BACKUP_MEMORY_MIB = 160;
+
+/**
+ * The program, service and timer for hourly backups. They are the same for all members. To start the backups, enable
+ * `etcd-backup.timer`.
+ *
+ * @param store the cluster's bucket, or a folder that no other cluster uses
+ * @throws DefinitionError if the folder's name cannot be written safely
+ */
+export function renderBackupFiles(store: NonNullable<EtcdConfig["backup"]> | "bucket"): MachineFile[] {
+  const isFolder = store !== "bucket";
+  if (isFolder) refuseUnwritable([["etcd.backup.folder", store.folder]]);
+  const program = renderTemplate("scripts/etcd-backup.sh", {
+    folder: isFolder && { path: quoteValue(store.folder), maxDiskPercent: store.maxDiskPercent },
+    keys: BACKUP_KEYS,
+    kept: KEPT_BACKUPS,
+    memoryMiB: BACKUP_MEMORY_MIB,
+  });
+  const context = {
+    folder: isFolder && escapeUnitValue(quoteValue(store.folder)),
+    memoryMiB: BACKUP_MEMORY_MIB,
+  };
+  const units = (["etcd-backup.service", "etcd-backup.timer"] as const).map((name): MachineFile => ({
+    path: `${MACHINE.unitFolder}/${name}`,
+    content: renderTemplate(name, context),
+    mode: "0644",
+  }));
+  return [{ path: MACHINE.backupProgram, content: program, mode: "0755" }, ...units];
+}

@@ -1,0 +1,134 @@
+/** The backup program with a folder that all members share. */
+import { mkdtemp, readdir, rm, stat, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { parseBackupName } from "../../lib/backups/backup";
+import { defaultEtcd, etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
+import { RawCluster, type RawClusterOptions } from "../support/raw-cluster";
+import { backupMachine } from "./support/backup-machine";
+import { isRoot } from "./support/private-machine";
+
+/** On a busy machine, members can lose their leader for a moment. */
+const RETRY = { timeout: 120_000, interval: 200 };
+
+/** `date` with the time in $NOW. */
+const DATE = `#!/bin/sh
+case "$*" in *" -d "*) exec /bin/date -u -d "$NOW $3" "$4" ;; *) exec /bin/date -d "$NOW" "$@" ;; esac
+`;
+
+const nameAt = (time: string): string => `${time}0500Z_r1_k1_v3.6.17_etcd-9.db.gz`;
+
+async function setUp(options: Partial<RawClusterOptions> = {}) {
+  const binaries: TestEtcd = options.binaries ?? (await defaultEtcd());
+  const folder = await mkdtemp(join(tmpdir(), "etcd backups $-"));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const cluster = await RawCluster.start({ size: 1, ...options, binaries });
+  onTestFinished(() => cluster.stop());
+  const machines = await Promise.all(
+    cluster.members.map((one) => backupMachine(binaries, cluster, one, folder)),
+  );
+  for (const machine of machines) {
+    onTestFinished(() => machine.remove());
+    await machine.install("/usr/local/bin/date", DATE);
+  }
+  /** Returns all output. */
+  const run = async (commands: string, { member = 0, hour = 14 } = {}): Promise<string> => {
+    const env = { NOW: `2026-12-25 ${hour}:05 UTC`, BACKUPS: folder };
+    return (await machines[member]!.run(`exec 2>&1\n${commands}`, env)).stdout;
+  };
+  return { cluster, folder, run };
+}
+
+describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
+  test("stores a private backup that etcd 3.4 to 3.7 can restore", async () => {
+    for (const binaries of [await olderEtcd(), ...(await etcdBinaries())]) {
+      const { cluster, folder, run } = await setUp({ binaries });
+      await cluster.etcdctl(["put", "a", "1", "--command-timeout=60s"]);
+      expect(await run("etcd-backup; ls -A /var/cache")).toMatch(/^etcd-backup: stored \S+$/);
+      const names = await readdir(folder);
+      expect(names.map(parseBackupName)).toMatchObject([
+        { time: "2026-12-25T14:05:00Z", member: "etcd-1", revision: 2, release: binaries.release },
+      ]);
+      expect((await stat(join(folder, names[0]!))).mode & 0o777).toBe(0o600);
+      const restore = `${binaries.etcdutl ?? binaries.etcdctl} snapshot restore db --data-dir=new`;
+      expect(await run(`cd /run; gzip -dc "$BACKUPS"/* >db; ${restore}; echo ok`)).toMatch(/\nok$/);
+    }
+  });
+
+  test("takes turns, passes over a stopped member, and stores nothing without a quorum", async () => {
+    const { cluster, folder, run } = await setUp({ size: 3 });
+    const inTurn = (hour: number, members: readonly number[]): Promise<number> =>
+      vi.waitFor(async () => {
+        const outputs = await Promise.all(
+          members.map((member) => run("etcd-backup --in-turn", { member, hour })),
+        );
+        const stored = members.filter((_, index) => outputs[index]!.includes("stored"));
+        expect(stored, outputs.join("\n")).toHaveLength(1);
+        return stored[0]!;
+      }, RETRY);
+    const turns: number[] = [];
+    await vi.waitFor(async () => {
+      for (const hour of [0, 1, 2]) turns[hour] = await inTurn(hour, [0, 1, 2]);
+      expect(turns.toSorted()).toEqual([0, 1, 2]);
+    }, RETRY);
+
+    await cluster.members[turns[0]!]!.kill();
+    await inTurn(3, turns.slice(1));
+
+    await cluster.members[turns[1]!]!.kill();
+    const before = await readdir(folder);
+    expect(await run("etcd-backup", { member: turns[2]! })).toContain(
+      "cannot confirm that its data is current",
+    );
+    expect(await readdir(folder)).toEqual(before);
+  });
+
+  test("needs the member's user if authentication is enabled", async () => {
+    const { cluster, run } = await setUp({ tls: { operator: "root" } });
+    const etcdctl = (line: string) => cluster.etcdctl([...line.split(" "), "--command-timeout=60s"]);
+    await etcdctl("user add root --no-password");
+    await etcdctl("auth enable");
+    expect(await run("etcd-backup --in-turn")).toContain("run `cdktf-etcd grant --members`");
+    await etcdctl("user add etcd-1 --no-password");
+    await etcdctl("user grant-role etcd-1 root");
+    expect(await run("etcd-backup --in-turn")).toContain("stored");
+  });
+
+  test("keeps the last 24 backups, one per day for 30 days, and all other files", async () => {
+    const { folder, run } = await setUp();
+    const hourly = Array.from({ length: 23 }, (_, hour) => `20261224T${String(hour).padStart(2, "0")}`);
+    const kept = [
+      ...["20261125T07", "20261223T00", ...hourly].map(nameAt),
+      `before-restore_${nameAt("20250101T00")}`,
+      "notes.txt",
+    ];
+    for (const name of [...kept, ...["20261124T00", "20261125T08", "20261223T23"].map(nameAt)])
+      await writeFile(join(folder, name), "");
+    const stored = /stored (\S+)/.exec(await run("etcd-backup"))?.[1];
+    expect((await readdir(folder)).toSorted()).toEqual([...kept, stored].toSorted());
+  });
+
+  test("stays within its share of the disk, and keeps the latest good backup", async () => {
+    const { run } = await setUp();
+    const [oldest, good, damaged] = ["20261225T01", "20261225T02", "20261225T03"].map(nameAt);
+    const withSizes = (goodMiB: number, damagedMiB: number): Promise<string> =>
+      run(`mount -t tmpfs -o size=40m tmpfs "$BACKUPS"; cd "$BACKUPS"
+        echo | gzip >${oldest}
+        head -c ${goodMiB}M /dev/urandom | gzip -1 >${good}
+        head -c ${damagedMiB}M /dev/zero >${damaged}
+        etcd-backup || ls -A`);
+    expect(await withSizes(1, 19)).toContain(`make room: ${oldest} ${damaged}\netcd-backup: stored`);
+    expect(await withSizes(20, 1)).toContain(
+      `raise etcd.backup.maxDiskPercent\n${oldest}\n${good}\n${damaged}`,
+    );
+  });
+
+  test("leaves etcd the space that it needs", async () => {
+    const { run } = await setUp();
+    const output = await run(`mount -t tmpfs -o size=500m tmpfs /var/cache; mkdir /var/cache/data
+      echo ETCD_DATA_DIR=/var/cache/data >>/etc/etcd/etcd.env
+      etcd-backup`);
+    expect(output).toContain("to spare for temporary files");
+  });
+});
