@@ -22,6 +22,11 @@ interface Holder {
   readonly revision: string;
 }
 
+/** Identifies this run for the user of another one. */
+export function runName(): string {
+  return `${process.env["USER"] ?? "a user"} on ${hostname()} (pid ${process.pid}, since ${new Date().toISOString()})`;
+}
+
 /**
  * Lets one run at a time change a cluster, from any computer. The lock is a key with a lease in the cluster itself.
  *
@@ -29,7 +34,7 @@ interface Holder {
  * be the repair.
  */
 export class ChangeLock {
-  private readonly name = `${process.env["USER"] ?? "a user"} on ${hostname()} (pid ${process.pid}, since ${new Date().toISOString()})`;
+  private readonly name = runName();
   private readonly released = new AbortController();
   private hasWarned = false;
   private renewing: Promise<void> | undefined;

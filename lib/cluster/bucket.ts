@@ -96,9 +96,22 @@ export const BACKUP_KEYS = {
   manual: "backups/manual/",
 } as const;
 
-/** Snapshots of the member. */
-export function backupPrefix({ name }: Pick<Member, "name">): string {
-  return `backups/${name}/`;
+/** Objects that `cdktf-etcd restore` writes. Members can read only the request and the backup. */
+export const RESTORE_KEYS = {
+  all: "restore/",
+  lock: "restore/lock.json",
+  record: "restore/record.json",
+  request: "restore/request.json",
+  backup: "restore/backup.db.gz",
+} as const;
+
+/** How often machines check for the first request of a restore. */
+export const RESTORE_POLL_SECONDS = 30;
+
+/** Objects that the member writes during a restore. */
+export function replyKeys({ name }: Pick<Member, "name">): Record<"all" | "reply" | "database", string> {
+  const all = `${RESTORE_KEYS.all}${name}/`;
+  return { all, reply: `${all}reply.json`, database: `${all}db.gz` };
 }
 
 /** Environment variable that tells `cdktf-etcd` during a deploy which tarball to download, as JSON. */

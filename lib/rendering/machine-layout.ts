@@ -27,6 +27,8 @@ export const MACHINE = {
   bootstrappedMarker: `${MOUNT_POINT}/bootstrapped`,
   /** Exists while a voting member that lost its data leaves the cluster and joins it again. */
   voterMarker: `${MOUNT_POINT}/rejoining-as-voter`,
+  /** Keeps etcd from starting while a restore replaces its data. */
+  stoppedMarker: `${MOUNT_POINT}/restoring`,
   /** Created on the root volume before etcd starts on this instance for the first time. */
   startedMarker: "/etc/etcd/started",
   envFile: "/etc/etcd/etcd.env",
@@ -48,6 +50,7 @@ export const MACHINE = {
   syncProgram: `${PROGRAM_FOLDER}/etcd-sync`,
   joinProgram: `${PROGRAM_FOLDER}/etcd-join`,
   backupProgram: `${PROGRAM_FOLDER}/etcd-backup`,
+  restoreProgram: `${PROGRAM_FOLDER}/etcd-restore`,
 } as const;
 
 /** A file on the machine, owned by root. */

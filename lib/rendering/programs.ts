@@ -5,18 +5,22 @@ import {
   MEMBER_TLS_FILES,
   memberPrefix,
   PROGRAM_PREFIX,
+  replyKeys,
+  RESTORE_KEYS,
+  RESTORE_POLL_SECONDS,
   tarballKey,
 } from "../cluster/bucket";
 import type { AwsCluster } from "../cluster/cluster";
 import { tarballName, tarballUrl } from "../cluster/etcd-release";
 import { DefinitionError } from "../errors";
+import { renderBackupFiles } from "./backup-files";
 import { fetchesKeys, MACHINE } from "./machine-layout";
 import { pythonText, quoteValue } from "./quoting";
 import { renderTemplate } from "./template";
 
 /**
- * A program that machines download from the cluster's bucket, because user data is limited to 16 KiB. It is the same
- * for all clusters; user data has its checksum.
+ * A program or unit that machines download from the cluster's bucket, because user data is limited to 16 KiB. It is the
+ * same for all clusters; user data has its checksum.
  */
 export interface Program {
   readonly name: string;
@@ -51,6 +55,16 @@ export function programs(): Program[] {
       renderTemplate("scripts/etcd-join.py", { python: { joinedKey: joined, allJoinedKeys } }),
     ),
     asProgram(MACHINE.dataVolumeScript, renderDataVolumeScript()),
+    ...renderBackupFiles("bucket").map(({ path, content }) => asProgram(path, content)),
+    asProgram(
+      MACHINE.restoreProgram,
+      renderTemplate("scripts/etcd-restore.py", {
+        keys: RESTORE_KEYS,
+        replies: replyKeys(member),
+        pollSeconds: RESTORE_POLL_SECONDS,
+      }),
+    ),
+    asProgram(`${MACHINE.unitFolder}/etcd-restore.service`, renderTemplate("etcd-restore.service", {})),
   ];
 }
 
@@ -89,11 +103,12 @@ interface SetupOptions {
 
 /** Runs at the first boot: downloads programs, keys and etcd, mounts the data volume, and starts etcd. */
 export function renderSetupScript(
-  cluster: Pick<AwsCluster, "tls">,
+  cluster: Pick<AwsCluster, "tls" | "etcd">,
   { deadlineSeconds = 600, pauseSeconds = 5 }: SetupOptions = {},
 ): string {
   return renderTemplate("scripts/etcd-setup.sh", {
-    programs: programs(),
+    programPrefix: PROGRAM_PREFIX,
+    takesBackups: cluster.etcd.backup !== undefined,
     fetchesKeys: fetchesKeys(cluster),
     deadlineSeconds,
     pauseSeconds,

@@ -14,6 +14,8 @@ export type TemplateName =
   | "etcd-backup.service"
   | "etcd-backup.timer"
   | "scripts/etcd-backup.sh"
+  | "etcd-restore.service"
+  | "scripts/etcd-restore.py"
   | "var-lib-etcd.mount"
   | "etcd-data-volume.service"
   | "etcdctl-profile.sh"

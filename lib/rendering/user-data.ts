@@ -66,7 +66,7 @@ const unit = (name: TemplateName, context: object = {}): MachineFile =>
 export function renderMemberFiles(cluster: AwsCluster, member: Member): MachineFile[] {
   return [
     ...renderUserDataFiles(cluster, member),
-    ...programs().map(({ path, content }) => program(path, content)),
+    ...programs().map(({ path, content }) => (content.startsWith("#!") ? program : text)(path, content)),
   ];
 }
 

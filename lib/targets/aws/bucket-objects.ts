@@ -111,8 +111,9 @@ export function localFiles(cluster: AwsCluster, name: string): Record<TlsFile, s
 export function programObjects(scope: Construct, storage: Storage): S3Object[] {
   const names = new Construct(scope, "programs");
   return programs().map(({ name, key, content }) => {
-    const lines = joinedLines(names, `${name}_content`, content);
-    return bucketObject(names, name, storage, { key, content: `\${${lines}}` });
+    const id = name.replace(".", "_");
+    const lines = joinedLines(names, `${id}_content`, content);
+    return bucketObject(names, id, storage, { key, content: `\${${lines}}` });
   });
 }
 

@@ -11,10 +11,35 @@ import { S3BucketVersioningA } from "@cdktf/provider-aws/lib/s3-bucket-versionin
 import { S3Object, type S3ObjectConfig } from "@cdktf/provider-aws/lib/s3-object";
 import { type ITerraformDependable, TerraformLocal } from "cdktf";
 import { Construct } from "constructs";
-import { bucketName, KEY_FOLDERS } from "../../cluster/bucket";
+import { BACKUP_KEYS, bucketName, KEPT_BACKUPS, KEY_FOLDERS, RESTORE_KEYS } from "../../cluster/bucket";
 import type { AwsCluster } from "../../cluster/cluster";
 import type { Account } from "./account";
 import { tagsFor } from "./tags";
+
+/** A rule that deletes replaced and deleted objects after a day. */
+const rule = (id: string, prefix: string) => ({
+  id,
+  status: "Enabled",
+  filter: [{ prefix }],
+  noncurrentVersionExpiration: [{ noncurrentDays: 1 }],
+});
+
+/** @see https://docs.aws.amazon.com/AmazonS3/latest/userguide/intro-lifecycle-rules.html */
+const LIFECYCLE_RULES = [
+  ...Object.entries(KEY_FOLDERS).map(([name, prefix]) => rule(`replaced-keys-of-${name}`, prefix)),
+  {
+    ...rule("hourly-backups", BACKUP_KEYS.hourly),
+    noncurrentVersionExpiration: [{ noncurrentDays: 1, newerNoncurrentVersions: KEPT_BACKUPS.hourly - 1 }],
+  },
+  {
+    ...rule("daily-backups", BACKUP_KEYS.daily),
+    expiration: [{ days: KEPT_BACKUPS.days }],
+    // This leaves time to notice that a compromised member has overwritten them.
+    noncurrentVersionExpiration: [{ noncurrentDays: 7 }],
+  },
+  rule("deleted-manual-backups", BACKUP_KEYS.manual),
+  rule("finished-restores", RESTORE_KEYS.all),
+];
 
 /** The cluster's bucket. It is private, versioned and encrypted with a KMS key. */
 export class Storage extends Construct {
@@ -52,16 +77,10 @@ export class Storage extends Construct {
       ...of,
       versioningConfiguration: { status: "Enabled" },
     });
-    // Only the current versions are in use.
     new S3BucketLifecycleConfiguration(this, "lifecycle", {
       ...of,
-      rule: Object.entries(KEY_FOLDERS).map(([name, prefix]) => ({
-        id: `replaced-keys-of-${name}`,
-        status: "Enabled",
-        filter: [{ prefix }],
-        noncurrentVersionExpiration: [{ noncurrentDays: 1 }],
-      })),
-      // A bucket has only one list of rules, to which users can add their own, e.g. for backups.
+      rule: LIFECYCLE_RULES,
+      // A bucket has only one list of rules, to which users can add their own.
       lifecycle: { ignoreChanges: ["rule"] },
       // Without versioning, there would be no noncurrent versions.
       dependsOn: [versioning],

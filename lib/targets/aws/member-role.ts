@@ -9,10 +9,12 @@ import { IamRolePolicyAttachment } from "@cdktf/provider-aws/lib/iam-role-policy
 import { Token, type ITerraformDependable } from "cdktf";
 import type { Construct } from "constructs";
 import {
-  backupPrefix,
+  BACKUP_KEYS,
   memberPrefix,
   PROGRAM_PREFIX,
   RELEASE_PREFIX,
+  replyKeys,
+  RESTORE_KEYS,
   STATUS_PREFIX,
   statusPrefix,
 } from "../../cluster/bucket";
@@ -138,26 +140,26 @@ function bucketStatements(member: AwsMember, storage: Storage): DataAwsIamPolicy
   const object = (key: string) => `${bucketArn}/${key}`;
   const own = object(`${memberPrefix(member)}*`);
   const status = object(`${statusPrefix(member)}*`);
-  const backups = object(`${backupPrefix(member)}*`);
-  const shared = [object(`${PROGRAM_PREFIX}*`), object(`${RELEASE_PREFIX}*`)];
+  // Members can neither read nor delete backups. If they overwrite one, the bucket keeps the earlier version.
+  const written = [status, ...[BACKUP_KEYS.hourly, `${BACKUP_KEYS.daily}*`, `${replyKeys(member).all}*`].map(object)];
+  const listed = [`${STATUS_PREFIX}*`, `${BACKUP_KEYS.daily}*`, RESTORE_KEYS.request];
+  const shared = [`${PROGRAM_PREFIX}*`, `${RELEASE_PREFIX}*`, RESTORE_KEYS.request, RESTORE_KEYS.backup].map(object);
   return [
     { sid: "ReadOwnFiles", actions: ["s3:GetObject"], resources: [own, ...shared, status] },
-    { sid: "WriteOwnStatusAndBackups", actions: ["s3:PutObject"], resources: [status, backups] },
+    { sid: "WriteOwnStatusAndBackups", actions: ["s3:PutObject"], resources: written },
     {
       // The names of the other members' records show a new member that the cluster already exists.
       sid: "ListStatus",
       actions: ["s3:ListBucket"],
       resources: [bucketArn],
-      condition: [{ test: "StringLike", variable: "s3:prefix", values: [`${STATUS_PREFIX}*`] }],
+      condition: [{ test: "StringLike", variable: "s3:prefix", values: listed }],
     },
-    // Needed for backups, too: S3 decrypts the parts of a multipart upload.
-    // https://docs.aws.amazon.com/AmazonS3/latest/userguide/mpuoverview.html#mpuAndPermissions
-    decryptStatement(storage, [own, ...shared, status, backups]),
+    decryptStatement(storage, [own, ...shared, status]),
     {
       sid: "Encrypt",
       actions: ["kms:GenerateDataKey"],
       resources: [kmsKeyArn],
-      condition: onlyFor(storage, [status, backups]),
+      condition: onlyFor(storage, written),
     },
   ];
 }

@@ -1,0 +1,189 @@
+import { randomUUID } from "node:crypto";
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import type { Restore, RestoreMachines } from "../../../backups/backup";
+import { pause } from "../../../client";
+import { replyKeys, RESTORE_KEYS, RESTORE_POLL_SECONDS } from "../../../cluster/bucket";
+import { initialCluster } from "../../../cluster/cluster";
+import type { ClusterOutputs } from "../../../cluster/outputs";
+import { ExternalError } from "../../../errors";
+import { joinAnd } from "../../../messages";
+import { humanizeDuration } from "../../../verification/printers/text";
+import type { StepOptions } from "../../target";
+import { consoleCommand } from "../machines";
+import type { BucketClient } from "./bucket-client";
+import { BucketLock } from "./bucket-lock";
+import { objectOf } from "./bucket-store";
+
+interface AwsRestoreOptions extends StepOptions {
+  /** How long to wait for a step. */
+  readonly timeoutMs: number;
+  /** Creates the instances and volumes that no longer exist. */
+  readonly recreateLost: () => Promise<ClusterOutputs>;
+}
+
+/** What templates/scripts/etcd-restore.py.hbs does on a machine, and how it is reported. */
+const STEPS = {
+  ping: "its machine responds",
+  prepare: "prepared the new data",
+  stop: "stopped",
+  upload: "uploaded its database",
+  start: "started",
+} as const;
+
+interface Request {
+  readonly id: string;
+  readonly step: keyof typeof STEPS;
+  readonly members: readonly string[];
+}
+
+interface Reply {
+  readonly id: string;
+  readonly error?: string;
+  /** Revision of a stopped member's database. */
+  readonly revision?: number | null;
+}
+
+const POLL_MS = 1000;
+const PING_TIMEOUT_MS = (RESTORE_POLL_SECONDS + 15) * 1000;
+
+export async function readRestore(bucket: BucketClient): Promise<Restore | undefined> {
+  return (await bucket.readJson<Restore>(RESTORE_KEYS.record))?.value;
+}
+
+/** Restores the deployed members in place. Their machines read each step from the bucket, and reply there. */
+export class AwsRestoreMachines implements RestoreMachines {
+  private readonly lock: BucketLock;
+  private haveResponded = false;
+  /** The stopped member with the highest revision. */
+  private newest: { readonly name: string; readonly restore: Restore } | undefined;
+
+  constructor(
+    private readonly bucket: BucketClient,
+    private outputs: ClusterOutputs,
+    private readonly options: AwsRestoreOptions,
+  ) {
+    this.lock = new BucketLock(bucket.address, options);
+  }
+
+  withLock<T>(use: () => Promise<T>): Promise<T> {
+    return this.lock.with(use);
+  }
+
+  read(): Promise<Restore | undefined> {
+    return readRestore(this.bucket);
+  }
+
+  async write(restore: Restore): Promise<void> {
+    await this.lock.check();
+    if (restore.phase === "done") {
+      const databases = this.outputs.members.map((member) => replyKeys(member).database);
+      for (const key of [RESTORE_KEYS.request, RESTORE_KEYS.backup, ...databases]) await this.bucket.delete(key);
+    }
+    await this.bucket.writeJson(RESTORE_KEYS.record, restore);
+  }
+
+  async prepare(restore: Restore, snapshot: string): Promise<void> {
+    await this.ensureMachines(restore);
+    await this.lock.check();
+    // Members cannot read the backups, which contain keys that have been deleted since.
+    await this.bucket.copy(objectOf(restore.backup), RESTORE_KEYS.backup);
+    await this.complete(await this.send("prepare", restore, { sizeBytes: statSync(snapshot).size }));
+  }
+
+  async stop(restore: Restore): Promise<void> {
+    const replies = await this.complete(await this.send("stop", restore));
+    [this.newest] = [...replies]
+      .flatMap(([name, { revision }]) => (typeof revision === "number" ? [{ name, revision, restore }] : []))
+      .toSorted((a, b) => b.revision - a.revision);
+  }
+
+  async databases(folder: string): Promise<{ member: string; file: string }[]> {
+    if (this.newest === undefined) return [];
+    const { name, restore } = this.newest;
+    const file = join(folder, `${name}.db`);
+    await this.complete(await this.send("upload", restore, { members: [name] }));
+    await this.bucket.download({ key: replyKeys({ name }).database }, file, { decompress: true });
+    return [{ member: name, file }];
+  }
+
+  async start(restore: Restore): Promise<void> {
+    await this.ensureMachines(restore);
+    await this.complete(await this.send("start", restore));
+  }
+
+  private async ensureMachines(restore: Restore): Promise<void> {
+    if (this.haveResponded) return;
+    const { onLine, recreateLost } = this.options;
+    onLine(`waiting for the machines, which check the bucket every ${RESTORE_POLL_SECONDS} s`);
+    const { silent } = await this.collect(await this.send("ping", restore), PING_TIMEOUT_MS);
+    if (silent.length > 0) {
+      onLine(`no response from ${joinAnd(silent)}; checking for lost instances and volumes`);
+      this.outputs = await recreateLost();
+      onLine(`waiting for ${joinAnd(silent)}`);
+      await this.complete(await this.send("ping", restore, { members: silent }));
+    }
+    this.haveResponded = true;
+  }
+
+  private async send(
+    step: Request["step"],
+    { token, bumpRevision }: Restore,
+    details: { members?: readonly string[]; sizeBytes?: number } = {},
+  ): Promise<Request> {
+    const { members } = this.outputs;
+    const request = {
+      id: randomUUID(),
+      step,
+      token,
+      bumpRevision,
+      initialCluster: initialCluster(members),
+      members: members.map(({ name }) => name),
+      ...details,
+    };
+    await this.lock.check();
+    await this.bucket.writeJson(RESTORE_KEYS.request, request);
+    return request;
+  }
+
+  /** Waits for all replies. */
+  private async complete(request: Request): Promise<ReadonlyMap<string, Reply>> {
+    const { outputs, options } = this;
+    const { replies, silent } = await this.collect(request, options.timeoutMs);
+    const [first] = silent;
+    if (first === undefined) return replies;
+    const instanceId = outputs.members.find(({ name }) => name === first)?.aws?.instanceId;
+    throw new ExternalError(
+      `timed out after ${humanizeDuration(options.timeoutMs)} waiting for ${joinAnd(silent)} (step ${request.step})`,
+      {
+        remedy: [
+          `to see why, run: ${consoleCommand(outputs, first)}`,
+          `if the instance is broken, terminate it; its data volume is kept: aws ec2 terminate-instances --region ${outputs.aws?.region} --instance-ids ${instanceId}`,
+          "then run the same command again, which creates missing instances",
+        ].join("\n"),
+      },
+    );
+  }
+
+  /** @throws {ExternalError} if the step fails on a machine */
+  private async collect({ id, step, members }: Request, timeoutMs: number) {
+    const { signal, onLine } = this.options;
+    const replies = new Map<string, Reply>();
+    const silent = (): string[] => members.filter((name) => !replies.has(name));
+    for (const until = performance.now() + timeoutMs; silent().length > 0 && performance.now() < until; ) {
+      await pause(POLL_MS, signal);
+      signal.throwIfAborted();
+      for (const name of silent()) {
+        const reply = (await this.bucket.readJson<Reply>(replyKeys({ name }).reply))?.value;
+        if (reply?.id !== id) continue;
+        if (reply.error !== undefined)
+          throw new ExternalError(`${name}: step ${step} failed: ${reply.error}`, {
+            remedy: "fix the cause, then run the same command again",
+          });
+        replies.set(name, reply);
+        onLine(`${name}: ${STEPS[step]}`);
+      }
+    }
+    return { replies, silent: silent() };
+  }
+}
