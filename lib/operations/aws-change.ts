@@ -18,6 +18,7 @@ import { snapshotsDirOf, stateDirOf } from "../targets/local/cluster-record";
 import { timestamp } from "../targets/local/process/member-folder";
 import type { StepOptions } from "../targets/target";
 import type { Plan, Terraform } from "../terraform/terraform";
+import { cancelUnfinishedRestore } from "./aws-backups";
 import { AwsAccess } from "./connection/aws-access";
 import { memberUsers } from "./connection/cluster-endpoints";
 import { outputsFrom } from "./deployed";
@@ -73,6 +74,7 @@ export class AwsChange {
     };
     const deployed = await readOutputs();
     if (deployed === undefined) return undefined;
+    if (!dryRun) await cancelUnfinishedRestore(deployed, options);
     const access = new AwsAccess(deployed, { ...options, readOutputs });
     const lock = new ChangeLock({ ...options, withClient: access.withClient });
     try {

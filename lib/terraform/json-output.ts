@@ -51,6 +51,7 @@ export interface PlanJson {
 export interface ResourceValues {
   readonly id?: string;
   readonly tags?: Readonly<Record<string, string>> | null;
+  readonly bucket?: string;
   readonly instance_id?: string;
   readonly instance_state?: string;
   readonly disable_api_termination?: boolean;

@@ -83,15 +83,19 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     expect(objectHashes()).toEqual({ ...expected, ...(await tlsFileHashes()) });
     for (const object of state.buckets[0]?.objects ?? [])
       expect(object, object.key).toMatchObject({ encryption: "aws:kms", kmsKeyId: state.kmsKeys[0]?.arn });
-    // Private keys that were replaced.
-    const NoncurrentVersionExpiration = { NoncurrentDays: 1 };
-    expect(state.buckets[0]?.lifecycleRules).toMatchObject(
-      ["members/", "clients/"].map((Prefix) => ({
-        Status: "Enabled",
-        Filter: { Prefix },
-        NoncurrentVersionExpiration,
-      })),
-    );
+    const rule = (Prefix: string, expiration: object = {}) => ({
+      Status: "Enabled",
+      Filter: { Prefix },
+      NoncurrentVersionExpiration: { NoncurrentDays: 1, ...expiration },
+    });
+    expect(state.buckets[0]?.lifecycleRules).toMatchObject([
+      rule("members/"),
+      rule("clients/"),
+      rule("backups/hourly.db.gz", { NewerNoncurrentVersions: 23 }),
+      { ...rule("backups/daily/", { NoncurrentDays: 7 }), Expiration: { Days: 30 } },
+      rule("backups/manual/"),
+      rule("restore/"),
+    ]);
   });
 
   testMemberAccess(() => life);
@@ -225,12 +229,13 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     expect(errors.join()).toContain("A member without an instance is no longer in the definition");
   });
 
-  test("destroy: deletes all resources, and does not need the certificates", async () => {
+  test("destroy: needs --delete-backups, deletes all resources, and does not need the certificates", async () => {
     expect(Object.keys(objectHashes())).toEqual(
-      expect.arrayContaining(["status/etcd-0/joined-demo", "backups/etcd-0/snapshot.db"]),
+      expect.arrayContaining(["status/etcd-0/joined-demo", "backups/hourly.db.gz"]),
     );
     await life.define({ members: 1 });
     await rm(join(life.project.folder, "pki"), { recursive: true });
+    expect((await life.cli("down", "--yes")).output).toMatch(/would delete 1 backup[^]*backup get/);
     const { code, output } = await life.destroy();
     expect(code, output).toBe(0);
     expect(life.mirror.server.requests.filter((path) => path === life.mirror.path)).toHaveLength(1);

@@ -1,5 +1,6 @@
 import Table from "cli-table3";
 import { cpus } from "node:os";
+import { benchBackup } from "./backup";
 import { benchDeadMembers } from "./dead-members";
 import { benchIdle } from "./idle";
 import { benchManyEndpoints } from "./many-endpoints";
@@ -23,6 +24,7 @@ const benches: Readonly<Record<string, () => string[][] | Promise<string[][]>>> 
   dead: () => benchDeadMembers(FEW_ROUNDS),
   many: () => benchManyEndpoints(FEW_ROUNDS),
   services: async () => [...(await benchServices(ROUNDS, false)), ...(await benchServices(ROUNDS, true))],
+  backup: () => benchBackup(FEW_ROUNDS),
   idle: benchIdle,
 };
 

@@ -5,6 +5,7 @@ import { caRotated, grownAndShrunkWithCdktf } from "./drills/changes";
 import { replacedWithAnEmptyDisk } from "./drills/disks";
 import { runDrills } from "./drills/drill-runner";
 import { labProblem } from "./image/requirements";
+import { enableAuthentication } from "./lab/authentication";
 import { Lab } from "./lab/lab";
 
 const STEP_MS = 1_800_000;
@@ -17,17 +18,7 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
     lab = await Lab.create();
     const { code, output } = await lab.deploy();
     expect(code, output).toBe(0);
-    const commands = [
-      "user add root --no-password",
-      "user add operator --no-password",
-      "role add root",
-      "user grant-role root root",
-      "user grant-role operator root",
-      "auth enable",
-    ];
-    await lab.machine("etcd-0").run(["bash", "-lec", commands.map((one) => `etcdctl ${one}`).join("\n")]);
-    const granted = await lab.project.run(["grant", "--members"]);
-    expect(granted.code, granted.output).toBe(0);
+    await enableAuthentication(lab);
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
 

@@ -59,7 +59,7 @@ describe.skipIf(!isRoot)("etcd-setup", { timeout: 120_000 }, () => {
     await surroundings.upload(tarballKey(cluster), tarball);
     machine = await surroundings.machine(member);
     for (const { path, content } of renderUserDataFiles(cluster, member))
-      if (!/^\/etc\/(systemd|profile\.d)\//.test(path)) await machine.install(path, content);
+      if (!path.startsWith("/etc/profile.d/")) await machine.install(path, content);
     await machine.install("/usr/local/sbin/systemctl", SYSTEMCTL);
     await withDeadline(60);
   });
@@ -102,18 +102,20 @@ describe.skipIf(!isRoot)("etcd-setup", { timeout: 120_000 }, () => {
             : []),
           "systemctl start var-lib-etcd.mount",
           "systemctl enable etcd.service",
-          "systemctl enable --now etcd-sync.timer",
+          "systemctl enable --now etcd-sync.timer etcd-restore etcd-backup.timer",
           "systemctl start --no-block etcd.service",
           "systemctl disable etcd-setup.service",
         ].join("\n"),
       );
     }
     const { stdout } = await run("cd /usr/local/sbin; stat -c '%n %a %U' etcd-* /usr/local/bin/*; ls -A");
-    expect(stdout.split("\n").slice(0, 8)).toEqual([
+    expect(stdout.split("\n").slice(0, 10)).toEqual([
+      "etcd-backup 755 root",
       "etcd-bucket 755 root",
       "etcd-data-volume 755 root",
       "etcd-install 755 root",
       "etcd-join 755 root",
+      "etcd-restore 755 root",
       "etcd-setup 755 root",
       "etcd-sync 755 root",
       "/usr/local/bin/etcd 755 root",

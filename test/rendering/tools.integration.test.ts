@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { runProgram } from "../../lib/run-program";
+import { renderBackupFiles } from "../../lib/rendering/backup-files";
 import { renderUserData, renderMemberFiles } from "../../lib/rendering/user-data";
 import { quoteValue } from "../../lib/rendering/quoting";
 import { debianTool } from "../support/debian-tools";
@@ -14,7 +15,10 @@ import { NASTY_VALUES } from "./support/nasty-values";
 const FIRST_RUN = { timeout: 300_000 };
 
 const cluster = aws({ tls: TLS });
-const files = renderMemberFiles(cluster, cluster.members[0]!);
+const files = [
+  ...renderMemberFiles(cluster, cluster.members[0]!),
+  { ...renderBackupFiles(cluster.etcd.backup!)[0]!, path: "etcd-backup-to-folder" },
+];
 
 let folder: string;
 beforeAll(async () => {
@@ -41,7 +45,7 @@ test("user data: is valid for cloud-init", FIRST_RUN, async () => {
 
 test("scripts: have no shellcheck warnings", FIRST_RUN, async () => {
   const scripts = pathsOf(({ path, content }) => content.startsWith("#!/bin/sh\n") || path.endsWith(".sh"));
-  expect(scripts).toHaveLength(4);
+  expect(scripts).toHaveLength(6);
   const { failure, stdout } = await run("shellcheck", ["--shell=sh", "--norc", ...scripts]);
   expect(failure, stdout).toBeUndefined();
   for (const script of scripts) expect(await readFile(script, "utf8")).not.toContain("shellcheck");
@@ -49,7 +53,7 @@ test("scripts: have no shellcheck warnings", FIRST_RUN, async () => {
 
 test("programs: are valid for Python 3.9", async () => {
   const programs = pathsOf(({ content }) => content.startsWith("#!/usr/bin/python3\n"));
-  expect(programs).toHaveLength(3);
+  expect(programs).toHaveLength(4);
   const check =
     "import ast, sys\nfor name in sys.argv[1:]: ast.parse(open(name).read(), feature_version=(3, 9))";
   const { failure, stderr } = await runProgram("python3", ["-c", check, ...programs]);
@@ -58,7 +62,7 @@ test("programs: are valid for Python 3.9", async () => {
 
 test("units: are valid for systemd, and etcd.service has a tight sandbox", FIRST_RUN, async () => {
   const units = pathsOf(({ path }) => path.startsWith("/etc/systemd/system/"));
-  expect(units).toHaveLength(6);
+  expect(units).toHaveLength(9);
   const { stdout, stderr } = await run("systemd-analyze", ["verify", ...units]);
   const missing = `${stdout}\n${stderr}`
     .split("\n")
@@ -67,8 +71,10 @@ test("units: are valid for systemd, and etcd.service has a tight sandbox", FIRST
   // Programs that only exist on members' machines.
   expect(missing.toSorted()).toEqual([
     "/usr/local/bin/etcd",
+    "/usr/local/sbin/etcd-backup",
     "/usr/local/sbin/etcd-data-volume",
     "/usr/local/sbin/etcd-join",
+    "/usr/local/sbin/etcd-restore",
     "/usr/local/sbin/etcd-setup",
     "/usr/local/sbin/etcd-sync",
   ]);

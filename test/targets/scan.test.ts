@@ -229,8 +229,10 @@ describe.each(variants)("%s", (_, cluster) => {
         const path = text.replace(/^\$\{local\.storage_bucket_arn\}\/?/, "");
         const isAllowed =
           ["", "${local.storage_key_arn}"].includes(path) ||
-          new RegExp(`^(members|status|backups)/${name}/\\*$`).test(path) ||
-          ["programs/*", "etcd/*"].includes(path) ||
+          new RegExp(`^(members|status|restore)/${name}/\\*$`).test(path) ||
+          ["programs/*", "etcd/*", "restore/request.json", "restore/backup.db.gz"].includes(path) ||
+          // Only for writing.
+          ["backups/hourly.db.gz", "backups/daily/*"].includes(path) ||
           // A prefix for listing, not an object: the names show whether the cluster exists.
           text === "status/*";
         expect(isAllowed, `${name}: ${text}`).toBe(true);

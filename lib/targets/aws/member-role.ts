@@ -141,9 +141,14 @@ function bucketStatements(member: AwsMember, storage: Storage): DataAwsIamPolicy
   const own = object(`${memberPrefix(member)}*`);
   const status = object(`${statusPrefix(member)}*`);
   // Members can neither read nor delete backups. If they overwrite one, the bucket keeps the earlier version.
-  const written = [status, ...[BACKUP_KEYS.hourly, `${BACKUP_KEYS.daily}*`, `${replyKeys(member).all}*`].map(object)];
+  const written = [
+    status,
+    ...[BACKUP_KEYS.hourly, `${BACKUP_KEYS.daily}*`, `${replyKeys(member).all}*`].map(object),
+  ];
   const listed = [`${STATUS_PREFIX}*`, `${BACKUP_KEYS.daily}*`, RESTORE_KEYS.request];
-  const shared = [`${PROGRAM_PREFIX}*`, `${RELEASE_PREFIX}*`, RESTORE_KEYS.request, RESTORE_KEYS.backup].map(object);
+  const shared = [`${PROGRAM_PREFIX}*`, `${RELEASE_PREFIX}*`, RESTORE_KEYS.request, RESTORE_KEYS.backup].map(
+    object,
+  );
   return [
     { sid: "ReadOwnFiles", actions: ["s3:GetObject"], resources: [own, ...shared, status] },
     { sid: "WriteOwnStatusAndBackups", actions: ["s3:PutObject"], resources: written },

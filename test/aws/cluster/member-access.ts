@@ -3,6 +3,8 @@ import { ANONYMOUS } from "../support/boto-session";
 import { ACCOUNT_ID } from "../support/emulator";
 import { REGION, type ClusterLife } from "./life";
 
+const DAILY_BACKUP = "backups/daily/20261225T000500Z_r2_k1_v3.6.17_etcd-0.db.gz";
+
 type Request = readonly [operation: string, keyOrPrefix: string];
 
 /**
@@ -19,7 +21,9 @@ export function testMemberAccess(life: () => ClusterLife): void {
       ["get_object", tarball],
       ["put_object", "status/etcd-0/joined-demo"],
       ["get_object", "status/etcd-0/joined-demo"],
-      ["put_object", "backups/etcd-0/snapshot.db"],
+      ["put_object", "backups/hourly.db.gz"],
+      ["put_object", DAILY_BACKUP],
+      ["put_object", "restore/etcd-0/reply.json"],
       ["list_objects_v2", "status/etcd-0/"],
       ["list_objects_v2", "status/"],
     ];
@@ -29,8 +33,12 @@ export function testMemberAccess(life: () => ClusterLife): void {
       ["put_object", "programs/etcd-join"],
       ["put_object", tarball],
       ["put_object", "status/etcd-1/joined-demo"],
-      ["put_object", "backups/etcd-1/snapshot.db"],
-      ["get_object", "backups/etcd-0/snapshot.db"],
+      ["put_object", "backups/manual/snapshot.db.gz"],
+      ["put_object", "restore/request.json"],
+      ["put_object", "restore/backup.db.gz"],
+      ["put_object", "restore/etcd-1/reply.json"],
+      ["get_object", DAILY_BACKUP],
+      ["delete_object", "backups/hourly.db.gz"],
       ["delete_object", "status/etcd-0/joined-demo"],
       ["list_objects_v2", "members/"],
       ["list_objects_v2", "backups/"],

@@ -117,7 +117,7 @@ export class AwsProject {
   }
 
   destroy(env: NodeJS.ProcessEnv = {}): Promise<CliResult> {
-    return this.run(["down", "--yes"], { ...PARALLEL, ...env });
+    return this.run(["down", "--yes", "--delete-backups"], { ...PARALLEL, ...env });
   }
 
   readBack(): Promise<AwsState> {

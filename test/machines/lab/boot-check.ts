@@ -7,6 +7,7 @@ const UNITS = [
   "etcd-setup.service",
   "etcd-data-volume.service",
   "etcd-sync.service",
+  "etcd-restore.service",
   "var-lib-etcd.mount",
 ] as const;
 

@@ -20,7 +20,7 @@ import { HANG_MS, Machine } from "../hypervisor/machine";
 import { MachineHost } from "../hypervisor/machine-host";
 import { rootFileSystem } from "../image/root-file-system";
 import { trustCa } from "../image/trust-ca";
-import { writeMachineFile } from "../image/write-file";
+import { overrideUnits } from "../image/unit-overrides";
 import type { Refusal } from "../network/packet-filter";
 import { VpcNetwork } from "../network/vpc-network";
 import { Ec2Services } from "../services/ec2-services";
@@ -355,7 +355,7 @@ export class Lab {
         rootFileSystem: this.image,
         prepareRoot: async (folder) => {
           await trustCa(folder, this.services.caPem);
-          await shortenRetries(folder);
+          await overrideUnits(folder);
         },
         plugIn: () => this.network.plugIn(name),
       },
@@ -364,16 +364,6 @@ export class Lab {
     this.machinesByName.set(name, machine);
     return machine;
   }
-}
-
-/** Shortens the retry interval of units from a minute to seconds. */
-async function shortenRetries(root: string): Promise<void> {
-  for (const unit of ["etcd-setup", "etcd-data-volume"])
-    await writeMachineFile(
-      root,
-      `etc/systemd/system/${unit}.service.d/soon.conf`,
-      "[Service]\nRestartSec=5s\n",
-    );
 }
 
 function memberOf({ id, tags }: AwsInstance): string {

@@ -1,6 +1,5 @@
 import { appendFile } from "node:fs/promises";
 import {
-  backupPrefix,
   bucketName,
   dataVolumeKey,
   memberPrefix,
@@ -217,7 +216,7 @@ function memberStatements(cluster: AwsCluster, member: AwsMember, bucketArn: str
     `${PROGRAM_PREFIX}*`,
     tarballKey(cluster),
   );
-  const written = objects(`${statusPrefix(member)}*`, `${backupPrefix(member)}*`);
+  const written = objects(`${statusPrefix(member)}*`);
   const onlyFor = (resources: string[]) => ({
     StringEquals: { "kms:ViaService": `s3.${cluster.aws.region}.amazonaws.com` },
     StringLike: { "kms:EncryptionContext:aws:s3:arn": resources },

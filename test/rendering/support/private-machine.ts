@@ -69,7 +69,7 @@ export class PrivateMachine {
     for (const folder of OWN_FOLDERS) await mkdir(machine.path(folder), { recursive: true });
     await mkdir(machine.path("/host-etc"));
     for (const name of await readdir("/etc")) {
-      if (name === "etcd") continue;
+      if (name === "etcd" || name === "systemd") continue;
       if (OWN_FILES.includes(name)) await copyFile(join("/etc", name), machine.path(`/etc/${name}`));
       else await symlink(machine.path(`/host-etc/${name}`), machine.path(`/etc/${name}`));
     }

@@ -51,13 +51,14 @@ export async function releaseServer(etcd: TestEtcd): Promise<ReleaseServer> {
 }
 
 /** Creates a tarball with the layout of etcd's releases, for this machine's architecture. */
-export async function createTarball({ release, etcd, etcdctl }: TestEtcd): Promise<Buffer> {
+export async function createTarball({ release, etcd, etcdctl, etcdutl }: TestEtcd): Promise<Buffer> {
   const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-tarball-"));
   try {
     const top = tarballName(release, hostArchitecture()!).replace(".tar.gz", "");
     await mkdir(join(folder, top));
     await copyFile(etcd, join(folder, top, "etcd"));
     await copyFile(etcdctl, join(folder, top, "etcdctl"));
+    if (etcdutl !== undefined) await copyFile(etcdutl, join(folder, top, "etcdutl"));
     // Level 1 is fast.
     await create({ cwd: folder, file: join(folder, "out.tar.gz"), gzip: { level: 1 } }, [top]);
     return await readFile(join(folder, "out.tar.gz"));

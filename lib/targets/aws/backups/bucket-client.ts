@@ -36,7 +36,10 @@ export class BucketClient {
     const { HttpsProxyAgent } = lazyRequire("https-proxy-agent") as typeof ProxyAgent;
     const proxy = proxyFor(`https://${bucket}.s3.${region}.amazonaws.com`);
     const agent = proxy && { httpsAgent: new HttpsProxyAgent(proxy.url, { headers: proxy.headers }) };
-    this.s3 = new S3({ region, requestHandler: { connectionTimeout: 10_000, socketTimeout: 120_000, ...agent } });
+    this.s3 = new S3({
+      region,
+      requestHandler: { connectionTimeout: 10_000, socketTimeout: 120_000, ...agent },
+    });
     this.name = bucket;
     this.options = signal === undefined ? {} : { abortSignal: signal };
   }
@@ -51,7 +54,10 @@ export class BucketClient {
       let page: Sdk.ListObjectVersionsOutput | undefined;
       do {
         const after = { KeyMarker: page?.NextKeyMarker, VersionIdMarker: page?.NextVersionIdMarker };
-        page = await this.s3.listObjectVersions({ Bucket: this.name, Prefix: prefix, ...after }, this.options);
+        page = await this.s3.listObjectVersions(
+          { Bucket: this.name, Prefix: prefix, ...after },
+          this.options,
+        );
         found.push(...(page.Versions ?? []));
       } while (page.IsTruncated === true);
       return found;
@@ -70,7 +76,9 @@ export class BucketClient {
   readJson<T>(key: string): Promise<{ value: T; etag: string | undefined } | undefined> {
     return this.attempt("read", key, async () => {
       const found = await this.s3.getObject(this.input({ key }), this.options).catch(ignoring("NoSuchKey"));
-      return found?.Body && { value: JSON.parse(await found.Body.transformToString()) as T, etag: found.ETag };
+      return (
+        found?.Body && { value: JSON.parse(await found.Body.transformToString()) as T, etag: found.ETag }
+      );
     });
   }
 
@@ -78,7 +86,11 @@ export class BucketClient {
    * @returns false if the condition is not met
    * @see https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-writes.html
    */
-  writeJson(key: string, value: object, condition: Pick<Sdk.PutObjectRequest, "IfMatch" | "IfNoneMatch"> = {}): Promise<boolean> {
+  writeJson(
+    key: string,
+    value: object,
+    condition: Pick<Sdk.PutObjectRequest, "IfMatch" | "IfNoneMatch"> = {},
+  ): Promise<boolean> {
     return this.attempt("write", key, async () => {
       const written = await this.s3
         .putObject({ ...this.input({ key }), ...condition, Body: JSON.stringify(value) }, this.options)
@@ -126,7 +138,9 @@ export class BucketClient {
       const { message, code, name } = error as NodeJS.ErrnoException;
       throw new ExternalError(`cannot ${verb} ${this.url(key)}: ${message || (code ?? name)}`, {
         // Errors of the network and the file system have a code.
-        ...(code === undefined && { remedy: "check your AWS credentials, and their permissions for the bucket" }),
+        ...(code === undefined && {
+          remedy: "check your AWS credentials, and their permissions for the bucket",
+        }),
         cause: error,
       });
     }

@@ -52,7 +52,7 @@ export class BucketLock {
     const { holder, etag } = await this.read();
     if (holder !== undefined) {
       onLine(`the cluster is locked by ${holder}; checking whether that run has ended`);
-      for (const until = performance.now() + TTL_MS; performance.now() < until; ) {
+      for (const until = performance.now() + TTL_MS; performance.now() < until;) {
         await pause(POLL_MS, signal);
         signal.throwIfAborted();
         if ((await this.read()).etag !== etag) throw lockedBy(holder);

@@ -1,12 +1,19 @@
 import { statSync } from "node:fs";
 import { posix } from "node:path";
-import { backupName, parseBackupName, type Backup, type BackupFacts, type BackupStore } from "../../../backups/backup";
+import {
+  backupName,
+  parseBackupName,
+  type Backup,
+  type BackupFacts,
+  type BackupStore,
+} from "../../../backups/backup";
 import { BACKUP_KEYS } from "../../../cluster/bucket";
 import type { BucketClient, ObjectVersion } from "./bucket-client";
 
 const SEPARATOR = "?versionId=";
 
-const idOf = ({ key, versionId }: ObjectVersion): string => (versionId === undefined ? key : `${key}${SEPARATOR}${versionId}`);
+const idOf = ({ key, versionId }: ObjectVersion): string =>
+  versionId === undefined ? key : `${key}${SEPARATOR}${versionId}`;
 
 export function objectOf({ id }: Backup): ObjectVersion {
   const [key = "", versionId] = id.split(SEPARATOR);
@@ -32,7 +39,14 @@ export class BucketStore implements BackupStore {
         }),
     );
     // The first backup of a day is stored twice. Its daily copy comes first in the list, and expires later.
-    return [...new Map(found.flat().toReversed().map((backup) => [backupName(backup), backup])).values()];
+    return [
+      ...new Map(
+        found
+          .flat()
+          .toReversed()
+          .map((backup) => [backupName(backup), backup]),
+      ).values(),
+    ];
   }
 
   download(backup: Backup, file: string): Promise<void> {

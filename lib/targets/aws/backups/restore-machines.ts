@@ -19,7 +19,7 @@ interface AwsRestoreOptions extends StepOptions {
   /** How long to wait for a step. */
   readonly timeoutMs: number;
   /** Creates the instances and volumes that no longer exist. */
-  readonly recreateLost: () => Promise<ClusterOutputs>;
+  readonly recreateLost?: () => Promise<ClusterOutputs>;
 }
 
 /** What templates/scripts/etcd-restore.py.hbs does on a machine, and how it is reported. */
@@ -29,6 +29,7 @@ const STEPS = {
   stop: "stopped",
   upload: "uploaded its database",
   start: "started",
+  cancel: "started with its present data",
 } as const;
 
 interface Request {
@@ -46,10 +47,6 @@ interface Reply {
 
 const POLL_MS = 1000;
 const PING_TIMEOUT_MS = (RESTORE_POLL_SECONDS + 15) * 1000;
-
-export async function readRestore(bucket: BucketClient): Promise<Restore | undefined> {
-  return (await bucket.readJson<Restore>(RESTORE_KEYS.record))?.value;
-}
 
 /** Restores the deployed members in place. Their machines read each step from the bucket, and reply there. */
 export class AwsRestoreMachines implements RestoreMachines {
@@ -70,16 +67,13 @@ export class AwsRestoreMachines implements RestoreMachines {
     return this.lock.with(use);
   }
 
-  read(): Promise<Restore | undefined> {
-    return readRestore(this.bucket);
+  async read(): Promise<Restore | undefined> {
+    return (await this.bucket.readJson<Restore>(RESTORE_KEYS.record))?.value;
   }
 
   async write(restore: Restore): Promise<void> {
     await this.lock.check();
-    if (restore.phase === "done") {
-      const databases = this.outputs.members.map((member) => replyKeys(member).database);
-      for (const key of [RESTORE_KEYS.request, RESTORE_KEYS.backup, ...databases]) await this.bucket.delete(key);
-    }
+    if (restore.phase === "done") await this.deleteCopiesAnd(RESTORE_KEYS.request);
     await this.bucket.writeJson(RESTORE_KEYS.record, restore);
   }
 
@@ -112,6 +106,20 @@ export class AwsRestoreMachines implements RestoreMachines {
     await this.complete(await this.send("start", restore));
   }
 
+  /** Starts the members with the data that they had. No member may have switched to the new data. */
+  async cancel(restore: Restore): Promise<void> {
+    const { silent } = await this.collect(await this.send("cancel", restore), PING_TIMEOUT_MS);
+    await this.lock.check();
+    // Machines that are down need the request when they come back.
+    if (silent.length === 0) await this.bucket.delete(RESTORE_KEYS.request);
+    await this.deleteCopiesAnd(RESTORE_KEYS.record);
+  }
+
+  private async deleteCopiesAnd(last: string): Promise<void> {
+    const databases = this.outputs.members.map((member) => replyKeys(member).database);
+    for (const key of [RESTORE_KEYS.backup, ...databases, last]) await this.bucket.delete(key);
+  }
+
   private async ensureMachines(restore: Restore): Promise<void> {
     if (this.haveResponded) return;
     const { onLine, recreateLost } = this.options;
@@ -119,7 +127,7 @@ export class AwsRestoreMachines implements RestoreMachines {
     const { silent } = await this.collect(await this.send("ping", restore), PING_TIMEOUT_MS);
     if (silent.length > 0) {
       onLine(`no response from ${joinAnd(silent)}; checking for lost instances and volumes`);
-      this.outputs = await recreateLost();
+      this.outputs = (await recreateLost?.()) ?? this.outputs;
       onLine(`waiting for ${joinAnd(silent)}`);
       await this.complete(await this.send("ping", restore, { members: silent }));
     }
@@ -170,7 +178,7 @@ export class AwsRestoreMachines implements RestoreMachines {
     const { signal, onLine } = this.options;
     const replies = new Map<string, Reply>();
     const silent = (): string[] => members.filter((name) => !replies.has(name));
-    for (const until = performance.now() + timeoutMs; silent().length > 0 && performance.now() < until; ) {
+    for (const until = performance.now() + timeoutMs; silent().length > 0 && performance.now() < until;) {
       await pause(POLL_MS, signal);
       signal.throwIfAborted();
       for (const name of silent()) {

@@ -17,6 +17,7 @@ import deploy_permissions
 import image_parameters
 import instances
 import interfaces
+import lifecycle_rules
 import placement_groups
 import private_zones
 import refusals
@@ -56,6 +57,7 @@ def main() -> None:
         image_parameters,
         instances,
         interfaces,
+        lifecycle_rules,
         placement_groups,
         private_zones,
         refusals,

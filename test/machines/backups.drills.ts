@@ -1,0 +1,185 @@
+/** Backups and restores on AWS, with authentication and under a write load. The tests share one cluster. */
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import { parseBackupName } from "../../lib/backups/backup";
+import { MACHINE } from "../../lib/rendering/machine-layout";
+import type { CliResult } from "../support/cli";
+import { stopAfterFailure } from "../support/stop-after-failure";
+import { HANG_MS } from "./hypervisor/machine";
+import { labProblem } from "./image/requirements";
+import { enableAuthentication } from "./lab/authentication";
+import { expectBooted } from "./lab/boot-check";
+import { Lab } from "./lab/lab";
+import { WriteLoad } from "./load/write-load";
+
+const STEP_MS = 1_800_000;
+const WAIT = { timeout: HANG_MS, interval: 200 };
+
+let lab: Lab;
+let load: WriteLoad;
+
+const shell = (member: string, commands: string): Promise<string> =>
+  lab.machine(member).run(["bash", "-lec", commands]);
+const etcdctl = (words: string): Promise<string> =>
+  vi.waitFor(() => shell("etcd-0", `etcdctl ${words}`), WAIT);
+
+async function succeeds(command: Promise<CliResult>): Promise<string> {
+  const { code, output } = await command;
+  expect(code, output).toBe(0);
+  return output;
+}
+
+async function backupNames(): Promise<string[]> {
+  const { stdout } = await lab.project.run(["backup", "list", "--output", "json"]);
+  return (JSON.parse(stdout) as { name: string }[]).map(({ name }) => name);
+}
+
+/** Does what the timers do, and returns the name of the backup. */
+async function hourlyBackup(): Promise<string> {
+  const before = await backupNames();
+  return vi.waitFor(async () => {
+    await Promise.all(lab.machines.map(({ name }) => shell(name, "systemctl start etcd-backup")));
+    return (await backupNames()).find((name) => !before.includes(name)) ?? expect.fail("no new backup");
+  }, WAIT);
+}
+
+/** Checks that the cluster is healthy, and lacks only writes between the backup and the last restore. */
+async function expectRestored(backup: string): Promise<void> {
+  const now = Date.now();
+  await load.acknowledgedAfter(now, 10);
+  const { revision } = parseBackupName(backup)!;
+  const { lost } = await load.check();
+  expect(lost.filter((write) => Number(write.revision) <= revision || write.sentMs > now)).toEqual([]);
+  const revisions = load.acknowledged.map((write) => Number(write.revision));
+  expect(revisions).toEqual(revisions.toSorted((a, b) => a - b));
+  expect((await lab.verify("--wait", "5m")).failures).toEqual([]);
+}
+
+async function destroy(...names: readonly string[]): Promise<void> {
+  const { emulator } = lab.project;
+  await Promise.all(names.map((name) => lab.machine(name).cutPower()));
+  for (const name of names) {
+    const [InstanceId, VolumeId] = [lab.machine(name).instanceId, lab.volumeOf(name).id];
+    await emulator.response("ec2", "detach_volume", { InstanceId, VolumeId, Device: MACHINE.deviceName });
+    await emulator.response("ec2", "terminate_instances", { InstanceIds: [InstanceId] });
+    await emulator.response("ec2", "delete_volume", { VolumeId });
+    await lab.volumeOf(name).wipe();
+  }
+}
+
+/** Starts a restore. When etcd-0 is about to start or stop etcd, kills the command and cuts the power of all machines. */
+async function cutPowerAt(verb: "start" | "stop"): Promise<void> {
+  const wrapper = "/usr/local/sbin/systemctl";
+  const hang = `case "$*" in ${verb}*etcd.service) rm $0; sleep infinity ;; esac; exec /usr/bin/systemctl "$@"`;
+  await shell("etcd-0", `printf '#!/bin/sh\\n%s\\n' '${hang}' >${wrapper}; chmod +x ${wrapper}`);
+  const killed = lab.change("restore");
+  await vi.waitFor(() => shell("etcd-0", `test ! -e ${wrapper}`), WAIT);
+  const { output } = await lab.change("restore");
+  await succeeds(lab.project.shell(`kill -KILL ${/is being restored by .*pid (\d+)/.exec(output)?.[1]}`));
+  await killed;
+  await Promise.all(lab.machines.map((machine) => machine.cutPower()));
+  await lab.undoFaults();
+}
+
+describe.skipIf(labProblem() !== undefined)("backups on AWS", { timeout: STEP_MS }, () => {
+  stopAfterFailure();
+
+  beforeAll(async () => {
+    lab = await Lab.create();
+    await succeeds(lab.deploy());
+    await expectBooted(lab);
+    await enableAuthentication(lab);
+  }, STEP_MS);
+  afterAll(() => lab?.dispose(), STEP_MS);
+  beforeEach(async () => {
+    const { endpoints, tls, project } = lab;
+    load = new WriteLoad({ endpoints, tls, wrap: (words) => project.namespace.command(words, "/") });
+    await load.acknowledgedAfter(0, 10);
+  }, STEP_MS);
+  afterEach(() => load?.stop());
+
+  test("etcd-backup: stores nothing if the member is cut off or S3 is down, and etcd keeps serving", async () => {
+    await shell("etcd-0", "systemctl is-active etcd-backup.timer");
+    await lab.services.setS3Connectivity("closed");
+    await vi.waitFor(() => expect(shell("etcd-0", "etcd-backup")).rejects.toThrow("cannot upload"), WAIT);
+    expect(await shell("etcd-0", "ls /var/cache /var/lib/etcd")).not.toContain("etcd-backup");
+    await load.acknowledgedAfter(Date.now());
+    await lab.undoFaults();
+    await lab.cutOff("etcd-2");
+    await expect(shell("etcd-2", "etcd-backup")).rejects.toThrow("cannot confirm that its data is current");
+    await lab.undoFaults();
+    expect(await backupNames()).toEqual([]);
+  });
+
+  test("restore: brings back a deleted prefix; the undo has every acknowledged write", async () => {
+    await hourlyBackup();
+    await etcdctl("put /app/a precious");
+    // It is not the first of the day or the latest, so it exists only as an earlier version of its object.
+    const backup = await hourlyBackup();
+    await etcdctl("del --prefix /app/");
+    await hourlyBackup();
+    await succeeds(lab.project.run(["backup", "drill"]));
+    const output = await succeeds(lab.change("restore", "--from", backup));
+    await expectRestored(backup);
+    expect(await etcdctl("get /app/a")).toContain("precious");
+    await shell("etcd-1", `ls ${MACHINE.dataDir}.before-*/member/snap/db`);
+
+    const [, restoredRevision, undo = ""] =
+      /revision is now (\d+)[^]*to undo.* --from (\S+)/.exec(output) ?? [];
+    await succeeds(lab.change("restore", "--from", undo));
+    expect(await etcdctl("get /app/a")).toBe("");
+    const { lost } = await load.check();
+    expect(lost.filter(({ revision }) => Number(revision) < Number(restoredRevision))).toEqual([]);
+  });
+
+  test("restore: changes nothing if the backup is truncated, or a member's disk is full", async () => {
+    await succeeds(lab.project.run(["backup", "get", "--to", "whole.db.gz"]));
+    const start = (await readFile(join(lab.project.folder, "whole.db.gz")))
+      .subarray(0, 500)
+      .toString("base64");
+    const file = "/run/$(date -u +%Y%m%dT%H%M%SZ)_r9_k9_v3.6.17_etcd-0.db.gz";
+    await shell(
+      "etcd-0",
+      `sleep 1; F=${file}; echo ${start} | base64 -d >$F; etcd-bucket put $F backups/hourly.db.gz`,
+    );
+    expect((await lab.change("restore")).output).toMatch(/error: .*damaged/);
+    expect(JSON.stringify((await lab.verify()).failures)).toContain("damaged");
+
+    await hourlyBackup();
+    await shell("etcd-1", "cd /var/lib/etcd; fallocate -l $(($(stat -fc '%a * %S' .) - 200000000)) filler");
+    expect((await lab.change("restore")).output).toMatch(/etcd-1: .* of free space[^]*no member was stopped/);
+    await shell("etcd-1", "rm /var/lib/etcd/filler");
+    expect((await load.check()).problems).toEqual([]);
+  });
+
+  test("up: cancels a restore after a power cut while the members stop", async () => {
+    await cutPowerAt("stop");
+    expect(await succeeds(lab.change("up"))).toContain("canceling the unfinished restore");
+    expect((await load.check()).problems).toEqual([]);
+  });
+
+  test("restore: continues after a power cut while the data is replaced", async () => {
+    const backup = await hourlyBackup();
+    await cutPowerAt("start");
+    expect((await lab.change("up")).output).toContain("is not finished");
+    expect(await succeeds(lab.change("restore"))).toContain("continuing the restore");
+    await expectRestored(backup);
+  });
+
+  test.each([
+    ["two of three machines", ["etcd-1", "etcd-2"]],
+    ["all machines", ["etcd-0", "etcd-1", "etcd-2"]],
+  ])("restore: recovers from the loss of %s with their disks", async (_, names) => {
+    const backup = await hourlyBackup();
+    await destroy(...names);
+    await succeeds(lab.change("restore"));
+    await expectRestored(backup);
+  });
+
+  test("restored cluster: matches its definition, and a member without data rejoins it", async () => {
+    await lab.replace("etcd-1", { disk: "empty" });
+    expect(await succeeds(lab.change("up"))).toContain("No changes.");
+    expect((await load.check()).problems).toEqual([]);
+  });
+});
