@@ -34,3 +34,13 @@ export function stageFile(path: string, content: string | Buffer, mode?: number)
 }
 
 export const STAGED = /^\..+\.[0-9a-f]{12}\.part$/;
+
+/** Makes a file, or the names in a folder, survive a power cut. */
+export function flushToDisk(path: string): void {
+  const descriptor = openSync(path, "r");
+  try {
+    fsyncSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}

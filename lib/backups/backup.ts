@@ -72,6 +72,8 @@ export interface Restore {
    * - `switching`: members may have the new data.
    */
   readonly phase: "stopping" | "switching" | "done";
+  /** Whether an earlier restore ended while `switching`, so that members may have different data. */
+  readonly replacesUnfinished?: boolean | undefined;
   /** Name of the backup that undoes the restore. */
   readonly undo?: string | undefined;
 }
@@ -84,7 +86,7 @@ export interface Restore {
 export interface RestoreMachines {
   /** Keeps other runs out, without a quorum. */
   withLock<T>(use: () => Promise<T>): Promise<T>;
-  /** The latest restore. `up` must refuse to run unless it is done. */
+  /** The latest restore. `up` must pass it to `refuseDuringRestore`. */
   read(): Promise<Restore | undefined>;
   write(restore: Restore): Promise<void>;
   /**

@@ -2,7 +2,7 @@ import { createWriteStream, renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import type { ClusterClient } from "../client";
+import type { ClusterClient, MemberClient } from "../client";
 import { makePrivateFolder } from "../private-folder";
 
 /** For the largest databases. */
@@ -17,21 +17,25 @@ export async function saveSnapshot(client: ClusterClient, file: string, signal: 
   makePrivateFolder(dirname(file));
   const part = `${file}.part`;
   try {
-    await client.hedged(
-      (member) =>
-        member.call(
-          async (etcd, options) => {
-            const chunks = (await etcd.maintenance.snapshot(options)) as unknown as Readable;
-            await pipeline(chunks, blobsOf, createWriteStream(part, { mode: 0o600 }), { signal });
-          },
-          { callTimeoutMs: TIMEOUT_MS, needsQuorum: false },
-        ),
-      { hedgeAfterMs: TIMEOUT_MS, signal },
-    );
+    await client.hedged((member) => saveSnapshotOf(member, part, signal), {
+      hedgeAfterMs: TIMEOUT_MS,
+      signal,
+    });
     renameSync(part, file);
   } finally {
     rmSync(part, { force: true });
   }
+}
+
+/** Saves the snapshot of one member. After a failure, the file is incomplete. */
+export function saveSnapshotOf(member: MemberClient, file: string, signal: AbortSignal): Promise<void> {
+  return member.call(
+    async (etcd, options) => {
+      const chunks = (await etcd.maintenance.snapshot(options)) as unknown as Readable;
+      await pipeline(chunks, blobsOf, createWriteStream(file, { mode: 0o600 }), { signal });
+    },
+    { callTimeoutMs: TIMEOUT_MS, needsQuorum: false },
+  );
 }
 
 async function* blobsOf(chunks: AsyncIterable<{ readonly blob: Buffer }>): AsyncIterable<Buffer> {

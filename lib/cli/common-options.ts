@@ -100,3 +100,17 @@ export const ALLOW_DOWNTIME_OPTION = [
   "--allow-downtime",
   "on AWS, replace instances even if there is only one member, or no quorum",
 ] as const;
+
+export const AT_OPTION = [
+  "--at <time>",
+  "latest backup up to this time, e.g. 14:05 or 2026-12-25T14:05; UTC unless it has an offset",
+] as const;
+
+/** Adds the options for connecting to the defined cluster as a user with the role root. */
+export function addRootOptions(command: Command): Command {
+  return command
+    .option(...USER_OPTION)
+    .option("--cert <file>", "client certificate (PEM)")
+    .option("--key <file>", "private key of the client certificate (PEM)")
+    .option("--call-timeout <duration>", "timeout of each request (default: 5s)");
+}

@@ -10,7 +10,10 @@ export async function withBackupTarget<T>(
   options: ConnectionOptions & StepOptions,
   use: (target: BackupTarget) => Promise<T>,
 ): Promise<T> {
-  // LOCAL
+  if (cluster.target === "local") {
+    const { localBackups } = await import("./local-backups.js");
+    return use(localBackups(cluster, options));
+  }
 
   throw new UsageError(`backups are not supported for the target ${cluster.target}`);
 }

@@ -10,6 +10,7 @@ import { withTerraform, type ApplyOptions } from "./run-terraform";
 export interface DownOptions extends DefinitionOptions {
   /** Whether to delete the data and logs of local members. */
   readonly deleteData?: boolean | undefined;
+  readonly deleteBackups?: boolean | undefined;
   /** For a cluster with authentication, if the members' files were deleted: a user with the role `root`. */
   readonly user?: string | undefined;
   readonly verbose?: boolean | undefined;
@@ -38,6 +39,7 @@ export async function down(options: DownOptions, apply: ApplyOptions): Promise<v
     await downLocal(cluster, {
       ...apply,
       deleteData: options.deleteData === true,
+      deleteBackups: options.deleteBackups === true,
       user: userOption(options.user),
     });
   else {

@@ -1,5 +1,6 @@
 import { existsSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { refuseDuringRestore } from "../backups/restore";
 import { applyChanges, describe } from "../changes/apply";
 import { compare, type Situation, type Step } from "../changes/compare";
 import { cancelDowngrade, prepareDowngrade } from "../changes/downgrade";
@@ -13,8 +14,9 @@ import { ExternalError } from "../errors";
 import { joinAnd } from "../messages";
 import { protectFolder } from "../private-folder";
 import { TRIGGER_VARIABLE } from "../targets/deploy-variables";
+import { readRestore } from "../targets/local/backups";
 import { withClusterLock } from "../targets/local/cluster-lock";
-import { outputsFile, snapshotsDirOf, stateDirOf } from "../targets/local/cluster-record";
+import { backupsDirOf, outputsFile, snapshotsDirOf, stateDirOf } from "../targets/local/cluster-record";
 import { currentEtcd } from "../targets/local/current-etcd";
 import { checkForV2Data, findEtcd, preflightMembersOf } from "../targets/local/find-etcd";
 import { LocalMachines, operatorTls } from "../targets/local/machines";
@@ -57,6 +59,7 @@ export async function upLocal(
   if (warning !== undefined) onLine(`warning: ${warning}`);
   checkOwnCertificates(cluster);
   return withClusterLock(stateDir, async () => {
+    refuseDuringRestore(readRestore(stateDir));
     await findLostMembers(cluster, onLine);
     const current = currentEtcd(cluster, stateDir);
     const etcd = await findEtcd(cluster, { current, signal, onProgress: onLine });
@@ -167,15 +170,30 @@ async function withRunningMembers<T>(
   }
 }
 
+interface LocalDownOptions extends StepOptions, Pick<LocalUpOptions, "user"> {
+  readonly deleteData: boolean;
+  readonly deleteBackups?: boolean;
+}
+
+export async function downLocal(cluster: LocalCluster, options: LocalDownOptions): Promise<void> {
+  const { deleteData, deleteBackups = false, onLine } = options;
+  await stopAll(cluster, options);
+  const stateDir = stateDirOf(cluster.name);
+  // Without --delete-data, a snapshot that `down` has just saved may be the only copy of the data.
+  const folders = {
+    backups: backupsDirOf(stateDir),
+    ...(deleteData && { snapshots: snapshotsDirOf(stateDir) }),
+  };
+  for (const [content, folder] of Object.entries(folders).filter(([, path]) => existsSync(path))) {
+    if (deleteBackups) rmSync(folder, { recursive: true });
+    onLine(`${deleteBackups ? "deleted" : "kept"} the ${content} in ${folder}`);
+  }
+}
+
 /** Stops all members, even those that are not in the definition any more. */
-export async function downLocal(
+async function stopAll(
   cluster: LocalCluster,
-  {
-    deleteData,
-    user,
-    signal,
-    onLine,
-  }: StepOptions & Pick<LocalUpOptions, "user"> & { readonly deleteData: boolean },
+  { deleteData, user, signal, onLine }: LocalDownOptions,
 ): Promise<void> {
   const stateDir = stateDirOf(cluster.name);
   if (!existsSync(stateDir)) return;
@@ -201,7 +219,4 @@ export async function downLocal(
   if (!deleteData) return;
   rmSync(stateDir, { recursive: true });
   onLine(`deleted ${stateDir}`);
-  // They contain all keys.
-  const snapshots = snapshotsDirOf(stateDir);
-  if (existsSync(snapshots)) onLine(`kept the snapshots in ${snapshots}`);
 }

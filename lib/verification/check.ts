@@ -7,7 +7,7 @@ import {
   type TlsOptions,
 } from "../client";
 import { joinAnd } from "../messages";
-import type { ClusterExpectation, SnapshotFolder } from "./options";
+import type { BackupReport, ClusterExpectation, SnapshotFolder } from "./options";
 import type { MemberFacts, ListedMember, MemberStatus, StatusAnswer } from "./probes/member-status";
 import type { Metrics } from "./probes/metrics";
 import type { PeerPort } from "./probes/ports";
@@ -102,6 +102,7 @@ export interface CheckContext {
   readonly tls: TlsOptions | undefined;
   /** Created from `tls`, for handshakes with and without the client certificate. */
   readonly tlsContexts: TlsContexts;
+  readonly backups?: (() => Promise<BackupReport | undefined>) | undefined;
   readonly snapshots: SnapshotFolder | undefined;
   /** The user for all requests; `undefined`: none, or the common name of the client certificate. */
   readonly userName: string | undefined;

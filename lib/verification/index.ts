@@ -20,6 +20,7 @@ export type { ClusterExpectation, DefinedCluster, ExpectedMember } from "./optio
 export {
   defaultCallTimeoutMs,
   type AskOptions,
+  type BackupReport,
   type ClusterToAsk,
   type NoWay,
   type SnapshotFolder,

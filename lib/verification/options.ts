@@ -1,5 +1,6 @@
 import type { Address, ProblemKind, TlsOptions, UserCredentials } from "../client";
 import { UsageError } from "../errors";
+import type { SnapshotState } from "./probes/snapshot-files";
 
 /** The cluster, as exactly one of `endpoints` and `expectation`. */
 export type ClusterToAsk =
@@ -61,6 +62,15 @@ export interface NoWay {
   readonly remedy: string;
   /** @default "unreachable" */
   readonly kind?: ProblemKind | undefined;
+}
+
+/** The state of the backups that cdktf-etcd manages. */
+export interface BackupReport {
+  readonly location: string;
+  /** Whether the members take backups by themselves. */
+  readonly isHourly: boolean;
+  readonly latest?: { readonly name: string; readonly time: Date; readonly state: SnapshotState };
+  readonly warnings: readonly { readonly message: string; readonly remedy: string }[];
 }
 
 /** Where the snapshots of the cluster are, and the maximum age of the latest one. */

@@ -14,7 +14,7 @@ import { type CheckedMember, type Check, type CheckContext, type Finding } from 
 import { allChecks } from "./checks";
 import { authentication } from "./checks/authentication";
 import { memberAnswers, noAlarms } from "./checks/member-answers";
-import type { AskOptions, SnapshotFolder } from "./options";
+import type { AskOptions, BackupReport, SnapshotFolder } from "./options";
 import {
   getStatus,
   listMembers,
@@ -50,6 +50,8 @@ export type VerifyOptions = AskOptions & {
   readonly strict?: boolean | undefined;
   /** @default - snapshots are not checked */
   readonly snapshots?: SnapshotFolder | undefined;
+  /** Reads the backups to check if `snapshots` is not set. @default - backups are not checked */
+  readonly backups?: (() => Promise<BackupReport | undefined>) | undefined;
 };
 
 /**
@@ -196,6 +198,7 @@ function startRequests(
     endsAt: () => session.budget.endsAt(),
     tls: options.tls,
     tlsContexts: session.tls,
+    backups: options.backups,
     snapshots: options.snapshots,
     userName: options.user?.name,
     signal: options.signal,

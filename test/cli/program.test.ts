@@ -12,6 +12,8 @@ const COMMANDS = [
   "down",
   "roll",
   "defrag",
+  "backup",
+  "restore",
   "status",
   "verify",
   "connect",

@@ -20,6 +20,7 @@ export function declare(program: Command, run: Run): void {
     .option(...CLUSTER_OPTION)
     .option(...TARGET_OPTION)
     .option("--delete-data", "also delete the data and logs of local members")
+    .option("--delete-backups", "also delete the backups")
     .option(...USER_OPTION)
     .option(...YES_OPTION)
     .option(...VERBOSE_OPTION)

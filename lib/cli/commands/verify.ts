@@ -4,6 +4,7 @@ import { Option, type Command } from "commander";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { ExternalError, UsageError } from "../../errors";
 import { reasonOf } from "../../messages";
+import { backupsToVerify } from "../../operations/backup-report";
 import { MissingCredentials } from "../../operations/connection/credentials";
 import { withEndpoints, type ConnectionOptions } from "../../operations/connection/connect";
 import { joiningNotice, withoutJoiningMembers } from "../../operations/joining-members";
@@ -55,7 +56,7 @@ export function declare(program: Command, run: Run): void {
     .option("--list-checks", "print the ID and title of every check")
     .option(
       "--snapshots <path>",
-      "folder with snapshots of the cluster, or a snapshot; checks the latest one",
+      "snapshot, or folder with snapshots, to check instead of the cluster's backups",
     )
     .option("--snapshot-max-age <duration>", "maximum age of the latest snapshot (default: 24h)")
     .option("-o, --output <format>", "table, json, junit, prometheus, github or html", "table")
@@ -95,7 +96,7 @@ interface VerifyCommandOptions extends ConnectionOptions {
   readonly allowUnreachable?: boolean | undefined;
 }
 
-type CheckOptions = Pick<VerifyOptions, "checks" | "skip" | "strict" | "snapshots">;
+type CheckOptions = Pick<VerifyOptions, "checks" | "skip" | "strict" | "snapshots" | "backups">;
 
 /** A new instance boots, waits for its volume and downloads etcd. */
 const WAIT = { local: "60s", aws: "10m" } as const;
@@ -111,7 +112,7 @@ export async function verifyCluster(options: VerifyCommandOptions, signal: Abort
   if (options.listChecks === true) return listChecks();
   const format = oneOf("--output", options.output ?? "table", formats);
   const files = parseReportFiles(options.report ?? []);
-  const checks: CheckOptions = {
+  const selected: CheckOptions = {
     checks: parseChecks(options),
     skip: splitList(options.skip ?? ""),
     strict: options.strict,
@@ -125,6 +126,7 @@ export async function verifyCluster(options: VerifyCommandOptions, signal: Abort
       const connection = options.postDeploy === true ? await withoutJoiningMembers(all) : all;
       joining = connection.expectation?.joining ?? [];
       outputs = deployed;
+      const checks = { ...selected, backups: backupsToVerify(options, deployed, signal) };
       const waitMs = parseWait(options, connection);
       if (waitMs === undefined) return verify({ ...connection, ...checks });
       const isLocalDeploy = options.afterDeploy === true && connection.privateNetwork !== true;

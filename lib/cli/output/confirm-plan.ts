@@ -31,11 +31,15 @@ export async function confirmPlan(
   if (!dryRun) await ask("Apply this plan?", { yes }, signal);
 }
 
-/** @throws {UsageError} if the answer is not yes, or there is no terminal to ask on */
+/**
+ * @param expected the text to type instead of yes
+ * @throws {UsageError} if the answer is different, or there is no terminal to ask on
+ */
 export async function ask(
   question: string,
   { yes = false }: ConfirmOptions,
   signal: AbortSignal,
+  expected?: string,
 ): Promise<void> {
   if (yes) return;
   // Undefined if it is not a terminal, although the type does not include it.
@@ -43,14 +47,16 @@ export async function ask(
     throw new UsageError("cannot ask for confirmation: standard input is not a terminal", {
       remedy: "nothing was changed; to continue without a question, run the same command with --yes",
     });
-  process.stderr.write(`${question} [y/N] `);
+  process.stderr.write(expected === undefined ? `${question} [y/N] ` : `${question} `);
   // Without an output, the terminal stays as it is: it echoes the answer, and Ctrl-C is a signal.
   const lines = createInterface({ input: process.stdin, signal });
   const [answer] = (await Promise.race([once(lines, "line"), once(lines, "close")])) as [string?];
   lines.close();
   signal.throwIfAborted();
   if (answer === undefined) process.stderr.write("\n");
-  if (!/^\s*y(es)?\s*$/i.test(answer ?? "")) throw new UsageError("not confirmed; nothing was changed");
+  const typed = answer?.trim() ?? "";
+  if (expected === undefined ? !/^y(es)?$/i.test(typed) : typed !== expected)
+    throw new UsageError("not confirmed; nothing was changed");
 }
 
 /** Actions in the order of the table: those that can interrupt members or delete data come first. */

@@ -30,6 +30,8 @@ export function stateDirOf(clusterName: string): string {
  */
 export const snapshotsDirOf = (stateDir: string): string => `${stateDir}.snapshots`;
 
+export const backupsDirOf = (stateDir: string): string => `${stateDir}.backups`;
+
 const recordFile = (stateDir: string): string => resolve(stateDir, "cluster.json");
 
 /** The same data as Terraform's output of a cluster on AWS. It exists while the cluster is up. */

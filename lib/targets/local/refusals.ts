@@ -5,13 +5,13 @@ import { quorum, type LocalCluster } from "../../cluster/cluster";
 import { formatSize } from "../../cluster/units";
 import { ExternalError, UsageError } from "../../errors";
 import { joinAnd, joinOr } from "../../messages";
-import { readClusterRecord, snapshotsDirOf, stateDirOf } from "./cluster-record";
+import { backupsDirOf, readClusterRecord, snapshotsDirOf, stateDirOf } from "./cluster-record";
 import { databasesOf, logStartOf, memberFolder } from "./process/member-folder";
 
 /** The latest snapshots and databases are named in messages. */
 const MAX_COPIES = 3;
 
-const RESTORE = 'see "Restore a local cluster" in docs/local.md of cdktf-etcd';
+const RESTORE = "run `cdktf-etcd restore --from FILE` (docs/backups.md of cdktf-etcd)";
 
 /**
  * Refuses changes that would lose data or the quorum, before anything is changed.
@@ -30,13 +30,13 @@ export function refuseDataLoss(cluster: LocalCluster, situation: Situation): voi
   if (problem !== undefined) throw problem;
 }
 
-/** After a restore, no member runs and each one has data. */
+/** After a restore with etcdutl, no member runs and each one has data. */
 function otherToken({ name, etcd }: LocalCluster, { wanted, actual }: Situation): UsageError | undefined {
   const old = readClusterRecord(stateDirOf(name))?.initialClusterToken ?? etcd.initialClusterToken;
   if (old === etcd.initialClusterToken || isRestored({ wanted, actual })) return undefined;
   return new UsageError(
     `etcd.initialClusterToken changed from ${old} to ${etcd.initialClusterToken}, but the members still have their old data`,
-    { remedy: `undo the change. A new token is only for restored snapshots: ${RESTORE}` },
+    { remedy: "undo the change; `cdktf-etcd restore` does not need a new token" },
   );
 }
 
@@ -54,7 +54,7 @@ function otherScheme({ wanted, listed }: Situation): UsageError | undefined {
   return new UsageError(
     `the cluster was created ${hasTls ? "with" : "without"} TLS, which cannot be changed`,
     {
-      remedy: `${hasTls ? "remove tls: false" : "set tls: false"}, or restore a snapshot in a new cluster: ${RESTORE}`,
+      remedy: `${hasTls ? "remove tls: false" : "set tls: false"}, or stop the clients and run \`cdktf-etcd backup take\`, then \`cdktf-etcd restore\``,
     },
   );
 }
@@ -130,6 +130,7 @@ function lostData(clusterName: string, situation: Situation): ExternalError | un
   const lost = missingMembers(clusterName, situation);
   if (lost.length === 0) return undefined;
   const copies = [
+    ...listFiles(backupsDirOf(stateDir)),
     ...listFiles(snapshotsDirOf(stateDir)),
     ...[...actual].flatMap(({ name }) => databasesOf(memberFolder(stateDir, name))),
   ]

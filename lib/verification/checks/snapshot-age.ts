@@ -9,6 +9,7 @@ import {
   type SnapshotFile,
   type SnapshotState,
 } from "../probes/snapshot-files";
+import { checkBackups } from "./backups";
 
 /** Why an existing backup may not be found. */
 const RECOGNIZED =
@@ -20,8 +21,10 @@ const saveSnapshot =
 export const snapshotAge: Check = {
   id: "snapshot-age",
   title: "latest snapshot",
-  skip: ({ snapshots }) => (snapshots === undefined ? "no snapshot folder given" : undefined),
-  run: async (context) => (context.snapshots === undefined ? [] : [await check(context, context.snapshots)]),
+  skip: ({ snapshots, backups }) =>
+    (snapshots ?? backups) === undefined ? "no snapshot folder given" : undefined,
+  run: async (context) =>
+    context.snapshots === undefined ? checkBackups(context) : [await check(context, context.snapshots)],
 };
 
 async function check(

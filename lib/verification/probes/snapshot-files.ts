@@ -82,12 +82,12 @@ const SECTOR_BYTES = 512;
 const MAGIC = 0xed0cdaed;
 const MAGIC_AT = 16;
 
-const isDatabase = (start: Buffer): boolean =>
+export const isDatabase = (start: Buffer): boolean =>
   start.length >= MAGIC_AT + 4 && start.readUInt32LE(MAGIC_AT) === MAGIC;
 
 /** Verifies the checksum of a snapshot, if there is enough time. */
 export async function inspectSnapshot(
-  { path, sizeBytes }: SnapshotFile,
+  { path, sizeBytes }: Pick<SnapshotFile, "path" | "sizeBytes">,
   { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal | undefined },
 ): Promise<SnapshotState> {
   const deadline = AbortSignal.timeout(Math.max(0, timeoutMs));
@@ -134,7 +134,7 @@ async function startOf(path: string): Promise<Buffer> {
   return isGzip(start) ? gunzipSync(start, { finishFlush: constants.Z_SYNC_FLUSH }) : start;
 }
 
-async function firstBytes(path: string): Promise<Buffer> {
+export async function firstBytes(path: string): Promise<Buffer> {
   const file = await open(path);
   try {
     const { buffer, bytesRead } = await file.read(Buffer.alloc(FIRST_BYTES), 0, FIRST_BYTES, 0);
@@ -145,8 +145,8 @@ async function firstBytes(path: string): Promise<Buffer> {
 }
 
 /** https://www.rfc-editor.org/rfc/rfc1952#page-5 */
-const isGzip = (start: Buffer): boolean => start[0] === 0x1f && start[1] === 0x8b;
+export const isGzip = (start: Buffer): boolean => start[0] === 0x1f && start[1] === 0x8b;
 
 /** Whether zlib reported the error: https://nodejs.org/api/zlib.html#zlib-constants */
-const isDamagedGzip = (error: unknown): boolean =>
+export const isDamagedGzip = (error: unknown): boolean =>
   (error as NodeJS.ErrnoException).code?.startsWith("Z_") === true;

@@ -46,7 +46,7 @@ const DAMAGED: Advice = {
     /crc mismatch|corrupt|invalid database|recover v3 backend|snapshot file|failed to open WAL|panic:|fatal error:/i,
   remedy: (folder) =>
     `its data is probably damaged. If the other members are healthy, ${moveAway(folder, "damaged")}\n` +
-    'Otherwise restore a snapshot: see "Restore a local cluster" in docs/local.md of cdktf-etcd',
+    "Otherwise restore a snapshot: see docs/lost-quorum.md of cdktf-etcd",
 };
 
 function moveAway({ dataDir }: MemberFolder, suffix: string): string {

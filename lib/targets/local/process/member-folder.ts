@@ -113,7 +113,9 @@ export const timestamp = (): string => new Date().toISOString().slice(0, 19).rep
  */
 export function setDataAside(folder: MemberFolder): string | undefined {
   if (!hasData(folder)) return undefined;
-  const path = `${folder.dataDir}-${timestamp()}`;
+  const first = `${folder.dataDir}-${timestamp()}`;
+  let path = first;
+  for (let count = 2; existsSync(path); count += 1) path = `${first}-${count}`;
   renameSync(folder.dataDir, path);
   return relative("", path);
 }

@@ -1,0 +1,107 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { get, type IncomingMessage } from "node:http";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { pause } from "../client";
+import { compareReleases, minorVersion } from "../cluster/etcd-release";
+import { ExternalError } from "../errors";
+import {
+  createDataDir,
+  DamagedSnapshotError,
+  errorIn,
+  withTemporaryFolder,
+  type Snapshot,
+  type Workspace,
+} from "./snapshot-file";
+
+/** etcd wants `host:port` even for a Unix socket, and uses it as a file name in its working directory. */
+const SOCKETS = { client: "localhost:1", peer: "localhost:2", metrics: "localhost:3" };
+const MEMBER_FLAGS = [
+  "--name=drill",
+  `--initial-cluster=drill=unix://${SOCKETS.peer}`,
+  `--initial-advertise-peer-urls=unix://${SOCKETS.peer}`,
+];
+const SERVER_FLAGS = [
+  "--data-dir=data",
+  `--listen-peer-urls=unix://${SOCKETS.peer}`,
+  `--listen-client-urls=unix://${SOCKETS.client}`,
+  `--advertise-client-urls=unix://${SOCKETS.client}`,
+  `--listen-metrics-urls=unix://${SOCKETS.metrics}`,
+  // Leases are extended by this time, so none expires before the keys are counted.
+  "--election-timeout=50000",
+  "--log-level=error",
+];
+const START_TIMEOUT_MS = 600_000;
+const POLL_MS = 50;
+
+/**
+ * Loads a snapshot into a temporary etcd, and compares its revision and number of keys. This etcd listens only on
+ * sockets in a private folder. The numbers are from its metrics, which need no user even with authentication.
+ *
+ * @throws {ExternalError} if the cluster's release cannot load the snapshot
+ */
+export async function drill(
+  snapshot: Snapshot,
+  workspace: Workspace,
+): Promise<{ revision: number; keys: number }> {
+  const { label, file, version = "3.4.0" } = snapshot;
+  const { release } = workspace.tools;
+  if (compareReleases(minorVersion(version), minorVersion(release)) > 0)
+    throw new ExternalError(
+      `${label} is from etcd ${minorVersion(version)}, which is newer than the cluster's ${release}`,
+      {
+        remedy: `set etcd.release to a ${minorVersion(version)} release`,
+      },
+    );
+  const metrics = await withTemporaryFolder(async (folder) => {
+    await createDataDir(label, [file, `--data-dir=${join(folder, "data")}`, ...MEMBER_FLAGS], workspace);
+    return metricsAfterStart(label, { ...workspace, folder });
+  });
+  const value = (name: string): number =>
+    Number(new RegExp(`^etcd_debugging_mvcc_${name} (.*)`, "m").exec(metrics)?.[1]);
+  const [revision, keys] = [value("current_revision"), value("keys_total")];
+  // etcdutl reports the last change in the file. A new cluster has none, and a compaction may have removed it.
+  const expected = Math.max(snapshot.revision, 1, value("compact_revision"));
+  // Before 3.6, etcdutl also counts old revisions and internal entries.
+  const hasAllKeys = compareReleases(release, "3.6.0") < 0 ? keys <= snapshot.keys : keys === snapshot.keys;
+  if (revision === expected && hasAllKeys) return { revision, keys };
+  throw new DamagedSnapshotError(
+    label,
+    `etcd loaded ${keys} keys at revision ${revision}, expected ${snapshot.keys} at revision ${expected}`,
+  );
+}
+
+async function metricsAfterStart(label: string, { tools, folder, signal }: Workspace): Promise<string> {
+  const etcd = spawn(tools.etcd, [...MEMBER_FLAGS, ...SERVER_FLAGS], {
+    cwd: folder,
+    // ETCD_* variables of the shell would change the settings.
+    env: { PATH: process.env["PATH"] },
+    stdio: ["ignore", "ignore", "pipe"],
+  });
+  const log = text(etcd.stderr);
+  await once(etcd, "spawn");
+  const stop = AbortSignal.any([signal, AbortSignal.timeout(START_TIMEOUT_MS)]);
+  try {
+    while (etcd.exitCode === null && etcd.signalCode === null && (await pause(POLL_MS, stop))) {
+      const request = get({
+        socketPath: join(folder, SOCKETS.metrics),
+        path: "/metrics",
+        agent: false,
+        signal: stop,
+      });
+      const metrics = await once(request, "response")
+        .then(([response]) => text(response as IncomingMessage))
+        .catch(() => undefined);
+      if (metrics !== undefined) return metrics;
+    }
+  } finally {
+    etcd.kill("SIGKILL");
+    await log;
+  }
+  signal.throwIfAborted();
+  const reason = errorIn(await log) ?? (stop.aborted ? "timed out" : (await log).trim().slice(0, 300));
+  throw new ExternalError(`etcd ${tools.release} does not start with ${label}: ${reason}`, {
+    remedy: "set etcd.release to the release that saved it, or use a different backup",
+  });
+}

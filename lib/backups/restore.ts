@@ -1,0 +1,336 @@
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { basename, join } from "node:path";
+import { EndpointProblem, isAboutUser, pause, readPosition, settle } from "../client";
+import type { Cluster } from "../cluster/cluster";
+import { compareReleases } from "../cluster/etcd-release";
+import { effectiveSettings } from "../cluster/settings";
+import { formatSize } from "../cluster/units";
+import { CdktfEtcdError, ExternalError, UsageError } from "../errors";
+import { explainSystemError, joinAnd, reasonOf } from "../messages";
+import {
+  backupName,
+  parseBackupName,
+  type Backup,
+  type BackupFacts,
+  type Restore,
+  type RestoreMachines,
+} from "./backup";
+import { drill } from "./drill";
+import { formatCount, formatTime, selectBackup, type Selection } from "./select";
+import { DamagedSnapshotError, readStatus, unpack, type Snapshot } from "./snapshot-file";
+import {
+  AccessDeniedError,
+  backupTime,
+  fetchSnapshot,
+  mostRecentMember,
+  PROBE_KEY,
+  storeSnapshot,
+  takeBackup,
+  type BackupContext,
+  type SourceMember,
+} from "./take";
+
+export interface RestoreRequest extends Selection {
+  /** A snapshot or a member's database on this machine. */
+  readonly file?: string | undefined;
+  /** Do not continue an unfinished restore. */
+  readonly startOver?: boolean | undefined;
+}
+
+export interface RestoreContext extends BackupContext {
+  readonly cluster: Cluster;
+  readonly machines: RestoreMachines;
+  /** How long to wait for the restored members. */
+  readonly timeoutMs: number;
+  /** Throws unless the user agrees. */
+  readonly confirm: () => Promise<void>;
+  /** Formats a command with the options that select this cluster. */
+  readonly command: (words: string) => string;
+}
+
+interface Source {
+  readonly snapshot: Snapshot;
+  readonly facts: BackupFacts | Backup;
+}
+
+/** The first release whose etcdutl has `--bump-revision`. */
+const OLDEST_RELEASE = "3.5.10";
+const POLL_MS = 200;
+/** The bump that https://etcd.io/docs/v3.6/op-guide/recovery/ recommends. */
+const REVISION_GAP = 1_000_000_000;
+
+/**
+ * The revision of a restored cluster. It follows the clock at 100,000 per second, which is faster than etcd can write.
+ * So it is higher than all earlier ones even if they are unknown, because nothing is left but an old backup.
+ */
+export function restoredRevision(highestKnown: number, now = Date.now()): number {
+  const byClock = (now - Date.UTC(2025, 0)) * 100;
+  return byClock > highestKnown ? byClock : highestKnown + REVISION_GAP;
+}
+
+const revisionAfter = ({ backup, bumpRevision }: Restore): number => backup.revision + bumpRevision;
+
+const hasMixedData = (record: Restore | undefined): boolean =>
+  record?.phase === "switching" || (record?.phase === "stopping" && record.replacesUnfinished === true);
+
+/** @throws {ExternalError} if some members may have the restored data, and others the old */
+export function refuseDuringRestore(record: Restore | undefined): void {
+  if (record !== undefined && hasMixedData(record))
+    throw new ExternalError("a restore of this cluster is not finished", {
+      remedy: `to finish it, run \`cdktf-etcd restore --from ${backupName(record.backup)}\` with the same --target and --cluster`,
+    });
+}
+
+/** Replaces the data of all members, or continues an interrupted restore. Nothing is deleted. */
+export async function restore(request: RestoreRequest, context: RestoreContext): Promise<void> {
+  const { machines, tools, onLine } = context;
+  if (compareReleases(tools.release, OLDEST_RELEASE) < 0)
+    throw new UsageError(
+      `etcd ${tools.release} cannot raise the revision in a restore, so clients would miss changes`,
+      {
+        remedy: `set etcd.release to ${OLDEST_RELEASE} or newer`,
+      },
+    );
+  await machines.withLock(async () => {
+    const last = await machines.read();
+    const source = await openSource(request, hasMixedData(last) ? last : undefined, context);
+    if (last?.phase === "switching" && request.startOver !== true && isSame(last.backup, source.facts)) {
+      onLine(`continuing the restore of ${backupName(last.backup)}`);
+      return finish(last, context);
+    }
+    const revision = await review(source, context);
+    await context.confirm();
+    const prepared = await withAdvice(
+      "no member was stopped; fix this, and run the same command again",
+      context,
+      () => prepare(source, revision, last, context),
+    );
+    const cancel = hasMixedData(prepared) ? "" : `, or \`${context.command("up")}\` to keep the present data`;
+    const stopped = await withAdvice(
+      `members may be stopped; run the same command again to continue${cancel}`,
+      context,
+      () => stop(prepared, context),
+    );
+    return finish(stopped, context);
+  });
+}
+
+/** A file that was downloaded again has a different time. */
+const isSame = (a: BackupFacts, b: BackupFacts): boolean =>
+  a.revision === b.revision && a.keys === b.keys && (b.kind === "imported" || a.time === b.time);
+
+async function openSource(
+  { file, name, at }: RestoreRequest,
+  unfinished: Restore | undefined,
+  context: RestoreContext,
+): Promise<Source> {
+  if (file === undefined) {
+    const facts =
+      unfinished !== undefined && (name ?? at) === undefined
+        ? unfinished.backup
+        : await selectBackup(context.store, { name, at });
+    return { facts, snapshot: await fetchSnapshot(facts, context) };
+  }
+  const snapshot = await unpack(file, file, context);
+  const { revision, keys, version = "unknown" } = snapshot;
+  const origin = parseBackupName(basename(file)) ?? {
+    time: backupTime(statSync(file).mtime),
+    member: "unknown",
+    release: version,
+  };
+  return { snapshot, facts: { ...origin, kind: "imported", revision, keys } };
+}
+
+/**
+ * Checks that the cluster can use the backup, and prints what will be lost.
+ *
+ * @returns the cluster's revision, or 0 if it is unknown
+ */
+async function review({ snapshot, facts }: Source, context: RestoreContext): Promise<number> {
+  const { cluster, tools, onLine } = context;
+  const { keys } = await drill(snapshot, context);
+  const { quotaBackendBytes = 0 } = effectiveSettings(cluster.etcd.settings, tools.release);
+  if (quotaBackendBytes > 0 && snapshot.sizeBytes >= quotaBackendBytes)
+    throw new UsageError(
+      `${snapshot.label} is larger than the quota of ${formatSize(quotaBackendBytes)}: etcd would reject all writes`,
+      {
+        remedy: "set a higher etcd.settings.quotaBackendBytes",
+      },
+    );
+  onLine(`checked ${snapshot.label}: revision ${snapshot.revision}, ${formatCount(keys, "key")}`);
+  const present = await context.withClient(mostRecentMember).catch((error: unknown) => {
+    if (
+      !(error instanceof CdktfEtcdError) ||
+      error instanceof AccessDeniedError ||
+      error instanceof UsageError
+    )
+      throw error;
+    onLine(`cannot read the present state: ${error.message}`);
+    return undefined;
+  });
+  onLine(
+    `this stops cluster ${cluster.name} (target ${cluster.target}), and replaces the data of ${joinAnd(cluster.members.map(({ name }) => name))}`,
+  );
+  onLine(`will be lost: ${await describeLoss(facts, present, context)}`);
+  if (present?.hasQuorum === false && present.revision > facts.revision)
+    onLine(
+      `${present.name} has newer data; to keep it, first run \`${context.command("backup take")} --without-quorum\``,
+    );
+  return present?.revision ?? 0;
+}
+
+async function describeLoss(
+  { kind, time, revision }: BackupFacts,
+  present: SourceMember | undefined,
+  { machines }: RestoreContext,
+): Promise<string> {
+  // The file may be from a different cluster.
+  if (kind === "imported") return "all data that is not in this file";
+  const since = `since ${formatTime(time)}`;
+  const last = await machines.read();
+  const isAcrossRestore = last?.phase === "done" && revision < revisionAfter(last);
+  if (present === undefined || present.revision < revision || isAcrossRestore) return `all changes ${since}`;
+  const count = present.revision - revision;
+  if (!present.hasQuorum && count === 0) return `only writes that did not reach ${present.name}`;
+  return `${present.hasQuorum ? "" : "at least "}${formatCount(count, "revision")} ${since}`;
+}
+
+/** Does everything that is possible while the members still serve. */
+async function prepare(
+  { snapshot, facts }: Source,
+  presentRevision: number,
+  last: Restore | undefined,
+  context: RestoreContext,
+): Promise<Restore> {
+  const { cluster, store, machines } = context;
+  const known = [...(await store.list()), facts].map(({ revision }) => revision);
+  const revision = restoredRevision(
+    Math.max(presentRevision, last === undefined ? 0 : revisionAfter(last), ...known),
+  );
+  if (!Number.isSafeInteger(revision)) throw new ExternalError("revisions above 2^53 are not supported");
+  const record: Restore = {
+    backup: "id" in facts ? facts : await storeSnapshot(snapshot, facts, context),
+    token: `${cluster.name}-${randomBytes(6).toString("hex")}`,
+    bumpRevision: revision - snapshot.revision,
+    phase: "stopping",
+    replacesUnfinished: hasMixedData(last),
+  };
+  // Preparing deletes the data that the unfinished restore needs, so that one must not be continued any more.
+  if (last?.phase === "switching")
+    await machines.write({ ...last, phase: "stopping", replacesUnfinished: true });
+  await machines.prepare(record, snapshot.file);
+  return { ...record, undo: presentRevision === 0 ? undefined : await saveRunningState(context) };
+}
+
+function saveRunningState(context: RestoreContext): Promise<string | undefined> {
+  return context.withClient(async (client) => {
+    const member = await mostRecentMember(client);
+    try {
+      const name = backupName(await takeBackup(member, "before-restore", context));
+      context.onLine(`saved the present state as ${name}`);
+      return name;
+    } catch (error) {
+      // Damage may be the reason for the restore, and a login with a password needs a quorum.
+      const isExpected =
+        error instanceof DamagedSnapshotError || (error instanceof EndpointProblem && !member.hasQuorum);
+      if (!isExpected) throw error;
+      context.onLine(`warning: cannot save the state of ${member.name}: ${error.message}`);
+      return undefined;
+    }
+  });
+}
+
+/** Stops the members, and saves the writes that they acknowledged after the last snapshot. */
+async function stop(record: Restore, context: RestoreContext): Promise<Restore> {
+  const { machines, signal, onLine, tools } = context;
+  signal.throwIfAborted();
+  await machines.write(record);
+  await machines.stop(record);
+  let { undo } = record;
+  const savedRevision = (): number => parseBackupName(undo ?? "")?.revision ?? -1;
+  for (const { member, file } of await machines.databases(mkdtempSync(join(context.folder, "members")))) {
+    try {
+      const label = `the database of ${member}`;
+      if ((await readStatus(file, label, context)).revision <= savedRevision()) continue;
+      const snapshot = await unpack(file, label, context);
+      const facts = { kind: "before-restore", time: backupTime(), member, release: tools.release } as const;
+      undo = backupName(await storeSnapshot(snapshot, facts, context));
+      rmSync(snapshot.file);
+      onLine(`saved the final state of ${member} as ${undo}`);
+    } catch (error) {
+      if (!(error instanceof DamagedSnapshotError)) throw error;
+      onLine(`warning: ${error.message}`);
+    }
+  }
+  // The next run finds this revision in the list of backups.
+  if (savedRevision() >= revisionAfter(record))
+    throw new ExternalError(`the members are at revision ${savedRevision()}, which is higher than expected`);
+  const stopped: Restore = { ...record, undo, phase: "switching" };
+  signal.throwIfAborted();
+  await machines.write(stopped);
+  return stopped;
+}
+
+async function finish(record: Restore, context: RestoreContext): Promise<void> {
+  const { cluster, machines, onLine, command } = context;
+  const advice =
+    "the restore is not finished; run the same command again to continue it, or add --start-over if the members have changed";
+  await withAdvice(advice, context, async () => {
+    await machines.start(record);
+    await untilServing(revisionAfter(record), context);
+    await machines.write({ ...record, phase: "done" });
+  });
+  onLine(
+    `restored cluster ${cluster.name} to ${formatTime(record.backup.time)}; its revision is now ${revisionAfter(record)}`,
+  );
+  if (record.undo !== undefined) onLine(`to undo this, run: ${command("restore")} --from ${record.undo}`);
+  // Otherwise, the latest backup would have the data that was just replaced.
+  await context
+    .withClient(async (client) => {
+      const member = await mostRecentMember(client);
+      await takeBackup(member, member.hasQuorum ? "regular" : "no-quorum", context);
+    })
+    .catch((error: unknown) =>
+      onLine(
+        `warning: cannot back up the restored cluster: ${reasonOf(error)}; run \`${command("backup take")}\``,
+      ),
+    );
+}
+
+async function untilServing(
+  revision: number,
+  { withClient, signal, timeoutMs }: RestoreContext,
+): Promise<void> {
+  const until = performance.now() + timeoutMs;
+  await withClient(async ({ all }) => {
+    for (const member of all)
+      for (;;) {
+        const read = await settle(readPosition(member, PROBE_KEY));
+        // The backup may have different users. A member checks them only after it has joined a quorum.
+        if (read.ok ? read.value.revision >= revision : isAboutUser(read.problem.kind)) break;
+        if (performance.now() > until)
+          throw new ExternalError(
+            `${member.endpoint.label}: ${read.ok ? "still serves the old data" : read.problem.message}`,
+          );
+        await pause(POLL_MS, signal);
+        signal.throwIfAborted();
+      }
+  });
+}
+
+/** Adds the state of the cluster to the error of a step. */
+async function withAdvice<T>(advice: string, { signal }: RestoreContext, step: () => Promise<T>): Promise<T> {
+  try {
+    return await step();
+  } catch (cause) {
+    const error = signal.aborted
+      ? new ExternalError("interrupted")
+      : explainSystemError("cannot restore", cause);
+    if (!(error instanceof CdktfEtcdError)) throw error;
+    throw new ExternalError(error.message, {
+      remedy: [error.remedy, advice].filter(Boolean).join("\n"),
+      cause,
+    });
+  }
+}

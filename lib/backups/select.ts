@@ -1,0 +1,61 @@
+import { ExternalError, UsageError } from "../errors";
+import { quote } from "../messages";
+import { backupName, type Backup, type BackupStore } from "./backup";
+
+export interface Selection {
+  /** Name of a backup of any kind. @default - the latest regular one */
+  readonly name?: string | undefined;
+  /** Ignores later backups. */
+  readonly at?: Date | undefined;
+}
+
+export async function oldestFirst(store: BackupStore): Promise<Backup[]> {
+  return (await store.list()).toSorted(
+    (a, b) => Date.parse(a.time) - Date.parse(b.time) || a.revision - b.revision,
+  );
+}
+
+/** @throws {ExternalError} if no backup matches */
+export async function selectBackup(store: BackupStore, { name, at }: Selection): Promise<Backup> {
+  const all = await oldestFirst(store);
+  const found = all.findLast((backup) =>
+    name === undefined
+      ? backup.kind === "regular" && (at === undefined || new Date(backup.time) <= at)
+      : backupName(backup) === name,
+  );
+  if (found !== undefined) return found;
+  const wanted = name ?? (at === undefined ? undefined : `from ${formatTime(at.toISOString())} or earlier`);
+  throw new ExternalError(
+    `no ${wanted === undefined ? "regular backup" : `backup ${wanted}`} found in ${store.location}`,
+    {
+      remedy: all.length === 0 ? "check --target and --cluster" : "`cdktf-etcd backup` lists the backups",
+    },
+  );
+}
+
+/** `2026-12-25 14:05:00 UTC`, which {@link parseTime} accepts. */
+export const formatTime = (time: string): string => `${time.slice(0, 10)} ${time.slice(11, 19)} UTC`;
+
+export const formatCount = (count: number, noun: string): string =>
+  `${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
+
+const DAY_MS = 86_400_000;
+
+/**
+ * Times are in UTC, like those in the list of backups. A time without a date is within the last 24 hours.
+ *
+ * @throws {UsageError}
+ */
+export function parseTime(text: string, now = new Date()): Date {
+  const [, date, time, zone = "Z"] =
+    /^(?:(\d{4}-\d\d-\d\d)[T ])?(\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(?:UTC|(Z|[+-]\d\d:\d\d))?$/.exec(text) ??
+    [];
+  const day = date ?? now.toISOString().slice(0, 10);
+  const ms = Date.parse(`${day}T${time}${zone}`);
+  // JavaScript accepts February 30.
+  if (time === undefined || Number.isNaN(ms) || !new Date(day).toISOString().startsWith(day))
+    throw new UsageError(`--at must be a time like 14:05 or 2026-12-25T14:05, got ${quote(text)}`, {
+      remedy: "times are in UTC unless they have an offset, as in 14:05+01:00",
+    });
+  return new Date(date === undefined ? ms + Math.floor((now.getTime() - ms) / DAY_MS) * DAY_MS : ms);
+}

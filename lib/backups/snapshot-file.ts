@@ -1,0 +1,189 @@
+/** Checks, unpacks and compresses snapshots on this machine. All files are streamed, and only their owner can read them. */
+import { createHash } from "node:crypto";
+import { createReadStream, createWriteStream, mkdtempSync, rmSync } from "node:fs";
+import { appendFile, stat } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { PassThrough } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { constants, createGunzip, createGzip } from "node:zlib";
+import { ExternalError } from "../errors";
+import { runProgram } from "../run-program";
+import {
+  firstBytes,
+  inspectSnapshot,
+  isDamagedGzip,
+  isDatabase,
+  isGzip,
+} from "../verification/probes/snapshot-files";
+
+/** For the largest databases. */
+const FILE_TIMEOUT_MS = 3_600_000;
+
+/** The programs of the cluster's etcd release, on this machine. */
+export interface EtcdTools {
+  readonly etcd: string;
+  readonly etcdutl: string;
+  readonly release: string;
+}
+
+export interface Workspace {
+  readonly tools: EtcdTools;
+  /** A private folder for temporary files. */
+  readonly folder: string;
+  readonly signal: AbortSignal;
+  readonly onLine: (line: string) => void;
+}
+
+/** A checked snapshot that has a checksum and is not compressed. */
+export interface Snapshot {
+  /** Name for messages. */
+  readonly label: string;
+  readonly file: string;
+  readonly revision: number;
+  readonly keys: number;
+  readonly sizeBytes: number;
+  /** Version of the file format, e.g. `3.6.0`. Releases before 3.6 neither write nor report it. */
+  readonly version: string | undefined;
+}
+
+export class DamagedSnapshotError extends ExternalError {
+  constructor(label: string, reason: string) {
+    super(`${label} is damaged or incomplete: ${reason}`, {
+      remedy: "use a different backup; `cdktf-etcd backup` lists them",
+    });
+  }
+}
+
+export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>): Promise<T> {
+  const folder = mkdtempSync(join(tmpdir(), "etcd-backup-"));
+  const remove = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  // A second Ctrl-C exits at once.
+  process.once("exit", remove);
+  try {
+    return await use(folder);
+  } finally {
+    process.off("exit", remove);
+    remove();
+  }
+}
+
+/** A path that does not exist yet. */
+export const temporaryFile = ({ folder }: Pick<Workspace, "folder">): string =>
+  join(mkdtempSync(join(folder, "f")), "db");
+
+/** The first bytes of formats that other backup tools write. */
+const ARCHIVES = [
+  ["zip", 0, "504b0304"],
+  ["zstd", 0, "28b52ffd"],
+  ["xz", 0, "fd377a585a"],
+  ["bzip2", 0, "425a68"],
+  ["tar", 257, "7573746172"],
+] as const;
+
+/**
+ * Copies and checks a snapshot or a member's database, which may be compressed with gzip.
+ *
+ * @throws {ExternalError} with the reason why it cannot be used
+ */
+export async function unpack(source: string, label: string, workspace: Workspace): Promise<Snapshot> {
+  const file = temporaryFile(workspace);
+  const decoder = isGzip(await firstBytes(source)) ? createGunzip() : new PassThrough();
+  try {
+    await pipeline(createReadStream(source), decoder, createWriteStream(file, { mode: 0o600 }), {
+      signal: workspace.signal,
+    });
+  } catch (error) {
+    throw isDamagedGzip(error) ? new DamagedSnapshotError(label, (error as Error).message) : error;
+  }
+  return checkSnapshot(file, label, workspace);
+}
+
+/** Checks a temporary file, and appends a checksum if it is a copy of a database. */
+export async function checkSnapshot(file: string, label: string, workspace: Workspace): Promise<Snapshot> {
+  const { signal } = workspace;
+  const start = await firstBytes(file);
+  if (!isDatabase(start)) {
+    const [format] = ARCHIVES.find(([, at, magic]) => start.toString("hex", at).startsWith(magic)) ?? [];
+    if (format === undefined) throw new DamagedSnapshotError(label, "it is not an etcd v3 snapshot");
+    throw new ExternalError(`${label} is in the ${format} format`, {
+      remedy: "extract the snapshot, and use that file",
+    });
+  }
+  const state = await checksumState(file, signal);
+  if (state === "broken") throw new DamagedSnapshotError(label, "wrong checksum");
+  if (state === "no-checksum" && (await stat(file)).size < usedBytes(start))
+    throw new DamagedSnapshotError(label, "unexpected end of file");
+  const snapshot = await readStatus(file, label, workspace);
+  if (state === "no-checksum") {
+    const hash = createHash("sha256");
+    for await (const chunk of createReadStream(file, { signal })) hash.update(chunk as Buffer);
+    await appendFile(file, hash.digest());
+  }
+  return snapshot;
+}
+
+/** Runs `etcdutl snapshot status`, which checks the structure of the database, but not its checksum. */
+export async function readStatus(
+  file: string,
+  label: string,
+  { tools, signal }: Workspace,
+): Promise<Snapshot> {
+  const args = ["snapshot", "status", file, "--write-out=json"];
+  const { stdout, stderr, failure } = await runProgram(tools.etcdutl, args, {
+    signal,
+    timeoutMs: FILE_TIMEOUT_MS,
+  });
+  if (failure !== undefined) throw new DamagedSnapshotError(label, errorIn(stderr) ?? failure);
+  const { revision, totalKey, totalSize, version } = JSON.parse(stdout) as {
+    revision: number;
+    totalKey: number;
+    totalSize: number;
+    version?: string;
+  };
+  return {
+    label,
+    file,
+    revision,
+    keys: totalKey,
+    sizeBytes: totalSize,
+    version: version === "" ? undefined : version,
+  };
+}
+
+/** Page size times number of pages: `Meta` in https://github.com/etcd-io/bbolt/blob/main/internal/common/meta.go */
+const usedBytes = (start: Buffer): number => start.readUInt32LE(24) * Number(start.readBigUInt64LE(56));
+
+export async function checksumState(path: string, signal: AbortSignal): ReturnType<typeof inspectSnapshot> {
+  const state = await inspectSnapshot(
+    { path, sizeBytes: (await stat(path)).size },
+    { timeoutMs: FILE_TIMEOUT_MS, signal },
+  );
+  signal.throwIfAborted();
+  return state;
+}
+
+/** The cause in the output of etcd or etcdutl, which may end with a stack trace. */
+export const errorIn = (output: string): string | undefined =>
+  /^(?:Error|panic|fatal error): (.*)/m.exec(output)?.[1] ??
+  /"level":"fatal".*?"error":"(.*?)"[,}]/.exec(output)?.[1];
+
+export async function compress({ file }: Snapshot, signal: AbortSignal): Promise<string> {
+  const gzip = createGzip({ level: constants.Z_BEST_SPEED });
+  await pipeline(createReadStream(file), gzip, createWriteStream(`${file}.gz`, { mode: 0o600 }), { signal });
+  return `${file}.gz`;
+}
+
+/** Runs `etcdutl snapshot restore`. */
+export async function createDataDir(
+  label: string,
+  args: readonly string[],
+  { tools, signal }: Pick<Workspace, "tools" | "signal">,
+): Promise<void> {
+  const { failure, stderr } = await runProgram(tools.etcdutl, ["snapshot", "restore", ...args], {
+    signal,
+    timeoutMs: FILE_TIMEOUT_MS,
+  });
+  if (failure !== undefined)
+    throw new ExternalError(`cannot restore ${label}: ${errorIn(stderr) ?? failure}`);
+}

@@ -1,0 +1,113 @@
+import { rmSync } from "node:fs";
+import { NEEDS_ROOT } from "../changes/membership";
+import { saveSnapshotOf } from "../changes/snapshot";
+import { isAboutUser, readPosition, settle, type ClusterClient, type MemberClient } from "../client";
+import { ExternalError } from "../errors";
+import { getStatus, listMembers } from "../verification/probes/member-status";
+import { backupName, type Backup, type BackupFacts, type BackupKind, type BackupStore } from "./backup";
+import {
+  checkSnapshot,
+  compress,
+  DamagedSnapshotError,
+  temporaryFile,
+  unpack,
+  type Snapshot,
+  type Workspace,
+} from "./snapshot-file";
+
+export interface BackupContext extends Workspace {
+  readonly store: BackupStore;
+  /** Connects to the members as they are now. */
+  readonly withClient: <T>(use: (client: ClusterClient) => Promise<T>) => Promise<T>;
+}
+
+/** A member that can send a snapshot. */
+export interface SourceMember {
+  readonly client: MemberClient;
+  readonly name: string;
+  readonly release: string;
+  readonly revision: number;
+  /** Whether it served a linearizable read, which proves that it has every acknowledged write. */
+  readonly hasQuorum: boolean;
+}
+
+export class AccessDeniedError extends ExternalError {}
+
+export const PROBE_KEY = Buffer.from("health");
+
+/**
+ * Finds the member with the most recent data.
+ *
+ * @throws {EndpointProblem} if no member responds
+ * @throws {AccessDeniedError}
+ */
+export async function mostRecentMember({ all }: ClusterClient): Promise<SourceMember> {
+  const answers = await Promise.all(all.map((member) => settle(describeMember(member))));
+  const [best] = answers
+    .flatMap((answer) => (answer.ok ? [answer.value] : []))
+    .sort((a, b) => Number(b.hasQuorum) - Number(a.hasQuorum) || b.revision - a.revision);
+  if (best !== undefined) return best;
+  const problems = answers.flatMap((answer) => (answer.ok ? [] : [answer.problem]));
+  const denied = problems.find(({ kind }) => isAboutUser(kind));
+  throw denied === undefined
+    ? (problems[0] as Error)
+    : new AccessDeniedError(denied.message, { remedy: NEEDS_ROOT });
+}
+
+async function describeMember(client: MemberClient): Promise<SourceMember> {
+  const [read, status, members] = await Promise.all([
+    settle(readPosition(client, PROBE_KEY)),
+    getStatus(client),
+    listMembers(client),
+  ]);
+  if (!read.ok && isAboutUser(read.problem.kind)) throw read.problem;
+  // Both become part of a file name.
+  const safe = (text: string | undefined, pattern: RegExp): string =>
+    pattern.exec(text ?? "")?.[0] ?? "unknown";
+  return {
+    client,
+    name: safe(members.find(({ id }) => id === status.memberId)?.name, /^[\w.-]{1,63}$/),
+    release: safe(status.version, /^\d+\.\d+\.\d+/),
+    revision: Number(status.revision),
+    hasQuorum: read.ok,
+  };
+}
+
+export const backupTime = (date = new Date()): string => `${date.toISOString().slice(0, 19)}Z`;
+
+/** Saves, checks and stores a snapshot of a member. */
+export async function takeBackup(
+  { client, name, release }: SourceMember,
+  kind: BackupKind,
+  context: BackupContext,
+): Promise<Backup> {
+  const [file, time] = [temporaryFile(context), backupTime()];
+  try {
+    await saveSnapshotOf(client, file, context.signal);
+    const snapshot = await checkSnapshot(file, `the snapshot of ${name}`, context);
+    return await storeSnapshot(snapshot, { kind, time, member: name, release }, context);
+  } finally {
+    rmSync(file, { force: true });
+  }
+}
+
+export async function storeSnapshot(
+  snapshot: Snapshot,
+  facts: Omit<BackupFacts, "revision" | "keys">,
+  { store, signal }: BackupContext,
+): Promise<Backup> {
+  const file = await compress(snapshot, signal);
+  const backup = await store.add(file, { ...facts, revision: snapshot.revision, keys: snapshot.keys });
+  rmSync(file, { force: true });
+  return backup;
+}
+
+/** Downloads and checks a backup. */
+export async function fetchSnapshot(backup: Backup, context: BackupContext): Promise<Snapshot> {
+  const file = temporaryFile(context);
+  await context.store.download(backup, file);
+  const snapshot = await unpack(file, backupName(backup), context);
+  rmSync(file);
+  if (snapshot.revision === backup.revision) return snapshot;
+  throw new DamagedSnapshotError(snapshot.label, `it contains revision ${snapshot.revision}`);
+}

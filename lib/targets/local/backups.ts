@@ -1,0 +1,79 @@
+import {
+  createReadStream,
+  createWriteStream,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import {
+  backupName,
+  parseBackupName,
+  type Backup,
+  type BackupFacts,
+  type BackupStore,
+  type Restore,
+} from "../../backups/backup";
+import { parseJson } from "../../parse-json";
+import { makePrivateFolder } from "../../private-folder";
+import { flushToDisk, replaceFile } from "../../replace-file";
+
+/** The backups of a local cluster. They are taken on request, and never pruned. */
+export class LocalBackupStore implements BackupStore {
+  constructor(readonly location: string) {}
+
+  list(): Promise<Backup[]> {
+    const names = existsSync(this.location) ? readdirSync(this.location) : [];
+    return Promise.resolve(
+      names.flatMap((name) => {
+        const [facts, id] = [parseBackupName(name), join(this.location, name)];
+        const sizeBytes = statSync(id, { throwIfNoEntry: false })?.size;
+        return facts === undefined || sizeBytes === undefined ? [] : [{ ...facts, id, sizeBytes }];
+      }),
+    );
+  }
+
+  download({ id }: Backup, file: string): Promise<void> {
+    return copy(id, file);
+  }
+
+  async add(file: string, facts: BackupFacts): Promise<Backup> {
+    makePrivateFolder(dirname(this.location));
+    makePrivateFolder(this.location);
+    const id = join(this.location, backupName(facts));
+    const part = `${id}.${process.pid}.part`;
+    try {
+      await copy(file, part);
+      flushToDisk(part);
+      renameSync(part, id);
+      flushToDisk(this.location);
+    } finally {
+      rmSync(part, { force: true });
+    }
+    return { ...facts, id, sizeBytes: statSync(id).size };
+  }
+}
+
+const copy = (from: string, to: string): Promise<void> =>
+  pipeline(createReadStream(from), createWriteStream(to, { mode: 0o600 }));
+
+const restoreFile = (stateDir: string): string => join(stateDir, "restore.json");
+
+export function readRestore(stateDir: string): Restore | undefined {
+  const file = restoreFile(stateDir);
+  if (!existsSync(file)) return undefined;
+  return parseJson(
+    readFileSync(file, "utf8"),
+    file,
+    "delete it; if the last restore was not finished, then run it again",
+  ) as Restore;
+}
+
+export function writeRestore(stateDir: string, restore: Restore): void {
+  replaceFile(restoreFile(stateDir), `${JSON.stringify(restore, undefined, 2)}\n`);
+  flushToDisk(stateDir);
+}

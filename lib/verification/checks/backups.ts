@@ -1,0 +1,57 @@
+import { reasonOf } from "../../messages";
+import { failed, passed, skipped, warned, type CheckContext, type Finding } from "../check";
+import type { BackupReport } from "../options";
+import { humanizeDuration } from "../printers/text";
+import { processAgeMs } from "../probes/metrics";
+
+const HOUR_MS = 3_600_000;
+/** Members take turns, so each member that is down can leave a gap of an hour. */
+const WARN_AFTER_MS = 2 * HOUR_MS;
+const FAIL_AFTER_MS = 4 * HOUR_MS;
+
+const TAKE = "Run `cdktf-etcd backup take`";
+const STOPPED = `${TAKE}. To see why backups stopped, run \`journalctl -u etcd-backup\` on a member.`;
+
+/** Checks the backups that cdktf-etcd manages. */
+export async function checkBackups({ backups, members }: CheckContext): Promise<Finding[]> {
+  let report: BackupReport | undefined;
+  try {
+    report = await backups?.();
+  } catch (error) {
+    return [
+      warned(
+        `cannot read the backups: ${reasonOf(error)}`,
+        "Run `cdktf-etcd backup` for details. Without access to them, use --skip snapshot-age.",
+      ),
+    ];
+  }
+  if (report === undefined) return [skipped("no definition with backups")];
+  const metrics = await Promise.all(members.map((member) => member.metrics()));
+  const uptimeMs = Math.max(0, ...metrics.map((one) => (one.ok ? (processAgeMs(one.value) ?? 0) : 0)));
+  return [
+    checkLatestBackup(report, uptimeMs),
+    ...report.warnings.map(({ message, remedy }) => warned(message, remedy)),
+  ];
+}
+
+export function checkLatestBackup({ latest, location, isHourly }: BackupReport, uptimeMs: number): Finding {
+  if (latest === undefined)
+    return isHourly && uptimeMs > WARN_AFTER_MS
+      ? failed(`no backup found in ${location}`, STOPPED)
+      : skipped("no backup yet");
+  const { name, time, state } = latest;
+  if (state === "broken" || state === "no-checksum")
+    return failed(`the latest backup is damaged or incomplete (${name})`, `${TAKE}, and check ${location}.`);
+  const ageMs = Date.now() - time.getTime();
+  // It would hide that later backups are missing.
+  if (ageMs < -HOUR_MS)
+    return warned(
+      `the latest backup is dated in the future (${name})`,
+      "Check the clocks of the members and of this machine.",
+    );
+  const reason = `the latest backup is ${humanizeDuration(Math.max(0, ageMs))} old (${name})`;
+  if (isHourly && ageMs > WARN_AFTER_MS) return (ageMs > FAIL_AFTER_MS ? failed : warned)(reason, STOPPED);
+  return passed(
+    state === "whole" ? reason : `${reason}; too large to check here, use \`cdktf-etcd backup drill\``,
+  );
+}
