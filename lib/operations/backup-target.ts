@@ -1,6 +1,5 @@
 import type { BackupTarget } from "../backups/backup";
 import type { Cluster } from "../cluster/cluster";
-import { UsageError } from "../errors";
 import type { StepOptions } from "../targets/target";
 import type { ConnectionOptions } from "./connection/connect";
 
@@ -14,6 +13,6 @@ export async function withBackupTarget<T>(
     const { localBackups } = await import("./local-backups.js");
     return use(localBackups(cluster, options));
   }
-
-  throw new UsageError(`backups are not supported for the target ${cluster.target}`);
+  const { awsBackupTarget } = await import("./aws-backups.js");
+  return use(await awsBackupTarget(cluster, options));
 }

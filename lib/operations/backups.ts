@@ -13,6 +13,7 @@ import { explainSystemError, quoteForShell } from "../messages";
 import { flushToDisk } from "../replace-file";
 import type { StepOptions } from "../targets/target";
 import { humanizeBytes, humanizeDuration } from "../verification/printers/text";
+import type { AwsBackupOptions } from "./aws-backups";
 import { withBackupTarget } from "./backup-target";
 import { findTools } from "./backup-tools";
 import { withMembers, type ConnectionOptions } from "./connection/connect";
@@ -27,7 +28,7 @@ export interface BackupOptions
   readonly at?: string | undefined;
 }
 
-export interface RestoreOptions extends BackupOptions {
+export interface RestoreOptions extends BackupOptions, Pick<AwsBackupOptions, "confirmPlan"> {
   /** A file, or the name of a backup. */
   readonly from?: string | undefined;
   readonly startOver?: boolean | undefined;
@@ -137,7 +138,8 @@ export function runDrill(options: BackupOptions): Promise<void> {
   });
 }
 
-export function runRestore({ from, startOver, timeout, confirm, ...options }: RestoreOptions): Promise<void> {
+export function runRestore({ from, startOver, confirm, ...options }: RestoreOptions): Promise<void> {
+  const { timeout } = options;
   const request = { ...(from === undefined ? selectionOf(options) : sourceOf(from)), startOver };
   const givenMs = timeout === undefined ? undefined : durationMs("--timeout", timeout);
   return withContext(options, (context) => {

@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { AwsTarget } from "../targets/aws/target";
 import { targetOf } from "../targets/target";
+import { refuseDeletingBackups } from "./aws-backups";
 import { userOption } from "./connection/credentials";
 import { loadCluster, type DefinitionOptions } from "./definition-file";
 import { alsoDeployedOn } from "./deployed";
@@ -48,6 +49,8 @@ export async function down(options: DownOptions, apply: ApplyOptions): Promise<v
     if (isDeployed)
       await withTerraform(cluster, { ...options, ...apply }, async (terraform) => {
         const { hasChanges, resources, summary } = await terraform.plan(["-destroy"]);
+        if (options.deleteBackups !== true)
+          await refuseDeletingBackups(cluster, await terraform.planJson(), { ...options, ...apply });
         onLine(summary);
         if (resources.length > 0) await apply.confirm(resources);
         if (hasChanges) await terraform.apply();

@@ -50,9 +50,12 @@ async function expectRestored(backup: string): Promise<void> {
   await load.acknowledgedAfter(now, 10);
   const { revision } = parseBackupName(backup)!;
   const { lost } = await load.check();
-  expect(lost.filter((write) => Number(write.revision) <= revision || write.sentMs > now)).toEqual([]);
-  const revisions = load.acknowledged.map((write) => Number(write.revision));
-  expect(revisions).toEqual(revisions.toSorted((a, b) => a - b));
+  expect(lost.filter((write) => write.revision <= revision || write.sentMs > now)).toEqual([]);
+  const { acknowledged } = load;
+  const wentBack = acknowledged.filter((write) =>
+    acknowledged.some((earlier) => earlier.atMs < write.sentMs && earlier.revision >= write.revision),
+  );
+  expect(wentBack).toEqual([]);
   expect((await lab.verify("--wait", "5m")).failures).toEqual([]);
 }
 
@@ -68,7 +71,7 @@ async function destroy(...names: readonly string[]): Promise<void> {
   }
 }
 
-/** Starts a restore. When etcd-0 is about to start or stop etcd, kills the command and cuts the power of all machines. */
+/** Starts a restore. When etcd-0 is about to start or stop etcd, kills the command and cuts all power. */
 async function cutPowerAt(verb: "start" | "stop"): Promise<void> {
   const wrapper = "/usr/local/sbin/systemctl";
   const hang = `case "$*" in ${verb}*etcd.service) rm $0; sleep infinity ;; esac; exec /usr/bin/systemctl "$@"`;
@@ -130,7 +133,7 @@ describe.skipIf(labProblem() !== undefined)("backups on AWS", { timeout: STEP_MS
     await succeeds(lab.change("restore", "--from", undo));
     expect(await etcdctl("get /app/a")).toBe("");
     const { lost } = await load.check();
-    expect(lost.filter(({ revision }) => Number(revision) < Number(restoredRevision))).toEqual([]);
+    expect(lost.filter(({ revision }) => revision < Number(restoredRevision))).toEqual([]);
   });
 
   test("restore: changes nothing if the backup is truncated, or a member's disk is full", async () => {

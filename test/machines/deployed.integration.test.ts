@@ -2,11 +2,12 @@
  * Boots the instances that `cdktf deploy` has created: three machines with real systemd and cloud-init. The tests share
  * one cluster and run in this order.
  */
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { areAllRun, DRILLS } from "./drills";
 import { DrillRunner } from "./drills/drill-runner";
 import type { DrillRecord } from "./drills/drill";
 import { drillLine, recordDrills } from "./drills/table";
+import { HANG_MS } from "./hypervisor/machine";
 import { labProblem } from "./image/requirements";
 import { expectBooted } from "./lab/boot-check";
 import { Lab } from "./lab/lab";
@@ -55,6 +56,13 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
     expect(await lab.network.refusals()).toContainEqual(
       expect.objectContaining({ reason: "refused-ingress", source, port: 2380 }),
     );
+  });
+
+  // backups.drills.ts restores them.
+  test("etcd-backup: uploads a backup that `backup get` can download", async () => {
+    await vi.waitFor(() => lab.machine("etcd-0").run(["etcd-backup"]), { timeout: HANG_MS });
+    const { code, output } = await lab.project.run(["backup", "get"]);
+    expect(code, output).toBe(0);
   });
 
   describe("no acknowledged write is lost when", () => {

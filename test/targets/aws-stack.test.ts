@@ -46,7 +46,7 @@ test("AwsStack: matches the snapshot for cluster.yaml", async () => {
   const uploads = stack.all("aws_s3_object").filter(({ key }) => String(key).startsWith("programs/"));
   expect(uploads.map(({ content }) => stack.joined(content)).toSorted()).toEqual(
     programs()
-      .map(({ content }) => content)
+      .map(({ content }) => content.replaceAll("${", () => "$${"))
       .toSorted(),
   );
 

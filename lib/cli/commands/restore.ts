@@ -3,7 +3,7 @@ import type { RestoreOptions } from "../../operations/backups";
 import { printLine } from "../../print";
 import { addExamples, addRootOptions, AT_OPTION, CLUSTER_OPTION, TARGET_OPTION } from "../common-options";
 import { EXIT } from "../exit-codes";
-import { ask, type ConfirmOptions } from "../output/confirm-plan";
+import { ask, confirmPlan, type ConfirmOptions } from "../output/confirm-plan";
 import type { Run } from "../program";
 
 export function declare(program: Command, run: Run): void {
@@ -26,6 +26,7 @@ export function declare(program: Command, run: Run): void {
           signal,
           onLine: printLine,
           confirm: (name) => ask("To continue, type the cluster's name:", options, signal, name),
+          confirmPlan: (changes) => confirmPlan(changes, options, signal),
         });
         return EXIT.ok;
       }),

@@ -73,11 +73,14 @@ export class BucketClient {
   }
 
   /** @returns undefined if the object does not exist */
-  readJson<T>(key: string): Promise<{ value: T; etag: string | undefined } | undefined> {
+  readJson(key: string): Promise<{ value: unknown; etag: string | undefined } | undefined> {
     return this.attempt("read", key, async () => {
       const found = await this.s3.getObject(this.input({ key }), this.options).catch(ignoring("NoSuchKey"));
       return (
-        found?.Body && { value: JSON.parse(await found.Body.transformToString()) as T, etag: found.ETag }
+        found?.Body && {
+          value: JSON.parse(await found.Body.transformToString()) as unknown,
+          etag: found.ETag,
+        }
       );
     });
   }

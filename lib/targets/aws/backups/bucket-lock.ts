@@ -67,8 +67,8 @@ export class BucketLock {
   }
 
   private async read() {
-    const found = await this.bucket.readJson<{ holder?: string }>(RESTORE_KEYS.lock);
-    return { holder: found?.value.holder, etag: found?.etag };
+    const found = await this.bucket.readJson(RESTORE_KEYS.lock);
+    return { holder: (found?.value as { holder?: string } | undefined)?.holder, etag: found?.etag };
   }
 
   private write(holder: string | undefined, etag: string | undefined): Promise<boolean> {

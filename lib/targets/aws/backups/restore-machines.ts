@@ -68,7 +68,7 @@ export class AwsRestoreMachines implements RestoreMachines {
   }
 
   async read(): Promise<Restore | undefined> {
-    return (await this.bucket.readJson<Restore>(RESTORE_KEYS.record))?.value;
+    return (await this.bucket.readJson(RESTORE_KEYS.record))?.value as Restore | undefined;
   }
 
   async write(restore: Restore): Promise<void> {
@@ -182,7 +182,7 @@ export class AwsRestoreMachines implements RestoreMachines {
       await pause(POLL_MS, signal);
       signal.throwIfAborted();
       for (const name of silent()) {
-        const reply = (await this.bucket.readJson<Reply>(replyKeys({ name }).reply))?.value;
+        const reply = (await this.bucket.readJson(replyKeys({ name }).reply))?.value as Reply | undefined;
         if (reply?.id !== id) continue;
         if (reply.error !== undefined)
           throw new ExternalError(`${name}: step ${step} failed: ${reply.error}`, {
