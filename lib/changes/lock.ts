@@ -26,6 +26,11 @@ interface Holder {
   readonly revision: string;
 }
 
+/** Identifies this run for the user of another one. */
+export function runName(): string {
+  return `${process.env["USER"] ?? "a user"} on ${hostname()} (pid ${process.pid}, since ${new Date().toISOString()})`;
+}
+
 /**
  * Lets one run at a time change a cluster, from any computer. The lock is a key with a lease in the cluster itself.
  *

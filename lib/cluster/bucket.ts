@@ -83,9 +83,35 @@ export function joinedKey(
   return `${statusPrefix(member)}joined-${etcd.initialClusterToken}`;
 }
 
-/** Snapshots of the member. */
-export function backupPrefix({ name }: Pick<Member, "name">): string {
-  return `backups/${name}/`;
+/** How many hourly backups are kept, and for how many days one per day. */
+export const KEPT_BACKUPS = { hourly: 24, days: 30 } as const;
+
+export const BACKUP_KEYS = {
+  all: "backups/",
+  /** One object, whose versions are the backups. Only replaced versions expire, so the latest backup never does. */
+  hourly: "backups/hourly.db.gz",
+  /** A copy of the first backup of each day. */
+  daily: "backups/daily/",
+  /** Backups of `backup take` and `restore`, which do not expire. */
+  manual: "backups/manual/",
+} as const;
+
+/** Objects that `cdktf-etcd restore` writes. Members can read only the request and the backup. */
+export const RESTORE_KEYS = {
+  all: "restore/",
+  lock: "restore/lock.json",
+  record: "restore/record.json",
+  request: "restore/request.json",
+  backup: "restore/backup.db.gz",
+} as const;
+
+/** How often machines check for the first request of a restore. */
+export const RESTORE_POLL_SECONDS = 30;
+
+/** Objects that the member writes during a restore. */
+export function replyKeys({ name }: Pick<Member, "name">): Record<"all" | "reply" | "database", string> {
+  const all = `${RESTORE_KEYS.all}${name}/`;
+  return { all, reply: `${all}reply.json`, database: `${all}db.gz` };
 }
 
 /** Environment variable that tells `cdktf-etcd` during a deploy which tarball to download, as JSON. */

@@ -55,9 +55,13 @@ export interface EtcdConfig {
   /** The tarball is `<downloadBaseUrl>/v<release>/etcd-v<release>-linux-<architecture>.tar.gz`. */
   readonly downloadBaseUrl: string;
   readonly initialClusterToken: string;
+  /** Hourly backups; undefined if they are turned off. Local members ignore it. */
+  readonly backup: { readonly folder: string; readonly maxDiskPercent: number } | undefined;
   /** Settings from the definition, without defaults. */
   readonly settings: Readonly<Partial<EtcdSettings>>;
 }
+
+export const DEFAULT_BACKUP = { folder: "/var/backups/etcd", maxDiskPercent: 25 } as const;
 
 /** Where machines download etcd: from the cluster's bucket, or from the download URL. */
 export const ETCD_SOURCES = ["bucket", "download"] as const;

@@ -1,4 +1,5 @@
 import {
+  DEFAULT_BACKUP,
   stackId,
   type Aws,
   type AwsMember,
@@ -118,6 +119,13 @@ function resolveEtcdConfig({ name, etcd = {} }: ParsedDefinition, release: strin
     sha256: { ...(amd64 === undefined ? {} : { amd64 }), ...(arm64 === undefined ? {} : { arm64 }) },
     downloadBaseUrl: (etcd.downloadBaseUrl ?? DEFAULT_DOWNLOAD_BASE_URL).replace(/\/+$/, ""),
     initialClusterToken: etcd.initialClusterToken ?? name,
+    backup:
+      etcd.backup === false
+        ? undefined
+        : {
+            folder: etcd.backup?.folder ?? DEFAULT_BACKUP.folder,
+            maxDiskPercent: etcd.backup?.maxDiskPercent ?? DEFAULT_BACKUP.maxDiskPercent,
+          },
     settings: etcd.settings ?? {},
   };
 }

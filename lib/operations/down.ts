@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { AwsTarget } from "../targets/aws/target";
 import { targetOf } from "../targets/target";
+import { refuseDeletingBackups } from "./aws-backups";
 import { userOption } from "./connection/credentials";
 import { loadCluster, type DefinitionOptions } from "./definition-file";
 import { alsoDeployedOn } from "./deployed";
@@ -10,6 +11,7 @@ import { withTerraform, type ApplyOptions } from "./run-terraform";
 export interface DownOptions extends DefinitionOptions {
   /** Whether to delete the data and logs of local members. */
   readonly deleteData?: boolean | undefined;
+  readonly deleteBackups?: boolean | undefined;
   /** For a cluster with authentication, if the members' files were deleted: a user with the role `root`. */
   readonly user?: string | undefined;
   readonly verbose?: boolean | undefined;
@@ -38,6 +40,7 @@ export async function down(options: DownOptions, apply: ApplyOptions): Promise<v
     await downLocal(cluster, {
       ...apply,
       deleteData: options.deleteData === true,
+      deleteBackups: options.deleteBackups === true,
       user: userOption(options.user),
     });
   else if (cluster.target === "ssh") {
@@ -49,6 +52,8 @@ export async function down(options: DownOptions, apply: ApplyOptions): Promise<v
     if (isDeployed)
       await withTerraform(cluster, { ...options, ...apply }, async (terraform) => {
         const { hasChanges, resources, summary } = await terraform.plan(["-destroy"]);
+        if (options.deleteBackups !== true)
+          await refuseDeletingBackups(cluster, await terraform.planJson(), { ...options, ...apply });
         onLine(summary);
         if (resources.length > 0) await apply.confirm(resources);
         if (hasChanges) await terraform.apply();

@@ -27,6 +27,8 @@ export const MACHINE = {
   bootstrappedMarker: `${MOUNT_POINT}/bootstrapped`,
   /** Exists while a voting member that lost its data leaves the cluster and joins it again. */
   voterMarker: `${MOUNT_POINT}/rejoining-as-voter`,
+  /** Keeps etcd from starting while a restore replaces its data. */
+  stoppedMarker: `${MOUNT_POINT}/restoring`,
   /** On AWS, created before etcd starts on this instance for the first time. Over SSH, written when etcd is ready. */
   startedMarker: "/etc/etcd/started",
   /** Over SSH: which cluster the machine belongs to, and its members. */
@@ -50,6 +52,8 @@ export const MACHINE = {
   setupUnit: "etcd-setup.service",
   /** Installed from the tarball, beside etcd. */
   etcdctl: "/usr/local/bin/etcdctl",
+  etcdutl: "/usr/local/bin/etcdutl",
+  unitFolder: "/etc/systemd/system",
   programFolder: PROGRAM_FOLDER,
   /** Checksums of the programs that come from the bucket. */
   checksumFile: "/etc/etcd/programs.sha256",
@@ -59,7 +63,16 @@ export const MACHINE = {
   bucketProgram: `${PROGRAM_FOLDER}/etcd-bucket`,
   syncProgram: `${PROGRAM_FOLDER}/etcd-sync`,
   joinProgram: `${PROGRAM_FOLDER}/etcd-join`,
+  backupProgram: `${PROGRAM_FOLDER}/etcd-backup`,
+  restoreProgram: `${PROGRAM_FOLDER}/etcd-restore`,
 } as const;
+
+/** A file on the machine, owned by root. */
+export interface MachineFile {
+  readonly path: string;
+  readonly content: string;
+  readonly mode: "0644" | "0755";
+}
 
 /** Whether the member's certificates and keys come from the bucket. */
 export function fetchesKeys({ tls }: Pick<Cluster, "tls">): boolean {

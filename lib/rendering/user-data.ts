@@ -2,7 +2,7 @@ import { tlsFilesOf, type AwsCluster, type Cluster, type Member, type SshCluster
 import { DefinitionError } from "../errors";
 import { backupFolderOf, renderBackupFiles } from "./backup-files";
 import { renderEnvFile, type EnvFileOptions } from "./env-file";
-import { fetchesKeys, MACHINE } from "./machine-layout";
+import { fetchesKeys, MACHINE, type MachineFile } from "./machine-layout";
 import {
   programs,
   renderBucketProgram,
@@ -54,13 +54,6 @@ function needsTimeServer({ aws: { image, amiId } }: AwsCluster): boolean {
   return amiId === undefined && image !== "amazon-linux-2023";
 }
 
-/** A file on the machine, owned by root. */
-export interface MachineFile {
-  readonly path: string;
-  readonly content: string;
-  readonly mode: "0644" | "0755";
-}
-
 const text = (path: string, content: string): MachineFile => ({ path, content, mode: "0644" });
 const program = (path: string, content: string): MachineFile => ({ path, content, mode: "0755" });
 const unit = (name: TemplateName, context: object = {}): MachineFile =>
@@ -74,7 +67,7 @@ const unit = (name: TemplateName, context: object = {}): MachineFile =>
 export function renderMemberFiles(cluster: AwsCluster, member: Member): MachineFile[] {
   return [
     ...renderUserDataFiles(cluster, member),
-    ...programs().map(({ path, content }) => program(path, content)),
+    ...programs().map(({ path, content }) => (content.startsWith("#!") ? program : text)(path, content)),
   ];
 }
 

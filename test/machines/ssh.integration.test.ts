@@ -8,8 +8,10 @@ import {
   etcdctl,
   expectRolled,
   expectSetting,
+  hourlyBackup,
   problemRow,
   refuses,
+  RESTORE,
   STEP_MS,
   succeeds,
   TIMEOUT,
@@ -141,6 +143,13 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     for (const name of THREE) await lab.firewall(name);
   });
 
+  test("restore: brings back a deleted key from the hourly backup", async () => {
+    await hourlyBackup(lab);
+    await etcdctl(lab, "del", "greeting");
+    await succeeds(lab, ...RESTORE);
+    expect(await etcdctl(lab, "get", "greeting")).toBe("greeting\nhello\n");
+  });
+
   test("down: stops the members only with confirmation, and keeps the data for the next up", async () => {
     expect(await refuses(lab, ["down"])).toContain("--yes");
     await underLoad(lab, async () => {
@@ -153,8 +162,9 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     });
   });
 
-  test("down --delete-data: removes everything that up installed", async () => {
+  test("down --delete-data: removes everything that up installed, but no backups", async () => {
     await succeeds(lab, "down", "--yes", "--delete-data");
     expect(await lab.fingerprint()).toEqual(emptyMachines);
+    expect(await lab.on("etcd01", "ls /var/backups/etcd/prod")).toContain(".db.gz");
   });
 });

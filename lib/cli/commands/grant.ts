@@ -41,7 +41,7 @@ export function declare(program: Command, run: Run): void {
       "file with the new user's password, or - for stdin (default: no password; the user logs in with a certificate)",
     )
     .addOption(
-      new Option("--members", "create the users with which members on AWS join the cluster").conflicts([
+      new Option("--members", "create the users with which members take backups and join the cluster").conflicts([
         "prefix",
         "allKeys",
         "read",

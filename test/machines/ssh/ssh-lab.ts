@@ -59,6 +59,7 @@ export interface LabDefinition {
   readonly ssh?: { readonly user?: string; readonly port?: number; readonly membersFrom?: string };
   readonly settings?: SettingsInput;
   readonly etcd?: TestEtcd;
+  readonly backup?: false | { readonly folder: string };
 }
 
 /**
@@ -126,7 +127,7 @@ export class SshLab {
   /** Changes `cluster.yaml`. Other keys keep their values. */
   async define(changes: LabDefinition): Promise<void> {
     this.definition = { ...this.definition, ...changes };
-    const { members, ssh, settings, etcd = this.etcd } = this.definition;
+    const { members, ssh, settings, backup, etcd = this.etcd } = this.definition;
     const { release } = etcd;
     if (!this.checksums.has(release)) this.checksums.set(release, await this.mirror.add(etcd));
     const sha256 = { [this.mirror.architecture]: this.checksums.get(release) };
@@ -137,7 +138,7 @@ export class SshLab {
         typeof one === "string" ? { name: one, address: this.address(one) } : one,
       ),
       ssh,
-      etcd: { release, sha256, downloadBaseUrl: this.mirror.server.url, settings },
+      etcd: { release, sha256, downloadBaseUrl: this.mirror.server.url, settings, backup },
     };
     await this.write("cluster.yaml", stringify(definition));
   }

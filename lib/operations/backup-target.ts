@@ -1,0 +1,22 @@
+import type { BackupTarget } from "../backups/backup";
+import type { Cluster } from "../cluster/cluster";
+import type { StepOptions } from "../targets/target";
+import type { ConnectionOptions } from "./connection/connect";
+
+/** Opens the backups of a cluster until `use` has settled. `verify` calls it too, so opening must be cheap. */
+export async function withBackupTarget<T>(
+  cluster: Cluster,
+  options: ConnectionOptions & StepOptions,
+  use: (target: BackupTarget) => Promise<T>,
+): Promise<T> {
+  if (cluster.target === "local") {
+    const { localBackups } = await import("./local-backups.js");
+    return use(localBackups(cluster, options));
+  }
+  if (cluster.target === "ssh") {
+    const { withSshBackups } = await import("./ssh-backups.js");
+    return withSshBackups(cluster, options, use);
+  }
+  const { awsBackupTarget } = await import("./aws-backups.js");
+  return use(await awsBackupTarget(cluster, options));
+}

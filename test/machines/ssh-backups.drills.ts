@@ -1,0 +1,128 @@
+/** Backups and restores over SSH, with authentication. The tests share one cluster and run in this order. */
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { parseBackupName } from "../../lib/backups/backup";
+import { stopAfterFailure } from "../support/stop-after-failure";
+import { labProblem } from "./image/requirements";
+import { WriteLoad } from "./load/write-load";
+import { etcdctl, expectVoters, hourlyBackup, interrupt, refuses, RESTORE, STEP_MS, succeeds, TIMEOUT, underLoad, up, UP } from "./ssh/expectations";
+import { SshLab, THREE } from "./ssh/ssh-lab";
+
+const FOLDER = "/var/backups/etcd/prod";
+
+describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_MS }, () => {
+  stopAfterFailure();
+
+  let lab: SshLab;
+  beforeAll(async () => {
+    lab = await SshLab.create();
+    await up(lab);
+    await etcdctl(lab, "role", "add", "root");
+    for (const user of ["root", "operator"]) {
+      await etcdctl(lab, "user", "add", user, "--no-password");
+      await etcdctl(lab, "user", "grant-role", user, "root");
+    }
+    await etcdctl(lab, "auth", "enable");
+    await etcdctl(lab, "put", "/app/colour", "green");
+    await succeeds(lab, "grant", "--members");
+  }, STEP_MS);
+  afterAll(() => lab?.dispose(), STEP_MS);
+
+  const colour = async (): Promise<string> => (await etcdctl(lab, "get", "/app/colour", "--print-value-only")).trim();
+  const backupsOn = async (name: string): Promise<string[]> =>
+    (await lab.on(name, `ls ${FOLDER} | grep '^[0-9]' || true`)).split("\n").filter(Boolean);
+
+  /** Takes a backup on etcd01 under load. After the action, only writes between it and the restore may be missing. */
+  async function backUpAnd(action: () => Promise<unknown>): Promise<void> {
+    const wrap = (words: readonly string[]): [string, ...string[]] => lab.host.namespace.command(words, lab.folder);
+    const load = new WriteLoad({ endpoints: [lab.endpoint("etcd01")], tls: lab.tls, wrap });
+    try {
+      await load.acknowledgedAfter(Date.now(), 20);
+      await lab.on("etcd01", "etcd-backup");
+      const { revision } = parseBackupName((await backupsOn("etcd01")).at(-1)!)!;
+      await action();
+      const restoredAt = Date.now();
+      await load.acknowledgedAfter(restoredAt, 3);
+      const { acknowledged } = load;
+      const keys = (await etcdctl(lab, "get", "/load/", "--prefix", "--keys-only")).split("\n");
+      const kept = acknowledged.filter((write) => Number(write.revision) <= revision || write.sentMs >= restoredAt);
+      expect(kept.length).toBeGreaterThan(20);
+      expect(kept.filter(({ key }) => !keys.includes(key))).toEqual([]);
+    } finally {
+      await load.stop();
+    }
+  }
+
+  test("timer: stores a backup that passes the drill, and verify warns about the members' own disks", async () => {
+    await hourlyBackup(lab);
+    expect(await succeeds(lab, "backup")).toMatch(/etcd0\d/);
+    expect(await succeeds(lab, "backup", "drill")).toContain("drill passed");
+    expect(await succeeds(lab, "verify", "--wait", TIMEOUT)).toMatch(/losing\s+the\s+machines/);
+  });
+
+  test("restore: undoes a deleted prefix, and can itself be undone", async () => {
+    let output = "";
+    await backUpAnd(async () => {
+      await etcdctl(lab, "del", "/app/", "--prefix");
+      output = await succeeds(lab, ...RESTORE);
+    });
+    expect(await colour()).toBe("green");
+    await succeeds(lab, ...RESTORE, "--from", /to undo this, .* --from (\S+)/.exec(output)![1]!);
+    expect(await colour()).toBe("");
+    await etcdctl(lab, "put", "/app/colour", "green");
+  });
+
+  test("restore and verify: report a truncated backup, and the cluster goes on", async () => {
+    await lab.on("etcd01", "etcd-backup");
+    await lab.on("etcd01", 'truncate --size=-100 "$1"', `${FOLDER}/${(await backupsOn("etcd01")).at(-1)}`);
+    await underLoad(lab, async () => {
+      expect(await refuses(lab, RESTORE)).toContain("damaged");
+      expect(await refuses(lab, ["verify"])).toContain("damaged");
+    });
+  });
+
+  test("etcd-backup: stores nothing on a member that is cut off", async () => {
+    const before = await backupsOn("etcd02");
+    await lab.firewall("etcd02", "tcp dport 2380 drop", "tcp sport 2380 drop");
+    await expect(lab.on("etcd02", "etcd-backup")).rejects.toThrow("FAILED");
+    await lab.firewall("etcd02");
+    expect(await backupsOn("etcd02")).toEqual(before);
+    await up(lab);
+  });
+
+  test.each(["prepared", "stopped", "moved its data"])("restore: continues after a power cut at the step %j", async (step) => {
+    await backUpAnd(async () => {
+      await interrupt(lab, RESTORE, step, "a power cut");
+      await succeeds(lab, ...RESTORE);
+    });
+    expect(await up(lab)).toContain("no changes");
+  });
+
+  test("restore: uses new machines after two of three are lost for good", async () => {
+    await lab.add("etcd04", "etcd05");
+    const members = ["etcd01", "etcd04", "etcd05"];
+    await backUpAnd(async () => {
+      for (const name of THREE.slice(1)) await lab.machine(name).cutPower();
+      await lab.define({ members });
+      expect(await refuses(lab, UP, members)).toContain("cdktf-etcd restore");
+      await succeeds(lab, ...RESTORE);
+    });
+    await expectVoters(lab, members);
+    await lab.on("etcd04", "etcd-backup");
+    expect(await up(lab)).toContain("no changes");
+  });
+
+  test("restore: installs the cluster again after down --delete-data", async () => {
+    await succeeds(lab, "down", "--yes", "--delete-data");
+    await succeeds(lab, ...RESTORE);
+    expect(await colour()).toBe("green");
+  });
+
+  test("up: stops the timer if backups are turned off, and only down --delete-backups deletes them", async () => {
+    await lab.define({ backup: false });
+    expect(await up(lab)).not.toContain("restarting");
+    expect(await lab.on("etcd01", "systemctl is-active etcd-backup.timer || true")).toBe("inactive");
+    expect(await backupsOn("etcd01")).not.toEqual([]);
+    await succeeds(lab, "down", "--yes", "--delete-backups");
+    expect(await backupsOn("etcd01")).toEqual([]);
+  });
+});
