@@ -60,7 +60,7 @@ etcd:
   # Default: https://github.com/etcd-io/etcd/releases/download
   downloadBaseUrl: https://github.com/etcd-io/etcd/releases/download
 
-  # `ETCD_INITIAL_CLUSTER_TOKEN`: unique for each cluster. Change it after each restore.
+  # `ETCD_INITIAL_CLUSTER_TOKEN`: unique for each cluster.
   # Default: the cluster's name
   initialClusterToken: full-1
 
@@ -296,6 +296,10 @@ etcd:
     # Samples per million spans.
     # Default: 0
     distributedTracingSamplesPerMillion: 0
+
+  # Hourly backups, or `false` for none. Local clusters have only those of `cdktf-etcd backup take`.
+  # Default: the last 24 are kept, and one per day for 30 days
+  # backup:
 
 # `false` for plain HTTP, or your own PEM files, which must already be on the machines.
 # Default: mutual TLS with the certificates of `cdktf-etcd pki` in `pki/<name>`

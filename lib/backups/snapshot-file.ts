@@ -16,6 +16,7 @@ import {
   isDatabase,
   isGzip,
 } from "../verification/probes/snapshot-files";
+import { storageVersion, usedBytes } from "./database-format";
 
 /** For the largest databases. */
 const FILE_TIMEOUT_MS = 3_600_000;
@@ -43,7 +44,7 @@ export interface Snapshot {
   readonly revision: number;
   readonly keys: number;
   readonly sizeBytes: number;
-  /** Version of the file format, e.g. `3.6.0`. Releases before 3.6 neither write nor report it. */
+  /** Version of the file format, e.g. `3.6.0`. Releases before 3.6 do not write it. */
   readonly version: string | undefined;
 }
 
@@ -120,7 +121,7 @@ export async function checkSnapshot(file: string, label: string, workspace: Work
     for await (const chunk of createReadStream(file, { signal })) hash.update(chunk as Buffer);
     await appendFile(file, hash.digest());
   }
-  return snapshot;
+  return { ...snapshot, version: snapshot.version ?? (await storageVersion(file, start)) };
 }
 
 /** Runs `etcdutl snapshot status`, which checks the structure of the database, but not its checksum. */
@@ -150,9 +151,6 @@ export async function readStatus(
     version: version === "" ? undefined : version,
   };
 }
-
-/** Page size times number of pages: `Meta` in https://github.com/etcd-io/bbolt/blob/main/internal/common/meta.go */
-const usedBytes = (start: Buffer): number => start.readUInt32LE(24) * Number(start.readBigUInt64LE(56));
 
 export async function checksumState(path: string, signal: AbortSignal): ReturnType<typeof inspectSnapshot> {
   const state = await inspectSnapshot(

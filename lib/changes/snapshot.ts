@@ -1,8 +1,7 @@
 import { createWriteStream, renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
-import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import type { ClusterClient, MemberClient } from "../client";
+import { openSnapshot, type ClusterClient, type MemberClient } from "../client";
 import { makePrivateFolder } from "../private-folder";
 
 /** For the largest databases. */
@@ -31,7 +30,7 @@ export async function saveSnapshot(client: ClusterClient, file: string, signal: 
 export function saveSnapshotOf(member: MemberClient, file: string, signal: AbortSignal): Promise<void> {
   return member.call(
     async (etcd, options) => {
-      const chunks = (await etcd.maintenance.snapshot(options)) as unknown as Readable;
+      const chunks = await openSnapshot(etcd, options);
       await pipeline(chunks, blobsOf, createWriteStream(file, { mode: 0o600 }), { signal });
     },
     { callTimeoutMs: TIMEOUT_MS, needsQuorum: false },

@@ -1,5 +1,6 @@
 import type { Etcd3 } from "etcd3";
 import { isIP, type Socket } from "node:net";
+import type { Readable } from "node:stream";
 import { checkServerIdentity, type SecureContext } from "node:tls";
 import { inText } from "./classify";
 import { withDeadline } from "./deadline";
@@ -135,4 +136,20 @@ class Handshakes {
     this.isClosed = true;
     for (const socket of this.sockets) socket.destroy();
   }
+}
+
+interface MaintenancePool {
+  withConnection(
+    service: "Maintenance",
+    use: (connection: {
+      client: { snapshot(request: object, metadata: unknown, options: object): Readable };
+      metadata: unknown;
+    }) => Readable,
+  ): Promise<Readable>;
+}
+
+/** etcd3's own `snapshot` passes its arguments in the wrong order, so the user's token is not sent. */
+export function openSnapshot(etcd: Etcd3, options: { deadline: number }): Promise<Readable> {
+  const { pool } = etcd as unknown as { pool: MaintenancePool };
+  return pool.withConnection("Maintenance", ({ client, metadata }) => client.snapshot({}, metadata, options));
 }

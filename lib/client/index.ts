@@ -2,6 +2,7 @@
 export { classify, timedOut } from "./classify";
 export { pause, untilAborted, withDeadline } from "./deadline";
 export { addressOf, parseEndpoints, type Address, type Endpoint } from "./endpoint";
+export { openSnapshot } from "./etcd3-fixes";
 export { ROOT, usersWithFullAccess, type FullAccess } from "./full-access";
 export { keyValueOf, prefixRange, type KeyRange, type KeyValue } from "./key-value";
 export { hasPassword, isAuthEnabled, type UserCredentials } from "./login";

@@ -70,12 +70,14 @@ async function startProcess(options: StartOptions): Promise<ProcessRecord> {
   const logOffset = prepareLog(folder.logFile);
   const child = launch(options, environment);
   try {
-    await once(child, "spawn").catch((error: unknown) => {
-      const code = error instanceof Error && "code" in error ? String(error.code) : String(error);
-      throw new ExternalError(`member "${memberName}": cannot start ${options.etcd} (${code})`, {
-        cause: error,
+    // Without waiting, the process is recorded before the next member starts, in case this command is killed.
+    if (child.pid === undefined)
+      await once(child, "spawn").catch((error: unknown) => {
+        const code = error instanceof Error && "code" in error ? String(error.code) : String(error);
+        throw new ExternalError(`member "${memberName}": cannot start ${options.etcd} (${code})`, {
+          cause: error,
+        });
       });
-    });
     const record = recordOf(options, environment, child.pid!, logOffset);
     writeRecord(folder, record);
     await waitUntilServing(record, child, options);

@@ -1,0 +1,63 @@
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { expect } from "vitest";
+import { CliProject, STACK, type ProjectOptions, type RunOptions } from "../support/cli";
+
+export const TEST_MS = 900_000;
+export const WAIT = { timeout: 120_000, interval: 100 };
+/** On a busy machine, a slow member must not count as a member without a quorum. */
+export const PATIENT = "--call-timeout 60s";
+
+/** A local cluster, and its commands as lines of words. */
+export class BackupProject {
+  readonly temporaryFolder: string;
+
+  private constructor(readonly cli: CliProject) {
+    this.temporaryFolder = join(cli.folder, "tmp");
+    mkdirSync(this.temporaryFolder);
+  }
+
+  static async create(options: ProjectOptions): Promise<BackupProject> {
+    return new BackupProject(await CliProject.create(options));
+  }
+
+  async run(line: string, expectedCode = 0, env: RunOptions["env"] = {}): Promise<string> {
+    const { code, output } = await this.cli.run(line.split(" "), {
+      env: { TMPDIR: this.temporaryFolder, ...env },
+    });
+    expect(code, output).toBe(expectedCode);
+    expect(output).not.toMatch(STACK);
+    return output;
+  }
+
+  /** @returns the name of the backup */
+  async take(options = PATIENT): Promise<string> {
+    return /saved (\S+)/.exec(await this.run(`backup take ${options}`))![1]!;
+  }
+
+  async restore(options = ""): Promise<{ output: string; undo: string; revision: number }> {
+    const output = await this.run(`restore --yes ${PATIENT} ${options}`.trim());
+    const [, undo = ""] = /to undo this, run: cdktf-etcd restore (.*)/.exec(output) ?? [];
+    return { output, undo, revision: Number(/revision is now (\d+)/.exec(output)?.[1]) };
+  }
+
+  async etcdctl(line: string): Promise<string> {
+    const { code, stdout, output } = await this.cli.etcdctl([
+      ...line.split(" "),
+      "--dial-timeout=60s",
+      "--command-timeout=60s",
+    ]);
+    expect(code, output).toBe(0);
+    return stdout;
+  }
+
+  async keys(options = ""): Promise<string[]> {
+    return (await this.etcdctl(`get /app/ --prefix --keys-only ${options}`.trim()))
+      .split("\n")
+      .filter(Boolean);
+  }
+
+  pathOf(backup: string): string {
+    return join(`${this.cli.stateDir}.backups`, backup);
+  }
+}

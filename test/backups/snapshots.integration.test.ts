@@ -1,0 +1,68 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { gzipSync } from "node:zlib";
+import { expect, test } from "vitest";
+import { etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
+import { RawCluster } from "../support/raw-cluster";
+import { BackupProject, TEST_MS } from "./backup-project";
+
+test(
+  "restore: accepts snapshots of etcd 3.4 to 3.7 and copied databases, or names the reason",
+  { timeout: TEST_MS },
+  async () => {
+    const project = await BackupProject.create({ members: 1 });
+    const { cli } = project;
+    const [v35, v36, v37] = (await etcdBinaries()) as [TestEtcd, TestEtcd, TestEtcd];
+    const v34 = await olderEtcd();
+    for (const binaries of [v34, v35, v36, v37]) {
+      const cluster = await RawCluster.start({ binaries, size: 1 });
+      try {
+        for (const line of [
+          `put /app/${binaries.release} 1`,
+          "put /app/deleted 1",
+          "del /app/deleted",
+          "compact 4 --physical",
+        ])
+          await cluster.etcdctl(line.split(" "));
+        await cluster.etcdctl(["snapshot", "save", join(cli.folder, binaries.release)]);
+      } finally {
+        await cluster.stop();
+      }
+    }
+    const use = ({ etcd, release }: TestEtcd) =>
+      cli.define({ members: 1, etcd: { release }, local: { etcdPath: etcd } });
+    for (const [from, into] of [
+      [v34, v37],
+      [v37, v37],
+      [v35, v36],
+    ] as const) {
+      await use(into);
+      await project.restore(`--from ${from.release}`);
+      expect(await project.keys()).toEqual([`/app/${from.release}`]);
+    }
+
+    await project.run("down");
+    const database = readFileSync(join(cli.memberFolder("etcd-0").dataDir, "member", "snap", "db"));
+    const snapshot = readFileSync(join(cli.folder, v36.release));
+    const rejected = [
+      [Buffer.from("PK\x03\x04"), "is in the zip format"],
+      [Buffer.alloc(0), "not an etcd v3 snapshot"],
+      [snapshot.subarray(0, 8192), "unexpected end of file"],
+      [Buffer.from(snapshot).fill(1, 9000, 9010), "wrong checksum"],
+    ] as const;
+    for (const [content, reason] of rejected) {
+      await cli.write("file", content);
+      expect(await project.run("restore --yes --from file", 4)).toContain(reason);
+    }
+    expect(await project.run(`restore --yes --from ${v37.release}`, 4)).toContain(
+      "is from etcd 3.7, which is newer",
+    );
+    await cli.write("file", gzipSync(database));
+    await project.restore("--from file");
+    expect(await project.keys()).toEqual([`/app/${v35.release}`]);
+    await use(v35);
+    expect(await project.run(`restore --yes --from ${v37.release}`, 4)).toContain(
+      "is from etcd 3.7, which is newer",
+    );
+  },
+);
