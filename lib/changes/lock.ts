@@ -16,10 +16,6 @@ interface LockOptions {
   readonly onLine: (line: string) => void;
 }
 
-/** Names this run to others that find its lock. */
-export const runName = (): string =>
-  `${process.env["USER"] ?? "a user"} on ${hostname()} (pid ${process.pid}, since ${new Date().toISOString()})`;
-
 interface Holder {
   readonly name: string;
   /** Changes with each renewal. */

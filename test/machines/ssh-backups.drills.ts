@@ -4,7 +4,20 @@ import { parseBackupName } from "../../lib/backups/backup";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { labProblem } from "./image/requirements";
 import { WriteLoad } from "./load/write-load";
-import { etcdctl, expectVoters, hourlyBackup, interrupt, refuses, RESTORE, STEP_MS, succeeds, TIMEOUT, underLoad, up, UP } from "./ssh/expectations";
+import {
+  etcdctl,
+  expectVoters,
+  hourlyBackup,
+  interrupt,
+  refuses,
+  RESTORE,
+  STEP_MS,
+  succeeds,
+  TIMEOUT,
+  underLoad,
+  up,
+  UP,
+} from "./ssh/expectations";
 import { SshLab, THREE } from "./ssh/ssh-lab";
 
 const FOLDER = "/var/backups/etcd/prod";
@@ -27,13 +40,15 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
 
-  const colour = async (): Promise<string> => (await etcdctl(lab, "get", "/app/colour", "--print-value-only")).trim();
+  const colour = async (): Promise<string> =>
+    (await etcdctl(lab, "get", "/app/colour", "--print-value-only")).trim();
   const backupsOn = async (name: string): Promise<string[]> =>
     (await lab.on(name, `ls ${FOLDER} | grep '^[0-9]' || true`)).split("\n").filter(Boolean);
 
   /** Takes a backup on etcd01 under load. After the action, only writes between it and the restore may be missing. */
   async function backUpAnd(action: () => Promise<unknown>): Promise<void> {
-    const wrap = (words: readonly string[]): [string, ...string[]] => lab.host.namespace.command(words, lab.folder);
+    const wrap = (words: readonly string[]): [string, ...string[]] =>
+      lab.host.namespace.command(words, lab.folder);
     const load = new WriteLoad({ endpoints: [lab.endpoint("etcd01")], tls: lab.tls, wrap });
     try {
       await load.acknowledgedAfter(Date.now(), 20);
@@ -44,7 +59,9 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
       await load.acknowledgedAfter(restoredAt, 3);
       const { acknowledged } = load;
       const keys = (await etcdctl(lab, "get", "/load/", "--prefix", "--keys-only")).split("\n");
-      const kept = acknowledged.filter((write) => Number(write.revision) <= revision || write.sentMs >= restoredAt);
+      const kept = acknowledged.filter(
+        (write) => Number(write.revision) <= revision || write.sentMs >= restoredAt,
+      );
       expect(kept.length).toBeGreaterThan(20);
       expect(kept.filter(({ key }) => !keys.includes(key))).toEqual([]);
     } finally {
@@ -89,13 +106,16 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
     await up(lab);
   });
 
-  test.each(["prepared", "stopped", "moved its data"])("restore: continues after a power cut at the step %j", async (step) => {
-    await backUpAnd(async () => {
-      await interrupt(lab, RESTORE, step, "a power cut");
-      await succeeds(lab, ...RESTORE);
-    });
-    expect(await up(lab)).toContain("no changes");
-  });
+  test.each(["prepared", "stopped", "moved its data"])(
+    "restore: continues after a power cut at the step %j",
+    async (step) => {
+      await backUpAnd(async () => {
+        await interrupt(lab, RESTORE, step, "a power cut");
+        await succeeds(lab, ...RESTORE);
+      });
+      expect(await up(lab)).toContain("no changes");
+    },
+  );
 
   test("restore: uses new machines after two of three are lost for good", async () => {
     await lab.add("etcd04", "etcd05");

@@ -41,15 +41,10 @@ export function declare(program: Command, run: Run): void {
       "file with the new user's password, or - for stdin (default: no password; the user logs in with a certificate)",
     )
     .addOption(
-      new Option("--members", "create the users with which members take backups and join the cluster").conflicts([
-        "prefix",
-        "allKeys",
-        "read",
-        "write",
-        "revoke",
-        "passwordFile",
-        "output",
-      ]),
+      new Option(
+        "--members",
+        "create the users with which members take backups and join the cluster",
+      ).conflicts(["prefix", "allKeys", "read", "write", "revoke", "passwordFile", "output"]),
     )
     .option("-o, --output <format>", "table or json", "table")
     .action((user: string | undefined, options: GrantOptions) =>
@@ -97,7 +92,7 @@ async function grantMembers(
   return withMembers(options, signal, async (client, { expectation }) => {
     const { memberUsers: names, clusterName = "" } = expectation ?? {};
     if (names === undefined)
-      throw new UsageError("--members requires --target aws, and certificates from `cdktf-etcd pki`", {
+      throw new UsageError("--members requires the target aws or ssh, and certificates from `cdktf-etcd pki`", {
         remedy: "with your own certificates, create the users as described in docs/applications.md",
       });
     rejectSharedNames(names.filter((name) => existsSync(pkiLayout(clusterName).client(name).certFile)));

@@ -182,10 +182,11 @@ export const RESTORE = ["restore", "--yes", "--timeout", TIMEOUT] as const;
 
 /** Does what the timers do every hour. */
 export async function hourlyBackup(lab: SshLab, machines: readonly string[] = THREE): Promise<void> {
-  const run = "systemctl is-active etcd-backup.timer; systemctl start etcd-backup || ! journalctl -u etcd-backup >&2 || exit 1";
+  const run =
+    "systemctl is-active etcd-backup.timer; systemctl start etcd-backup || ! journalctl -u etcd-backup >&2 || exit 1";
   const hour = (): number => new Date().getUTCHours();
   // If the hour changes in between, it may be no member's turn.
-  for (let began = -1; began !== hour(); ) {
+  for (let began = -1; began !== hour();) {
     began = hour();
     await Promise.all(machines.map((name) => lab.on(name, run)));
   }

@@ -23,7 +23,11 @@ export async function prepareRoot(root: string): Promise<void> {
     "[Unit]\nStartLimitIntervalSec=0\n",
   );
   // Tests must not depend on the time of day, so they start backups themselves.
-  await writeMachineFile(root, "etc/systemd/system/timer.d/lab.conf", "[Timer]\nOnCalendar=\nOnActiveSec=1y\n");
+  await writeMachineFile(
+    root,
+    "etc/systemd/system/timer.d/lab.conf",
+    "[Timer]\nOnCalendar=\nOnActiveSec=1y\n",
+  );
   for (const unit of MASKED_UNITS) await symlink("/dev/null", join(root, "etc/systemd/system", unit));
 }
 
