@@ -83,6 +83,16 @@ export async function explainFailure(
   options: ConnectionOptions,
 ): Promise<unknown> {
   const { tls, user, expectation } = connection;
+  // A tunnel that leads nowhere closes connections, like a member without TLS.
+  if (error instanceof EndpointProblem && error.kind === "speaks-plain-text") {
+    const [noWay] = clientUrls(connection).flatMap((url) => connection.noWay?.(url) ?? []);
+    if (noWay !== undefined)
+      return new EndpointProblem(noWay.kind ?? "unreachable", noWay.message, {
+        remedy: noWay.remedy,
+        detail: error.detail,
+        cause: error,
+      });
+  }
   if (error instanceof EndpointProblem && error.kind === "refused" && expectation?.startMembers !== undefined)
     return new EndpointProblem(error.kind, error.message, {
       remedy: expectation.startMembers,

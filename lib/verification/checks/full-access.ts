@@ -71,6 +71,6 @@ async function invalidMemberUsers(
 
 const missingUsers = (names: readonly string[]): Finding =>
   warned(
-    `no member user for ${joinAnd(names)}: a member needs one to join, or to rejoin after it loses its disk`,
-    "Run `cdktf-etcd grant --members --target aws`.",
+    `no member user for ${joinAnd(names)}: a member needs one to take backups, and on AWS to join`,
+    "Run `cdktf-etcd grant --members` for this cluster.",
   );

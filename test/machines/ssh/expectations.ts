@@ -1,4 +1,5 @@
 /** Steps and assertions that the tests of the ssh target share. */
+import { stripVTControlCharacters } from "node:util";
 import { expect } from "vitest";
 import { endGroup, type CliResult, type RunningCli } from "../../support/captured-program";
 import { STACK } from "../../support/cli";
@@ -175,7 +176,7 @@ export async function answerPrompt(
   await lab.write("keyboard", `${answer}\r`);
   const { code, output } = await running.result;
   expect(code, output).toBe(0);
-  return output;
+  return stripVTControlCharacters(output);
 }
 
 export const RESTORE = ["restore", "--yes", "--timeout", TIMEOUT] as const;
