@@ -1,4 +1,4 @@
-/** Checks, unpacks and compresses snapshots on this machine. All files are streamed, and only their owner can read them. */
+/** Checks, unpacks and compresses snapshots on this machine. Only their owner can read the files. */
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream, mkdtempSync, rmSync } from "node:fs";
 import { appendFile, stat } from "node:fs/promises";
