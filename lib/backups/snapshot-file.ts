@@ -8,6 +8,7 @@ import { PassThrough } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { constants, createGunzip, createGzip } from "node:zlib";
 import { ExternalError } from "../errors";
+import { reasonOf } from "../messages";
 import { runProgram } from "../run-program";
 import {
   firstBytes,
@@ -63,6 +64,13 @@ export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>
   process.once("exit", remove);
   try {
     return await use(folder);
+  } catch (error) {
+    const hasAdvice = error instanceof ExternalError && error.remedy !== undefined;
+    if (hasAdvice || !reasonOf(error).includes("no space left on device")) throw error;
+    throw new ExternalError(reasonOf(error), {
+      remedy: `free some disk space; if ${tmpdir()} is too small for three copies of the database, set TMPDIR`,
+      cause: error,
+    });
   } finally {
     process.off("exit", remove);
     remove();

@@ -1,5 +1,6 @@
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Restore, RestoreMachines } from "../../backups/backup";
 import { createDataDir, type EtcdTools } from "../../backups/snapshot-file";
 import type { UserCredentials } from "../../client";
@@ -21,6 +22,8 @@ import { recordLostProcesses } from "./process/lost-processes";
 import { hasLog, memberFolder, writeDataRelease } from "./process/member-folder";
 import { preflight } from "./process/preflight";
 import { readRecords } from "./process/record";
+
+const STOP_INTERVAL_MS = 500;
 
 interface LocalRestoreOptions extends StepOptions {
   readonly user: UserCredentials | undefined;
@@ -100,7 +103,10 @@ export class LocalRestoreMachines implements RestoreMachines {
     const machines = await this.machines();
     const started = [...readRecords(this.stateDir)].filter(([, { kind }]) => kind !== "none");
     // If all stopped at once, the leader would wait 7 s for one of the others to take over.
-    for (const [name] of started) await machines.stop(name);
+    // Members with open watches take as long, so they do not wait for each other either.
+    await allDone(
+      started.map(([name], index) => sleep(index * STOP_INTERVAL_MS).then(() => machines.stop(name))),
+    );
   }
 
   databases(): ReturnType<RestoreMachines["databases"]> {
