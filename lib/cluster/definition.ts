@@ -63,7 +63,7 @@ const memberKeys = keys({
   /** `ETCD_NAME` of the member, unique in the cluster: letters, digits, `.`, `_` and `-`, at most 63 characters. */
   name: required(memberName),
   /**
-   * IPv4 address for clients and other members. Required for the target `ssh`. On AWS, it must be in one of the subnets.
+   * IPv4 address for clients and other members. Required for the target `ssh`. On AWS, it must be in a subnet.
    * @default - on AWS, the subnet's 11th address (`.10` in a /24), and then the following ones
    */
   address: optional(ipv4Address),

@@ -119,7 +119,7 @@ test.each<[string[], string]>([
   [["verify", ...ENDPOINT, "--cacert", __filename], "program.test.ts is not a PEM file"],
   [["verify", ...ENDPOINT, "--cert", __filename, "--key", __filename], "program.test.ts is not a PEM file"],
   [["status", ...ENDPOINT, "--watch", "0s"], "--watch must be from 100ms to 24h"],
-  [["status", ...ENDPOINT, "--via", "ssh"], '--via must be ssm, got "ssh"'],
+  [["status", ...ENDPOINT, "--via", "vpn"], '--via must be ssm or ssh, got "vpn"'],
   [["status", ...ENDPOINT, "--user", "root"], "no password for the user root"],
   [["up", "--timeout", "a while"], "--timeout "],
   [["down", "--target", "azure"], '--target must be aws, local or ssh, got "azure"'],

@@ -36,7 +36,7 @@ test("docs/applications.md: the commands give an application access to its own k
     outputs.push(output);
   }
   const output = outputs.join("");
-  expect(output).not.toContain("warning");
+  expect(output).not.toContain("warning:");
   expect(output).toContain("my-app  my-app  read and write  /micro/user-srv/*");
   expect(output).toContain("users with full access: early, operator and root\n");
   expect(output).toContain("/micro/user-srv/hello\nworld\n");

@@ -59,9 +59,7 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
       await load.acknowledgedAfter(restoredAt, 3);
       const { acknowledged } = load;
       const keys = (await etcdctl(lab, "get", "/load/", "--prefix", "--keys-only")).split("\n");
-      const kept = acknowledged.filter(
-        (write) => Number(write.revision) <= revision || write.sentMs >= restoredAt,
-      );
+      const kept = acknowledged.filter((write) => write.revision <= revision || write.sentMs >= restoredAt);
       expect(kept.length).toBeGreaterThan(20);
       expect(kept.filter(({ key }) => !keys.includes(key))).toEqual([]);
     } finally {

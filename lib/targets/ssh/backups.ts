@@ -50,7 +50,7 @@ export class SshBackupStore implements BackupStore {
 
   async list(): Promise<readonly Backup[]> {
     const all = (await this.read()).flatMap(({ backups }) => backups);
-    // Of several copies, a shorter one is truncated.
+    // The longest copy counts, because a shorter one is truncated.
     return [...new Map(all.sort((a, b) => a.sizeBytes - b.sizeBytes).map((one) => [one.id, one])).values()];
   }
 

@@ -121,7 +121,7 @@ export class Fleet {
     return parseRecord(this.facts.get(host)?.["record"]);
   }
 
-  /** As of the last {@link inspect}. Nothing is installed on machines that do not belong to the cluster. */
+  /** What the last {@link inspect} found. Machines that do not belong to the cluster count as empty. */
   installedOn(host: Host): Installed {
     return parseInstalled(this.recordOn(host)?.id === this.record.id ? this.facts.get(host)! : {});
   }
@@ -178,7 +178,7 @@ export class Fleet {
     await Promise.all(hosts.map((host) => host.becomeRoot(() => sudoPassword(signal))));
     const usable = hosts.filter(({ failure }) => failure === undefined);
     if (!withoutLock) {
-      // Of two runs, the one that gets the first machine gets all.
+      // All runs lock the same machine first, so that two cannot block each other.
       const [first, ...others] = usable.toSorted((a, b) =>
         a.machine.address.localeCompare(b.machine.address),
       );
