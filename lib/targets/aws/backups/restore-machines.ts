@@ -110,8 +110,9 @@ export class AwsRestoreMachines implements RestoreMachines {
   async cancel(restore: Restore): Promise<void> {
     const { silent } = await this.collect(await this.send("cancel", restore), PING_TIMEOUT_MS);
     await this.lock.check();
-    // Machines that are down need the request when they come back.
-    if (silent.length === 0) await this.bucket.delete(RESTORE_KEYS.request);
+    // Machines that are down need the request when they come back. The next `up` checks them again.
+    if (silent.length > 0) return;
+    await this.bucket.delete(RESTORE_KEYS.request);
     await this.deleteCopiesAnd(RESTORE_KEYS.record);
   }
 
@@ -185,9 +186,7 @@ export class AwsRestoreMachines implements RestoreMachines {
         const reply = (await this.bucket.readJson(replyKeys({ name }).reply))?.value as Reply | undefined;
         if (reply?.id !== id) continue;
         if (reply.error !== undefined)
-          throw new ExternalError(`${name}: step ${step} failed: ${reply.error}`, {
-            remedy: "fix the cause, then run the same command again",
-          });
+          throw new ExternalError(`${name}: step ${step} failed: ${reply.error}`);
         replies.set(name, reply);
         onLine(`${name}: ${STEPS[step]}`);
       }
