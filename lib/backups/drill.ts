@@ -1,5 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { closeSync, openSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -32,6 +33,8 @@ const SERVER_FLAGS = [
   "--election-timeout=50000",
   "--log-level=error",
 ];
+/** The limit of macOS. Linux allows 4 bytes more. */
+const MAX_SOCKET_PATH_BYTES = 103;
 const START_TIMEOUT_MS = 600_000;
 const POLL_MS = 50;
 
@@ -73,6 +76,12 @@ export async function drill(
 }
 
 async function metricsAfterStart(label: string, { tools, folder, signal }: Workspace): Promise<string> {
+  const socket = join(folder, SOCKETS.metrics);
+  const isTooLong = Buffer.byteLength(socket) > MAX_SOCKET_PATH_BYTES;
+  if (isTooLong && process.platform !== "linux")
+    throw new ExternalError(`the path ${socket} is too long for a socket`, {
+      remedy: "set TMPDIR to a shorter path",
+    });
   const etcd = spawn(tools.etcd, [...MEMBER_FLAGS, ...SERVER_FLAGS], {
     cwd: folder,
     // ETCD_* variables of the shell would change the settings.
@@ -82,10 +91,11 @@ async function metricsAfterStart(label: string, { tools, folder, signal }: Works
   const log = text(etcd.stderr);
   await once(etcd, "spawn");
   const stop = AbortSignal.any([signal, AbortSignal.timeout(START_TIMEOUT_MS)]);
+  const descriptor = openSync(folder, "r");
   try {
     while (etcd.exitCode === null && etcd.signalCode === null && (await pause(POLL_MS, stop))) {
       const request = get({
-        socketPath: join(folder, SOCKETS.metrics),
+        socketPath: isTooLong ? `/proc/self/fd/${descriptor}/${SOCKETS.metrics}` : socket,
         path: "/metrics",
         agent: false,
         signal: stop,
@@ -96,6 +106,7 @@ async function metricsAfterStart(label: string, { tools, folder, signal }: Works
       if (metrics !== undefined) return metrics;
     }
   } finally {
+    closeSync(descriptor);
     etcd.kill("SIGKILL");
     await log;
   }

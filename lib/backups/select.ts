@@ -28,7 +28,10 @@ export async function selectBackup(store: BackupStore, { name, at }: Selection):
   throw new ExternalError(
     `no ${wanted === undefined ? "regular backup" : `backup ${wanted}`} found in ${store.location}`,
     {
-      remedy: all.length === 0 ? "check --target and --cluster" : "`cdktf-etcd backup` lists the backups",
+      remedy:
+        all.length === 0
+          ? "check --target and --cluster; `cdktf-etcd backup take` creates a backup"
+          : "`cdktf-etcd backup` lists the backups",
     },
   );
 }

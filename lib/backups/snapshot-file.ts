@@ -1,15 +1,15 @@
 /** Checks, unpacks and compresses snapshots on this machine. Only their owner can read the files. */
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream, mkdtempSync, rmSync } from "node:fs";
-import { appendFile, stat } from "node:fs/promises";
+import { appendFile, mkdtemp, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { constants, createGunzip, createGzip } from "node:zlib";
 import { ExternalError } from "../errors";
-import { reasonOf } from "../messages";
-import { runProgram } from "../run-program";
+import { explainSystemError, reasonOf } from "../messages";
+import { runProgram, type ProgramResult } from "../run-program";
 import {
   firstBytes,
   inspectSnapshot,
@@ -25,6 +25,7 @@ const FILE_TIMEOUT_MS = 3_600_000;
 /** The programs of the cluster's etcd release, on this machine. */
 export interface EtcdTools {
   readonly etcd: string;
+  /** Before 3.6, this may be etcdctl. */
   readonly etcdutl: string;
   readonly release: string;
 }
@@ -58,7 +59,12 @@ export class DamagedSnapshotError extends ExternalError {
 }
 
 export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>): Promise<T> {
-  const folder = mkdtempSync(join(tmpdir(), "etcd-backup-"));
+  const folder = await mkdtemp(join(tmpdir(), "etcd-backup-")).catch((cause: unknown) => {
+    throw new ExternalError(`cannot create a temporary folder in ${tmpdir()}: ${reasonOf(cause)}`, {
+      remedy: "set TMPDIR to a writable folder",
+      cause,
+    });
+  });
   const remove = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
   // A second Ctrl-C exits at once.
   process.once("exit", remove);
@@ -66,9 +72,10 @@ export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>
     return await use(folder);
   } catch (error) {
     const hasAdvice = error instanceof ExternalError && error.remedy !== undefined;
-    if (hasAdvice || !reasonOf(error).includes("no space left on device")) throw error;
+    if (hasAdvice || !reasonOf(error).includes("no space left on device"))
+      throw explainSystemError("cannot process the backup", error);
     throw new ExternalError(reasonOf(error), {
-      remedy: `free some disk space; if ${tmpdir()} is too small for three copies of the database, set TMPDIR`,
+      remedy: `free some disk space; ${tmpdir()} (TMPDIR) needs room for three copies of the database, plus 128 MB`,
       cause: error,
     });
   } finally {
@@ -132,17 +139,21 @@ export async function checkSnapshot(file: string, label: string, workspace: Work
   return { ...snapshot, version: snapshot.version ?? (await storageVersion(file, start)) };
 }
 
+function runSnapshotCommand(
+  args: readonly string[],
+  { tools, signal }: Pick<Workspace, "tools" | "signal">,
+): Promise<ProgramResult> {
+  // ETCDCTL_* variables of the shell would conflict with the flags.
+  const env = { PATH: process.env["PATH"] };
+  return runProgram(tools.etcdutl, ["snapshot", ...args], { env, signal, timeoutMs: FILE_TIMEOUT_MS });
+}
+
 /** Runs `etcdutl snapshot status`, which checks the structure of the database, but not its checksum. */
-export async function readStatus(
-  file: string,
-  label: string,
-  { tools, signal }: Workspace,
-): Promise<Snapshot> {
-  const args = ["snapshot", "status", file, "--write-out=json"];
-  const { stdout, stderr, failure } = await runProgram(tools.etcdutl, args, {
-    signal,
-    timeoutMs: FILE_TIMEOUT_MS,
-  });
+export async function readStatus(file: string, label: string, workspace: Workspace): Promise<Snapshot> {
+  const { stdout, stderr, failure } = await runSnapshotCommand(
+    ["status", file, "--write-out=json"],
+    workspace,
+  );
   if (failure !== undefined) throw new DamagedSnapshotError(label, errorIn(stderr) ?? failure);
   const { revision, totalKey, totalSize, version } = JSON.parse(stdout) as {
     revision: number;
@@ -184,12 +195,9 @@ export async function compress({ file }: Snapshot, signal: AbortSignal): Promise
 export async function createDataDir(
   label: string,
   args: readonly string[],
-  { tools, signal }: Pick<Workspace, "tools" | "signal">,
+  workspace: Pick<Workspace, "tools" | "signal">,
 ): Promise<void> {
-  const { failure, stderr } = await runProgram(tools.etcdutl, ["snapshot", "restore", ...args], {
-    signal,
-    timeoutMs: FILE_TIMEOUT_MS,
-  });
+  const { failure, stderr } = await runSnapshotCommand(["restore", ...args], workspace);
   if (failure !== undefined)
     throw new ExternalError(`cannot restore ${label}: ${errorIn(stderr) ?? failure}`);
 }

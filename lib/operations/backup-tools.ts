@@ -1,6 +1,8 @@
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
 import type { EtcdTools } from "../backups/snapshot-file";
 import type { Cluster } from "../cluster/cluster";
-import { minorVersion } from "../cluster/etcd-release";
+import { compareReleases, minorVersion } from "../cluster/etcd-release";
 import { printNotice } from "../print";
 import type { FoundEtcd } from "../targets/local/binary/etcd-source";
 import { resolveEtcd, resolveProgram } from "../targets/local/binary/resolve-etcd";
@@ -23,5 +25,9 @@ export async function findTools(cluster: Cluster, signal: AbortSignal): Promise<
     found = await resolveEtcd({ members, offline: true, signal }).catch(() => resolveEtcd(source));
   }
   const members = { release: minorVersion(found.release), etcd: found.etcd };
-  return { ...found, etcdutl: (await resolveProgram("etcdutl", { ...source, members })).file };
+  // Packages of distributions have no etcdutl. Before 3.6, etcdctl has the same snapshot commands.
+  const useEtcdctl =
+    compareReleases(found.release, "3.6.0") < 0 && !existsSync(join(dirname(found.etcd), "etcdutl"));
+  const program = useEtcdctl ? "etcdctl" : "etcdutl";
+  return { ...found, etcdutl: (await resolveProgram(program, { ...source, members })).file };
 }

@@ -41,7 +41,11 @@ async function withTarget<T>(
   use: (target: BackupTarget, cluster: Cluster) => Promise<T>,
 ): Promise<T> {
   const cluster = await loadCluster(options, "local");
-  return withBackupTarget(cluster, { ...options, target: cluster.target }, (target) => use(target, cluster));
+  return withBackupTarget(cluster, { ...options, target: cluster.target }, (target) =>
+    use(target, cluster),
+  ).catch((error: unknown) => {
+    throw explainSystemError("cannot access the backups", error);
+  });
 }
 
 function withContext<T>(

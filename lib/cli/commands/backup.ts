@@ -33,7 +33,11 @@ export function declare(program: Command, run: Run): void {
 
   subcommand("list", "List the backups, oldest first (default)", "--output json")
     .option("-o, --output <format>", "table or json", "table")
-    .action((options: { output: string }) => perform(options, printList));
+    // As the default, this command also receives misspelled commands.
+    .allowExcessArguments()
+    .action((options: { output: string }, { args: [word] }: Command) =>
+      word === undefined ? perform(options, printList) : backup.error(`error: unknown command '${word}'`),
+    );
   addRootOptions(subcommand("take", "Take a backup now", "--target aws"))
     .option("--without-quorum", "if the quorum is lost, save the data of the most recent member")
     .action((options: object) => perform(options, ({ take }, all) => take(all)));
