@@ -76,6 +76,8 @@ export interface Restore {
   readonly replacesUnfinished?: boolean | undefined;
   /** Name of the backup that undoes the restore. */
   readonly undo?: string | undefined;
+  /** `undo` of the first of the unfinished restores that this one replaces. */
+  readonly firstUndo?: string | undefined;
 }
 
 /**

@@ -8,6 +8,7 @@ import { effectiveSettings } from "../cluster/settings";
 import { formatSize } from "../cluster/units";
 import { CdktfEtcdError, ExternalError, UsageError } from "../errors";
 import { explainSystemError, joinAnd, reasonOf } from "../messages";
+import { disarmRestoredAlarms } from "./alarms";
 import {
   backupName,
   parseBackupName,
@@ -102,7 +103,7 @@ export async function restore(request: RestoreRequest, context: RestoreContext):
     const revision = await review(source, context);
     await context.confirm();
     const prepared = await withAdvice(
-      "no member was stopped; fix this, and run the same command again",
+      "no member was stopped; to retry, run the same command again",
       context,
       () => prepare(source, revision, last, context),
     );
@@ -189,7 +190,7 @@ async function describeLoss(
   if (kind === "imported") return "all data that is not in this file";
   const since = `since ${formatTime(time)}`;
   const last = await machines.read();
-  const isAcrossRestore = last?.phase === "done" && revision < revisionAfter(last);
+  const isAcrossRestore = last !== undefined && revision < revisionAfter(last);
   if (present === undefined || present.revision < revision || isAcrossRestore) return `all changes ${since}`;
   const count = present.revision - revision;
   if (!present.hasQuorum && count === 0) return `only writes that did not reach ${present.name}`;
@@ -215,6 +216,7 @@ async function prepare(
     bumpRevision: revision - snapshot.revision,
     phase: "stopping",
     replacesUnfinished: hasMixedData(last),
+    firstUndo: hasMixedData(last) ? (last?.firstUndo ?? last?.undo) : undefined,
   };
   // Preparing deletes the data that the unfinished restore needs, so that one must not be continued any more.
   if (last?.phase === "switching")
@@ -281,10 +283,13 @@ async function finish(record: Restore, context: RestoreContext): Promise<void> {
     await untilServing(revisionAfter(record), context);
     await machines.write({ ...record, phase: "done" });
   });
-  onLine(
-    `restored cluster ${cluster.name} to ${formatTime(record.backup.time)}; its revision is now ${revisionAfter(record)}`,
-  );
+  const { kind, time } = record.backup;
+  // The time of a file may be that of its download.
+  const source = kind === "imported" ? "from the file" : `to ${formatTime(time)}`;
+  onLine(`restored cluster ${cluster.name} ${source}; its revision is now ${revisionAfter(record)}`);
   if (record.undo !== undefined) onLine(`to undo this, run: ${command("restore")} --from ${record.undo}`);
+  if (record.firstUndo !== undefined)
+    onLine(`to undo the unfinished restore as well, run: ${command("restore")} --from ${record.firstUndo}`);
   // Otherwise, the latest backup would have the data that was just replaced.
   await context
     .withClient(async (client) => {
@@ -300,13 +305,15 @@ async function finish(record: Restore, context: RestoreContext): Promise<void> {
 
 async function untilServing(
   revision: number,
-  { withClient, signal, timeoutMs }: RestoreContext,
+  { withClient, signal, timeoutMs, onLine }: RestoreContext,
 ): Promise<void> {
   const until = performance.now() + timeoutMs;
   await withClient(async ({ all }) => {
     for (const member of all)
       for (;;) {
-        const read = await settle(readPosition(member, PROBE_KEY));
+        const alarms = await settle(disarmRestoredAlarms(member, onLine));
+        const mustRetry = !alarms.ok && !isAboutUser(alarms.problem.kind);
+        const read = mustRetry ? alarms : await settle(readPosition(member, PROBE_KEY));
         // The backup may have different users. A member checks them only after it has joined a quorum.
         if (read.ok ? read.value.revision >= revision : isAboutUser(read.problem.kind)) break;
         if (performance.now() > until)

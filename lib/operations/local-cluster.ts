@@ -14,7 +14,7 @@ import { ExternalError } from "../errors";
 import { joinAnd } from "../messages";
 import { protectFolder } from "../private-folder";
 import { TRIGGER_VARIABLE } from "../targets/deploy-variables";
-import { readRestore } from "../targets/local/backups";
+import { discardPrepared, readRestore } from "../targets/local/backups";
 import { withClusterLock } from "../targets/local/cluster-lock";
 import { backupsDirOf, outputsFile, snapshotsDirOf, stateDirOf } from "../targets/local/cluster-record";
 import { currentEtcd } from "../targets/local/current-etcd";
@@ -60,6 +60,7 @@ export async function upLocal(
   checkOwnCertificates(cluster);
   return withClusterLock(stateDir, async () => {
     refuseDuringRestore(readRestore(stateDir));
+    if (!dryRun) discardPrepared(stateDir);
     await findLostMembers(cluster, onLine);
     const current = currentEtcd(cluster, stateDir);
     const etcd = await findEtcd(cluster, { current, signal, onProgress: onLine });

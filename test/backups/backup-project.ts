@@ -1,6 +1,7 @@
-import { mkdirSync } from "node:fs";
+import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
+import { OPERATOR, pkiLayout } from "../../lib/cluster/pki-layout";
 import { CliProject, STACK, type ProjectOptions, type RunOptions } from "../support/cli";
 
 export const TEST_MS = 900_000;
@@ -55,6 +56,17 @@ export class BackupProject {
     return (await this.etcdctl(`get /app/ --prefix --keys-only ${options}`.trim()))
       .split("\n")
       .filter(Boolean);
+  }
+
+  connection() {
+    const { cli } = this;
+    const { clientCa, client } = pkiLayout(cli.name);
+    const read = (file: string): Buffer => readFileSync(join(cli.folder, file));
+    const { certFile, keyFile } = client(OPERATOR);
+    return {
+      endpoints: cli.endpoints(1),
+      tls: { ca: read(clientCa.certFile), cert: read(certFile), key: read(keyFile) },
+    };
   }
 
   pathOf(backup: string): string {

@@ -1,24 +1,13 @@
-import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, statSync, truncateSync } from "node:fs";
+import { chmodSync, existsSync, readdirSync, rmSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient, pause, settle } from "../../lib/client";
-import { OPERATOR, pkiLayout } from "../../lib/cluster/pki-layout";
 import { ServiceRegistry } from "../../lib/discovery";
 import { BackupProject, PATIENT, TEST_MS, WAIT } from "./backup-project";
 
-function connectionOf({ cli }: BackupProject) {
-  const { clientCa, client } = pkiLayout(cli.name);
-  const read = (file: string): Buffer => readFileSync(join(cli.folder, file));
-  const { certFile, keyFile } = client(OPERATOR);
-  return {
-    endpoints: cli.endpoints(1),
-    tls: { ca: read(clientCa.certFile), cert: read(certFile), key: read(keyFile) },
-  };
-}
-
 /** Writes until the members stop. @returns the acknowledged keys */
 async function writeUntilStopped(project: BackupProject): Promise<string[]> {
-  const client = ClusterClient.open({ ...connectionOf(project), callTimeoutMs: 60_000 });
+  const client = ClusterClient.open({ ...project.connection(), callTimeoutMs: 60_000 });
   onTestFinished(() => client.close());
   const keys: string[] = [];
   for (;;) {
@@ -37,7 +26,7 @@ test(
   async () => {
     const project = await BackupProject.create({ members: 1 });
     await project.run("up");
-    const registry = new ServiceRegistry(connectionOf(project));
+    const registry = new ServiceRegistry(project.connection());
     onTestFinished(() => registry.close());
     const discovery = registry.discover("web");
     const expectInstances = (...names: string[]) =>
@@ -99,14 +88,17 @@ test(
       rmSync(cli.memberFolder(name).dataDir, { recursive: true });
     }
     // The read that needs a quorum takes the whole timeout, which may be too short for the other requests.
+    let seconds = 1;
     const take = async (...options: string[]) =>
-      (await cli.run(["backup", "take", "--call-timeout=1s", ...options])).output;
+      (await cli.run(["backup", "take", `--call-timeout=${seconds++}s`, ...options])).output;
     await expect.poll(() => take(), WAIT).toContain("add --without-quorum");
     await expect.poll(() => take("--without-quorum"), WAIT).toContain("saved no-quorum_");
     const [salvaged = ""] = /no-quorum_\S+/.exec(await project.run("backup")) ?? [];
 
     await cli.define({ members: 1 });
-    const first = await project.restore(`--from ${salvaged} --call-timeout 2s`);
+    const first = await vi.waitFor(() => project.restore(`--from ${salvaged} --call-timeout 2s`), {
+      timeout: TEST_MS / 2,
+    });
     expect(await project.keys()).toEqual(["/app/late"]);
     expect(await project.etcdctl("auth status")).toContain("true");
     expect(await project.run("up --dry-run")).toContain("no changes");
@@ -166,10 +158,15 @@ test(
     );
     for (const name of ["etcd-0", "etcd-1"]) await cli.signal(name, "SIGKILL");
     expect(await project.run("up", 4)).toContain("a restore of this cluster is not finished");
-    const { output, undo } = await project.restore(`--from ${good}`);
+    await cli.write("kill", "");
+    await cli.shell(`$CLI restore --yes --start-over ${PATIENT} || true`, {
+      env: { TMPDIR: project.temporaryFolder },
+    });
+    const { output } = await project.restore(`--from ${good}`);
+    const [, firstUndo] = /unfinished restore as well.* (\S+)/.exec(output) ?? [];
     expect(output).toContain("continuing the restore");
     expect(await project.keys()).toEqual(["/app/a"]);
     expect(Object.keys(cli.pids())).toHaveLength(3);
-    expect(await project.run(`backup drill ${undo.replace("--from ", "")}`)).toContain("2 keys");
+    expect(await project.run(`backup drill ${firstUndo}`)).toContain("2 keys");
   },
 );

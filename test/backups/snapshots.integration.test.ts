@@ -1,10 +1,11 @@
-import { readFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { ClusterClient } from "../../lib/client";
 import { etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { BackupProject, TEST_MS } from "./backup-project";
+import { BackupProject, PATIENT, TEST_MS } from "./backup-project";
 
 test(
   "restore: accepts snapshots of etcd 3.4 to 3.7 and copied databases, or names the reason",
@@ -64,5 +65,37 @@ test(
     expect(await project.run(`restore --yes --from ${v37.release}`, 4)).toContain(
       "is from etcd 3.7, which is newer",
     );
+  },
+);
+
+test(
+  "restore: disarms the alarms of the backup, even without etcdutl and with a long TMPDIR",
+  { timeout: TEST_MS },
+  async () => {
+    const project = await BackupProject.create({ members: 1 });
+    const { cli } = project;
+    const [v35] = (await etcdBinaries()) as [TestEtcd];
+    for (const program of ["etcd", "etcdctl"] as const) copyFileSync(v35[program], join(cli.folder, program));
+    await cli.define({
+      members: 1,
+      etcd: { release: v35.release },
+      local: { etcdPath: join(cli.folder, "etcd") },
+    });
+    await project.run("up");
+    const client = ClusterClient.open({ ...project.connection(), callTimeoutMs: 60_000 });
+    onTestFinished(() => client.close());
+    for (const alarm of ["Nospace", "Corrupt"] as const)
+      await client.all[0]!.call(({ maintenance }, call) =>
+        maintenance.alarm({ action: "Activate", memberID: "18446744073709551557", alarm }, call),
+      );
+    const backup = await project.take(`--without-quorum ${PATIENT}`);
+
+    const env = { TMPDIR: join(cli.folder, "long".repeat(25)), ETCDCTL_API: "2" };
+    const restore = `restore --yes --from ${backup} ${PATIENT}`;
+    expect(await project.run(restore, 4, env)).toContain("set TMPDIR");
+    mkdirSync(env.TMPDIR);
+    expect(await project.run(restore, 0, env)).toContain("disarmed the alarm CORRUPT");
+    await project.etcdctl("put /app/a 1");
+    expect(await project.run("backup tkae", 2)).toContain("unknown command 'tkae'");
   },
 );

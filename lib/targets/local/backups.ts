@@ -61,6 +61,13 @@ export class LocalBackupStore implements BackupStore {
 const copy = (from: string, to: string): Promise<void> =>
   pipeline(createReadStream(from), createWriteStream(to, { mode: 0o600 }));
 
+export const preparedDirOf = (stateDir: string): string => join(stateDir, "restoring");
+
+/** Deletes the data that a restore has prepared, but not moved into place. */
+export function discardPrepared(stateDir: string): void {
+  rmSync(preparedDirOf(stateDir), { recursive: true, force: true });
+}
+
 const restoreFile = (stateDir: string): string => join(stateDir, "restore.json");
 
 export function readRestore(stateDir: string): Restore | undefined {

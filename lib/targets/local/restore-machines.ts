@@ -1,4 +1,4 @@
-import { existsSync, renameSync, rmSync } from "node:fs";
+import { existsSync, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Restore, RestoreMachines } from "../../backups/backup";
@@ -11,7 +11,7 @@ import { joinAnd } from "../../messages";
 import { makePrivateFolder, protectFolder } from "../../private-folder";
 import { flushToDisk } from "../../replace-file";
 import type { StepOptions } from "../target";
-import { readRestore, writeRestore } from "./backups";
+import { discardPrepared, preparedDirOf, readRestore, writeRestore } from "./backups";
 import type { FoundEtcd } from "./binary/etcd-source";
 import { withClusterLock } from "./cluster-lock";
 import { outputsFile, stateDirOf, writeOutputs } from "./cluster-record";
@@ -42,7 +42,7 @@ export class LocalRestoreMachines implements RestoreMachines {
     private readonly options: LocalRestoreOptions,
   ) {
     this.stateDir = stateDirOf(cluster.name);
-    this.staging = join(this.stateDir, "restoring");
+    this.staging = preparedDirOf(this.stateDir);
   }
 
   withLock<T>(use: () => Promise<T>): Promise<T> {
@@ -63,14 +63,14 @@ export class LocalRestoreMachines implements RestoreMachines {
   async write(restore: Restore): Promise<void> {
     writeRestore(this.stateDir, restore);
     if (restore.phase !== "done") return;
-    this.discardPrepared();
+    discardPrepared(this.stateDir);
     // This records the new member list. If the backup has different users, the next `up` does it.
     await (await this.machines()).observe().catch(() => undefined);
   }
 
   async prepare({ token, bumpRevision }: Restore, snapshot: string): Promise<void> {
     const { cluster, stateDir, options } = this;
-    this.discardPrepared();
+    discardPrepared(this.stateDir);
     checkOwnCertificates(cluster);
     await preflight({ stateDir, members: preflightMembersOf(cluster) });
     await options.ensureCertificates();
@@ -94,7 +94,7 @@ export class LocalRestoreMachines implements RestoreMachines {
       [folder, this.staging].forEach(flushToDisk);
     } catch (error) {
       // The running members need the disk space.
-      this.discardPrepared();
+      discardPrepared(this.stateDir);
       throw error;
     }
   }
@@ -139,10 +139,6 @@ export class LocalRestoreMachines implements RestoreMachines {
     machines.remember({ members: [] });
     machines.finish(undefined);
     await allDone(names.map((member) => machines.start({ kind: "start", member, reason: "restored" })));
-  }
-
-  private discardPrepared(): void {
-    rmSync(this.staging, { recursive: true, force: true });
   }
 
   private tools(): Promise<EtcdTools & FoundEtcd> {

@@ -1,0 +1,21 @@
+import type { MemberClient } from "../client";
+import { getStatus, listMembers } from "../verification/probes/member-status";
+
+/**
+ * Disarms the alarms that came with a backup. They belong to members that no longer exist, but still block requests.
+ *
+ * @throws {EndpointProblem}
+ */
+export async function disarmRestoredAlarms(
+  member: MemberClient,
+  onLine: (line: string) => void,
+): Promise<void> {
+  for (const { memberId, type } of (await getStatus(member)).alarms) {
+    if ((await listMembers(member)).some(({ id }) => id === memberId)) continue;
+    const alarm = type === "CORRUPT" ? "Corrupt" : "Nospace";
+    const request = { action: "Deactivate", memberID: String(BigInt(`0x${memberId}`)), alarm } as const;
+    await member.call(({ maintenance }, options) => maintenance.alarm(request, options));
+    const advice = type === "CORRUPT" ? "; check the restored data" : "";
+    onLine(`warning: disarmed the alarm ${type}, which was active when the backup was taken${advice}`);
+  }
+}
