@@ -34,8 +34,9 @@ export function backupName({ kind, time, revision, keys, release, member }: Back
   return `${prefix}${time.replace(/[-:]/g, "")}_r${revision}_k${keys}_v${release}_${member}.db.gz`;
 }
 
+/** Longer revisions are forged, and would leave no room for that of a restore. */
 const NAME =
-  /^(?:(before-restore|no-quorum|imported)_)?(\d{8}T\d{6}Z)_r(\d+)_k(\d+)_v([\dA-Za-z.-]+)_([\w.-]+)\.db\.gz$/;
+  /^(?:(before-restore|no-quorum|imported)_)?(\d{8}T\d{6}Z)_r(\d{1,15})_k(\d+)_v([\dA-Za-z.-]+)_([\w.-]+)\.db\.gz$/;
 
 /** @returns undefined if it is not the name of a backup */
 export function parseBackupName(name: string): BackupFacts | undefined {
