@@ -53,7 +53,8 @@ export function upOverSsh(
   return Fleet.with(cluster, { ...apply, withoutLock: dryRun }, async (fleet) => {
     refuseDuringRestore(fleet.record.restore);
     const architectures = await preflight(fleet, onLine);
-    if (!allowDowntime) refuseOtherCas(fleet);
+    // A single member needs --allow-downtime for every change, so that option alone must not create new CAs.
+    if (!allowDowntime || wantedTrust(cluster) === undefined) refuseOtherCas(fleet);
     if (!dryRun) await ensureCertificates(cluster, options, apply);
     const machines = new SshMachines(fleet, { ...options, ...apply, architectures });
     const situation = await machines.situation();
@@ -114,7 +115,7 @@ export function refuseOtherCas(fleet: Fleet): void {
   throw new UsageError(
     `${tls.pkiFolder} does not contain the CAs that the members use; nothing was changed`,
     {
-      remedy: `copy ${tls.pkiFolder} from the computer that last ran \`cdktf-etcd up\`, or from your backup\nif it is lost, run \`cdktf-etcd up --allow-downtime\`: all members restart at once, and all clients need new certificates`,
+      remedy: `copy ${tls.pkiFolder} from the computer that last ran \`cdktf-etcd up\`, or from your backup\nif it is lost, run \`cdktf-etcd pki init\`, then \`cdktf-etcd up --allow-downtime\`: all members restart at once, and all clients need new certificates`,
     },
   );
 }

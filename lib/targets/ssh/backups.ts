@@ -67,7 +67,9 @@ export class SshBackupStore implements BackupStore {
     const backup = { ...facts, id: backupName(facts), sizeBytes: statSync(file).size };
     // Hourly backups fill their share of the disk, which must not prevent a restore.
     const percent = facts.kind === "regular" ? this.maxDiskPercent : 100;
-    const { hosts } = this;
+    // A former machine without a record may have a new owner.
+    const { wanted, own } = this.fleet;
+    const hosts = this.hosts.filter((host) => wanted.includes(host) || own.includes(host));
     const errors: ExternalError[] = [];
     this.listings = undefined;
     for (const host of hosts)
@@ -77,7 +79,8 @@ export class SshBackupStore implements BackupStore {
           if (!(error instanceof ExternalError)) throw error;
           errors.push(error);
         });
-    if (errors.length === hosts.length) throw errors[0]!;
+    if (errors.length === hosts.length)
+      throw errors[0] ?? new ExternalError("cannot use any machine of this cluster");
     for (const { message } of errors) this.onLine(`warning: no copy of the backup on ${message}`);
     return backup;
   }

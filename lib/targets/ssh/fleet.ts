@@ -30,7 +30,7 @@ const recordSchema = z.object({
   /** Including those that are about to join or leave. */
   machines: z.array(
     z.object({
-      name: z.string(),
+      name: z.string().regex(/^\w[\w.-]*$/),
       address: z.ipv4(),
       sshHost: z.string().regex(SSH_HOST).optional(),
       hostKey: z.string().regex(HOST_KEY).optional(),
@@ -72,6 +72,7 @@ export class Fleet {
   former: Host[] = [];
   record: ClusterRecord;
   private readonly locks: Held[] = [];
+  private readonly broken = new Set<Host>();
   private readonly facts = new Map<Host, Facts>();
 
   private constructor(
@@ -97,10 +98,14 @@ export class Fleet {
       const file = localRecordFile(cluster.name);
       // The copy on this computer is for the case that all machines in the definition are new or empty.
       const local = existsSync(file) ? parseRecord(readFileSync(file, "utf8")) : undefined;
-      fleet.record = fleet.latestRecord(local?.id) ?? local ?? fleet.record;
-      const isFormer = ({ address }: SshMachine): boolean =>
-        !cluster.members.some((one) => one.address === address);
-      fleet.former = await fleet.connect(fleet.record.machines.filter(isFormer));
+      fleet.record = fleet.latestRecord(fleet.wanted, local?.id) ?? local ?? fleet.record;
+      const isUnknown = ({ address }: SshMachine): boolean =>
+        !fleet.hosts.some(({ machine }) => machine.address === address);
+      // Former machines have a later record if a different computer has changed the cluster.
+      while (fleet.record.machines.some(isUnknown)) {
+        fleet.former.push(...(await fleet.connect(fleet.record.machines.filter(isUnknown))));
+        fleet.record = fleet.latestRecord(fleet.own, fleet.record.id) ?? fleet.record;
+      }
       return await use(fleet);
     } finally {
       // Not awaited, because a lost connection takes long to fail.
@@ -145,10 +150,22 @@ export class Fleet {
     await Promise.all(
       [...new Set([...this.wanted, ...this.own])].map(async (host) => {
         if (this.facts.get(host)?.["record"] === text) return;
-        await host.change(["put", MACHINE.recordFile, "0644", text]);
+        await this.unlessBroken(host, host.change(["put", MACHINE.recordFile, "0644", text]));
         this.facts.set(host, { ...this.facts.get(host), record: text });
       }),
     );
+  }
+
+  /** Only warns if a change fails on a former machine: a full or broken disk may be why its member leaves. */
+  async unlessBroken<T>(host: Host, change: Promise<T>): Promise<T | undefined> {
+    try {
+      return await change;
+    } catch (error) {
+      if (!(error instanceof ExternalError) || this.wanted.includes(host)) throw error;
+      if (!this.broken.has(host)) this.options.onLine(`warning: ${error.message}`);
+      this.broken.add(host);
+      return undefined;
+    }
   }
 
   /** Stops a member, so that it stays stopped after a reboot. */
@@ -172,7 +189,7 @@ export class Fleet {
     const { signal, withoutLock = false } = this.options;
     const hosts = (await SshConnection.to(machines, this.cluster.ssh, signal)).map((connection) => {
       const { name, address } = connection.machine;
-      const label = this.wanted.some((host) => host.label === name) ? `${name} (${address})` : name;
+      const label = this.hosts.some((host) => host.label === name) ? `${name} (${address})` : name;
       return new Host(label, connection, signal);
     });
     await Promise.all(hosts.map((host) => host.becomeRoot(() => sudoPassword(signal))));
@@ -211,8 +228,8 @@ export class Fleet {
   }
 
   /** If machines belong to different clusters of this name, the one with the most machines is meant. */
-  private latestRecord(knownId: string | undefined): ClusterRecord | undefined {
-    const records = this.wanted
+  private latestRecord(hosts: readonly Host[], knownId: string | undefined): ClusterRecord | undefined {
+    const records = hosts
       .flatMap((host) => this.recordOn(host) ?? [])
       .filter(({ name }) => name === this.cluster.name);
     const count = ({ id }: ClusterRecord): number => records.filter((one) => one.id === id).length;

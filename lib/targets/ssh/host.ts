@@ -1,6 +1,7 @@
 import type { ChildProcessWithoutNullStreams as Child } from "node:child_process";
 import { once } from "node:events";
 import { createReadStream, createWriteStream } from "node:fs";
+import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import type { SshMachine } from "../../cluster/cluster";
@@ -19,6 +20,8 @@ export type Facts = Readonly<Partial<Record<string, string>>>;
 export const HOLD_SECONDS = 30;
 const HEARTBEAT_MS = 5000;
 const SSH_FAILED = 255;
+const IS_ROOT = "@root";
+const WRONG_PASSWORD = /try again/;
 
 /** A function that runs on a machine until it is released. */
 export interface Held {
@@ -63,12 +66,11 @@ export class Host {
       if (this.password !== undefined) ({ code, stderr } = await attempt());
     }
     if (code === 0) return;
-    const reason = lastLine(stderr).replace(/^sudo: /, "");
-    const onTerminal = reason.includes("is required") ? "run this on a terminal, " : "";
-    this.sudoFailure = {
-      message: `cannot use sudo: ${reason}`,
-      remedy: `${onTerminal}let the user run all commands with sudo and NOPASSWD, or set ssh.user: root`,
-    };
+    const reason = lastLine(stderr).replace(/^sudo(-rs)?: /, "");
+    this.sudoFailure =
+      code === SSH_FAILED
+        ? sshFailure(stderr)
+        : { message: `cannot use sudo: ${reason}`, remedy: sudoRemedy(stderr) };
   }
 
   /**
@@ -126,6 +128,7 @@ export class Host {
     const quote = (word: string | number): string => `'${String(word).replaceAll("'", "'\\''")}'`;
     const functions = renderTemplate("scripts/ssh-machine.bash", { holdSeconds: HOLD_SECONDS });
     const child = this.shell();
+    if (this.password !== undefined) delayInput(child);
     // Bash runs nothing before it has read the closing brace, and leaves the input after it to the calls.
     child.stdin.write(
       `{\n${functions}\n${calls.map((call) => call.map(quote).join(" ")).join("\n")}\nexit\n}\n`,
@@ -137,10 +140,12 @@ export class Host {
   private shell(): Child {
     const { connection, password } = this;
     if (connection.isRoot) return connection.spawn("bash -s");
+    if (password === undefined) return connection.spawn("env LC_ALL=C sudo -k -n bash -s");
+    // sudo-rs cannot read the password if the `env` of uutils starts it.
     const child = connection.spawn(
-      `env LC_ALL=C sudo -k ${password === undefined ? "-n" : "-S -p ''"} bash -s`,
+      `sh -c 'LC_ALL=C sudo -k -S -p "" bash -c "echo ${IS_ROOT} >&2; exec bash -s"'`,
     );
-    if (password !== undefined) child.stdin.write(`${password}\n`);
+    child.stdin.write(`${password}\n`);
     return child;
   }
 
@@ -151,12 +156,40 @@ export class Host {
   }
 
   private error(code: number | null, stderr: string): ExternalError {
-    if (code === SSH_FAILED || code === null)
-      return new ExternalError(`${this.label}: ${LOST.message}`, LOST);
+    if (code === SSH_FAILED || code === null) {
+      const failure = sshFailure(stderr);
+      return new ExternalError(`${this.label}: ${failure.message}`, failure);
+    }
     return new ExternalError(`${this.label}: ${lastLine(stderr) || `exit code ${code}`}`, {
       remedy: "fix the cause on this machine, then run the same command again",
     });
   }
+}
+
+/** Holds back the input until the shell runs. sudo-rs reads past the password, so bash would run a part of the script. */
+function delayInput(child: Child): void {
+  const { stdin } = child;
+  const input = (child.stdin = new PassThrough().on("error", () => undefined));
+  let stderr = "";
+  child.stderr.on("data", function check(part: Buffer) {
+    stderr += part.toString();
+    if (stderr.includes(`${IS_ROOT}\n`)) input.pipe(stdin);
+    else if (WRONG_PASSWORD.test(stderr)) stdin.end();
+    else return;
+    child.stderr.off("data", check);
+  });
+}
+
+const sshFailure = (stderr: string): NoWay =>
+  stderr.includes("Session open refused")
+    ? { message: "sshd refused a session", remedy: "set MaxSessions to 10 in sshd_config" }
+    : LOST;
+
+function sudoRemedy(stderr: string): string {
+  if (WRONG_PASSWORD.test(stderr)) return "run the same command again, and enter the correct password";
+  if (stderr.includes("must have a tty")) return "turn off requiretty for this user with `sudo visudo`";
+  const onTerminal = stderr.includes("is required") ? "run this on a terminal, " : "";
+  return `${onTerminal}let the user run all commands with sudo and NOPASSWD, or set ssh.user: root`;
 }
 
 /** Skips what login scripts print. */
@@ -174,4 +207,6 @@ async function* sentData(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
 
 /** tar ends with a line that does not name the cause. */
 const lastLine = (output: string): string =>
-  output.split(/[\r\n]+/).findLast((line) => line !== "" && !line.startsWith("tar: Exiting")) ?? "";
+  output
+    .split(/[\r\n]+/)
+    .findLast((line) => line !== "" && line !== IS_ROOT && !line.startsWith("tar: Exiting")) ?? "";

@@ -29,6 +29,7 @@ export interface Installed extends Pick<ActualMember, "isRunning" | "data" | "se
   readonly trust: string | undefined;
   readonly isEnabled: boolean;
   readonly takesBackups: boolean;
+  readonly hasPreparedRestore: boolean;
   /** Output of `sha256sum`. */
   readonly checksums: string;
 }
@@ -50,8 +51,11 @@ export function parseInstalled(facts: Facts): Installed {
   const build = binary === undefined ? undefined : release;
   const unitChecksum = files.split("\n").find((line) => line.endsWith(UNIT_FILE));
   const [dataRelease = ""] = (started ?? "").split(" ");
+  // A member that fails at each start has a process for a part of the time.
+  const isFailing = /^SubState=start$/m.test(unit) && /^NRestarts=[1-9]/m.test(unit);
   return {
-    isRunning: /^MainPID=[1-9]/m.test(unit),
+    isRunning: /^MainPID=[1-9]/m.test(unit) && !isFailing,
+    hasPreparedRestore: Boolean(facts["prepared"]),
     isEnabled: /^UnitFileState=enabled$/m.test(unit),
     takesBackups: facts["timer"] === "enabled",
     data: logs !== "0" ? "kept" : started === undefined ? "none" : "lost",
@@ -161,6 +165,7 @@ export class Installation {
       installed,
       this.files().filter(({ path }) => path !== MACHINE.envFile),
     );
+    if (installed.hasPreparedRestore) calls.push(["discard_restore"]);
     const hasUnits =
       installed.isEnabled && installed.takesBackups === (this.cluster.etcd.backup !== undefined);
     return calls.length === 0 && hasUnits ? [] : [...calls, ...this.enable()];

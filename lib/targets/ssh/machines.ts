@@ -232,7 +232,8 @@ export class SshMachines implements Machines {
 
   async setDataAside(memberName: string): Promise<void> {
     const host = this.fleet.own.find(({ label }) => label === memberName);
-    const { moved } = (await host?.change(["set_data_aside"])) ?? {};
+    if (host === undefined) return;
+    const { moved } = (await this.fleet.unlessBroken(host, host.change(["set_data_aside"]))) ?? {};
     if (moved !== undefined) this.options.onLine(`${memberName}: stopped, and moved its data to ${moved}`);
   }
 
@@ -254,8 +255,12 @@ export class SshMachines implements Machines {
     );
     for (const host of gone) {
       if (fleet.own.includes(host)) {
-        await fleet.uninstall(host, "set_data_aside");
-        onLine(`${host.label}: uninstalled etcd, and kept its data in ${MACHINE.mountPoint}`);
+        await fleet.unlessBroken(host, fleet.uninstall(host, "set_data_aside"));
+        onLine(
+          fleet.own.includes(host)
+            ? `warning: ${host.label} keeps its data and private keys: cannot uninstall etcd`
+            : `${host.label}: uninstalled etcd, and kept its data in ${MACHINE.mountPoint}`,
+        );
       } else if (host.failure !== undefined)
         onLine(`warning: ${host.label} keeps its data and private keys: ${host.failure.message}`);
     }

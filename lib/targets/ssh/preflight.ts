@@ -24,13 +24,13 @@ export interface HostProblem extends Problem {
 }
 
 const ARCHITECTURES: Readonly<Record<string, Architecture>> = { x86_64: "amd64", aarch64: "arm64" };
-/** The first with `ProtectSystem=strict`. Older ones would also ignore the check for lost data. */
-const OLDEST_SYSTEMD = 232;
+/** The first with `SystemCallFilter=@system-service`. */
+const OLDEST_SYSTEMD = 239;
 const MIB = 2 ** 20;
 /** Room for etcd's five log files of 64 MB and a small database, and for two releases. */
 const MIN_FREE_MIB: Readonly<Record<string, number>> = {
   [MACHINE.mountPoint]: 512,
-  [MACHINE.binFolder]: 200,
+  [MACHINE.binFolder]: 256,
 };
 /** What the kernel leaves of 512 MiB. */
 const MIN_MEMORY_MIB = 400;
@@ -148,6 +148,12 @@ function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterabl
         message: `${file} not found`,
         remedy: "copy it there, or remove tls to let cdktf-etcd create certificates",
       };
+  if (facts["userNamespaces"] === "0")
+    yield {
+      message: "user namespaces are turned off",
+      remedy: "if etcd does not start, set PrivateUsers=no with `sudo systemctl edit etcd`",
+      isWarning: true,
+    };
   if (selinux === "Enforcing")
     yield {
       message: "SELinux is enforcing",
@@ -156,7 +162,11 @@ function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterabl
     };
 }
 
-function* conflicts(fleet: Fleet, host: Host, { existing, ports, listeners }: Facts): Iterable<Problem> {
+function* conflicts(
+  fleet: Fleet,
+  host: Host,
+  { existing, ports, listeners, tlsLink }: Facts,
+): Iterable<Problem> {
   const { cluster } = fleet;
   const record = fleet.recordOn(host);
   if (record !== undefined && record.id !== fleet.record.id) {
@@ -175,7 +185,21 @@ function* conflicts(fleet: Fleet, host: Host, { existing, ports, listeners }: Fa
       message: `another etcd is installed: ${foreign}`,
       remedy: "use another machine; if that etcd is unused, uninstall it and move its data away",
     };
+  const hasOwnTls = record !== undefined && tlsLink === "" && lines(existing).includes(MACHINE.tlsFolder);
+  if (hasOwnTls)
+    yield {
+      message: `${MACHINE.tlsFolder} has your own certificates`,
+      remedy: "set tls again; to replace them, run `cdktf-etcd down` and move that folder away",
+    };
   const { isRunning, variables } = fleet.installedOn(host);
+  const { restore, members } = fleet.record;
+  const isMember = members.some(({ peerUrls }) => peerUrls[0]?.includes(`//${host.machine.address}:`));
+  // Such machines can have a quorum of their own, which `up` would take for the cluster.
+  if (isRunning && !isMember && record?.restore?.token !== restore?.token)
+    yield {
+      message: "runs etcd with the data from before the last restore",
+      remedy: `run \`${host.connection.command} sudo systemctl disable --now etcd\``,
+    };
   const urls = [...variables].flatMap(([name, value]) => (name.startsWith("ETCD_LISTEN") ? [value] : []));
   const { metricsUrl } = cluster.members[0]!;
   for (const port of [CLIENT_PORT, PEER_PORT, ...(metricsUrl?.split(":").slice(-1) ?? [])]) {

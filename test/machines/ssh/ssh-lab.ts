@@ -60,6 +60,7 @@ export interface LabDefinition {
   readonly settings?: SettingsInput;
   readonly etcd?: TestEtcd;
   readonly backup?: false | { readonly folder: string };
+  readonly tls?: false | Readonly<Record<"client" | "peer" | "operator", TlsFiles>>;
 }
 
 /**
@@ -127,7 +128,7 @@ export class SshLab {
   /** Changes `cluster.yaml`. Other keys keep their values. */
   async define(changes: LabDefinition): Promise<void> {
     this.definition = { ...this.definition, ...changes };
-    const { members, ssh, settings, backup, etcd = this.etcd } = this.definition;
+    const { members, ssh, settings, backup, tls, etcd = this.etcd } = this.definition;
     const { release } = etcd;
     if (!this.checksums.has(release)) this.checksums.set(release, await this.mirror.add(etcd));
     const sha256 = { [this.mirror.architecture]: this.checksums.get(release) };
@@ -138,6 +139,7 @@ export class SshLab {
         typeof one === "string" ? { name: one, address: this.address(one) } : one,
       ),
       ssh,
+      tls,
       etcd: { release, sha256, downloadBaseUrl: this.mirror.server.url, settings, backup },
     };
     await this.write("cluster.yaml", stringify(definition));

@@ -1,0 +1,144 @@
+/** Mistakes and broken machines on the ssh target. Each group has its own machines, so that `-t` can select one. */
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { stopAfterFailure } from "../support/stop-after-failure";
+import { labProblem } from "./image/requirements";
+import {
+  etcdctl,
+  expectSetting,
+  expectVoters,
+  problemRow,
+  refuses,
+  RESTORE,
+  STEP_MS,
+  succeeds,
+  underLoad,
+  up,
+  UP,
+  voters,
+} from "./ssh/expectations";
+import { SshLab, THREE, type LabMember } from "./ssh/ssh-lab";
+
+const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
+const ONE = ["etcd01"];
+
+let lab: SshLab;
+
+function useCluster(machines: readonly string[]): void {
+  stopAfterFailure();
+  beforeAll(async () => {
+    lab = await SshLab.create(machines);
+    await lab.on("etcd01", "groupadd --system etcd");
+    await up(lab);
+    await etcdctl(lab, "put", "colour", "green");
+  }, STEP_MS);
+  afterAll(() => lab?.dispose(), STEP_MS);
+}
+
+const memberOn = (name: string, machine: string): LabMember => ({ name, address: lab.address(machine) });
+const colour = (): Promise<string> => etcdctl(lab, "get", "colour");
+
+describe("one member", OPTIONS, () => {
+  useCluster(ONE);
+
+  test("up: cancels a restore that has stopped the member, and deletes the prepared data", async () => {
+    await succeeds(lab, "backup", "take");
+    await etcdctl(lab, "put", "colour", "red");
+    const failingCat = '#!/bin/sh\ncase $1 in */snap/db) exit 1 ;; esac\nexec /bin/cat "$@"';
+    await lab.on("etcd01", 'echo "$1" | install /dev/stdin /usr/local/sbin/cat', failingCat);
+    expect((await lab.run(...RESTORE)).output).toContain("to keep the present data");
+    await lab.on("etcd01", "rm /usr/local/sbin/cat");
+    await up(lab);
+    expect(await colour()).toContain("red");
+    expect(await lab.on("etcd01", "ls /var/lib/etcd")).toBe("data");
+  });
+
+  test("up: names MaxSessions if sshd allows too few sessions", async () => {
+    const configure = 'echo "$1" >/etc/ssh/sshd_config.d/sessions.conf; systemctl restart ssh';
+    await lab.on("etcd01", configure, "MaxSessions 2");
+    const output = await refuses(lab, UP, ONE);
+    await lab.on("etcd01", configure, "");
+    expect(output).toContain("MaxSessions");
+  });
+
+  test("up --allow-downtime: replaces lost CAs only after pki has created new ones", async () => {
+    await lab.shell("rm -r pki .cdktf-etcd");
+    expect(await refuses(lab, [...UP, "--allow-downtime"], ONE)).toContain("does not contain the CAs");
+    await succeeds(lab, "pki", "init");
+    await up(lab, "--allow-downtime");
+    expect(await colour()).toContain("red");
+  });
+
+  test("up: moves the cluster to a different machine, and keeps a group that it did not create", async () => {
+    await lab.add("spare");
+    await lab.define({ members: [memberOn("etcd01", "spare")] });
+    await up(lab);
+    expect(await colour()).toContain("red");
+    expect(await lab.on("etcd01", "getent group etcd")).toContain("etcd");
+  });
+});
+
+describe("three members", OPTIONS, () => {
+  useCluster(THREE);
+
+  test("up: swaps the names of two members", async () => {
+    const { etcd01, etcd02, etcd03 } = await voters(lab);
+    await lab.define({ members: [memberOn("etcd02", "etcd01"), memberOn("etcd01", "etcd02"), "etcd03"] });
+    await underLoad(lab, () => up(lab));
+    expect(await voters(lab)).toEqual({ etcd01: etcd02, etcd02: etcd01, etcd03 });
+    await expectSetting(lab, "ETCD_NAME=etcd02", ONE);
+  });
+
+  test("up: replaces damaged data, even while systemd is starting the member again", async () => {
+    // The wrapper keeps the second start from ending, as a large database would for a while.
+    await lab.on(
+      "etcd03",
+      `systemctl stop etcd
+       dd if=/dev/urandom of=/var/lib/etcd/data/member/snap/db bs=4096 count=4 conv=notrunc
+       mkdir /run/systemd/system/etcd.service.d
+       printf '[Service]\\nExecStart=\\nExecStart=/bin/sh -c "%s"\\n' "$1" >/run/systemd/system/etcd.service.d/slow.conf
+       systemctl daemon-reload
+       systemctl start etcd || true
+       touch /var/lib/etcd/data/slow
+       while [ -e /var/lib/etcd/data/slow ]; do sleep 0.1; done`,
+      "rm /var/lib/etcd/data/slow 2>/dev/null && exec sleep infinity; exec /usr/local/bin/etcd",
+    );
+    expect(await up(lab)).toContain("etcd03: promoted");
+  });
+
+  test("up: moves a member away from a machine whose disk has become read-only", async () => {
+    await lab.add("spare");
+    await lab.on("etcd03", "for path in /etc /var/lib; do mount --bind -o ro $path $path; done");
+    await lab.define({ members: ["etcd01", "etcd02", memberOn("etcd03", "spare")] });
+    const output = await underLoad(lab, () => up(lab), ["etcd01", "etcd02", "spare"]);
+    expect(output).toContain("keeps its data and private keys");
+    await expectVoters(lab, THREE);
+    expect(await up(lab)).toContain("no changes");
+  });
+});
+
+describe("machines that missed a restore", OPTIONS, () => {
+  useCluster(THREE);
+
+  test("up: adds them only after their old cluster was stopped", async () => {
+    const lost = ["etcd01", "etcd02"];
+    await succeeds(lab, "backup", "take");
+    for (const name of lost) await lab.machine(name).cutPower();
+    await lab.define({ members: ["etcd03"] });
+    await succeeds(lab, ...RESTORE);
+    await etcdctl(lab, "put", "colour", "red");
+    await Promise.all(lost.map((name) => lab.powerOn(name)));
+    for (const name of lost) await lab.on(name, "systemctl start etcd");
+    await lab.define({ members: THREE });
+    expect(await refuses(lab, UP)).toMatch(problemRow("etcd01", "before the last restore"));
+    for (const name of lost) await lab.on(name, "systemctl disable --now etcd");
+    await up(lab);
+    await expectVoters(lab, THREE);
+    expect(await colour()).toContain("red");
+  });
+
+  test("up: changes 3 → 1 members", async () => {
+    await lab.define({ members: ONE });
+    await underLoad(lab, () => up(lab), ONE);
+    await expectVoters(lab, ONE);
+  });
+});
