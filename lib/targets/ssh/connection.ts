@@ -68,7 +68,7 @@ export class SshConnection {
   }
 
   /**
-   * Connects to all machines at once. On a terminal, `ssh` then asks for host keys and passwords, one machine at a time.
+   * Connects to all machines at once. On a terminal, `ssh` then asks for host keys and passwords, machine by machine.
    * Connections that cannot be opened have a {@link failure}.
    */
   static async to(

@@ -166,7 +166,7 @@ export class Host {
   }
 }
 
-/** Holds back the input until the shell runs. sudo-rs reads past the password, so bash would run a part of the script. */
+/** Holds back the input until the shell runs. sudo-rs reads past the password, so bash would miss the start. */
 function delayInput(child: Child): void {
   const { stdin } = child;
   const input = (child.stdin = new PassThrough().on("error", () => undefined));
