@@ -13,7 +13,7 @@ import type { StepOptions } from "../targets/target";
 import { ensureCertificates } from "./certificates";
 import type { ConnectionOptions } from "./connection/connect";
 import { userOption } from "./connection/credentials";
-import { refuseOtherCas, stageEtcd, updateMemberUsers } from "./ssh-cluster";
+import { checkCas, stageEtcd, updateMemberUsers } from "./ssh-cluster";
 
 /** For etcd to open the largest database. */
 const START_TIMEOUT_MS = 300_000;
@@ -51,7 +51,7 @@ class SshRestore implements RestoreMachines {
     const { cluster, options } = this;
     return Fleet.with(cluster, options, async (fleet) => {
       const architectures = await preflight(fleet, options.onLine);
-      refuseOtherCas(fleet);
+      checkCas(fleet, true, options.onLine);
       await ensureCertificates(cluster, options, options);
       for (const { host } of unusable(fleet.former))
         options.onLine(

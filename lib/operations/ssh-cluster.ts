@@ -53,8 +53,7 @@ export function upOverSsh(
   return Fleet.with(cluster, { ...apply, withoutLock: dryRun }, async (fleet) => {
     refuseDuringRestore(fleet.record.restore);
     const architectures = await preflight(fleet, onLine);
-    // A single member needs --allow-downtime for every change, so that option alone must not create new CAs.
-    if (!allowDowntime || wantedTrust(cluster) === undefined) refuseOtherCas(fleet);
+    checkCas(fleet, allowDowntime, onLine);
     if (!dryRun) await ensureCertificates(cluster, options, apply);
     const machines = new SshMachines(fleet, { ...options, ...apply, architectures });
     const situation = await machines.situation();
@@ -88,10 +87,10 @@ export async function updateMemberUsers(
   machines: SshMachines,
   { signal, onLine }: StepOptions,
 ): Promise<void> {
-  const { cluster, former } = machines.fleet;
+  const { cluster, previousNames } = machines.fleet;
   const names = memberUsers(cluster, cluster.tls?.operator, cluster.members);
   if (names === undefined) return;
-  const gone = former.map(({ machine }) => machine.name).filter((name) => !names.includes(name));
+  const gone = previousNames.filter((name) => !names.includes(name));
   const granted = await untilAccepted("update the users of the members", { signal }, () =>
     machines.withClient(async (client) => {
       if (gone.length > 0) await deleteMemberUsers(client, gone, signal);
@@ -102,8 +101,8 @@ export async function updateMemberUsers(
     onLine(`${name}: created its user with the role root, which it needs for backups`);
 }
 
-/** In a checkout without `pki/`, `up` would create new CAs, and lock out all clients. */
-export function refuseOtherCas(fleet: Fleet): void {
+/** New CAs lock out all clients. So they must come from `pki init`, not from a checkout without `pki/`. */
+export function checkCas(fleet: Fleet, mayRestartAll: boolean, onLine: StepOptions["onLine"]): void {
   const { tls } = fleet.cluster;
   if (tls?.pkiFolder === undefined) return;
   const wanted = wantedTrust(fleet.cluster) ?? "";
@@ -112,12 +111,12 @@ export function refuseOtherCas(fleet: Fleet): void {
     installed.every(({ trust, data }) => trust === undefined || data !== "kept" || keepsTrust(trust, wanted))
   )
     return;
-  throw new UsageError(
-    `${tls.pkiFolder} does not contain the CAs that the members use; nothing was changed`,
-    {
-      remedy: `copy ${tls.pkiFolder} from the computer that last ran \`cdktf-etcd up\`, or from your backup\nif it is lost, run \`cdktf-etcd pki init\`, then \`cdktf-etcd up --allow-downtime\`: all members restart at once, and all clients need new certificates`,
-    },
-  );
+  const message = `${tls.pkiFolder} does not contain the CAs that the members use`;
+  if (mayRestartAll && wanted !== "")
+    return onLine(`warning: ${message}; all clients will need new certificates`);
+  throw new UsageError(`${message}; nothing was changed`, {
+    remedy: `copy ${tls.pkiFolder} from the computer that last ran \`cdktf-etcd up\`, or from your backup\nif it is lost, run \`cdktf-etcd pki init\`, then this command${mayRestartAll ? "" : " with --allow-downtime"}: all members restart at once, and all clients need new certificates`,
+  });
 }
 
 /** The oldest release among the members determines the format of the data. */

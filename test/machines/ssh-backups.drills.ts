@@ -135,6 +135,20 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
     expect(await colour()).toBe("green");
   });
 
+  test("restore: uses new CAs only after pki init", async () => {
+    await lab.shell("rm -r pki");
+    expect(await refuses(lab, RESTORE, ["etcd01"])).toContain("pki init");
+    await succeeds(lab, "pki", "init");
+    expect(await succeeds(lab, ...RESTORE)).toContain("all clients will need new certificates");
+    expect(await colour()).toBe("green");
+  });
+
+  test("up: deletes the user of a member's old name", async () => {
+    await lab.define({ members: ["etcd01", "etcd04", { name: "renamed", address: lab.address("etcd05") }] });
+    await up(lab);
+    expect(await etcdctl(lab, "user", "list")).toBe("etcd01\netcd04\noperator\nrenamed\nroot\n");
+  });
+
   test("up: stops the timer if backups are turned off, and only down --delete-backups deletes them", async () => {
     await lab.define({ backup: false });
     expect(await up(lab)).not.toContain("restarting");

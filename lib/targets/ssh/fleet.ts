@@ -70,6 +70,8 @@ interface FleetOptions extends StepOptions {
 export class Fleet {
   readonly wanted: Host[] = [];
   former: Host[] = [];
+  /** Names of the members before this run. */
+  previousNames: readonly string[] = [];
   record: ClusterRecord;
   private readonly locks: Held[] = [];
   private readonly broken = new Set<Host>();
@@ -106,6 +108,7 @@ export class Fleet {
         fleet.former.push(...(await fleet.connect(fleet.record.machines.filter(isUnknown))));
         fleet.record = fleet.latestRecord(fleet.own, fleet.record.id) ?? fleet.record;
       }
+      fleet.previousNames = fleet.record.machines.map(({ name }) => name);
       return await use(fleet);
     } finally {
       // Not awaited, because a lost connection takes long to fail.
