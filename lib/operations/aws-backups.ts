@@ -69,12 +69,13 @@ async function recreateLost(
  */
 export async function cancelUnfinishedRestore(
   outputs: ClusterOutputs,
-  options: StepOptions & { readonly timeoutMs: number },
+  options: StepOptions & { readonly timeoutMs: number; readonly isOwnStack?: boolean },
 ): Promise<void> {
   const machines = new AwsRestoreMachines(new BucketClient(outputs.aws!, options.signal), outputs, options);
   const last = await machines.read().catch((error: unknown) => {
     if (!(error instanceof ExternalError)) throw error;
     // In the user's own stack, the provider can have different credentials from the environment.
+    if (options.isOwnStack !== true && (error.cause as Error).name !== "NoSuchBucket") throw error;
     options.onLine(`warning: cannot check for an unfinished restore: ${error.message}`);
   });
   if (last === undefined || last.phase === "done") return;

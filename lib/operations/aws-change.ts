@@ -30,6 +30,8 @@ export interface AwsChangeOptions extends StepOptions {
   readonly terraform: Terraform;
   /** Selects one of several clusters in the stack. @default - its only cluster */
   readonly clusterName?: string | undefined;
+  /** Whether the user's own app has synthesized the stack. @default false */
+  readonly isOwnStack?: boolean;
   /** Members whose instances are replaced even if they are up to date. @default - none */
   readonly restart?: readonly string[] | "all" | undefined;
   /** How long to wait for a member. */

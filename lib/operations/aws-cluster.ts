@@ -102,7 +102,7 @@ export async function rollOnAws(
   const { name: clusterName, path } = splitClusterName(source);
   const rollCommand = `npx cdktf-etcd roll --stack ${quoteForShell(source)}`;
   return withOwnStack(path, { ...options, ...apply }, (terraform) =>
-    run(terraform, { clusterName, rollCommand }),
+    run(terraform, { clusterName, rollCommand, isOwnStack: true }),
   );
 }
 

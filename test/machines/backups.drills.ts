@@ -152,6 +152,7 @@ describe.skipIf(labProblem() !== undefined)("backups on AWS", { timeout: STEP_MS
     await hourlyBackup();
     await shell("etcd-1", "cd /var/lib/etcd; fallocate -l $(($(stat -fc '%a * %S' .) - 200000000)) filler");
     expect((await lab.change("restore")).output).toMatch(/etcd-1: .* of free space[^]*no member was stopped/);
+    expect(await shell("etcd-0", "ls /var/lib/etcd")).not.toContain("prepared");
     await shell("etcd-1", "rm /var/lib/etcd/filler");
     expect((await load.check()).problems).toEqual([]);
   });

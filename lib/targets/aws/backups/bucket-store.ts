@@ -30,20 +30,22 @@ export class BucketStore implements BackupStore {
 
   async list(): Promise<Backup[]> {
     const versions = await this.bucket.versions(BACKUP_KEYS.all);
+    const undeleted = new Set(versions.filter(({ IsLatest }) => IsLatest).map(({ Key }) => Key));
     const found = await Promise.all(
       versions
-        .filter(({ Key, IsLatest }) => IsLatest === true || Key === BACKUP_KEYS.hourly)
+        .filter(({ Key }) => undeleted.has(Key) || Key === BACKUP_KEYS.hourly)
+        .toSorted((a, b) => Number(b.LastModified) - Number(a.LastModified))
         .map(async ({ Key: key = "", VersionId: versionId, Size: sizeBytes = 0 }) => {
           const facts = parseBackupName(await this.nameOf({ key, versionId }));
           return facts === undefined ? [] : [{ ...facts, id: idOf({ key, versionId }), sizeBytes }];
         }),
     );
-    // The first backup of a day is stored twice. Its daily copy comes first in the list, and expires later.
+    // The first upload with a name wins, so that a member cannot hide a backup by overwriting it.
     return [
       ...new Map(
         found
           .flat()
-          .toReversed()
+
           .map((backup) => [backupName(backup), backup]),
       ).values(),
     ];

@@ -29,7 +29,7 @@ const STEPS = {
   stop: "stopped",
   upload: "uploaded its database",
   start: "started",
-  cancel: "started with its present data",
+  cancel: "keeps its present data",
 } as const;
 
 interface Request {
@@ -82,7 +82,13 @@ export class AwsRestoreMachines implements RestoreMachines {
     await this.lock.check();
     // Members cannot read the backups, which contain keys that have been deleted since.
     await this.bucket.copy(objectOf(restore.backup), RESTORE_KEYS.backup);
-    await this.complete(await this.send("prepare", restore, { sizeBytes: statSync(snapshot).size }));
+    try {
+      await this.complete(await this.send("prepare", restore, { sizeBytes: statSync(snapshot).size }));
+    } catch (error) {
+      // If this fails too, the next restore deletes the prepared data.
+      await this.discardPrepared(restore).catch(() => undefined);
+      throw error;
+    }
   }
 
   async stop(restore: Restore): Promise<void> {
@@ -114,6 +120,14 @@ export class AwsRestoreMachines implements RestoreMachines {
     if (silent.length > 0) return;
     await this.bucket.delete(RESTORE_KEYS.request);
     await this.deleteCopiesAnd(RESTORE_KEYS.record);
+  }
+
+  private async discardPrepared(restore: Restore): Promise<void> {
+    // Canceling also starts members, which an unfinished restore may have stopped.
+    if (((await this.read())?.phase ?? "done") !== "done") return;
+    await this.collect(await this.send("cancel", restore), PING_TIMEOUT_MS);
+    await this.lock.check();
+    await this.deleteCopiesAnd(RESTORE_KEYS.request);
   }
 
   private async deleteCopiesAnd(last: string): Promise<void> {
