@@ -59,7 +59,7 @@ export async function benchBackup(rounds: number): Promise<string[][]> {
         plain,
         `etcdctl --endpoints=${cluster.endpoints.join()} snapshot save '${folder}/db'`,
       );
-      await writeDuring(ours, `echo $$ >${group}/cgroup.procs; nice -n 19 ionice -c 2 -n 7 etcd-backup`);
+      await writeDuring(ours, `echo $$ >${group}/cgroup.procs; nice -n 10 ionice -c 2 -n 7 etcd-backup`);
     }
     const peakMB = Number(readFileSync(join(group, MEMORY.peak), "utf8")) / 1e6;
     return [

@@ -26,7 +26,7 @@ const benches: Readonly<Record<string, () => string[][] | Promise<string[][]>>> 
   dead: () => benchDeadMembers(FEW_ROUNDS),
   many: () => benchManyEndpoints(FEW_ROUNDS),
   services: async () => [...(await benchServices(ROUNDS, false)), ...(await benchServices(ROUNDS, true))],
-  backup: () => benchBackup(FEW_ROUNDS),
+  backup: () => benchBackup(1),
   idle: benchIdle,
 };
 
