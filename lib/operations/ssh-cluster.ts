@@ -112,8 +112,10 @@ export function checkCas(fleet: Fleet, mayRestartAll: boolean, onLine: StepOptio
   )
     return;
   const message = `${tls.pkiFolder} does not contain the CAs that the members use`;
-  if (mayRestartAll && wanted !== "")
-    return onLine(`warning: ${message}; all clients will need new certificates`);
+  if (mayRestartAll && wanted !== "") {
+    onLine(`warning: ${message}; all clients will need new certificates`);
+    return;
+  }
   throw new UsageError(`${message}; nothing was changed`, {
     remedy: `copy ${tls.pkiFolder} from the computer that last ran \`cdktf-etcd up\`, or from your backup\nif it is lost, run \`cdktf-etcd pki init\`, then this command${mayRestartAll ? "" : " with --allow-downtime"}: all members restart at once, and all clients need new certificates`,
   });

@@ -92,9 +92,12 @@ async function grantMembers(
   return withMembers(options, signal, async (client, { expectation }) => {
     const { memberUsers: names, clusterName = "" } = expectation ?? {};
     if (names === undefined)
-      throw new UsageError("--members requires the target aws or ssh, and certificates from `cdktf-etcd pki`", {
-        remedy: "with your own certificates, create the users as described in docs/applications.md",
-      });
+      throw new UsageError(
+        "--members requires the target aws or ssh, and certificates from `cdktf-etcd pki`",
+        {
+          remedy: "with your own certificates, create the users as described in docs/applications.md",
+        },
+      );
     rejectSharedNames(names.filter((name) => existsSync(pkiLayout(clusterName).client(name).certFile)));
     const granted = await ensureMemberUsers(client, names, signal);
     if (granted === undefined)
