@@ -19,8 +19,7 @@ members:
   - # `ETCD_NAME` of the member, unique in the cluster: letters, digits, `.`, `_` and `-`, at most 63 characters.
     name: etcd-a
 
-    # IPv4 address for clients and other members. Required for the target `ssh`. On AWS, it must be in one of the
-    # subnets.
+    # IPv4 address for clients and other members. Required for the target `ssh`. On AWS, it must be in a subnet.
     # Default: on AWS, the subnet's 11th address (`.10` in a /24), and then the following ones
     address: 10.50.1.21
 
