@@ -1,4 +1,5 @@
 import { ClusterClient, pause } from "../client";
+import { failureTolerance } from "../cluster/cluster";
 import { ExternalError } from "../errors";
 import type { AskOptions, ListedMember } from "../verification";
 import { compare, type Situation, type Step, type StepKind } from "./compare";
@@ -157,6 +158,7 @@ async function carryOut(
       });
     case "restart":
       if (situation.mustRestartTogether !== true) {
+        refuseUnstartedVoter(situation, name);
         await untilOthersHealthy(situation, name, machines, options);
         await announcePeerUrl(step, own, situation, machines, options);
       }
@@ -234,6 +236,18 @@ async function withOthers<T>(
   } finally {
     client.close();
   }
+}
+
+/** A member that was added by hand counts for the quorum at once, but has no client URL to check until it starts. */
+function refuseUnstartedVoter({ listed }: Situation, memberName: string): void {
+  const voters = listed.filter(({ isLearner }) => !isLearner);
+  const unstarted = voters.filter(({ name }) => name === "");
+  const [first] = unstarted;
+  if (first === undefined || unstarted.length < failureTolerance(voters.length)) return;
+  throw new ExternalError(
+    `${memberName} is not restarted, because the cluster would lose its quorum: the member at ${first.peerUrls.join()} has never started`,
+    { remedy: `start that member, or remove it with \`etcdctl member remove ${first.id}\`` },
+  );
 }
 
 /** So that two members are never away at once. */

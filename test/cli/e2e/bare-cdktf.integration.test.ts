@@ -56,7 +56,7 @@ describe("cdktf", { timeout: STEP_MS }, () => {
     expect((await project.run(["verify"])).code).toBe(0);
   });
 
-  test("up: fails if the cluster is unhealthy", async () => {
+  test("up and roll: fail if a voting member has never started", async () => {
     const peerUrl = `http://127.0.0.1:${await freePortRange(1)}`;
     const add = ["member", "add", "stranger", `--peer-urls=${peerUrl}`];
     // etcd accepts new members only after its members have been connected for five seconds.
@@ -64,9 +64,10 @@ describe("cdktf", { timeout: STEP_MS }, () => {
       async () => /Member +([0-9a-f]+) added/.exec((await project.etcdctl(add)).output)?.[1],
       { timeout: 30_000, interval: 500 },
     );
-    await project.define({ etcd: { settings: { snapshotCount: 20_000 } } });
+    const roll = await project.run(["roll", "--all"]);
+    expect(roll.stderr).toContain(`would lose its quorum: the member at ${peerUrl} has never started`);
 
-    const up = await project.run(["up", "--timeout", "3s"]);
+    const up = await project.run(["up", "--timeout", "10s"]);
     expect(up.code, up.output).toBe(1);
     expect(up.stdout).toContain("cluster bare is unhealthy");
     expect(up.stdout).toContain(peerUrl);

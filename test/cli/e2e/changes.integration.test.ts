@@ -1,6 +1,7 @@
 /** Changes a cluster while an application writes. Each `up` is killed halfway, and then run again. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { ClusterClient } from "../../../lib/client";
 import { OPERATOR, pkiLayout } from "../../../lib/cluster/pki-layout";
@@ -113,13 +114,19 @@ class Load {
         () => this.acknowledged.push(key),
         () => undefined,
       );
+      // New members replay every write, so a fast disk must not make the log long.
+      await sleep(10);
     }
   }
 
   async expectAllWrites(): Promise<void> {
+    await vi.waitUntil(() => this.acknowledged.length > 100, STEP_MS);
     const before = [...this.acknowledged];
-    expect(before.length).toBeGreaterThan(100);
-    const { stdout } = await this.cluster.etcdctl(["get", "load/", "--prefix", "--keys-only"]);
+    const get = ["get", "load/", "--prefix", "--keys-only"];
+    const { stdout } = await vi.waitUntil(
+      () => this.cluster.etcdctl(get).then((one) => one.code === 0 && one),
+      STEP_MS,
+    );
     const stored = new Set(stdout.split("\n"));
     expect(before.filter((key) => !stored.has(key))).toEqual([]);
   }

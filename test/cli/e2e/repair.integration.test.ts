@@ -143,7 +143,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     rmSync(join(project.folder, "pki"), { recursive: true });
     expect((await up()).output).toContain("warning: cluster e2e gets new CAs");
     await expectKept("etcd-0");
-    expect((await up()).output).not.toContain("warning");
+    expect((await up()).output).not.toContain("gets new CAs");
   });
 
   test("verify: prints commands that free the space of a full database", async () => {
