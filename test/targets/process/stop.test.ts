@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { isRunning, readRecord, writeRecord } from "../../../lib/targets/local/process/record";
 import { memberFolder } from "../../../lib/targets/local/process/member-folder";
@@ -24,6 +24,18 @@ test("stopMember: stops the process and keeps the data", async () => {
   expect(isRunning(record)).toBe(false);
   expect(existsSync(folder.logFile)).toBe(true);
   expect(readRecord(folder)).toEqual({ kind: "none" });
+});
+
+test.runIf(process.platform === "linux")("isRunning: is true until the last thread has exited", async () => {
+  // The order in which threads exit varies.
+  for (const name of ["a", "b", "c", "d", "e"]) {
+    const record = await members.start(await members.optionsFor(name));
+    process.kill(record.pid, "SIGKILL");
+    // Without yielding, Node cannot reap the process, so its threads stay visible.
+    for (const until = Date.now() + 60_000; isRunning(record) && Date.now() < until;);
+    expect(readdirSync(`/proc/${record.pid}/task`)).toHaveLength(1);
+    expect(isRunning(record)).toBe(false);
+  }
 });
 
 test("stopMember: kills a process that does not exit after SIGTERM", async () => {

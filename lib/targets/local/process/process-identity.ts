@@ -16,7 +16,8 @@ function startTimeFromProc(pid: number): string | undefined {
   // ")".
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const state = fields[0];
-  if (state === "Z" || state === "X") return undefined;
+  // The state is that of the main thread. Ports and files stay open until the other threads (field 20) have exited.
+  if ((state === "Z" || state === "X") && Number(fields[17]) <= 1) return undefined;
   // Field 22 is in ticks since boot, so the boot ID makes it unique.
   const boot = readOrUndefined("/proc/sys/kernel/random/boot_id")?.trim() ?? "";
   return `${boot}/${fields[19]}`;
