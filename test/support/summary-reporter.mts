@@ -4,7 +4,7 @@ import type { Reporter, TestModule } from "vitest/node";
 const MAX_ERROR_LENGTH = 1500;
 
 /**
- * Prints the failures in short and `N passed, N failed, N skipped` at the end of a run. Fails the run if no test ran,
+ * Prints a list of failures and `N passed, N failed, N skipped` at the end of a run. Fails the run if no test ran,
  * or if a test was skipped unexpectedly.
  */
 export default class SummaryReporter implements Reporter {

@@ -215,6 +215,7 @@ class Load {
         // On a busy machine, single calls time out. The test goes on until enough have succeeded.
         console.warn(`a call of the load failed: ${String(error)}`);
       }
+      // Limits the rate, because nine members share this machine.
       await sleep(50);
     }
   }

@@ -64,7 +64,10 @@ describe("cdktf", { timeout: STEP_MS }, () => {
       async () => /Member +([0-9a-f]+) added/.exec((await project.etcdctl(add)).output)?.[1],
       { timeout: 30_000, interval: 500 },
     );
+    const before = project.pids();
     const roll = await project.run(["roll", "--all"]);
+    expect(roll.code, roll.output).toBe(4);
+    expect(project.pids()).toEqual(before);
     expect(roll.stderr).toContain(`would lose its quorum: the member at ${peerUrl} has never started`);
 
     const up = await project.run(["up", "--timeout", "10s"]);

@@ -143,7 +143,8 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     rmSync(join(project.folder, "pki"), { recursive: true });
     expect((await up()).output).toContain("warning: cluster e2e gets new CAs");
     await expectKept("etcd-0");
-    expect((await up()).output).not.toContain("gets new CAs");
+    // The colon excludes the count of warnings in the report, e.g. for a slow disk.
+    expect((await up()).output).not.toContain("warning:");
   });
 
   test("verify: prints commands that free the space of a full database", async () => {
