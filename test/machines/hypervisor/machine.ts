@@ -187,24 +187,28 @@ export class Machine {
     this.instanceId = instanceId;
   }
 
-  /** Runs a program as root. After the time limit, it is killed with its child processes. */
-  async exec(words: readonly string[]): Promise<ProgramResult> {
-    // `timeout` runs in the machine, because killing nsenter would not end the program.
-    const limited = ["timeout", "--signal=KILL", String(HANG_MS / 1000), ...words];
-    const [file, ...args] = await this.execCommand(limited);
-    const env = { PATH, HOME: "/root", LC_ALL: "C" };
-    return runProgram(file, args, { timeoutMs: HANG_MS + GRACE_MS, env });
-  }
-
   /**
-   * Wraps a command, so that it runs in the machine.
+   * Runs a program as root. After the time limit, it is killed with its child processes.
    * @throws Error if the machine is off
    */
-  async execCommand(words: readonly string[]): Promise<[string, ...string[]]> {
+  async exec(words: readonly string[]): Promise<ProgramResult> {
     const leader = await this.leader();
     if (leader === undefined) throw new Error(`${this.name} is off`);
-    const enter = ["--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup"];
-    return ["nsenter", `--target=${leader}`, ...enter, "--", ...words];
+    // The parent must be `timeout`. nsenter suspends itself when its child gets SIGSTOP, which systemd sends during a
+    // shutdown. It would then never reap the child, and the machine would never exit.
+    const enter = [
+      `--target=${leader}`,
+      "--no-fork",
+      "--mount",
+      "--uts",
+      "--ipc",
+      "--net",
+      "--pid",
+      "--cgroup",
+    ];
+    const limited = ["timeout", "--signal=KILL", String(HANG_MS / 1000), ...words];
+    const env = { PATH, HOME: "/root", LC_ALL: "C" };
+    return runProgram("nsenter", [...enter, "--", ...limited], { timeoutMs: HANG_MS + GRACE_MS, env });
   }
 
   /**
