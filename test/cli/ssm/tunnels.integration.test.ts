@@ -8,12 +8,10 @@ import { NetworkNamespace } from "../../aws/support/network-namespace";
 import { CLI, CliProject, STACK, type CliResult, type RunOptions } from "../../support/cli";
 import { defaultEtcd } from "../../support/etcd";
 import { RawCluster } from "../../support/raw-cluster";
+import { ADDRESSES, INSTANCES, outputs, state } from "./deployment";
 
 const TEST_MS = 120_000;
 const WAIT = { timeout: 60_000, interval: 50 };
-
-const INSTANCES = ["i-0aaaaaaaaaaaaaaa0", "i-0aaaaaaaaaaaaaaa1", "i-0aaaaaaaaaaaaaaa2"];
-const ADDRESSES = ["10.40.0.10", "10.40.1.10", "10.40.2.10"];
 
 let cluster: RawCluster;
 let project: CliProject;
@@ -28,7 +26,7 @@ beforeAll(async () => {
     await member.replaceCertificate("client", certificate);
   }
   await project.write("cluster.yaml", "name: demo\ntarget: aws\naws: { region: eu-central-1 }\n");
-  await project.write("terraform.demo-aws.tfstate", state());
+  await project.write("terraform.demo-aws.tfstate", state(cluster));
   const bin = join(project.folder, "bin");
   mkdirSync(bin);
   mkdirSync(join(project.folder, "empty"));
@@ -52,39 +50,6 @@ const logFile = (): string => join(project.folder, "stand-in.log");
 const log = (): string => (existsSync(logFile()) ? readFileSync(logFile(), "utf8") : "");
 
 const secrets = (): NonNullable<RawCluster["secrets"]> => cluster.secrets!;
-
-function outputs(aws: Partial<ClusterOutputs["aws"]> = {}) {
-  const { operator, clientAuthority } = secrets();
-  return {
-    schemaVersion: 2,
-    name: "demo",
-    target: "aws",
-    members: ADDRESSES.map((address, index) => ({
-      name: `etcd-${index}`,
-      endpoint: `https://${address}:2379`,
-      peerUrl: `https://${address}:2380`,
-      address,
-      aws: {
-        instanceId: INSTANCES[index],
-        networkInterfaceId: "eni-0",
-        dataVolumeId: "vol-0",
-        availabilityZone: "eu-central-1a",
-        installedAt: new Date().toISOString(),
-      },
-    })),
-    learners: [],
-    tls: { caFile: clientAuthority.caFile, certFile: operator.certFile, keyFile: operator.keyFile },
-    aws: {
-      ...{ region: "eu-central-1", vpcId: "vpc-0", securityGroupId: "sg-0", bucket: "demo" },
-      ...{ subnetIds: [], routeTableIds: [], ...aws },
-    },
-  };
-}
-
-function state(aws: Partial<ClusterOutputs["aws"]> = {}): string {
-  const output = { value: outputs(aws), type: "dynamic" };
-  return JSON.stringify({ version: 4, outputs: { etcd_cluster: output }, resources: [] });
-}
 
 /** Behavior of new sessions, by instance. */
 const behavior = new Map<string, { does: string; port: string }>();
@@ -351,7 +316,7 @@ describe("without --via", { timeout: TEST_MS }, () => {
   /** The command that Terraform runs. */
   const verify = (aws: Partial<ClusterOutputs["aws"]>, timeout = "2s"): Promise<CliResult> =>
     run([process.execPath, ...CLI, "verify", "--post-deploy", ...CHECKS], {
-      CDKTF_ETCD_OUTPUTS: JSON.stringify(outputs(aws)),
+      CDKTF_ETCD_OUTPUTS: JSON.stringify(outputs(cluster, aws)),
       CDKTF_ETCD_TIMEOUT: timeout,
     });
   const console = (index: number): string =>
@@ -361,9 +326,9 @@ describe("without --via", { timeout: TEST_MS }, () => {
     ["status", [], "etcd-2"],
     ["etcdctl", ["put", "a", "b"], "OK\n"],
   ])("%s: uses tunnels if no member is reachable directly", async (command, words, expected) => {
-    await project.write("terraform.demo-aws.tfstate", state({ sessionManager: true }));
+    await project.write("terraform.demo-aws.tfstate", state(cluster, { sessionManager: true }));
     onTestFinished(async () => {
-      await project.write("terraform.demo-aws.tfstate", state());
+      await project.write("terraform.demo-aws.tfstate", state(cluster));
     });
     const { code, stdout, stderr, output } = await run([process.execPath, ...CLI, command, ...words], {
       PATH: `${environment()["PATH"]}:${dirname(project.etcd.etcdctl)}`,
@@ -378,7 +343,7 @@ describe("without --via", { timeout: TEST_MS }, () => {
     const replacement = "i-0bbbbbbbbbbbbbbb0";
     behavior.set(replacement, { does: "connected", port: socketOf(1) });
     instance(1, "TargetNotConnected");
-    const before = JSON.stringify(outputs({ sessionManager: true }));
+    const before = JSON.stringify(outputs(cluster, { sessionManager: true }));
     const after = before.replace(INSTANCES[1]!, replacement);
     const program = [process.execPath, CLI[0], join(__dirname, "observe-members.ts")];
     const { code, stdout, output } = await run([...program, before, after]);
