@@ -49,6 +49,14 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
         etcd03: [faults.anotherEtcd, faults.clockAhead],
       },
     ],
+    [
+      "too little memory, a small and slow disk, no systemd and a closed data folder",
+      {
+        etcd01: [faults.littleMemory, faults.smallDisk, faults.slowDisk],
+        etcd02: [faults.noSystemd],
+        etcd03: [faults.closedDataFolder],
+      },
+    ],
   ])("up: reports %s at once, and changes nothing", async (_title, byMachine) => {
     const all = Object.entries(byMachine).flatMap(([machine, own]) =>
       own.map((fault) => ({ machine, fault })),

@@ -96,9 +96,9 @@ export class Host {
   }
 
   /** Copies a file of the machine to a new local one that only its owner can read. */
-  async download(path: string, file: string): Promise<void> {
+  async download(path: string, file: string, offsetBytes = 0): Promise<void> {
     const { signal } = this;
-    const child = this.start([["send", path]]);
+    const child = this.start([["send", path, offsetBytes]]);
     child.stdin.end();
     const copied = pipeline(child.stdout, sentData, createWriteStream(file, { mode: 0o600 }), { signal });
     const [stderr] = await Promise.all([text(child.stderr), copied, once(child, "close", { signal })]);

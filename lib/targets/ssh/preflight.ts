@@ -148,6 +148,12 @@ function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterabl
         message: `${file} not found`,
         remedy: "copy it there, or remove tls to let cdktf-etcd create certificates",
       };
+  const { closed = "" } = facts;
+  if (closed !== "" && !closed.split(" ").includes("etcd"))
+    yield {
+      message: `the user etcd cannot enter ${MACHINE.mountPoint}`,
+      remedy: `run \`sudo chmod o+x ${MACHINE.mountPoint}\``,
+    };
   if (facts["userNamespaces"] === "0")
     yield {
       message: "user namespaces are turned off",

@@ -40,6 +40,36 @@ export const clockAhead = replacedProgram("clock", "date", 'exec /usr/bin/date -
 
 export const selinuxEnforcing = replacedProgram("SELinux", "getenforce", "echo Enforcing");
 
+export const slowDisk = replacedProgram(
+  "slow disk",
+  "dd",
+  '/usr/bin/dd "$@" 2>&1 | sed "s/copied, [^ ]* s/copied, 1 s/"',
+);
+
+export const littleMemory = shellFault(
+  "only 256 MiB of memory",
+  "echo 'MemTotal: 262144 kB' >/run/meminfo; mount --bind /run/meminfo /proc/meminfo",
+  "umount --lazy /proc/meminfo",
+);
+
+/** sd_booted(3) checks for this folder. */
+export const noSystemd = shellFault(
+  "systemd is not running",
+  "mv /run/systemd/system /run/systemd/moved",
+  "mv -T /run/systemd/moved /run/systemd/system",
+);
+
+const dataDisk = (message: string, option: string): Fault =>
+  shellFault(
+    message,
+    `mkdir /var/lib/etcd; mount -t tmpfs -o ${option} tmpfs /var/lib/etcd`,
+    "umount /var/lib/etcd; rmdir /var/lib/etcd",
+  );
+
+export const smallDisk = dataDisk("only 100 MiB of disk space", "size=100m");
+
+export const closedDataFolder = dataDisk("cannot enter /var/lib/etcd", "mode=0700");
+
 export const readOnlyDisk = mountOption("read-only", "/var/lib", "ro");
 
 export const noexec = (folder: string): Fault => mountOption("noexec", folder, "noexec");
