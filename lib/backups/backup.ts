@@ -13,9 +13,9 @@ export interface BackupFacts {
   /** ISO 8601 in UTC, in whole seconds: `2026-12-25T14:05:00Z`. */
   readonly time: string;
   readonly member: string;
-  /** `revision` of `etcdutl snapshot status`. */
+  /** The backup has all writes up to this revision. Above `MAX_INSPECTED_KEYS`, it may have a few later ones. */
   readonly revision: number;
-  /** `totalKey` of `etcdutl snapshot status`. */
+  /** Before etcd 3.6, this may include old revisions and internal entries. */
   readonly keys: number;
   readonly release: string;
 }
@@ -52,8 +52,12 @@ export interface BackupStore {
   readonly location: string;
   /** In any order. */
   list(): Promise<readonly Backup[]>;
-  /** Writes the compressed backup to a new file with mode 0600. */
-  download(backup: Backup, file: string): Promise<void>;
+  /**
+   * Writes the compressed backup to a new file with mode 0600.
+   *
+   * @param offsetBytes how much of its start to skip. @default 0
+   */
+  download(backup: Backup, file: string, offsetBytes?: number): Promise<void>;
   /** Stores a compressed and checked snapshot. It is listed only when it is complete. */
   add(file: string, facts: BackupFacts): Promise<Backup>;
   /** What `verify` warns about, e.g. that the backups are on the members' own disks. */
@@ -66,6 +70,8 @@ export interface Restore {
   readonly backup: Backup;
   /** The new `--initial-cluster-token`, which also identifies the restore. It is safe in file names. */
   readonly token: string;
+  /** Revision of the restored cluster. */
+  readonly revision: number;
   /** For `etcdutl snapshot restore --mark-compacted --bump-revision`. */
   readonly bumpRevision: number;
   /**
@@ -82,11 +88,13 @@ export interface Restore {
 }
 
 /**
- * Restores the members of the definition. The order of the calls is `prepare`, `write` (stopping), `stop`, `databases`,
+ * Restores the members of a cluster. The order of the calls is `prepare`, `write` (stopping), `stop`, `databases`,
  * `write` (switching), `start`, `write` (done). After an interruption, the next run repeats `start` if the phase is
  * `switching`. In any other phase, or for a different backup, it begins again with a new token.
  */
 export interface RestoreMachines {
+  /** The members that it restores. @default - those of the definition */
+  readonly members?: readonly { readonly name: string }[];
   /** Keeps other runs out, without a quorum. */
   withLock<T>(use: () => Promise<T>): Promise<T>;
   /** The latest restore. `up` must pass it to `refuseDuringRestore`. */

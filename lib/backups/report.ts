@@ -1,9 +1,11 @@
+import { readFile } from "node:fs/promises";
 import type { BackupReport } from "../verification/options";
+import { GZIP_SIZE_BYTES, isEndOfSnapshot } from "../verification/probes/snapshot-files";
 import { backupName, type BackupStore } from "./backup";
 import { oldestFirst } from "./select";
 import { checksumState, temporaryFile, withTemporaryFolder } from "./snapshot-file";
 
-/** `verify` may run every minute. Larger backups are left to `backup drill`. */
+/** `verify` may run every minute, so it reads only the end of larger backups. */
 const MAX_DOWNLOAD_BYTES = 32 * 2 ** 20;
 
 /** What `verify` needs to know about a store. */
@@ -15,13 +17,12 @@ export async function reportBackups(
   const backup = (await oldestFirst(store)).findLast(({ kind }) => kind === "regular");
   const report = { location: store.location, isHourly, warnings: (await store.warnings?.()) ?? [] };
   if (backup === undefined) return report;
-  const state =
-    backup.sizeBytes > MAX_DOWNLOAD_BYTES
-      ? "unchecked"
-      : await withTemporaryFolder(async (folder) => {
-          const file = temporaryFile({ folder });
-          await store.download(backup, file);
-          return checksumState(file, signal);
-        });
+  const state = await withTemporaryFolder(async (folder) => {
+    const file = temporaryFile({ folder });
+    const isLarge = backup.sizeBytes > MAX_DOWNLOAD_BYTES;
+    await store.download(backup, file, isLarge ? backup.sizeBytes - GZIP_SIZE_BYTES : 0);
+    if (!isLarge) return checksumState(file, signal);
+    return isEndOfSnapshot(await readFile(file)) ? "unchecked" : "broken";
+  });
   return { ...report, latest: { name: backupName(backup), time: new Date(backup.time), state } };
 }

@@ -70,8 +70,6 @@ export function restoredRevision(highestKnown: number, now = Date.now()): number
   return byClock > highestKnown ? byClock : highestKnown + REVISION_GAP;
 }
 
-const revisionAfter = ({ backup, bumpRevision }: Restore): number => backup.revision + bumpRevision;
-
 const hasMixedData = (record: Restore | undefined): boolean =>
   record?.phase === "switching" || (record?.phase === "stopping" && record.replacesUnfinished === true);
 
@@ -170,11 +168,16 @@ async function review({ snapshot, facts }: Source, context: RestoreContext): Pro
     onLine(`cannot read the present state: ${error.message}`);
     return undefined;
   });
-  onLine(
-    `this stops cluster ${cluster.name} (target ${cluster.target}), and replaces the data of ${joinAnd(cluster.members.map(({ name }) => name))}`,
+  const [defined, restored] = [cluster.members, context.machines.members ?? cluster.members].map((members) =>
+    joinAnd(members.map(({ name }) => name).toSorted()),
   );
-  onLine(`will be lost: ${await describeLoss(facts, present, context)}`);
-  if (present?.hasQuorum === false && present.revision > facts.revision)
+  onLine(
+    `this stops cluster ${cluster.name} (target ${cluster.target}), and replaces the data of ${restored}`,
+  );
+  if (defined !== restored)
+    onLine(`to change the members to ${defined}, run \`${context.command("up")}\` afterwards`);
+  onLine(`will be lost: ${await describeLoss({ ...facts, revision: snapshot.revision }, present, context)}`);
+  if (present?.hasQuorum === false && present.revision > snapshot.revision)
     onLine(
       `${present.name} has newer data; to keep it, first run \`${context.command("backup take")} --without-quorum\``,
     );
@@ -190,7 +193,7 @@ async function describeLoss(
   if (kind === "imported") return "all data that is not in this file";
   const since = `since ${formatTime(time)}`;
   const last = await machines.read();
-  const isAcrossRestore = last !== undefined && revision < revisionAfter(last);
+  const isAcrossRestore = last !== undefined && revision < last.revision;
   if (present === undefined || present.revision < revision || isAcrossRestore) return `all changes ${since}`;
   const count = present.revision - revision;
   if (!present.hasQuorum && count === 0) return `only writes that did not reach ${present.name}`;
@@ -205,14 +208,13 @@ async function prepare(
   context: RestoreContext,
 ): Promise<Restore> {
   const { cluster, store, machines } = context;
-  const known = [...(await store.list()), facts].map(({ revision }) => revision);
-  const revision = restoredRevision(
-    Math.max(presentRevision, last === undefined ? 0 : revisionAfter(last), ...known),
-  );
+  const known = [...(await store.list()), snapshot].map(({ revision }) => revision);
+  const revision = restoredRevision(Math.max(presentRevision, last?.revision ?? 0, ...known));
   if (!Number.isSafeInteger(revision)) throw new ExternalError("revisions above 2^53 are not supported");
   const record: Restore = {
     backup: "id" in facts ? facts : await storeSnapshot(snapshot, facts, context),
     token: `${cluster.name}-${randomBytes(6).toString("hex")}`,
+    revision,
     bumpRevision: revision - snapshot.revision,
     phase: "stopping",
     replacesUnfinished: hasMixedData(last),
@@ -266,7 +268,7 @@ async function stop(record: Restore, context: RestoreContext): Promise<Restore> 
     }
   }
   // The next run finds this revision in the list of backups.
-  if (savedRevision() >= revisionAfter(record))
+  if (savedRevision() >= record.revision)
     throw new ExternalError(`the members are at revision ${savedRevision()}, which is higher than expected`);
   const stopped: Restore = { ...record, undo, phase: "switching" };
   signal.throwIfAborted();
@@ -280,13 +282,13 @@ async function finish(record: Restore, context: RestoreContext): Promise<void> {
     "the restore is not finished; run the same command again to continue it, or add --start-over if the members have changed";
   await withAdvice(advice, context, async () => {
     await machines.start(record);
-    await untilServing(revisionAfter(record), context);
+    await untilServing(record.revision, context);
     await machines.write({ ...record, phase: "done" });
   });
   const { kind, time } = record.backup;
   // The time of a file may be that of its download.
   const source = kind === "imported" ? "from the file" : `to ${formatTime(time)}`;
-  onLine(`restored cluster ${cluster.name} ${source}; its revision is now ${revisionAfter(record)}`);
+  onLine(`restored cluster ${cluster.name} ${source}; its revision is now ${record.revision}`);
   if (record.undo !== undefined) onLine(`to undo this, run: ${command("restore")} --from ${record.undo}`);
   if (record.firstUndo !== undefined)
     onLine(`to undo the unfinished restore as well, run: ${command("restore")} --from ${record.firstUndo}`);

@@ -2,6 +2,7 @@ import { rmSync } from "node:fs";
 import { NEEDS_ROOT } from "../changes/membership";
 import { saveSnapshotOf } from "../changes/snapshot";
 import { isAboutUser, readPosition, settle, type ClusterClient, type MemberClient } from "../client";
+import { MAX_INSPECTED_KEYS } from "../cluster/bucket";
 import { ExternalError } from "../errors";
 import { getStatus, listMembers } from "../verification/probes/member-status";
 import { backupName, type Backup, type BackupFacts, type BackupKind, type BackupStore } from "./backup";
@@ -108,6 +109,6 @@ export async function fetchSnapshot(backup: Backup, context: BackupContext): Pro
   await context.store.download(backup, file);
   const snapshot = await unpack(file, backupName(backup), context);
   rmSync(file);
-  if (snapshot.revision === backup.revision) return snapshot;
+  if (snapshot.revision === backup.revision || backup.keys > MAX_INSPECTED_KEYS) return snapshot;
   throw new DamagedSnapshotError(snapshot.label, `it contains revision ${snapshot.revision}`);
 }

@@ -86,6 +86,12 @@ export function joinedKey(
 /** How many hourly backups are kept, and for how many days one per day. */
 export const KEPT_BACKUPS = { hourly: 24, days: 30 } as const;
 
+/**
+ * `etcdutl snapshot status` needs up to 400 bytes of memory per key. With more keys than this, an hourly backup is only
+ * checked by its checksum, and is named after the revision at which it began.
+ */
+export const MAX_INSPECTED_KEYS = 200_000;
+
 export const BACKUP_KEYS = {
   all: "backups/",
   /** One object, whose versions are the backups. Only replaced versions expire, so the latest backup never does. */

@@ -1,4 +1,4 @@
-import { BACKUP_KEYS, KEPT_BACKUPS } from "../cluster/bucket";
+import { BACKUP_KEYS, KEPT_BACKUPS, MAX_INSPECTED_KEYS } from "../cluster/bucket";
 import { DEFAULT_BACKUP, type EtcdConfig, type SshCluster } from "../cluster/cluster";
 import { MACHINE, type MachineFile } from "./machine-layout";
 import { escapeUnitValue, quoteValue, refuseUnwritable } from "./quoting";
@@ -21,7 +21,7 @@ export function renderBackupFiles(store: NonNullable<EtcdConfig["backup"]> | "bu
     folder: isFolder && { path: quoteValue(store.folder), maxDiskPercent: store.maxDiskPercent },
     keys: BACKUP_KEYS,
     kept: KEPT_BACKUPS,
-    memoryMiB: BACKUP_MEMORY_MIB,
+    maxInspectedKeys: MAX_INSPECTED_KEYS,
   });
   const context = {
     folder: isFolder && escapeUnitValue(quoteValue(store.folder)),

@@ -1,17 +1,24 @@
-import { randomBytes } from "node:crypto";
-import { existsSync, mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClusterClient } from "../../lib/client";
 import { BACKUP_MEMORY_MIB } from "../../lib/rendering/backup-files";
+import { fill } from "../backups/fill";
 import { backupMachine } from "../rendering/support/backup-machine";
 import { isRoot, sh } from "../rendering/support/private-machine";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 
-const KEYS = 100_000;
-const VALUE_BYTES = 20_000;
-const WRITERS = 50;
+const KEYS = 1_000_000;
+const VALUE_BYTES = 1_900;
 
 /** Files of a control group, in version 1 or 2. */
 const MEMORY = existsSync("/sys/fs/cgroup/memory")
@@ -34,11 +41,12 @@ export async function benchBackup(rounds: number): Promise<string[][]> {
   const put = (key: string, value: string) =>
     client.all[0]!.call((etcd) => etcd.put(key).value(value).exec());
 
-  const writeDuring = async (latencies: number[], commands: string): Promise<void> => {
+  const writeDuring = async (currentPhase: () => number[], commands: string): Promise<void> => {
     await sh(`rm -f '${folder}'/*; sync`);
     let log = "";
     const child = await machine.start(commands, {}, (text) => (log += text));
     while (child.exitCode === null && child.signalCode === null) {
+      const latencies = currentPhase();
       const began = performance.now();
       await put("bench", "x");
       latencies.push(performance.now() - began);
@@ -48,26 +56,33 @@ export async function benchBackup(rounds: number): Promise<string[][]> {
 
   try {
     writeFileSync(join(group, MEMORY.limit), `${BACKUP_MEMORY_MIB}M`);
-    let written = 0;
-    const fill = async (): Promise<void> => {
-      while (written < KEYS) await put(`/bench/${written++}`, randomBytes(VALUE_BYTES / 2).toString("hex"));
-    };
-    await Promise.all(Array.from({ length: WRITERS }, fill));
-    const [plain, ours]: [number[], number[]] = [[], []];
+    await fill(client.all[0]!, KEYS, VALUE_BYTES);
+    const [plain, saving, storing]: [number[], number[], number[]] = [[], [], []];
+    // Checking and compressing take much longer than saving, and would hide its latency.
+    const cache = machine.path("/var/cache");
+    const phase = (): number[] =>
+      readdirSync(cache).some((work) => existsSync(join(cache, work, "db.part"))) ? saving : storing;
     for (let round = 0; round < rounds; round += 1) {
       await writeDuring(
-        plain,
+        () => plain,
         `etcdctl --endpoints=${cluster.endpoints.join()} snapshot save '${folder}/db'`,
       );
-      await writeDuring(ours, `echo $$ >${group}/cgroup.procs; nice -n 10 ionice -c 2 -n 7 etcd-backup`);
+      await writeDuring(phase, `echo $$ >${group}/cgroup.procs; nice -n 10 ionice -c 2 -n 7 etcd-backup`);
     }
     const peakMB = Number(readFileSync(join(group, MEMORY.peak), "utf8")) / 1e6;
     return [
       ...[50, 99, 100].flatMap((rank) => {
-        const [before, after] = [percentile(plain, rank), percentile(ours, rank)];
+        const before = percentile(plain, rank);
         return [
           [`write latency, p${rank}: etcdctl snapshot save`, `${before.toFixed(1)} ms`, ""],
-          ["– etcd-backup", `${after.toFixed(1)} ms`, `${(after / before).toFixed(2)} × snapshot save`],
+          ...Object.entries({ saving, "other steps": storing }).map(([name, latencies]) => {
+            const after = percentile(latencies, rank);
+            return [
+              `– etcd-backup, ${name}`,
+              `${after.toFixed(1)} ms`,
+              `${(after / before).toFixed(2)} × snapshot save`,
+            ];
+          }),
         ];
       }),
       ["etcd-backup: peak memory, with page cache", `${peakMB.toFixed(0)} MB`, ""],

@@ -5,6 +5,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi 
 import { parseBackupName } from "../../lib/backups/backup";
 import { MACHINE } from "../../lib/rendering/machine-layout";
 import type { CliResult } from "../support/cli";
+import { LARGE_SNAPSHOT_BYTES } from "../backups/fill";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS } from "./hypervisor/machine";
 import { labProblem } from "./image/requirements";
@@ -148,10 +149,19 @@ describe.skipIf(labProblem() !== undefined)("backups on AWS", { timeout: STEP_MS
     );
     expect((await lab.change("restore")).output).toMatch(/error: .*damaged/);
     expect(JSON.stringify((await lab.verify()).failures)).toContain("damaged");
+    await shell(
+      "etcd-0",
+      `F=${file}; head -c ${LARGE_SNAPSHOT_BYTES} /dev/urandom | gzip -1 >$F; etcd-bucket put $F backups/hourly.db.gz`,
+    );
+    expect(JSON.stringify((await lab.verify()).report)).toContain("checked only for truncation");
 
     await hourlyBackup();
     await shell("etcd-1", "cd /var/lib/etcd; fallocate -l $(($(stat -fc '%a * %S' .) - 200000000)) filler");
-    expect((await lab.change("restore")).output).toMatch(/etcd-1: .* of free space[^]*no member was stopped/);
+    await lab.define({ members: 5 });
+    const { output } = await lab.change("restore");
+    await lab.define({ members: 3 });
+    expect(output).toMatch(/data of etcd-0, etcd-1 and etcd-2\nto change the members to .*etcd-4, run/);
+    expect(output).toMatch(/etcd-1: .* of free space[^]*no member was stopped/);
     expect(await shell("etcd-0", "ls /var/lib/etcd")).not.toContain("prepared");
     await shell("etcd-1", "rm /var/lib/etcd/filler");
     expect((await load.check()).problems).toEqual([]);

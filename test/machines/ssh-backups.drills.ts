@@ -1,6 +1,7 @@
 /** Backups and restores over SSH, with authentication. The tests share one cluster and run in this order. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parseBackupName } from "../../lib/backups/backup";
+import { LARGE_SNAPSHOT_BYTES } from "../backups/fill";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { labProblem } from "./image/requirements";
 import { WriteLoad } from "./load/write-load";
@@ -93,6 +94,20 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
       expect(await refuses(lab, RESTORE)).toContain("damaged");
       expect(await refuses(lab, ["verify"])).toContain("damaged");
     });
+  });
+
+  test("verify: reads the end of a large backup", async () => {
+    const file = await lab.on(
+      "etcd01",
+      `sleep 1; date -u +${FOLDER}/%Y%m%dT%H%M%SZ_r9_k9_v3.6.17_etcd01.db.gz`,
+    );
+    const verify = async () =>
+      (await lab.run("verify", "--checks", "snapshot-age", "--output", "json")).output;
+    await lab.on("etcd01", `head -c ${LARGE_SNAPSHOT_BYTES} /dev/urandom | gzip -1 >${file}`);
+    expect(await verify()).toContain("checked only for truncation");
+    await lab.on("etcd01", `truncate --size=-100 ${file}; truncate --size=+4 ${file}`);
+    expect(await verify()).toContain("damaged");
+    await lab.on("etcd01", `rm ${file}`);
   });
 
   test("etcd-backup: stores nothing on a member that is cut off", async () => {

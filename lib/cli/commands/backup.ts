@@ -33,7 +33,7 @@ export function declare(program: Command, run: Run): void {
 
   subcommand("list", "List the backups, oldest first (default)", "--output json")
     .option("-o, --output <format>", "table or json", "table")
-    // As the default, this command also receives misspelled commands.
+    // Misspelled commands end up here, because this is the default command.
     .allowExcessArguments()
     .action((options: { output: string }, { args: [word] }: Command) =>
       word === undefined ? perform(options, printList) : backup.error(`error: unknown command '${word}'`),

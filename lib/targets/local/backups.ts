@@ -37,8 +37,8 @@ export class LocalBackupStore implements BackupStore {
     );
   }
 
-  download({ id }: Backup, file: string): Promise<void> {
-    return copy(id, file);
+  download({ id }: Backup, file: string, offsetBytes = 0): Promise<void> {
+    return copy(id, file, offsetBytes);
   }
 
   async add(file: string, facts: BackupFacts): Promise<Backup> {
@@ -58,8 +58,8 @@ export class LocalBackupStore implements BackupStore {
   }
 }
 
-const copy = (from: string, to: string): Promise<void> =>
-  pipeline(createReadStream(from), createWriteStream(to, { mode: 0o600 }));
+const copy = (from: string, to: string, start = 0): Promise<void> =>
+  pipeline(createReadStream(from, { start }), createWriteStream(to, { mode: 0o600 }));
 
 export const preparedDirOf = (stateDir: string): string => join(stateDir, "restoring");
 

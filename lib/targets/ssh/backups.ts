@@ -54,12 +54,12 @@ export class SshBackupStore implements BackupStore {
     return [...new Map(all.sort((a, b) => a.sizeBytes - b.sizeBytes).map((one) => [one.id, one])).values()];
   }
 
-  async download({ id, sizeBytes }: Backup, file: string): Promise<void> {
+  async download({ id, sizeBytes }: Backup, file: string, offsetBytes = 0): Promise<void> {
     const found = (await this.read()).find(({ backups }) =>
       backups.some((one) => one.id === id && one.sizeBytes >= sizeBytes),
     );
     if (found === undefined) throw new ExternalError(`${id} not found in ${this.location}`);
-    await found.host.download(`${this.folder}/${id}`, file);
+    await found.host.download(`${this.folder}/${id}`, file, offsetBytes);
   }
 
   /** Each machine with a folder of its own gets a copy. */

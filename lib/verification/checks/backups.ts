@@ -52,6 +52,8 @@ export function checkLatestBackup({ latest, location, isHourly }: BackupReport, 
   const reason = `the latest backup is ${humanizeDuration(Math.max(0, ageMs))} old (${name})`;
   if (isHourly && ageMs > WARN_AFTER_MS) return (ageMs > FAIL_AFTER_MS ? failed : warned)(reason, STOPPED);
   return passed(
-    state === "whole" ? reason : `${reason}; too large to check here, use \`cdktf-etcd backup drill\``,
+    state === "whole"
+      ? reason
+      : `${reason}; checked only for truncation because of its size; for a full check, run \`cdktf-etcd backup drill\``,
   );
 }

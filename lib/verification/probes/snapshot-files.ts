@@ -85,6 +85,15 @@ const MAGIC_AT = 16;
 export const isDatabase = (start: Buffer): boolean =>
   start.length >= MAGIC_AT + 4 && start.readUInt32LE(MAGIC_AT) === MAGIC;
 
+/** A gzip file ends with the size of its content: `ISIZE` in https://www.rfc-editor.org/rfc/rfc1952#section-2.3.1 */
+export const GZIP_SIZE_BYTES = 4;
+/** bbolt uses the system's page size, which is a multiple of this. */
+const PAGE_BYTES = 4096;
+
+/** Whether a compressed snapshot can end with these bytes. About one in 4096 truncated files passes by chance. */
+export const isEndOfSnapshot = (end: Buffer): boolean =>
+  end.length === GZIP_SIZE_BYTES && end.readUInt32LE() % PAGE_BYTES === CHECKSUM_BYTES;
+
 /** Verifies the checksum of a snapshot, if there is enough time. */
 export async function inspectSnapshot(
   { path, sizeBytes }: Pick<SnapshotFile, "path" | "sizeBytes">,

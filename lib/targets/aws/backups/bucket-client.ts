@@ -103,9 +103,10 @@ export class BucketClient {
   }
 
   /** Only the owner can read the file. */
-  download(object: ObjectVersion, file: string, { decompress = false } = {}): Promise<void> {
+  download(object: ObjectVersion, file: string, { decompress = false, offsetBytes = 0 } = {}): Promise<void> {
     return this.attempt("download", object.key, async () => {
-      const { Body } = await this.s3.getObject(this.input(object), this.options);
+      const Range = offsetBytes === 0 ? undefined : `bytes=${offsetBytes}-`;
+      const { Body } = await this.s3.getObject({ ...this.input(object), Range }, this.options);
       const output = createWriteStream(file, { mode: 0o600 });
       await pipeline([Body as Readable, ...(decompress ? [createGunzip()] : []), output]);
     });

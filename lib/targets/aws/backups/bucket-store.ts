@@ -41,18 +41,11 @@ export class BucketStore implements BackupStore {
         }),
     );
     // The first upload with a name wins, so that a member cannot hide a backup by overwriting it.
-    return [
-      ...new Map(
-        found
-          .flat()
-
-          .map((backup) => [backupName(backup), backup]),
-      ).values(),
-    ];
+    return [...new Map(found.flat().map((backup) => [backupName(backup), backup])).values()];
   }
 
-  download(backup: Backup, file: string): Promise<void> {
-    return this.bucket.download(objectOf(backup), file);
+  download(backup: Backup, file: string, offsetBytes = 0): Promise<void> {
+    return this.bucket.download(objectOf(backup), file, { offsetBytes });
   }
 
   async add(file: string, facts: BackupFacts): Promise<Backup> {

@@ -63,6 +63,10 @@ export class AwsRestoreMachines implements RestoreMachines {
     this.lock = new BucketLock(bucket.address, options);
   }
 
+  get members(): ClusterOutputs["members"] {
+    return this.outputs.members;
+  }
+
   withLock<T>(use: () => Promise<T>): Promise<T> {
     return this.lock.with(use);
   }

@@ -1,0 +1,27 @@
+import { randomBytes } from "node:crypto";
+import type { MemberClient } from "../../lib/client";
+
+/** Size of a snapshot with its checksum, of which `verify` reads only the end. */
+export const LARGE_SNAPSHOT_BYTES = 33 * 2 ** 20 + 32;
+
+/** Below etcd's limit of 128 operations in a transaction. */
+const BATCH = 100;
+const WRITERS = 10;
+
+/** Writes keys with random values, which compress to about half their size. */
+export async function fill(member: MemberClient, keys: number, valueBytes: number): Promise<void> {
+  let written = 0;
+  const put = () => ({
+    request_put: {
+      key: Buffer.from(`/filler/${written++}`),
+      value: Buffer.from(randomBytes(valueBytes / 2).toString("hex")),
+    },
+  });
+  const write = async (): Promise<void> => {
+    while (written < keys) {
+      const success = Array.from({ length: Math.min(BATCH, keys - written) }, put);
+      await member.call(({ kv }, call) => kv.txn({ success }, call));
+    }
+  };
+  await Promise.all(Array.from({ length: WRITERS }, write));
+}
