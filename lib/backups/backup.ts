@@ -13,7 +13,7 @@ export interface BackupFacts {
   /** ISO 8601 in UTC, in whole seconds: `2026-12-25T14:05:00Z`. */
   readonly time: string;
   readonly member: string;
-  /** The backup has all writes up to this revision. Above `MAX_INSPECTED_KEYS`, it may have a few later ones. */
+  /** The backup has all writes up to this revision. It may have a few later ones: see `MAX_INSPECTED_KEYS`. */
   readonly revision: number;
   /** Before etcd 3.6, this may include old revisions and internal entries. */
   readonly keys: number;

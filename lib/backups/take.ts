@@ -109,6 +109,7 @@ export async function fetchSnapshot(backup: Backup, context: BackupContext): Pro
   await context.store.download(backup, file);
   const snapshot = await unpack(file, backupName(backup), context);
   rmSync(file);
-  if (snapshot.revision === backup.revision || backup.keys > MAX_INSPECTED_KEYS) return snapshot;
+  // The name may have the revision of a read before the snapshot, whose last change a compaction can remove.
+  if (snapshot.revision >= backup.revision || backup.keys > MAX_INSPECTED_KEYS) return snapshot;
   throw new DamagedSnapshotError(snapshot.label, `it contains revision ${snapshot.revision}`);
 }

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect } from "vitest";
 import { OPERATOR, pkiLayout } from "../../lib/cluster/pki-layout";
 import { CliProject, STACK, type ProjectOptions, type RunOptions } from "../support/cli";
+import { patientEtcdctl } from "../support/patient-etcdctl";
 
 export const TEST_MS = 900_000;
 export const WAIT = { timeout: 120_000, interval: 100 };
@@ -25,6 +26,7 @@ export class BackupProject {
   async run(line: string, expectedCode = 0, env: RunOptions["env"] = {}): Promise<string> {
     const { code, output } = await this.cli.run(line.split(" "), {
       env: { TMPDIR: this.temporaryFolder, ...env },
+      timeoutMs: TEST_MS,
     });
     expect(code, output).toBe(expectedCode);
     expect(output).not.toMatch(STACK);
@@ -42,14 +44,12 @@ export class BackupProject {
     return { output, undo, revision: Number(/revision is now (\d+)/.exec(output)?.[1]) };
   }
 
-  async etcdctl(line: string): Promise<string> {
-    const { code, stdout, output } = await this.cli.etcdctl([
-      ...line.split(" "),
-      "--dial-timeout=60s",
-      "--command-timeout=60s",
-    ]);
-    expect(code, output).toBe(0);
-    return stdout;
+  etcdctl(line: string): Promise<string> {
+    return patientEtcdctl(line.split(" "), async (args) => {
+      const { code, stdout, output } = await this.cli.etcdctl(args);
+      expect(code, output).toBe(0);
+      return stdout;
+    });
   }
 
   async keys(options = ""): Promise<string[]> {

@@ -75,7 +75,11 @@ test(
     const project = await BackupProject.create({ members: 3 });
     const { cli } = project;
     await project.run("up");
-    for (const line of ["user add root:secret", "user add operator --no-password", "auth enable"])
+    for (const line of [
+      "user add root:secret",
+      "user add operator --no-password",
+      "auth enable --user root:secret",
+    ])
       await project.etcdctl(line);
     expect(await project.run(`backup take ${PATIENT}`, 4)).toContain("role root");
     await project.take(`--user root:secret ${PATIENT}`);

@@ -4,8 +4,9 @@ import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { ClusterClient } from "../../lib/client";
 import { etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
+import { patientEtcdctl } from "../support/patient-etcdctl";
 import { RawCluster } from "../support/raw-cluster";
-import { BackupProject, PATIENT, TEST_MS } from "./backup-project";
+import { BackupProject, PATIENT, TEST_MS, WAIT } from "./backup-project";
 
 test(
   "restore: accepts snapshots of etcd 3.4 to 3.7 and copied databases, or names the reason",
@@ -17,6 +18,7 @@ test(
     const v34 = await olderEtcd();
     for (const binaries of [v34, v35, v36, v37]) {
       const cluster = await RawCluster.start({ binaries, size: 1 });
+      const etcdctl = (...args: string[]) => patientEtcdctl(args, (all) => cluster.etcdctl(all));
       try {
         for (const line of [
           `put /app/${binaries.release} 1`,
@@ -24,8 +26,13 @@ test(
           "del /app/deleted",
           "compact 4 --physical",
         ])
-          await cluster.etcdctl(line.split(" "));
-        await cluster.etcdctl(["snapshot", "save", join(cli.folder, binaries.release)]);
+          await etcdctl(...line.split(" "));
+        // etcd may write its version to the database a few seconds after its first start.
+        if (binaries === v37)
+          await expect
+            .poll(() => etcdctl("endpoint", "status", "-w", "fields"), WAIT)
+            .toContain('"StorageVersion" : "3.7');
+        await etcdctl("snapshot", "save", join(cli.folder, binaries.release));
       } finally {
         await cluster.stop();
       }

@@ -154,7 +154,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
   test("restore: brings back a deleted key from the hourly backup", async () => {
     await hourlyBackup(lab);
     await etcdctl(lab, "del", "greeting");
-    await succeeds(lab, ...RESTORE);
+    await succeeds(lab, ...RESTORE, "--call-timeout", "60s");
     expect(await etcdctl(lab, "get", "greeting")).toBe("greeting\nhello\n");
   });
 

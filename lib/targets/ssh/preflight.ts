@@ -148,12 +148,6 @@ function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterabl
         message: `${file} not found`,
         remedy: "copy it there, or remove tls to let cdktf-etcd create certificates",
       };
-  const { closed = "" } = facts;
-  if (closed !== "" && !closed.split(" ").includes("etcd"))
-    yield {
-      message: `the user etcd cannot enter ${MACHINE.mountPoint}`,
-      remedy: `run \`sudo chmod o+x ${MACHINE.mountPoint}\``,
-    };
   if (facts["userNamespaces"] === "0")
     yield {
       message: "user namespaces are turned off",
@@ -224,7 +218,7 @@ function* conflicts(
 
 function* capacityProblems(
   { etcd }: SshCluster,
-  { mounts, memory = "", dd = "" }: Facts,
+  { mounts, memory = "", dd = "", dataFolderMode = "" }: Facts,
   isNew: boolean,
 ): Iterable<Problem> {
   const { quotaBackendBytes = 0 } = effectiveSettings(etcd.settings, etcd.release);
@@ -245,6 +239,12 @@ function* capacityProblems(
     if (path === MACHINE.binFolder && options.split(",").includes("noexec"))
       yield { message: `${path} is mounted with noexec`, remedy: "mount it without noexec" };
   }
+  if (dataFolderMode.endsWith("-"))
+    yield {
+      message: `the user etcd cannot enter ${MACHINE.mountPoint}`,
+      remedy: `run \`sudo chmod o+x ${MACHINE.mountPoint}\``,
+      isWarning: !isNew,
+    };
   const memoryMiB = Math.round(Number(/\d+/.exec(memory)?.[0]) / 1024);
   if (memoryMiB < MIN_MEMORY_MIB)
     yield {

@@ -3,6 +3,7 @@ import { stripVTControlCharacters } from "node:util";
 import { expect } from "vitest";
 import { endGroup, type CliResult, type RunningCli } from "../../support/captured-program";
 import { STACK } from "../../support/cli";
+import { patientEtcdctl } from "../../support/patient-etcdctl";
 import { HANG_MS } from "../hypervisor/machine";
 import { WriteLoad } from "../load/write-load";
 import { CLI, THREE, type SshLab } from "./ssh-lab";
@@ -27,17 +28,9 @@ export const succeeds = async (lab: SshLab, ...args: readonly string[]): Promise
 
 export const up = (lab: SshLab, ...args: readonly string[]): Promise<string> => succeeds(lab, ...UP, ...args);
 
-/** Retries if etcd reports an election or a timeout, as it can on a busy machine. @returns the standard output */
-export async function etcdctl(lab: SshLab, ...args: readonly string[]): Promise<string> {
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      return (await runChecked(lab, ["etcdctl", ...args, "--dial-timeout=60s", "--command-timeout=60s"]))
-        .stdout;
-    } catch (error) {
-      if (attempt === 5 || !/^Error: etcdserver: .*(timed out|leader)/m.test(String(error))) throw error;
-    }
-  }
-}
+/** @returns the standard output */
+export const etcdctl = (lab: SshLab, ...args: readonly string[]): Promise<string> =>
+  patientEtcdctl(args, async (all) => (await runChecked(lab, ["etcdctl", ...all])).stdout);
 
 /** Runs a command that must fail without changing the machines. @returns its output */
 export async function refuses(
@@ -189,6 +182,7 @@ export async function hourlyBackup(lab: SshLab, machines: readonly string[] = TH
   // If the hour changes in between, it may be no member's turn.
   for (let began = -1; began !== hour();) {
     began = hour();
-    await Promise.all(machines.map((name) => lab.on(name, run)));
+    // On a busy machine, a request can time out.
+    await Promise.all(machines.map((name) => lab.on(name, run).catch(() => lab.on(name, run))));
   }
 }
