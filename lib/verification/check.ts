@@ -194,3 +194,7 @@ export function skipIfFull({ alarms }: MemberStatus, endpoint?: Endpoint): Findi
 export function skipIfSilent(endpoint: Endpoint, status: StatusAnswer): Finding | undefined {
   return status.ok || isAboutUser(status.problem.kind) ? undefined : skipped("does not respond", endpoint);
 }
+
+/** A command of `cdktf-etcd` for the checked cluster, in backticks. */
+export const advisedCommand = (words: string, expectation: CheckContext["expectation"]): string =>
+  `\`${expectation?.command?.(words) ?? `cdktf-etcd ${words}`}\``;

@@ -150,10 +150,10 @@ export interface ClusterExpectation {
    */
   readonly startMembers?: string | undefined;
   /**
-   * Command that adds and promotes the expected members.
-   * @default - the advice names etcdctl
+   * Formats a command of `cdktf-etcd` with the options that select this cluster.
+   * @default - advice has no such options, and names etcdctl for changes of the members
    */
-  readonly upCommand?: string | undefined;
+  readonly command?: ((words: string) => string) | undefined;
   /**
    * Additional members that are still joining. They are not checked, and may be in the member list.
    * @default - none

@@ -53,7 +53,7 @@ export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpo
         })),
         release,
         learners,
-        upCommand: commandFor("up", target === "local" ? options : { ...options, target }),
+        command: (words) => commandFor(words, target === "local" ? options : { ...options, target }),
         memberUsers: memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]),
         ...(target !== "aws" && {
           startMembers: `Run \`${commandFor("up", options)}\`, which starts stopped members.`,

@@ -1,5 +1,5 @@
 import { reasonOf } from "../../messages";
-import { failed, passed, skipped, warned, type CheckContext, type Finding } from "../check";
+import { advisedCommand, failed, passed, skipped, warned, type CheckContext, type Finding } from "../check";
 import type { BackupReport } from "../options";
 import { humanizeDuration } from "../printers/text";
 import { processAgeMs } from "../probes/metrics";
@@ -9,11 +9,8 @@ const HOUR_MS = 3_600_000;
 const WARN_AFTER_MS = 2 * HOUR_MS;
 const FAIL_AFTER_MS = 4 * HOUR_MS;
 
-const TAKE = "Run `cdktf-etcd backup take`";
-const STOPPED = `${TAKE}. To see why backups stopped, run \`journalctl -u etcd-backup\` on a member.`;
-
 /** Checks the backups that cdktf-etcd manages. */
-export async function checkBackups({ backups, members }: CheckContext): Promise<Finding[]> {
+export async function checkBackups({ backups, members, expectation }: CheckContext): Promise<Finding[]> {
   let report: BackupReport | undefined;
   try {
     report = await backups?.();
@@ -21,7 +18,7 @@ export async function checkBackups({ backups, members }: CheckContext): Promise<
     return [
       warned(
         `cannot read the backups: ${reasonOf(error)}`,
-        "Run `cdktf-etcd backup` for details. Without access to them, use --skip snapshot-age.",
+        `Run ${advisedCommand("backup", expectation)} for details. Without access to them, use --skip snapshot-age.`,
       ),
     ];
   }
@@ -29,19 +26,25 @@ export async function checkBackups({ backups, members }: CheckContext): Promise<
   const metrics = await Promise.all(members.map((member) => member.metrics()));
   const uptimeMs = Math.max(0, ...metrics.map((one) => (one.ok ? (processAgeMs(one.value) ?? 0) : 0)));
   return [
-    checkLatestBackup(report, uptimeMs),
+    checkLatestBackup(report, uptimeMs, expectation),
     ...report.warnings.map(({ message, remedy }) => warned(message, remedy)),
   ];
 }
 
-export function checkLatestBackup({ latest, location, isHourly }: BackupReport, uptimeMs: number): Finding {
+export function checkLatestBackup(
+  { latest, location, isHourly }: BackupReport,
+  uptimeMs: number,
+  expectation?: CheckContext["expectation"],
+): Finding {
+  const take = `Run ${advisedCommand("backup take", expectation)}`;
+  const stopped = `${take}. To see why backups stopped, run \`journalctl -u etcd-backup\` on a member.`;
   if (latest === undefined)
     return isHourly && uptimeMs > WARN_AFTER_MS
-      ? failed(`no backup found in ${location}`, STOPPED)
+      ? failed(`no backup found in ${location}`, stopped)
       : skipped("no backup yet");
   const { name, time, state } = latest;
   if (state === "broken" || state === "no-checksum")
-    return failed(`the latest backup is damaged or incomplete (${name})`, `${TAKE}, and check ${location}.`);
+    return failed(`the latest backup is damaged or incomplete (${name})`, `${take}, and check ${location}.`);
   const ageMs = Date.now() - time.getTime();
   // It would hide that later backups are missing.
   if (ageMs < -HOUR_MS)
@@ -50,10 +53,10 @@ export function checkLatestBackup({ latest, location, isHourly }: BackupReport, 
       "Check the clocks of the members and of this machine.",
     );
   const reason = `the latest backup is ${humanizeDuration(Math.max(0, ageMs))} old (${name})`;
-  if (isHourly && ageMs > WARN_AFTER_MS) return (ageMs > FAIL_AFTER_MS ? failed : warned)(reason, STOPPED);
+  if (isHourly && ageMs > WARN_AFTER_MS) return (ageMs > FAIL_AFTER_MS ? failed : warned)(reason, stopped);
   return passed(
     state === "whole"
       ? reason
-      : `${reason}; checked only for truncation because of its size; for a full check, run \`cdktf-etcd backup drill\``,
+      : `${reason}; checked only for truncation because of its size; for a full check, run ${advisedCommand("backup drill", expectation)}`,
   );
 }

@@ -10,7 +10,15 @@ import {
   type MemberClient,
 } from "../../client";
 import { joinAnd, quoteForShell } from "../../messages";
-import { passed, respondingMembers, skipped, warned, type Check, type Finding } from "../check";
+import {
+  advisedCommand,
+  passed,
+  respondingMembers,
+  skipped,
+  warned,
+  type Check,
+  type Finding,
+} from "../check";
 
 /** etcd writes each request for a user to its log. */
 const MAX_USERS = 200;
@@ -39,7 +47,10 @@ export const fullAccess: Check = {
     if (!invalid.ok) return [skipped(invalid.problem.message)];
     const accepted = [...expected, ...memberUsers.filter((user) => !invalid.value.includes(user))];
     const others = found.value.filter(({ user }) => !accepted.includes(user));
-    const missing = invalid.value.length === 0 ? [] : [missingUsers(invalid.value)];
+    const missing =
+      invalid.value.length === 0
+        ? []
+        : [missingUsers(invalid.value, advisedCommand("grant --members", expectation))];
     const all = joinAnd(found.value.map(({ user }) => user));
     if (others.length === 0) return missing.length > 0 ? missing : [passed(all === "" ? "none" : all)];
     const revoke = others.flatMap(({ user, roles }) =>
@@ -69,8 +80,8 @@ async function invalidMemberUsers(
   return (await Promise.all(invalid)).flat();
 }
 
-const missingUsers = (names: readonly string[]): Finding =>
+const missingUsers = (names: readonly string[], grant: string): Finding =>
   warned(
     `no member user for ${joinAnd(names)}: a member needs one to take backups, and on AWS to join`,
-    "Run `cdktf-etcd grant --members` for this cluster.",
+    `Run ${grant}.`,
   );

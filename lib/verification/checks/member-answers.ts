@@ -67,8 +67,8 @@ export const learners: Check = {
       endpoint: members.find(({ status }) => status.memberId === id)?.endpoint,
       reason: `${name} is a learner: it does not vote`,
       remedy:
-        expectation?.upCommand !== undefined && expectation.members.some((member) => member.name === name)
-          ? `Run \`${expectation.upCommand}\`, which promotes it.`
+        expectation?.command !== undefined && expectation.members.some((member) => member.name === name)
+          ? `Run \`${expectation.command("up")}\`, which promotes it.`
           : "Promote it with `etcdctl member promote` once it has caught up, or declare it as a learner.",
     }));
     for (const { endpoint, status } of members) {

@@ -22,7 +22,7 @@ export const membership: Check = {
   id: "membership",
   title: "member list",
   run: async ({ facts, expectation }) =>
-    compareMembership(expectation?.members, await facts, expectation?.upCommand),
+    compareMembership(expectation?.members, await facts, expectation?.command?.("up")),
 };
 
 /** Compares the definition, if there is one, the member lists and the members' own status. */
