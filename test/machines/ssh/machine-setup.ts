@@ -55,5 +55,5 @@ export const FINGERPRINT = `
 find /etc /usr/local /usr/lib/systemd/system /var/lib /opt /home /root /tmp /var/tmp -regextype posix-extended \\
   -regex '/var/lib/(etcd/data/.*|systemd|sudo|dpkg|wtmpdb|lastlog)|/etc/[a-z]+-|.*/(systemd-private-|.sudo_as).*' -prune \\
   -o -printf '%p %M %u:%g %l\\n' -type f -exec cksum {} +
-systemctl show --property=LoadState,ActiveState,InvocationID etcd.service
+[ ! -d /run/systemd/system ] || systemctl show --property=LoadState,ActiveState,InvocationID etcd.service
 `;
