@@ -25,6 +25,7 @@ import required_tags
 import security_group_rules
 import volumes
 from moto.moto_server.werkzeug_app import DomainDispatcherApplication, create_backend_app
+from werkzeug import Response
 from werkzeug.middleware.dispatcher import DispatcherMiddleware
 from werkzeug.serving import make_server
 
@@ -46,6 +47,22 @@ def one_at_a_time(application):
             return application(environ, start_response)
 
     return locked
+
+
+def at_most_once(application):
+    """Repeats the response if an SDK retries a request that has succeeded. moto would apply the request again."""
+    responses = {}
+
+    def remembering(environ, start_response):
+        call = environ.get("HTTP_AMZ_SDK_INVOCATION_ID")
+        if call is None or environ["REQUEST_METHOD"] != "POST":
+            return application(environ, start_response)
+        response = responses.get(call) or Response.from_app(application, environ, buffered=True)
+        if response.status_code == 200:
+            responses[call] = response
+        return response(environ, start_response)
+
+    return remembering
 
 
 def main() -> None:
@@ -72,7 +89,7 @@ def main() -> None:
     logging.getLogger("werkzeug").setLevel(logging.ERROR)
     moto = DomainDispatcherApplication(create_backend_app)
     application = DispatcherMiddleware(moto, {"/deploy-permissions": deploy_permissions.compare})
-    server = make_server("127.0.0.1", 0, one_at_a_time(application), threaded=True)
+    server = make_server("127.0.0.1", 0, one_at_a_time(at_most_once(application)), threaded=True)
     if "--exit-with-stdin" in sys.argv:
         threading.Thread(target=exit_with_stdin, daemon=True).start()
     print(json.dumps({"port": server.server_port}), flush=True)
