@@ -46,7 +46,7 @@ const TERRAFORM_STEPS = ["aws", () => import("./commands/terraform-steps.js")] a
  */
 export async function program(argv: readonly string[], run: Run): Promise<Command> {
   const root = new Command("cdktf-etcd")
-    .description("Deploy and check etcd clusters, on AWS or on this machine.")
+    .description("Deploy and check etcd clusters on AWS, over SSH or on this machine.")
     .version(packageVersion(), "-V, --version", "print the version")
     .helpOption("-h, --help", "print this help")
     .showHelpAfterError("(add --help for options and examples)")

@@ -10,8 +10,8 @@ export function declare(program: Command, run: Run): void {
     .command("render <member>")
     .description("Print the configuration files of a member")
     .option(...CLUSTER_OPTION)
-    .option(TARGET_OPTION[0], "aws or local (default: $TARGET, then `target` in cluster.yaml, then aws)")
-    .option("--file <path>", "path or name of one file (default: user data on AWS, etcd.env locally)")
+    .option(TARGET_OPTION[0], "aws, ssh or local (default: $TARGET, then `target` in cluster.yaml, then aws)")
+    .option("--file <path>", "path or name of one file (default: user data on AWS, otherwise etcd.env)")
     .action((member: string, options: RenderOptions) =>
       run(async () => {
         const { renderMember } = await import("../../operations/render.js");

@@ -274,8 +274,8 @@ function parseReportFiles(texts: readonly string[]): ReportFile[] {
 function checkWritable(path: string): void {
   let isFile: boolean;
   try {
-    accessSync(`${dirname(path)}/`, constants.W_OK);
     isFile = !path.endsWith("/") && statSync(path, { throwIfNoEntry: false })?.isFile() !== false;
+    if (isFile) accessSync(`${dirname(path)}/`, constants.W_OK);
   } catch (error) {
     throw new UsageError(`cannot write the report ${path}: ${reasonOf(error)}`);
   }
