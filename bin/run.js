@@ -10,13 +10,12 @@
 const { createHash, randomUUID } = require("node:crypto");
 const fs = require("node:fs");
 const path = require("node:path");
+const { arePackagesCurrent, INSTALL_COMMAND, INSTALLED } = require("./packages.js");
 
 const root = path.dirname(__dirname);
 const cache = path.join(root, "node_modules", ".cache", "cdktf-etcd");
 const entry = path.resolve(process.argv[2] ?? "");
 const record = path.join(cache, `${createHash("sha256").update(entry).digest("hex").slice(0, 16)}.json`);
-/** Changes whenever a package is installed. Checking the files of all packages would take too long. */
-const INSTALLED = path.join(root, "node_modules", ".package-lock.json");
 /** The files that define how the bundle is built. */
 const BUILD_FILES = [
   __filename,
@@ -54,6 +53,7 @@ async function createBundle() {
   const own = sources
     .map((input) => path.resolve(root, input))
     .filter((input) => !input.includes(`${path.sep}node_modules${path.sep}`));
+  // INSTALLED stands for the files of all packages, which would take too long to check.
   const inputs = Object.fromEntries(
     [...own, INSTALLED, ...BUILD_FILES].map((input) => [input, versionOf(input, began)]),
   );
@@ -68,14 +68,8 @@ async function createBundle() {
 
 /** Ends the program if packages are missing or outdated, for example after a pull. */
 function checkPackages() {
-  const packagesIn = (file) => JSON.parse(fs.readFileSync(file, "utf8")).packages;
-  const installed = fs.existsSync(INSTALLED) ? packagesIn(INSTALLED) : {};
-  const missing = Object.entries(packagesIn(path.join(root, "package-lock.json"))).some(
-    // Optional packages are for other platforms.
-    ([name, { version, optional }]) => name !== "" && !optional && installed[name]?.version !== version,
-  );
-  if (!missing) return;
-  console.error(`error: npm packages are missing or outdated\n  run \`npm ci\` in ${root}`);
+  if (arePackagesCurrent()) return;
+  console.error(`error: npm packages are missing or outdated\n  run \`${INSTALL_COMMAND}\` in ${root}`);
   process.exit(2);
 }
 

@@ -23,8 +23,9 @@ export default defineConfig({
       {
         extends: true,
         test: {
-          name: "integration",
-          include: process.env["DRILLS"] === "all" ? DRILLS : [INTEGRATION],
+          ...(process.env["DRILLS"] === "all"
+            ? { name: "drills", include: DRILLS }
+            : { name: "integration", include: [INTEGRATION] }),
           globalSetup: ["test/support/integration-setup.ts"],
         },
       },

@@ -1,4 +1,4 @@
-import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -51,17 +51,6 @@ test("run.js: __dirname is the folder of the source file", async () => {
   await mkdir(join(folder, "below"));
   await writeFile(join(folder, "below", "place.ts"), "export const place = [__dirname, __filename];\n");
   expect((await run()).stdout).toBe(`${folder} [\n  '${folder}/below',\n  '${folder}/below/place.ts'\n]`);
-});
-
-test("run.js: says what to do before `npm ci`, and after a pull with new packages", async () => {
-  for (const name of ["bin", ".config", "package-lock.json"])
-    await cp(name, join(folder, name), { recursive: true });
-  const start = () => runProgram(process.execPath, [join(folder, "bin/run.js"), join(folder, "main.ts")]);
-  const advice = `error: npm packages are missing or outdated\n  run \`npm ci\` in ${folder}`;
-  expect(await start()).toMatchObject({ exitCode: 2, stderr: advice });
-  await mkdir(join(folder, "node_modules"));
-  await writeFile(join(folder, "node_modules", ".package-lock.json"), '{ "packages": {} }');
-  expect(await start()).toMatchObject({ exitCode: 2, stderr: advice });
 });
 
 test("cdktf-etcd: starts in any folder", async () => {

@@ -1,0 +1,88 @@
+/**
+ * The scripts of package.json with the real npm, in a checkout whose only package is a local tarball. .ci/quick-start
+ * runs them with all packages.
+ */
+import { existsSync } from "node:fs";
+import { cp, mkdir, mkdtemp, readFile, realpath, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { create } from "tar";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { EXIT } from "../../lib/cli/exit-codes";
+import { runProgram } from "../../lib/run-program";
+
+const NOTICE = "npm packages are missing or outdated: running `npm ci --include=dev`";
+const PRINT_ARGUMENTS = '#!/usr/bin/env node\nconsole.log(process.argv.slice(2).join(" "));\n';
+
+let folder: string;
+const at = (file: string): string => join(folder, file);
+const npm = (line: string, env: NodeJS.ProcessEnv = {}) =>
+  runProgram("npm", line.split(" "), {
+    cwd: folder,
+    env: { PATH: process.env["PATH"], HOME: folder, npm_config_offline: "true", ...env },
+  });
+
+/** Makes the checkout depend on this version of a package that stands in for vitest. */
+async function dependOn(version: string): Promise<void> {
+  const vitest = { name: "vitest", version, bin: { vitest: "main.js" } };
+  await writeFile(at("package/package.json"), JSON.stringify(vitest));
+  await writeFile(at("package/main.js"), PRINT_ARGUMENTS);
+  await create({ gzip: true, cwd: folder, file: at(`${version}.tgz`) }, ["package"]);
+  const { scripts } = JSON.parse(await readFile("package.json", "utf8")) as { scripts: object };
+  const devDependencies = { vitest: `file:${version}.tgz` };
+  const installed = { ...vitest, resolved: devDependencies.vitest, dev: true };
+  const packages = { "": { devDependencies }, "node_modules/vitest": installed };
+  await writeFile(at("package.json"), JSON.stringify({ scripts, devDependencies }));
+  await writeFile(at("package-lock.json"), JSON.stringify({ lockfileVersion: 3, packages }));
+}
+
+beforeEach(async () => {
+  folder = await realpath(await mkdtemp(join(tmpdir(), "cdktf-etcd-packages-")));
+  await cp("bin", at("bin"), { recursive: true });
+  await mkdir(at("package"));
+  await dependOn("1.0.0");
+});
+afterEach(() => rm(folder, { recursive: true }));
+
+test("npm run up: installs missing packages once, and keeps npm's output on stderr", async () => {
+  await writeFile(at("bin/cdktf-etcd"), PRINT_ARGUMENTS);
+  const first = await npm("run up -- --output json", { NODE_ENV: "production" });
+  expect(first.stderr).toMatch(new RegExp(`^${NOTICE}\n+added 1 package`));
+  expect(first.stdout.split("\n").filter((line) => !/^(>|$)/.test(line))).toEqual(["up --output json"]);
+  expect(await npm("run -s up")).toMatchObject({ exitCode: 0, stdout: "up", stderr: "" });
+});
+
+test("npm test: installs packages that are missing, outdated or deleted", async () => {
+  const changes = [
+    () => Promise.resolve(),
+    () => dependOn("2.0.0"),
+    () => rm(at("node_modules/vitest"), { recursive: true }),
+  ];
+  for (const change of changes) {
+    await change();
+    const { exitCode, stdout, stderr } = await npm("test");
+    expect(exitCode, stderr).toBe(0);
+    expect(stderr).toContain(NOTICE);
+    expect(stdout).toMatch(/^run --config/m);
+  }
+});
+
+test("npm run up: shows npm's errors despite --silent, and does not continue", async () => {
+  await rm(at("1.0.0.tgz"));
+  const { exitCode, stdout, stderr } = await npm("run -s up");
+  expect({ exitCode, stdout }).toEqual({ exitCode: EXIT.external, stdout: "" });
+  expect(stderr).toMatch(/ENOENT[^]*\nerror: `npm ci --include=dev` failed\n.*$/);
+});
+
+test("other commands: do not install packages, and name the command that does", async () => {
+  const advice = `error: npm packages are missing or outdated\n  run \`npm ci --include=dev\` in ${folder}`;
+  const direct = await runProgram(process.execPath, [at("bin/cdktf-etcd"), "up"]);
+  for (const result of [direct, await npm("run -s verify")])
+    expect(result).toMatchObject({ exitCode: EXIT.usage, stderr: advice });
+  expect(existsSync(at("node_modules"))).toBe(false);
+
+  await npm("ci --include=dev", { NODE_ENV: "production" });
+  expect((await npm("test")).stderr).not.toContain(NOTICE);
+  await dependOn("2.0.0");
+  expect(await npm("run -s verify")).toMatchObject({ exitCode: EXIT.usage, stderr: advice });
+});
