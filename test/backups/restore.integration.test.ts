@@ -63,7 +63,7 @@ test(
 
     expect((await project.restore(first.undo)).revision).toBeGreaterThan(second.revision + 1000);
     await expectInstances("live", "new");
-    expect(await project.keys()).toEqual(expect.arrayContaining(written));
+    expect(await project.keys(), "lost write").toEqual(expect.arrayContaining(written));
     expect(readdirSync(project.temporaryFolder).filter((name) => name.startsWith("etcd-backup"))).toEqual([]);
   },
 );
@@ -103,7 +103,7 @@ test(
     const first = await vi.waitFor(() => project.restore(`--from ${salvaged} --call-timeout 2s`), {
       timeout: TEST_MS / 2,
     });
-    expect(await project.keys()).toEqual(["/app/late"]);
+    expect(await project.keys(), "lost write").toEqual(["/app/late"]);
     expect(await project.etcdctl("auth status")).toContain("true");
     expect(await project.run("up --dry-run")).toContain("no changes");
 
@@ -114,7 +114,7 @@ test(
     await project.run("down --delete-backups");
     expect(existsSync(project.pathOf(salvaged))).toBe(false);
     expect((await project.restore("--from copy.gz")).revision).toBeGreaterThan(first.revision);
-    expect(await project.keys()).toEqual(["/app/late"]);
+    expect(await project.keys(), "lost write").toEqual(["/app/late"]);
   },
 );
 
@@ -169,7 +169,7 @@ test(
     const { output } = await project.restore(`--from ${good}`);
     const [, firstUndo] = /unfinished restore as well.* (\S+)/.exec(output) ?? [];
     expect(output).toContain("continuing the restore");
-    expect(await project.keys()).toEqual(["/app/a"]);
+    expect(await project.keys(), "lost write").toEqual(["/app/a"]);
     expect(Object.keys(cli.pids())).toHaveLength(3);
     expect(await project.run(`backup drill ${firstUndo}`)).toContain("2 keys");
   },

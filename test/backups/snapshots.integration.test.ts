@@ -46,7 +46,7 @@ test(
     ] as const) {
       await use(into);
       await project.restore(`--from ${from.release}`);
-      expect(await project.keys()).toEqual([`/app/${from.release}`]);
+      expect(await project.keys(), "lost write").toEqual([`/app/${from.release}`]);
     }
 
     await project.run("down");
@@ -67,7 +67,7 @@ test(
     );
     await cli.write("file", gzipSync(database));
     await project.restore("--from file");
-    expect(await project.keys()).toEqual([`/app/${v35.release}`]);
+    expect(await project.keys(), "lost write").toEqual([`/app/${v35.release}`]);
     await use(v35);
     expect(await project.run(`restore --yes --from ${v37.release}`, 4)).toContain(
       "is from etcd 3.7, which is newer",

@@ -4,12 +4,13 @@ import { createPrivateKey, generateKeyPairSync, X509Certificate } from "node:cry
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test, type TestContext } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { TestAuthority, type CertificateFiles, type IssueOptions } from "../support/certificates";
 import { CLI } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
+import { skipWithout } from "../support/skip";
 import { cli, inEmptyFolder, type InProcessResult } from "./in-process";
 
 let folder: string;
@@ -122,7 +123,8 @@ describe("the client certificate and its key", () => {
     return name;
   };
 
-  test("in DER: the error contains the commands that convert them", async () => {
+  test("in DER: the error contains the commands that convert them", async (context) => {
+    skipWithout(context, "openssl");
     const cert = write("my cert.der", new X509Certificate(readFileSync(operator.certFile)).raw);
     const key = write(
       "my.der",
@@ -151,10 +153,11 @@ describe("the client certificate and its key", () => {
     expect(await get({ cert: "my-new.crt" })).toMatchObject({ code: EXIT.ok, stderr: "" });
   });
 
-  test.each<[string, () => Files, string]>([
+  test.for<[string, (context: TestContext) => Files, string]>([
     [
       "an SSH key that no certificate uses",
-      () => {
+      (context) => {
+        skipWithout(context, "ssh-keygen");
         execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", "id_ed25519"]);
         return { key: "id_ed25519" };
       },
@@ -171,7 +174,8 @@ describe("the client certificate and its key", () => {
     ],
     [
       "PKCS#12",
-      () => {
+      (context) => {
+        skipWithout(context, "openssl");
         const files = ["-in", operator.certFile, "-inkey", operator.keyFile, "-out", "my.p12"];
         execFileSync("openssl", ["pkcs12", "-export", "-passout", "pass:secret", ...files]);
         return { cert: "my.p12", key: "my.p12" };
@@ -204,8 +208,8 @@ describe("the client certificate and its key", () => {
     ],
     ["an empty file", () => ({ cert: write("my.crt", "") }), "--cert my.crt is empty"],
     ["a folder", () => ({ key: "." }), "cannot read --key .: it is a folder"],
-  ])("%s: reports the file, the problem and the remedy", async (_, make, message) => {
-    const { code, stderr } = await get(make());
+  ])("%s: reports the file, the problem and the remedy", async ([, make, message], context) => {
+    const { code, stderr } = await get(make(context));
     expect(code).toBe(EXIT.usage);
     expect(stderr).toContain(message);
   });

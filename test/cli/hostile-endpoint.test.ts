@@ -7,6 +7,7 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import { formats, type VerificationReport } from "../../lib/verification";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
+import { skipWithout } from "../support/skip";
 import { failingServer, type Listener } from "../verification/support/listeners";
 import { cli, inEmptyFolder, writeState, type InProcessResult } from "./in-process";
 
@@ -94,7 +95,8 @@ test("escapes unknown commands and options", async () => {
   }
 });
 
-test("verify: suggests a command that revokes the access of a user with any name", async () => {
+test("verify: suggests a command that revokes the access of a user with any name", async (context) => {
+  skipWithout(context, "bash");
   const name = `it's\\ ${HOSTILE}`;
   await etcd.etcdctl(["user", "add", name, "--new-user-password", "secret"]);
   await etcd.etcdctl(["user", "grant-role", name, "root"]);

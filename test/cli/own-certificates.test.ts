@@ -6,6 +6,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { stringify } from "yaml";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { TestAuthority, type CertificateFiles, type IssueOptions } from "../support/certificates";
+import { skipWithout } from "../support/skip";
 import { cli, inEmptyFolder, namesHere } from "./in-process";
 
 let folder: string;
@@ -88,7 +89,8 @@ describe("up reports a server certificate", () => {
     );
   });
 
-  test("with a command that requests a better one", async () => {
+  test("with a command that requests a better one", async (context) => {
+    skipWithout(context, "openssl");
     const client = await ca.issue("server", { names: ["etcd.example.com"], commonName: "my server" });
     const text = await problemsOf({ client });
     const [, command = ""] = /have your CA sign it: (.*)/.exec(text)!;

@@ -41,23 +41,6 @@ describe("up fails", () => {
 });
 
 describe("on AWS", () => {
-  test("up: does not create a new CA for a deployed cluster", async () => {
-    writeState("aws", { name: "demo" });
-    const before = namesHere();
-    const { code, stderr } = await cli("up", "--target", "aws");
-    expect(code).toBe(EXIT.external);
-    expect(stderr).toContain(
-      "cluster demo is deployed (terraform.demo-aws.tfstate), but its certificates are missing: pki/demo/client-ca.crt and pki/demo/peer-ca.crt",
-    );
-    expect(stderr).toContain("copy pki/demo from the machine that deployed demo");
-    expect(namesHere()).toEqual(before);
-    mkdirSync("pki/demo", { recursive: true });
-    writeFileSync("pki/demo/client-ca.crt", "a CA");
-    expect((await cli("up", "--target", "aws")).stderr).toContain(
-      "certificates are missing: pki/demo/peer-ca.crt\n",
-    );
-  });
-
   test("down: --delete-data does not override aws.preventDestroy", async () => {
     writeState("aws", { name: "demo" });
     const { code, stderr } = await cli("down", "--target", "aws", "--delete-data");

@@ -106,7 +106,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     const [, lease = ""] = /lease (\w+) granted/.exec(await etcdctl(lab, "lease", "grant", "3600")) ?? [];
     await etcdctl(lab, "put", "greeting/leased", "hi", `--lease=${lease}`);
     await etcdctl(lab, "lease", "revoke", lease);
-    expect(await etcdctl(lab, "get", "greeting", "--prefix")).toBe("greeting\nhello\n");
+    expect(await etcdctl(lab, "get", "greeting", "--prefix"), "lost write").toBe("greeting\nhello\n");
   });
 
   test("up: changes a setting one member at a time, and only with confirmation", async () => {
@@ -147,7 +147,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     expect(await succeeds(lab, "verify", "--wait", TIMEOUT)).toContain("is healthy");
     const status = await succeeds(lab, "status", "--call-timeout", "30s");
     for (const name of THREE) expect(status).toContain(name);
-    expect(await etcdctl(lab, "get", "greeting")).toBe("greeting\nhello\n");
+    expect(await etcdctl(lab, "get", "greeting"), "lost write").toBe("greeting\nhello\n");
     for (const name of THREE) await lab.firewall(name);
   });
 
@@ -155,7 +155,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     await hourlyBackup(lab);
     await etcdctl(lab, "del", "greeting");
     await succeeds(lab, ...RESTORE, "--call-timeout", "60s");
-    expect(await etcdctl(lab, "get", "greeting")).toBe("greeting\nhello\n");
+    expect(await etcdctl(lab, "get", "greeting"), "lost write").toBe("greeting\nhello\n");
   });
 
   test("down: stops the members only with confirmation, and keeps the data for the next up", async () => {

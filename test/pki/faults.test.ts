@@ -7,6 +7,7 @@ import type { ExternalError } from "../../lib/errors";
 import { issueCertificates } from "../../lib/pki/issue";
 import { pkiMistakes, pkiWarnings } from "../../lib/pki/mistakes";
 import { TestAuthority } from "../support/certificates";
+import { skipWithout } from "../support/skip";
 import { daysFromNow, onAws, PkiProject } from "./pki-project";
 
 const CLUSTER = onAws({ members: 1 });
@@ -129,7 +130,8 @@ describe("pki init: changes nothing and reports that", () => {
   });
 });
 
-test("pki init: needs an encrypted CA key only to issue certificates", async () => {
+test("pki init: needs an encrypted CA key only to issue certificates", async (context) => {
+  skipWithout(context, "openssl");
   const project = await PkiProject.withCertificates(CLUSTER);
   encrypt(project, `${CA}.key`);
   expect(told(project)).toEqual([]);

@@ -113,7 +113,7 @@ async function expectToBeBack(
   );
   expect(await idOf(asked, back)).not.toBe(idBefore);
   const own = ["get", "precious", "--print-value-only", "--consistency=s"];
-  await expect.poll(() => back.etcdctl(...own), { timeout: 30_000 }).toBe("data");
+  await expect.poll(() => back.etcdctl(...own), { timeout: 30_000, message: "lost write" }).toBe("data");
 }
 
 /** Retries, because etcd rejects changes until its members have been connected for 5 s. */

@@ -40,9 +40,13 @@ export async function etcdBinaries(): Promise<TestEtcd[]> {
   return binaries;
 }
 
-/** etcd 3.6, which most tests use. */
+/** The folder with the etcd of the quick tests (quick-setup.ts). */
+export const QUICK_ETCD_VARIABLE = "CDKTF_ETCD_TEST_ETCD";
+
+/** The etcd that most tests use: 3.6. In quick tests, it is the one that `up` would use, and may be 3.5 or 3.7. */
 export function defaultEtcd(): Promise<TestEtcd> {
-  return etcdOfRelease("3.6.17");
+  const folder = process.env[QUICK_ETCD_VARIABLE];
+  return folder === undefined ? etcdOfRelease("3.6.17") : binariesIn(folder);
 }
 
 /** etcd 3.4 from Debian's package. */

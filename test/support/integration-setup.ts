@@ -1,3 +1,6 @@
+import { mkdtemp } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { TestProject } from "vitest/node" with { "resolution-mode": "import" };
 import { pythonWithMoto } from "../aws/support/python";
 import { ensureHostPackages, labProblem } from "../machines/image/requirements";
@@ -5,14 +8,23 @@ import { rootFileSystem } from "../machines/image/root-file-system";
 import { debianTool } from "./debian-tools";
 import { etcdBinaries, olderEtcd } from "./etcd";
 import { watchForLeftovers } from "./leftovers";
-import quickSetup from "./quick-setup";
-import { providerMirror } from "./terraform";
+import { Reaper } from "./reaper";
+import { providerMirror, terraformBinary } from "./terraform";
+
+declare module "vitest" {
+  interface ProvidedContext {
+    /** Shared by all integration tests of a run, and deleted at the end. */
+    runFolder: string;
+  }
+}
 
 /**
  * Downloads everything that the integration tests need, so that a failed download fails the run. With CI set, the run
  * also fails if a test leaves processes, mounts or devices behind.
  */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
+  // Fails before the downloads if Terraform is not installed.
+  terraformBinary();
   await Promise.all([
     etcdBinaries(),
     olderEtcd(),
@@ -24,9 +36,11 @@ export default async function setup(project: TestProject): Promise<() => Promise
   // On a developer's machine, other processes start and end during the run.
   const isAlone = process.env["CI"] !== undefined && labProblem() === undefined;
   const expectNothingLeft = isAlone ? await watchForLeftovers() : () => Promise.resolve();
-  const removeRunFolder = await quickSetup(project);
+  const runFolder = await mkdtemp(join(tmpdir(), "cdktf-etcd-run-"));
+  project.provide("runFolder", runFolder);
+  const reaper = new Reaper(runFolder);
   return async () => {
-    await removeRunFolder();
+    await reaper.reap();
     await expectNothingLeft();
   };
 }

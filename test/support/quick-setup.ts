@@ -1,34 +1,46 @@
-import { execFileSync } from "node:child_process";
-import { mkdtemp } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { mkdtemp, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { TestProject } from "vitest/node" with { "resolution-mode": "import" };
-import { defaultEtcd } from "./etcd";
+import { compareReleases, minorVersion } from "../../lib/cluster/etcd-release";
+import { ExternalError } from "../../lib/errors";
+import { resolveEtcd, resolveProgram } from "../../lib/targets/local/binary/resolve-etcd";
+import { defaultEtcd, QUICK_ETCD_VARIABLE, type TestEtcd } from "./etcd";
 import { Reaper } from "./reaper";
 
-declare module "vitest" {
-  interface ProvidedContext {
-    /** Shared by all test files of a run, and deleted at the end. */
-    runFolder: string;
-  }
+/** Finds etcd before the first test, so that a download does not count against a test's time limit. */
+export default async function setup(project: TestProject): Promise<() => Promise<void>> {
+  const found = await etcdOfUp();
+  // CI must not skip tests, so it builds etcd 3.6 if `up` cannot download it.
+  const isTooOld = process.env["CI"] !== undefined && compareReleases(found.release, "3.6.0") < 0;
+  const { release, ...programs } = isTooOld ? await defaultEtcd() : found;
+  console.error(`testing with etcd ${release}: ${programs.etcd}`);
+
+  // Tests put this folder in PATH, so it must not contain other programs.
+  const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-programs-"));
+  const reaper = new Reaper(folder);
+  for (const [name, file] of Object.entries(programs))
+    if (file !== undefined) await symlink(file, join(folder, name));
+  project.config.env = { ...project.config.env, [QUICK_ETCD_VARIABLE]: folder };
+  return () => reaper.reap();
 }
 
-/**
- * Checks for Terraform and downloads etcd before the first test, so that a download does not count against a test's
- * time limit.
- */
-export default async function setup(project: TestProject): Promise<() => Promise<void>> {
+/** Searches PATH, the cache, etcd's releases and the distribution's packages, as for a new local cluster. */
+async function etcdOfUp(): Promise<TestEtcd> {
   try {
-    execFileSync("terraform", ["version"], {
-      stdio: "ignore",
-      env: { ...process.env, CHECKPOINT_DISABLE: "1" },
-    });
-  } catch {
-    throw new Error("the tests need terraform in PATH: https://developer.hashicorp.com/terraform/install");
+    const onProgress = (line: string): void => console.error(line);
+    const { etcd, release } = await resolveEtcd({ preferMaintained: true, hasDefinition: false, onProgress });
+    if (compareReleases(release, "3.5.0") < 0)
+      throw new ExternalError(`${etcd} is etcd ${release}`, { remedy: "install etcd 3.5 or newer in PATH" });
+    const members = { release: minorVersion(release), etcd };
+    const etcdctl = await resolveProgram("etcdctl", { members, hasDefinition: false, onProgress });
+    const etcdutl = join(dirname(etcd), "etcdutl");
+    return { release, etcd, etcdctl: etcdctl.file, etcdutl: existsSync(etcdutl) ? etcdutl : undefined };
+  } catch (error) {
+    if (!(error instanceof ExternalError)) throw error;
+    // vitest would print a stack trace, and omit the remedy.
+    console.error(`error: cannot run the tests: ${error.message}\n  ${error.remedy ?? ""}`);
+    return process.exit(1);
   }
-  await defaultEtcd();
-  const runFolder = await mkdtemp(join(tmpdir(), "cdktf-etcd-run-"));
-  project.provide("runFolder", runFolder);
-  const reaper = new Reaper(runFolder);
-  return () => reaper.reap();
 }

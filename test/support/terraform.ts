@@ -39,7 +39,8 @@ export function terraformBinary(): string {
   const found = ["terraform", "tofu"]
     .flatMap((name) => folders.map((folder) => join(folder, name)))
     .find((path) => existsSync(path));
-  if (found === undefined) throw new Error("terraform or tofu not found in PATH");
+  if (found === undefined)
+    throw new Error("terraform or tofu not found in PATH: https://developer.hashicorp.com/terraform/install");
   return found;
 }
 

@@ -1,12 +1,10 @@
-import { execFileSync } from "node:child_process";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { homedir, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
 import { programs } from "../../lib/rendering/programs";
 import { renderUserData } from "../../lib/rendering/user-data";
-import { terraformBinary } from "../support/terraform";
 import { ALL_KEYS, aws, defaultCluster, REGION, VARIANTS } from "./definitions";
 import { differences } from "./differences";
 import { synthesize, type Synthesized } from "./synthesized";
@@ -65,30 +63,6 @@ function small({ members, etcd, ...definition }: Partial<ClusterDefinition>) {
     aws: { region: REGION, ...definition.aws, tags: {} },
   });
 }
-
-test("AwsStack: a plan fails if the members cannot be upgraded to the new release", async () => {
-  const problemOf = async (members: readonly string[], release: string): Promise<string> => {
-    const { json } = await synthesize(small({ etcd: { release } }));
-    const locals = {
-      deployed_releases: members,
-      deployed_release_problem: json.locals?.["deployed_release_problem"],
-    };
-    await writeFile("main.tf.json", JSON.stringify({ locals }));
-    const input = "jsonencode(local.deployed_release_problem)";
-    return execFileSync(terraformBinary(), ["console"], {
-      input,
-      encoding: "utf8",
-      stdio: ["pipe", "pipe", "ignore"],
-    });
-  };
-  const steps =
-    /the cluster runs etcd 3\.5\.19 and cannot .*etcd\.release to 3\.5\.\d+ and deploy, then to 3\.6\.17/;
-  expect(await problemOf(["3.5.33", "3.5.19", "3.5.33"], "3.6.17")).toMatch(steps);
-  expect(await problemOf(["3.6.17", "3.6.17"], "3.5.33")).toContain("set etcd.release to 3.6.17.");
-  // The second one is a return from an unfinished upgrade.
-  expect(await problemOf(["3.5.32", "3.5.100"], "3.6.17")).toBe('"[]"\n');
-  expect(await problemOf(["3.6.17", "3.5.33"], "3.5.33")).toBe('"[]"\n');
-});
 
 describe("AwsStack: changes compared to the default definition", () => {
   let defaults: Synthesized;

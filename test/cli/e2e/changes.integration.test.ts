@@ -128,7 +128,10 @@ class Load {
       STEP_MS,
     );
     const stored = new Set(stdout.split("\n"));
-    expect(before.filter((key) => !stored.has(key))).toEqual([]);
+    expect(
+      before.filter((key) => !stored.has(key)),
+      "lost write",
+    ).toEqual([]);
   }
 
   async stop(): Promise<void> {

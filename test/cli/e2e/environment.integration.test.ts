@@ -56,7 +56,7 @@ test(
 
     const moved = await run("mv old new && cd new && $CLI up --timeout 5s && $CLI etcdctl get /kept");
     expect(moved).toContain(`project folder ${project.folder}/old → ${project.folder}/new`);
-    expect(moved).toContain("/kept\nyes\n");
+    expect(moved, "lost write").toContain("/kept\nyes\n");
 
     const down = await run("cd new && rm -r .cdktf-etcd/e2e/members && $CLI down");
     const [, snapshot = ""] = /saved a snapshot: (\S+)/.exec(down) ?? [];
@@ -100,7 +100,7 @@ test(
     expect(code, output).toBe(0);
     expect(output).toMatch(/no space left on device\n {2}free some disk space.*\nroll: exit code 4\n/);
     expect(output).toContain("etcd-0: start, not running\n");
-    expect(output).toContain("/kept\nyes\n");
+    expect(output, "lost write").toContain("/kept\nyes\n");
   },
   TEST_MS,
 );

@@ -75,7 +75,7 @@ describe("a member on etcd 3.5 with data of the v2 API", { timeout: STEP_MS }, (
     await pin(etcd35!);
     const back = await project.run(["up"], pathWith(bin));
     expect(back.code, back.output).toBe(0);
-    expect((await project.etcdctl(["get", "foo"])).stdout).toBe("foo\nbar\n");
+    expect((await project.etcdctl(["get", "foo"])).stdout, "lost write").toBe("foo\nbar\n");
   });
 });
 

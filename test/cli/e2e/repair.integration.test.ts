@@ -37,7 +37,7 @@ async function expectKept(member: string): Promise<void> {
     ...["get", "/kept", "--print-value-only", "--consistency=s"],
     `--endpoints=${endpoint}`,
   ]);
-  expect(stdout).toBe("yes\n");
+  expect(stdout, "lost write").toBe("yes\n");
 }
 
 /** Kills a member and overwrites its write-ahead log. */

@@ -49,7 +49,7 @@ test("pki rotate-ca: replaces the CAs under write load", { timeout: TIMEOUT_MS }
 
     const toMs = await load.acknowledgedAfter(Date.now());
     await load.stop();
-    expect(load.longestGapMs(fromMs, toMs)).toBeLessThan(MAX_GAP_MS);
+    expect(load.longestGapMs(fromMs, toMs), "lost quorum").toBeLessThan(MAX_GAP_MS);
     expect((await load.check()).problems).toEqual([]);
     expect(await acceptsOldCertificate()).toBe(step < 3);
   }

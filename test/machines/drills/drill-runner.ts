@@ -44,6 +44,8 @@ export class DrillRunner {
     } catch (error) {
       // The next drill needs a healthy cluster, too.
       await this.lab.undoFaults();
+      // An unsafe stop is the likely cause of other errors, and must not be hidden by them.
+      if (this.lab.unsafeStops.length > 0) throw new Error(this.lab.unsafeStops.join("\n"), { cause: error });
       throw error;
     }
   }

@@ -318,7 +318,9 @@ export class Lab {
       (one) => one.status === "fulfilled" && one.value.exitCode === 0,
     );
     if (active.length < quorum(this.cluster.members.length))
-      this.unsafeStops.push(`${machine.name} was stopped while only ${active.length} others were running`);
+      this.unsafeStops.push(
+        `lost quorum: ${machine.name} was stopped while only ${active.length} others were running`,
+      );
     console.log(`${machine.name}: ${machine.instanceId} is off`);
   }
 

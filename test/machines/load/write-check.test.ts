@@ -38,14 +38,14 @@ test.each([
   const { lost, problems } = checkWrites(acknowledged, reading(keys));
   expect(lost).toEqual([acknowledged[1]]);
   expect(problems).toEqual([
-    `/load/2 is ${found}, but http://etcd-0:2379 acknowledged "value 2" (revision 102) at 1970-01-01T00:00:01.000Z`,
+    `lost write: /load/2 is ${found}, but http://etcd-0:2379 acknowledged "value 2" (revision 102) at 1970-01-01T00:00:01.000Z`,
   ]);
 });
 
 test("checkWrites: reports a member with missing data", () => {
   const { lost, problems } = checkWrites(acknowledged, reading(kept, withoutSecond));
   expect(lost).toEqual([]);
-  expect(problems).toEqual(["http://etcd-1:2379 has other data for /load/2 than the cluster"]);
+  expect(problems).toEqual(["lost write: http://etcd-1:2379 has other data for /load/2 than the cluster"]);
 });
 
 test("checkWrites: reports an unreadable member, and a load without acknowledged writes", () => {

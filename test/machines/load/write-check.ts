@@ -23,7 +23,7 @@ export function checkWrites(
     const found = agreed[key];
     if (found?.value === value && found.revision === revision) return [];
     const now = found === undefined ? "missing" : `"${found.value}" (revision ${found.revision})`;
-    const message = `${key} is ${now}, but ${endpoint} acknowledged "${value}" (revision ${revision}) at ${new Date(atMs).toISOString()}`;
+    const message = `lost write: ${key} is ${now}, but ${endpoint} acknowledged "${value}" (revision ${revision}) at ${new Date(atMs).toISOString()}`;
     return [{ write, message }];
   });
   return {
@@ -36,7 +36,7 @@ export function checkWrites(
           ? [`${endpoint} could not be read: ${failure ?? ""}`]
           : shortened(
               differences(agreed, keys).map(
-                (key) => `${endpoint} has other data for ${key} than the cluster`,
+                (key) => `lost write: ${endpoint} has other data for ${key} than the cluster`,
               ),
             ),
       ),

@@ -29,5 +29,5 @@ test("write load: finds all writes after all members crashed, and none after the
   await restart(true);
   const { lost, problems } = await load.check();
   expect(lost).toEqual(expect.arrayContaining(before));
-  expect(problems[0]).toMatch(/^\/load\/\S+ is missing, but http:\S+ acknowledged/);
+  expect(problems[0]).toMatch(/^lost write: \/load\/\S+ is missing, but http:\S+ acknowledged/);
 });

@@ -45,7 +45,7 @@ export class WriteLoad {
       if (found !== undefined) return found.atMs;
       if (!this.writer.isRunning) throw new Error("the write load has ended");
       if (Date.now() > deadlineMs)
-        throw new Error(`no acknowledged write in ${TIMEOUT_MS / 1000} s:\n${this.failures()}`);
+        throw new Error(`lost quorum: no acknowledged write in ${TIMEOUT_MS / 1000} s:\n${this.failures()}`);
       await sleep(POLL_MS);
     }
   }

@@ -89,7 +89,9 @@ export function expectRolled(output: string): void {
   const steps = output.match(/\betcd\d+: (restarting|started)/g) ?? [];
   const order = [...new Set(steps.map((step) => step.replace(/:.*/, "")))];
   expect(order.toSorted(), output).toEqual(THREE);
-  expect(steps, output).toEqual(order.flatMap((name) => [`${name}: restarting`, `${name}: started`]));
+  expect(steps, `lost quorum:\n${output}`).toEqual(
+    order.flatMap((name) => [`${name}: restarting`, `${name}: started`]),
+  );
 }
 
 /**

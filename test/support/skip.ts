@@ -1,0 +1,16 @@
+/** Quick tests run on any machine with Node and Git. If one needs more, it is skipped. In CI, that fails the run. */
+import type { TestContext } from "vitest";
+import { compareReleases } from "../../lib/cluster/etcd-release";
+import { findOnPath } from "../../lib/run-program";
+import { defaultEtcd } from "./etcd";
+
+/** Skips the rest of a test if the program is not in PATH. */
+export function skipWithout({ skip }: TestContext, program: string): void {
+  skip(findOnPath(program).length === 0, `${program} not found in PATH`);
+}
+
+/** Skips the rest of a test if it would run with etcd 3.5. */
+export async function skipWithoutEtcd36({ skip }: TestContext): Promise<void> {
+  const { release } = await defaultEtcd();
+  skip(compareReleases(release, "3.6.0") < 0, `needs etcd 3.6 in PATH, found ${release}`);
+}
