@@ -2,7 +2,6 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
-import { parseBackupName } from "../../lib/backups/backup";
 import { MACHINE } from "../../lib/rendering/machine-layout";
 import type { CliResult } from "../support/cli";
 import { LARGE_SNAPSHOT_BYTES } from "../backups/fill";
@@ -10,6 +9,7 @@ import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS } from "./hypervisor/machine";
 import { labProblem } from "./image/requirements";
 import { enableAuthentication } from "./lab/authentication";
+import { backupNames, expectRestored, hourlyBackup } from "./lab/backups";
 import { expectBooted } from "./lab/boot-check";
 import { Lab } from "./lab/lab";
 import { WriteLoad } from "./load/write-load";
@@ -29,35 +29,6 @@ async function succeeds(command: Promise<CliResult>): Promise<string> {
   const { code, output } = await command;
   expect(code, output).toBe(0);
   return output;
-}
-
-async function backupNames(): Promise<string[]> {
-  const { stdout } = await lab.project.run(["backup", "list", "--output", "json"]);
-  return (JSON.parse(stdout) as { name: string }[]).map(({ name }) => name);
-}
-
-/** Does what the timers do, and returns the name of the backup. */
-async function hourlyBackup(): Promise<string> {
-  const before = await backupNames();
-  return vi.waitFor(async () => {
-    await Promise.all(lab.machines.map(({ name }) => shell(name, "systemctl start etcd-backup")));
-    return (await backupNames()).find((name) => !before.includes(name)) ?? expect.fail("no new backup");
-  }, WAIT);
-}
-
-/** Checks that the cluster is healthy, and lacks only writes between the backup and the last restore. */
-async function expectRestored(backup: string): Promise<void> {
-  const now = Date.now();
-  await load.acknowledgedAfter(now, 10);
-  const { revision } = parseBackupName(backup)!;
-  const { lost } = await load.check();
-  expect(lost.filter((write) => write.revision <= revision || write.sentMs > now)).toEqual([]);
-  const { acknowledged } = load;
-  const wentBack = acknowledged.filter((write) =>
-    acknowledged.some((earlier) => earlier.atMs < write.sentMs && earlier.revision >= write.revision),
-  );
-  expect(wentBack).toEqual([]);
-  expect((await lab.verify("--wait", "5m")).failures).toEqual([]);
 }
 
 async function destroy(...names: readonly string[]): Promise<void> {
@@ -113,19 +84,19 @@ describe.skipIf(labProblem() !== undefined)("backups on AWS", { timeout: STEP_MS
     await lab.cutOff("etcd-2");
     await expect(shell("etcd-2", "etcd-backup")).rejects.toThrow("cannot confirm that its data is current");
     await lab.undoFaults();
-    expect(await backupNames()).toEqual([]);
+    expect(await backupNames(lab)).toEqual([]);
   });
 
   test("restore: brings back a deleted prefix; the undo has every acknowledged write", async () => {
-    await hourlyBackup();
+    await hourlyBackup(lab);
     await etcdctl("put /app/a precious");
     // It is not the first of the day or the latest, so it exists only as an earlier version of its object.
-    const backup = await hourlyBackup();
+    const backup = await hourlyBackup(lab);
     await etcdctl("del --prefix /app/");
-    await hourlyBackup();
+    await hourlyBackup(lab);
     await succeeds(lab.project.run(["backup", "drill"]));
     const output = await succeeds(lab.change("restore", "--from", backup));
-    await expectRestored(backup);
+    await expectRestored(lab, load, backup);
     expect(await etcdctl("get /app/a")).toContain("precious");
     await shell("etcd-1", `ls ${MACHINE.dataDir}.before-*/member/snap/db`);
 
@@ -155,7 +126,7 @@ describe.skipIf(labProblem() !== undefined)("backups on AWS", { timeout: STEP_MS
     );
     expect(JSON.stringify((await lab.verify()).report)).toContain("checked only for truncation");
 
-    await hourlyBackup();
+    await hourlyBackup(lab);
     await shell("etcd-1", "cd /var/lib/etcd; fallocate -l $(($(stat -fc '%a * %S' .) - 200000000)) filler");
     await lab.define({ members: 5 });
     const { output } = await lab.change("restore");
@@ -174,21 +145,21 @@ describe.skipIf(labProblem() !== undefined)("backups on AWS", { timeout: STEP_MS
   });
 
   test("restore: continues after a power cut while the data is replaced", async () => {
-    const backup = await hourlyBackup();
+    const backup = await hourlyBackup(lab);
     await cutPowerAt("start");
     expect((await lab.change("up")).output).toContain("is not finished");
     expect(await succeeds(lab.change("restore"))).toContain("continuing the restore");
-    await expectRestored(backup);
+    await expectRestored(lab, load, backup);
   });
 
   test.each([
     ["two of three machines", ["etcd-1", "etcd-2"]],
     ["all machines", ["etcd-0", "etcd-1", "etcd-2"]],
   ])("restore: recovers from the loss of %s with their disks", async (_, names) => {
-    const backup = await hourlyBackup();
+    const backup = await hourlyBackup(lab);
     await destroy(...names);
     await succeeds(lab.change("restore"));
-    await expectRestored(backup);
+    await expectRestored(lab, load, backup);
   });
 
   test("restored cluster: matches its definition, and a member without data rejoins it", async () => {

@@ -2,15 +2,17 @@
  * Boots the instances that `cdktf deploy` has created: three machines with real systemd and cloud-init. The tests share
  * one cluster and run in this order.
  */
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { areAllRun, DRILLS } from "./drills";
 import { DrillRunner } from "./drills/drill-runner";
 import type { DrillRecord } from "./drills/drill";
 import { drillLine, recordDrills } from "./drills/table";
 import { HANG_MS } from "./hypervisor/machine";
 import { labProblem } from "./image/requirements";
+import { expectRestored, hourlyBackup } from "./lab/backups";
 import { expectBooted } from "./lab/boot-check";
 import { Lab } from "./lab/lab";
+import { WriteLoad } from "./load/write-load";
 import { stopAfterFailure } from "../support/stop-after-failure";
 
 const STEP_MS = 1_800_000;
@@ -28,7 +30,6 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
     lab = await Lab.create();
   }, STEP_MS);
   afterAll(async () => {
-    await runner?.dispose();
     await lab?.dispose();
     if (areAllRun && records.length === DRILLS.length) await recordDrills(records);
   }, STEP_MS);
@@ -58,7 +59,6 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
     );
   });
 
-  // backups.drills.ts restores them.
   test("etcd-backup: uploads a backup that `backup get` can download", async () => {
     await vi.waitFor(() => lab.machine("etcd-0").run(["etcd-backup"]), { timeout: HANG_MS });
     const { code, output } = await lab.project.run(["backup", "get"]);
@@ -69,11 +69,30 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
     beforeAll(async () => {
       runner = await DrillRunner.prepare(lab);
     }, STEP_MS);
+    afterAll(() => runner?.dispose(), STEP_MS);
 
     test.each(DRILLS.map((drill) => [drill.title, drill] as const))("%s", async (_title, drill) => {
       const record = await runner.run(drill);
       records.push(record);
       console.log(drillLine(record));
     });
+  });
+
+  // Last, so that the drills run on a cluster that was never restored. backups.drills.ts has the other cases.
+  test("restore: brings back a deleted key from the hourly backup", async () => {
+    const etcdctl = (words: string): Promise<string> =>
+      vi.waitFor(() => lab.machine("etcd-0").run(["bash", "-lec", `etcdctl ${words}`]), { timeout: HANG_MS });
+    const { endpoints, tls, project } = lab;
+    const load = new WriteLoad({ endpoints, tls, wrap: (words) => project.namespace.command(words, "/") });
+    onTestFinished(() => load.stop());
+    await load.acknowledgedAfter(0, 10);
+    await etcdctl("put /app/colour green");
+    const backup = await hourlyBackup(lab);
+    await etcdctl("del /app/colour");
+
+    const { code, output } = await lab.change("restore");
+    expect(code, output).toBe(0);
+    await expectRestored(lab, load, backup);
+    expect(await etcdctl("get /app/colour --print-value-only"), "lost write").toBe("green");
   });
 });
