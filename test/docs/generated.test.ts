@@ -71,3 +71,13 @@ test("docs/definition.md has the current error messages; to update them, run: np
   const { stderr } = await cli("up", "--target", "aws");
   await expectPart(page, "output:errors", textBlock(stderr.trimEnd()));
 });
+
+test("README.md has an excerpt of the env file for its definition; to update it, run: npm run docs", async () => {
+  const page = resolve("README.md");
+  const [, definition = ""] = /```yaml\n(.*?)```/s.exec(readFileSync(page, "utf8")) ?? [];
+  inEmptyFolder();
+  writeFileSync("cluster.yaml", definition);
+  const { stdout } = await cli("render", "etcd-0", "--file", "etcd.env");
+  const excerpt = stdout.match(/^ETCD_(NAME|\w*ADVERTISE\w*|INITIAL_CLUSTER|\w*CLIENT_CERT_AUTH)=.*/gm) ?? [];
+  await expectPart(page, "output:env", textBlock([...excerpt, "…"].join("\n")));
+});

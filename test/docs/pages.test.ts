@@ -70,7 +70,10 @@ describe.each(pages)("%s", (page) => {
   });
 
   test("links lead to files in the npm package and existing headings", () => {
-    const links = [...text.matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?\)/g)];
+    const links = [
+      ...text.matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?\)/g),
+      ...text.matchAll(/^\[.+\]: (?!https?:)([^#\s]+)(?:#(\S+))?$/gm),
+    ];
     const broken = links.filter(([, file = "", anchor]) => {
       const target = file === "" ? page : join(dirname(page), file);
       if (!existsSync(target) || !isPackaged(target)) return true;

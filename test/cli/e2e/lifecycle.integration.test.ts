@@ -52,10 +52,10 @@ const linesOf = (text: string): string[] =>
       .replace(/healthy: .*/, "healthy"),
   );
 
-/** The output that README.md shows between two markers, without the line that says where etcd was found. */
-function shown(name: string): string[] {
+/** The output that a page shows between two markers, without the line that says where etcd was found. */
+function shown(page: string, name: string): string[] {
   const block = new RegExp(`<!-- output:${name} -->\\s+\`\`\`text\\n(.*?)\`\`\``, "s").exec(
-    readFileSync("README.md", "utf8"),
+    readFileSync(page, "utf8"),
   );
   return linesOf(block?.[1] ?? "no such output").filter((line) => !line.startsWith("etcd N "));
 }
@@ -66,7 +66,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
   test("up: creates certificates, starts the members and verifies them", async () => {
     const { stdout, output } = await up();
     expect(Object.keys(project.pids())).toEqual(MEMBERS);
-    expect(linesOf(stdout)).toEqual(expect.arrayContaining(shown("up")));
+    expect(linesOf(stdout)).toEqual(expect.arrayContaining(shown("README.md", "up")));
     expect(stdout).toContain("created 9 certificates in pki/demo\n");
     // Each line is printed only once.
     for (const text of [`etcd ${project.etcd.release} from PATH`, "etcd-0: started", "is healthy: "])
@@ -84,14 +84,14 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     expect(project.pids()).toEqual(before);
   });
 
-  test("verify: prints what README.md shows if a member was killed", async () => {
+  test("verify: prints what docs/verification.md shows if a member was killed", async () => {
     await project.signal("etcd-1", "SIGKILL");
     // This succeeds when the other members have a leader.
     await vi.waitFor(async () => expect((await project.etcdctl(["put", "/kept", "yes"])).code).toBe(0), {
       timeout: 60_000,
     });
     const { stdout } = await project.run(["verify", "--call-timeout", "20s"]);
-    expect(linesOf(stdout)).toEqual(expect.arrayContaining(shown("unhealthy")));
+    expect(linesOf(stdout)).toEqual(expect.arrayContaining(shown("docs/verification.md", "unhealthy")));
   });
 
   test("up: restarts two members that were killed, and creates a missing certificate", async () => {
@@ -103,7 +103,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     expect((await up()).stdout).toContain("created 1 certificate in pki/demo\n");
     expect(Object.keys(project.pids())).toEqual(MEMBERS);
     expect(project.pids()["etcd-2"]).toBe(running);
-    expect(await kept()).toBe("yes\n");
+    expect(await kept(), "lost write").toBe("yes\n");
     expect(modeOf(".cdktf-etcd")).toBe(0o700);
   });
 
@@ -129,7 +129,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     expect(failed.output.split(problem)).toHaveLength(2);
     expect(project.running()).toEqual({});
     await up();
-    expect(await kept()).toBe("yes\n");
+    expect(await kept(), "lost write").toBe("yes\n");
   });
 
   test("up: restarts the members if the CAs were replaced", async () => {
