@@ -1,0 +1,41 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    # A run takes under 40 minutes. The rest is for the second run of a failed file.
+    timeout-minutes: 60
+    container:
+      # The tests build their machines from the Debian mirror in apt's sources, which Ubuntu does not have.
+      image: node:20-bookworm
+      # The machines need mounts, namespaces, and loop devices that appear after the container has started.
+      options: --privileged --init
+      volumes:
+        - /dev:/dev
+        # The machines' overlays cannot be stored on the container's own overlay.
+        - /tmp
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: hashicorp/setup-terraform@v3
+        with:
+          terraform_version: 1.11.4
+          terraform_wrapper: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          micromamba-binary-path: /usr/local/bin/micromamba
+      - run: .ci/run
