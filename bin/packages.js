@@ -21,10 +21,12 @@ function arePackagesCurrent() {
   try {
     const installed = packagesIn(INSTALLED);
     return Object.entries(packagesIn(path.join(root, "package-lock.json"))).every(
-      ([name, { version, optional }]) =>
-        // Optional packages are for other platforms. `rm -r node_modules/*` keeps the list of installed packages.
+      ([name, { version, optional, peer }]) =>
+        // Optional packages are for other platforms, and peers depend on npm's settings.
+        // `rm -r node_modules/*` keeps the list of installed packages.
         name === "" ||
         optional ||
+        peer ||
         (installed[name]?.version === version && fs.existsSync(path.join(root, name))),
     );
   } catch {
@@ -35,13 +37,24 @@ function arePackagesCurrent() {
 
 function install() {
   console.error(`npm packages are missing or outdated: running \`${INSTALL_COMMAND}\``);
-  // Options of `npm run` are inherited: --dry-run would install nothing, and --silent would hide errors.
-  const env = { ...process.env, npm_config_dry_run: "false" };
+  // The user's settings and the options of `npm run` must not leave out packages or hide errors. --include overrides
+  // the remaining `omit`.
+  const env = {
+    ...process.env,
+    npm_config_dry_run: "false",
+    npm_config_legacy_peer_deps: "false",
+    npm_config_omit: "dev",
+  };
   if (env.npm_config_loglevel === "silent") env.npm_config_loglevel = "error";
   const [program, ...args] = INSTALL_COMMAND.split(" ");
   // Standard input and output belong to the command that runs next.
   const npm = spawn(program, args, { cwd: root, env, stdio: ["ignore", process.stderr, process.stderr] });
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => npm.kill(signal));
+  // After other signals, npm waits for its downloads. The next run starts over anyway.
+  const stop = () => npm.kill("SIGKILL");
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, stop);
+  // `npm run` passes signals only to the shell that started this program.
+  const shell = process.ppid;
+  setInterval(() => process.ppid !== shell && stop(), 100).unref();
   npm.on("error", (error) => console.error(error.message));
   npm.on("close", (code) => {
     if (npm.killed) process.exit(EXIT.interrupted);

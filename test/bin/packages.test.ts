@@ -2,14 +2,17 @@
  * The scripts of package.json with the real npm, in a checkout whose only package is a local tarball. .ci/quick-start
  * runs them with all packages.
  */
+import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { cp, mkdir, mkdtemp, readFile, realpath, rm, writeFile } from "node:fs/promises";
+import { createServer, type AddressInfo, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { create } from "tar";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { runProgram } from "../../lib/run-program";
+import { startCaptured } from "../support/captured-program";
 
 const NOTICE = "npm packages are missing or outdated: running `npm ci --include=dev`";
 const PRINT_ARGUMENTS = '#!/usr/bin/env node\nconsole.log(process.argv.slice(2).join(" "));\n';
@@ -23,14 +26,14 @@ const npm = (line: string, env: NodeJS.ProcessEnv = {}) =>
   });
 
 /** Makes the checkout depend on this version of a package that stands in for vitest. */
-async function dependOn(version: string): Promise<void> {
+async function dependOn(version: string, source = `file:${version}.tgz`): Promise<void> {
   const vitest = { name: "vitest", version, bin: { vitest: "main.js" } };
   await writeFile(at("package/package.json"), JSON.stringify(vitest));
   await writeFile(at("package/main.js"), PRINT_ARGUMENTS);
   await create({ gzip: true, cwd: folder, file: at(`${version}.tgz`) }, ["package"]);
   const { scripts } = JSON.parse(await readFile("package.json", "utf8")) as { scripts: object };
-  const devDependencies = { vitest: `file:${version}.tgz` };
-  const installed = { ...vitest, resolved: devDependencies.vitest, dev: true };
+  const devDependencies = { vitest: source };
+  const installed = { ...vitest, resolved: source, dev: true };
   const packages = { "": { devDependencies }, "node_modules/vitest": installed };
   await writeFile(at("package.json"), JSON.stringify({ scripts, devDependencies }));
   await writeFile(at("package-lock.json"), JSON.stringify({ lockfileVersion: 3, packages }));
@@ -47,7 +50,7 @@ afterEach(() => rm(folder, { recursive: true }));
 test("npm run up: installs missing packages once, and keeps npm's output on stderr", async () => {
   await writeFile(at("bin/cdktf-etcd"), PRINT_ARGUMENTS);
   const first = await npm("run up -- --output json", { NODE_ENV: "production" });
-  expect(first.stderr).toMatch(new RegExp(`^${NOTICE}\n+added 1 package`));
+  expect(first.stderr).toMatch(new RegExp(`^${NOTICE}$[^]*^added 1 package`, "m"));
   expect(first.stdout.split("\n").filter((line) => !/^(>|$)/.test(line))).toEqual(["up --output json"]);
   expect(await npm("run -s up")).toMatchObject({ exitCode: 0, stdout: "up", stderr: "" });
 });
@@ -72,6 +75,21 @@ test("npm run up: shows npm's errors despite --silent, and does not continue", a
   const { exitCode, stdout, stderr } = await npm("run -s up");
   expect({ exitCode, stdout }).toEqual({ exitCode: EXIT.external, stdout: "" });
   expect(stderr).toMatch(/ENOENT[^]*\nerror: `npm ci --include=dev` failed\n.*$/);
+});
+
+test("npm run up: stops the installation if it gets SIGTERM", async () => {
+  // A registry that never responds.
+  const registry = createServer().listen(0, "127.0.0.1");
+  onTestFinished(() => void registry.close());
+  await once(registry, "listening");
+  await dependOn("1.0.0", `http://127.0.0.1:${(registry.address() as AddressInfo).port}/vitest.tgz`);
+  const env = { PATH: process.env["PATH"], HOME: folder, npm_config_update_notifier: "false" };
+  const { child, result } = startCaptured(["npm", "run", "up"], { cwd: folder, env });
+  const [request] = (await once(registry, "connection")) as [Socket];
+  child.kill("SIGTERM");
+  // Ends when all processes have closed their output.
+  expect((await result).stderr).not.toContain("failed\n  fix");
+  request.destroy();
 });
 
 test("other commands: do not install packages, and name the command that does", async () => {
