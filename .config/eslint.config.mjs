@@ -1,3 +1,4 @@
+import { fileURLToPath } from "node:url";
 import importX from "eslint-plugin-import-x";
 import tseslint from "typescript-eslint";
 
@@ -66,7 +67,10 @@ export default tseslint.config(
     extends: [tseslint.configs.strictTypeChecked],
     plugins: { "import-x": importX },
     languageOptions: {
-      parserOptions: { project: "./tsconfig.json", tsconfigRootDir: new URL("..", import.meta.url).pathname },
+      parserOptions: {
+        project: "./tsconfig.json",
+        tsconfigRootDir: fileURLToPath(new URL("..", import.meta.url)),
+      },
     },
     linterOptions: { reportUnusedDisableDirectives: "error" },
     settings: {
@@ -80,7 +84,7 @@ export default tseslint.config(
       "import-x/no-restricted-paths": [
         "error",
         {
-          basePath: new URL("..", import.meta.url).pathname,
+          basePath: fileURLToPath(new URL("..", import.meta.url)),
           zones: [
             ...layerZones,
             {

@@ -1,3 +1,4 @@
+import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import LongestFirst from "./support/longest-first.mjs";
 
@@ -6,7 +7,7 @@ const INTEGRATION = "test/**/*.integration.test.ts";
 const DRILLS = ["test/machines/deployed.integration.test.ts", "test/machines/*.drills.ts"];
 
 export default defineConfig({
-  root: new URL("..", import.meta.url).pathname,
+  root: fileURLToPath(new URL("..", import.meta.url)),
   test: {
     projects: [
       {
@@ -30,7 +31,7 @@ export default defineConfig({
         },
       },
     ],
-    setupFiles: ["test/support/exit-with-main-process.ts"],
+    setupFiles: ["test/support/worker-setup.ts"],
     reporters: ["default", "./test/support/summary-reporter.mts"],
     // Timeouts are long because they are meant for tests that hang, not for slow ones.
     testTimeout: 180_000,

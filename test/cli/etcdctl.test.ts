@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { hostArchitecture } from "../../lib/targets/local/binary/etcd-source";
-import { CliProject, type CliResult, type RunOptions } from "../support/cli";
+import { CLI, CliProject, type CliResult, type RunOptions } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { skipWithoutEtcd36 } from "../support/skip";
@@ -47,12 +47,13 @@ const etcdctl = (...args: string[]): Promise<CliResult> =>
 
 test("etcdctl: runs the cached program, and keeps binary values and exit codes", async () => {
   const options = [...etcd.cliOptions, "--user", "app"].join(" ");
-  const line = `head -c 1000000 /dev/urandom | tee value | $CLI etcdctl put ${options} /app/a &&
-    $CLI etcdctl ${options} get /app/a --print-value-only | head -c 1000000 | cmp - value`;
+  const line = `head -c 1000000 /dev/urandom | tee value | "$@" etcdctl put ${options} /app/a &&
+    "$@" etcdctl ${options} get /app/a --print-value-only | head -c 1000000 | cmp - value`;
   const shell = {
     env: { ...env, ETCDCTL_PASSWORD: "word", PATH: `${dirname(process.execPath)}:/usr/bin:/bin` },
   };
-  expect(await project.shell(line, shell)).toMatchObject({ code: 0, output: "OK\n" });
+  const { result } = project.startProgram(["/bin/sh", "-c", line, "sh", process.execPath, ...CLI], shell);
+  expect(await result).toMatchObject({ code: 0, output: "OK\n" });
   expect(await etcdctl("put", ...ROOT)).toMatchObject({ code: 128 });
 });
 

@@ -3,6 +3,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
+import { quoteForShell } from "../../lib/messages";
 import { programEntry } from "../../lib/program-entry";
 import { tarballKey } from "../../lib/cluster/bucket";
 import { defineCluster } from "../../lib/cluster/define";
@@ -152,7 +153,9 @@ test("up: keeps a state that Terraform could not save", async () => {
 
 test("up: repeats the error of a step at the end", async () => {
   // Fails, because the variable with the URL is missing.
-  const step = [process.execPath, ...programEntry("cdktf-etcd"), "aws", "fetch-tarball"].join(" ");
+  const step = [process.execPath, ...programEntry("cdktf-etcd"), "aws", "fetch-tarball"]
+    .map(quoteForShell)
+    .join(" ");
   useTerraform({ plan: [planned("a")], step });
   const { code, stderr } = await cli("up", "--target", "aws", "--yes");
   expect(code, stderr).toBe(EXIT.external);

@@ -4,7 +4,10 @@ import { FeedHealth } from "../../lib/discovery/watching/feed-health";
 const timing = { callTimeoutMs: 2000, hedgeAfterMs: 300, checkEveryMs: 500 };
 
 beforeEach(() => {
-  vi.useFakeTimers();
+  // On Node 20.9, a fake hrtime would also change the clock for vitest's time limits.
+  vi.useFakeTimers({
+    toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "Date", "performance"],
+  });
 });
 afterEach(() => {
   vi.useRealTimers();

@@ -9,6 +9,7 @@ import { debianTool } from "./debian-tools";
 import { etcdBinaries, olderEtcd } from "./etcd";
 import { watchForLeftovers } from "./leftovers";
 import { Reaper } from "./reaper";
+import { isCi } from "./skip";
 import { providerMirror, terraformBinary } from "./terraform";
 
 declare module "vitest" {
@@ -34,7 +35,7 @@ export default async function setup(project: TestProject): Promise<() => Promise
     ...(["shellcheck", "cloud-init", "systemd-analyze"] as const).map(debianTool),
   ]);
   // On a developer's machine, other processes start and end during the run.
-  const isAlone = process.env["CI"] !== undefined && labProblem() === undefined;
+  const isAlone = isCi && labProblem() === undefined;
   const expectNothingLeft = isAlone ? await watchForLeftovers() : () => Promise.resolve();
   const runFolder = await mkdtemp(join(tmpdir(), "cdktf-etcd-run-"));
   project.provide("runFolder", runFolder);

@@ -8,12 +8,13 @@ import { ExternalError } from "../../lib/errors";
 import { resolveEtcd, resolveProgram } from "../../lib/targets/local/binary/resolve-etcd";
 import { defaultEtcd, QUICK_ETCD_VARIABLE, type TestEtcd } from "./etcd";
 import { Reaper } from "./reaper";
+import { isCi } from "./skip";
 
 /** Finds etcd before the first test, so that a download does not count against a test's time limit. */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
   const found = await etcdOfUp();
   // CI must not skip tests, so it builds etcd 3.6 if `up` cannot download it.
-  const isTooOld = process.env["CI"] !== undefined && compareReleases(found.release, "3.6.0") < 0;
+  const isTooOld = isCi && compareReleases(found.release, "3.6.0") < 0;
   const { release, ...programs } = isTooOld ? await defaultEtcd() : found;
   console.error(`testing with etcd ${release}: ${programs.etcd}`);
 

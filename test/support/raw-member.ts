@@ -108,9 +108,8 @@ export class RawMember {
   async ready(): Promise<void> {
     const until = Date.now() + START_DEADLINE_MS;
     while (!(await this.reportsHealthy())) {
-      if (this.child?.exitCode !== null && this.child?.exitCode !== undefined) {
-        throw new Error(`${this.name} exited with ${this.child.exitCode}:\n${this.log}`);
-      }
+      const exit = this.child?.exitCode ?? this.child?.signalCode ?? undefined;
+      if (exit !== undefined) throw new Error(`${this.name} exited with ${exit}:\n${this.log}`);
       if (Date.now() > until)
         throw new Error(`${this.name} is not ready after ${START_DEADLINE_MS} ms:\n${this.log}`);
       await sleep(POLL_MS);

@@ -4,6 +4,8 @@ import { compareReleases } from "../../lib/cluster/etcd-release";
 import { findOnPath } from "../../lib/run-program";
 import { defaultEtcd } from "./etcd";
 
+export const isCi = !["", "0", "false"].includes(process.env["CI"] ?? "");
+
 /** Skips the rest of a test if the program is not in PATH. */
 export function skipWithout({ skip }: TestContext, program: string): void {
   skip(findOnPath(program).length === 0, `${program} not found in PATH`);

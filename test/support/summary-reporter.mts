@@ -1,19 +1,21 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { Reporter, SerializedError, TestModule, TestRunEndReason } from "vitest/node";
+import { isCi } from "./skip.js";
 
 /** CI systems keep only the end of a long log, and one error with a log of etcd can fill it. */
 const MAX_ERROR_LENGTH = 1500;
 
-/** Is set in the second run of a file, which must not start a third one. */
+/** Is set in the second run of a file, which must pass all its tests, and must not start a third run. */
 const SECOND_RUN = "CDKTF_ETCD_TEST_SECOND_RUN";
+const isSecondRun = process.env[SECOND_RUN] !== undefined;
 
 /**
  * Errors that report a lost write or a lost quorum, in the words of the tests and of the commands. These bugs are often
- * races, which a second run would hide.
+ * races, which a second run would hide. "no quorum yet?" is not among them: it is a guess after any timeout.
  */
 const LOSS =
-  /\blost (\w+ ){0,2}(write|quorum)|(writes?|quorum) (is|are|was|were) lost|(has|have) no quorum|no quorum responds/i;
+  /\blost (\w+ ){0,2}(write|quorum)|(writes?|quorum) (is|are|was|were) lost|(has|have) no quorum|no quorum(:| responds)|no reachable member has a quorum/i;
 
 interface Failure {
   /** The file, followed by the name of the test if a test failed. */
@@ -57,9 +59,9 @@ export default class SummaryReporter implements Reporter {
       if (!isFlaky && own.length > 0 && tests.every((test) => test.ok())) counts.failed += 1;
     }
 
-    const isSkipForbidden = counts.skipped > 0 && process.env["CI"] !== undefined;
+    const isSkipForbidden = counts.skipped > 0 && (isCi || isSecondRun);
     for (const test of skipped) console.log(`SKIPPED ${test}`);
-    if (isSkipForbidden && skipped.length > 0) console.log("\nerror: tests must not be skipped in CI");
+    if (isCi && skipped.length > 0) console.log("\nerror: tests must not be skipped in CI");
     for (const failure of failures) print("FAILED", failure);
     for (const failure of flaky) print("FLAKY (passed in a second run)", failure);
     console.log(`\n${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);
@@ -92,9 +94,13 @@ function isSelected({ project }: TestModule, fullName: string): boolean {
 }
 
 function mayRepeat({ project }: TestModule, failures: readonly Failure[]): boolean {
-  if (failures.length === 0 || project.name !== "integration" || process.env[SECOND_RUN]) return false;
+  if (failures.length === 0 || project.name !== "integration" || isSecondRun) return false;
+  return !failures.some(({ error }) => reportsLoss(error));
+}
+
+function reportsLoss({ message, actual, cause }: SerializedError): boolean {
   // The message of an assertion has only the start of the actual value.
-  return !failures.some(({ error }) => LOSS.test(`${error.message}\n${String(error["actual"])}`));
+  return LOSS.test(`${message}\n${String(actual)}`) || (!!cause && reportsLoss(cause));
 }
 
 /** Uses another process, because vitest cannot start a run before this one has ended. */

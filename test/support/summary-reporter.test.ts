@@ -75,6 +75,11 @@ test("reporter: fails if a file fails twice, even if another one is only flaky",
   );
 });
 
+test("reporter: fails if the second run skips the test that failed", async () => {
+  const skips = 'test("works", ({ skip }) => { skip(!isFirstRun); throw new Error("broken"); });';
+  expect(await vitest({ "a.integration": PASSES + skips }, {})).toMatchObject({ exitCode: 1 });
+});
+
 test("reporter: does not repeat quick tests, a lost write or a lost quorum", async () => {
   const write = { key: "/a", value: "1", revision: 2, endpoint: "http://etcd-0:2379", sentMs: 0, atMs: 1 };
   const { problems } = checkWrites([write], { agreed: {}, members: [] });
@@ -84,15 +89,16 @@ test("reporter: does not repeat quick tests, a lost write or a lost quorum", asy
     "b.integration": failsOnce(`expect(${JSON.stringify(problems)}).toEqual([])`),
     "c.integration": timesOut + failsOnce('expect(1, "lost quorum").toBe(2)'),
     "d.integration": failsOnce('expect(4, "error: the members have no quorum").toBe(0)'),
+    "e.integration": failsOnce('throw new Error("failed", { cause: new Error("lost write") })'),
   });
   expect(exitCode).toBe(1);
-  expect(runs).toHaveLength(4);
-  expect(stdout).toMatch(/0 passed, 5 failed, 0 skipped$/);
+  expect(runs).toHaveLength(5);
+  expect(stdout).toMatch(/0 passed, 6 failed, 0 skipped$/);
 });
 
 test("reporter: prints why a test was skipped, and fails in CI", async () => {
   const files = { "a.quick": `${PASSES} test("converts", ({ skip }) => skip("openssl not found in PATH"));` };
-  const { exitCode, stdout } = await vitest(files, {});
+  const { exitCode, stdout } = await vitest(files, { CI: "false" });
   expect(exitCode).toBe(0);
   expect(stdout).toContain("SKIPPED a.quick.mjs > converts\n  openssl not found in PATH\n");
   expect(await vitest(files)).toMatchObject({

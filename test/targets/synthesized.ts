@@ -40,7 +40,9 @@ export class Synthesized {
   static of(stack: TerraformStack): Synthesized {
     const text = Testing.synth(stack, true);
     const toRepository = relative(process.cwd(), REPOSITORY);
-    return new Synthesized(toRepository === "" ? text : text.replaceAll(`${toRepository}/`, ""));
+    const short = toRepository === "" ? text : text.replaceAll(`${toRepository}/`, "");
+    // The paths were quoted if that of the repository has spaces.
+    return new Synthesized(short.replaceAll(/'(bin\/[\w.-]+)'/g, "$1"));
   }
 
   /** All resources of a type, by name. */

@@ -40,7 +40,8 @@ afterAll(async () => {
 const define = (options: ProjectOptions, release: number): Promise<void> =>
   project.define({ ...options, local: { etcdPath: releases[release]!.etcd } });
 
-describe("up", { timeout: STEP_MS }, () => {
+// Longer than the load waits before it reports a lost quorum.
+describe("up", { timeout: 3 * STEP_MS }, () => {
   stopAfterFailure();
 
   test.each<[title: string, options: ProjectOptions, release: number, releaseAfterKill?: number]>([
@@ -120,13 +121,15 @@ class Load {
   }
 
   async expectAllWrites(): Promise<void> {
-    await vi.waitUntil(() => this.acknowledged.length > 100, STEP_MS);
+    await expect
+      .poll(() => this.acknowledged.length, { timeout: STEP_MS, message: "lost quorum" })
+      .toBeGreaterThan(100);
     const before = [...this.acknowledged];
-    const get = ["get", "load/", "--prefix", "--keys-only"];
-    const { stdout } = await vi.waitUntil(
-      () => this.cluster.etcdctl(get).then((one) => one.code === 0 && one),
-      STEP_MS,
-    );
+    const stdout = await vi.waitFor(async () => {
+      const read = await this.cluster.etcdctl(["get", "load/", "--prefix", "--keys-only"]);
+      expect(read.code, `lost quorum: ${read.stderr}`).toBe(0);
+      return read.stdout;
+    }, STEP_MS);
     const stored = new Set(stdout.split("\n"));
     expect(
       before.filter((key) => !stored.has(key)),

@@ -13,15 +13,17 @@ const STEP_MS = 240_000;
 let project: CliProject;
 beforeAll(async () => {
   project = await CliProject.createKept();
-  expect(await run("up")).toMatchObject({ code: 0 });
+  await up();
   await put("/kept", "yes");
 }, STEP_MS);
 afterAll(() => project.dispose(), STEP_MS);
 
 const run = (...words: string[]): Promise<CliResult> => project.run(words);
 
-async function up(): Promise<CliResult> {
-  const result = await run("up");
+const up = (): Promise<CliResult> => succeeds("up");
+
+async function succeeds(command: string): Promise<CliResult> {
+  const result = await run(command);
   expect(result.code, result.output).toBe(0);
   return result;
 }
@@ -109,7 +111,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
   });
 
   test("up: rejects other peer ports while the members are stopped", async () => {
-    expect(await run("down")).toMatchObject({ code: 0 });
+    await succeeds("down");
     await project.define({ local: { peerPort: project.firstPort + 3 } });
     const { code, stderr } = await run("up");
     expect(code, stderr).toBe(2);
@@ -162,7 +164,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
       const { code, output } = await run(...command.replace("cdktf-etcd ", "").split(" "));
       expect(code, output).toBe(0);
     }
-    expect(await run("verify")).toMatchObject({ code: 0 });
+    await succeeds("verify");
   });
 
   test("up: does not start an empty cluster if a quorum has lost its data", async () => {

@@ -4,7 +4,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { WriteLoad } from "../../machines/load/write-load";
 import { CliProject } from "../../support/cli";
 
-const TIMEOUT_MS = 240_000;
+/** Longer than the write load waits before it reports a lost quorum. */
+const TIMEOUT_MS = 900_000;
 /** Allows for a call that times out and an election on a busy machine. */
 const MAX_GAP_MS = 10_000;
 const ROTATE = ["pki", "rotate-ca", "--yes"];

@@ -33,6 +33,6 @@ export async function expectRestored(lab: Lab, load: WriteLoad, backup: string):
   const wentBack = acknowledged.filter((write) =>
     acknowledged.some((earlier) => earlier.atMs < write.sentMs && earlier.revision >= write.revision),
   );
-  expect(wentBack).toEqual([]);
+  expect(wentBack, "lost write").toEqual([]);
   expect((await lab.verify("--wait", "5m")).failures).toEqual([]);
 }

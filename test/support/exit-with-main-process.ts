@@ -1,2 +1,0 @@
-/** Without this, a worker would continue with its tests after the main process was killed. */
-process.once("disconnect", () => process.exit(1));
