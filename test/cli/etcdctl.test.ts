@@ -20,7 +20,7 @@ beforeAll(async () => {
   project = await CliProject.createKept({ members: 1 });
   rmSync(join(project.folder, "cluster.yaml"));
   const binaries = await defaultEtcd();
-  const cached = join(project.folder, "cache", "release", binaries.release, hostArchitecture()!);
+  const cached = join(project.folder, "cache", "package", binaries.release, hostArchitecture()!);
   mkdirSync(dirname(cached), { recursive: true });
   symlinkSync(dirname(binaries.etcd), cached);
   // The machine that runs the tests may be busy.

@@ -108,7 +108,7 @@ test("local.etcdPath: other binaries are not tried", async () => {
 test("release: is downloaded once if PATH has another release", async () => {
   fakeEtcd(join(folder, "bin"), "3.5.36");
   onPath(join(folder, "bin"));
-  const etcd = join(cacheDir, "release", RELEASE, ARCHITECTURE, "etcd");
+  const etcd = join(cacheDir, "release", RELEASE, `${ARCHITECTURE}-${server.sha256}`, "etcd");
   // Two processes at the same time download it only once.
   const [first, second] = await Promise.all([resolve(pinned()), resolve(pinned())]);
   expect(first).toMatchObject({ release: RELEASE, origin: "release", etcd });
@@ -120,6 +120,26 @@ test("release: is downloaded once if PATH has another release", async () => {
   expect(unfinished()).toEqual([]);
 });
 
+test("cache: programs of an own checksum are used only with this checksum", async () => {
+  const { etcd } = await resolve(pinned());
+  const members = { release: "3.6", etcd };
+  const others: ResolveEtcdOptions[] = [
+    {},
+    { release: RELEASE },
+    { release: RELEASE, sha256: { [ARCHITECTURE]: "0".repeat(64) } },
+    // The checksum was removed from the definition of a running cluster.
+    { members },
+    { release: RELEASE, members: { ...members, knownRelease: RELEASE } },
+  ];
+  for (const options of others) {
+    // The mirror still sends the same tarball.
+    expect((await failureOf(resolve(options))).message).toContain(`sha256 is ${server.sha256}, expected`);
+    await failureOf(resolveProgram("etcdctl", { cacheDir, downloadBaseUrl: server.baseUrl, ...options }));
+  }
+  expect(await resolve({ ...pinned(), members })).toMatchObject({ origin: "members", etcd });
+  expect(await resolve(pinned())).toMatchObject({ origin: "cache", etcd });
+});
+
 test("etcdctl: PATH can have another patch release; other minor versions are not used", async () => {
   const find = async (): Promise<string> =>
     (await resolveProgram("etcdctl", { cacheDir, downloadBaseUrl: server.baseUrl, ...pinned() })).file;
@@ -128,7 +148,7 @@ test("etcdctl: PATH can have another patch release; other minor versions are not
   onPath(join(folder, "old"), join(folder, "similar"));
   expect(await find()).toBe(etcdctl);
   onPath(join(folder, "old"));
-  const downloaded = join(cacheDir, "release", RELEASE, ARCHITECTURE, "etcdctl");
+  const downloaded = join(cacheDir, "release", RELEASE, `${ARCHITECTURE}-${server.sha256}`, "etcdctl");
   expect([await find(), await find()]).toEqual([downloaded, downloaded]);
   expect(server.requests).toHaveLength(1);
 });

@@ -1,6 +1,7 @@
+import { createHash } from "node:crypto";
 import { access, readdir, rm } from "node:fs/promises";
-import { join } from "node:path";
-import { compareReleases, parseRelease } from "../../../cluster/etcd-release";
+import { basename, dirname, join } from "node:path";
+import { compareReleases, parseRelease, pinnedSha256 } from "../../../cluster/etcd-release";
 import { protectFolder } from "../../../private-folder";
 import {
   readRelease,
@@ -17,14 +18,37 @@ const CACHED_ORIGINS = {
 } as const;
 type CachedOrigin = keyof typeof CACHED_ORIGINS;
 
-/** Folder with the cached programs. */
-export function cacheEntry(
-  cacheDir: string,
-  origin: CachedOrigin,
-  release: string,
-  architecture: string,
-): string {
-  return join(cacheDir, origin, release, architecture);
+/** The checksum that the tarball of a release must have on Linux; undefined if it is unknown. */
+export function expectedSha256(search: EtcdSearch, release: string): string | undefined {
+  const { architecture, sha256 } = search;
+  if (architecture === undefined) return undefined;
+  return (
+    (release === search.release ? sha256[architecture] : undefined) ?? pinnedSha256(release, architecture)
+  );
+}
+
+/**
+ * Folder with the cached programs. That of a release contains the checksum, so that a definition with its own checksum
+ * cannot provide the programs of other projects. On macOS, the mirror provides the checksum.
+ */
+export function cacheEntry(search: EtcdSearch, origin: CachedOrigin, release: string): string {
+  const { cacheDir, architecture, downloadBaseUrl } = search;
+  const checksum =
+    process.platform === "linux"
+      ? expectedSha256(search, release)
+      : createHash("sha256").update(downloadBaseUrl).digest("hex");
+  return join(cacheDir, origin, release, `${architecture}${origin === "release" ? `-${checksum}` : ""}`);
+}
+
+/** Whether a program in the cache is from a tarball with a different checksum from the expected one. */
+export function hasDifferentChecksum(program: string, search: EtcdSearch): boolean {
+  const folder = dirname(program);
+  const release = basename(dirname(folder));
+  return (
+    dirname(dirname(folder)) === join(search.cacheDir, "release") &&
+    expectedSha256(search, release) !== undefined &&
+    folder !== cacheEntry(search, "release", release)
+  );
 }
 
 /** Returns the newest matching etcd in the cache. Deletes damaged ones. */
@@ -33,7 +57,7 @@ export async function fromCache(search: EtcdSearch): Promise<SourceAnswer> {
   const misses: string[] = [];
   if (architecture === undefined) return { misses };
   for (const { origin, release } of await entriesOf(cacheDir)) {
-    const folder = cacheEntry(cacheDir, origin, release, architecture);
+    const folder = cacheEntry(search, origin, release);
     const etcd = join(folder, "etcd");
     if (!(await exists(join(folder, search.program)))) continue;
     const problem =

@@ -69,7 +69,7 @@ async function takePackage(
   apt: PrivateApt,
   work: string,
 ): Promise<SuiteAnswer> {
-  const { cacheDir, signal, onProgress } = search;
+  const { signal, onProgress } = search;
   onProgress(`searching for the etcd package in ${suite}`);
   const packages = await etcdPackages(apt);
   const offer = releaseMismatch(packages.release, search.release);
@@ -83,16 +83,11 @@ async function takePackage(
   const answer = await readRelease(join(unpacked, "etcd"), signal);
   const problem = answer.problem ?? releaseMismatch(answer.release, search.release);
   if (problem !== undefined) return { misses: [`package: the etcd of ${suite} ${problem}`] };
-  return { found: await publish(unpacked, cacheDir, answer.release!, search.architecture!), misses: [] };
+  return { found: await publish(unpacked, search, answer.release!), misses: [] };
 }
 
-async function publish(
-  unpacked: string,
-  cacheDir: string,
-  release: string,
-  architecture: string,
-): Promise<FoundEtcd> {
-  const folder = cacheEntry(cacheDir, "package", release, architecture);
+async function publish(unpacked: string, search: EtcdSearch, release: string): Promise<FoundEtcd> {
+  const folder = cacheEntry(search, "package", release);
   await publishFolder(folder, async (into) => {
     for (const program of ["etcd", "etcdctl"]) await rename(join(unpacked, program), join(into, program));
   });

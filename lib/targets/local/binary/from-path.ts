@@ -9,6 +9,7 @@ import {
   type ReleaseAnswer,
   type SourceAnswer,
 } from "./etcd-source";
+import { hasDifferentChecksum } from "./from-cache";
 
 /** Returns the first matching etcd in PATH. */
 export async function fromPath(search: EtcdSearch): Promise<SourceAnswer> {
@@ -33,6 +34,8 @@ export async function fromPath(search: EtcdSearch): Promise<SourceAnswer> {
 export async function fromMembers(search: EtcdSearch): Promise<SourceAnswer> {
   const { memberEtcd: etcd, memberRelease } = search;
   if (etcd === undefined) return { misses: [] };
+  if (hasDifferentChecksum(etcd, search))
+    return { misses: [`members: ${etcd} is from a tarball with a different checksum`] };
   const answer: ReleaseAnswer =
     memberRelease === undefined ? await readRelease(etcd, search.signal) : { release: memberRelease };
   const problem = answer.problem ?? releaseMismatch(answer.release, search.release);

@@ -1,20 +1,14 @@
 import { chmod, mkdir, readdir, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
 import type { Architecture } from "../../../cluster/cluster";
-import {
-  checksumsUrl,
-  DEFAULT_RELEASE,
-  pinnedSha256,
-  tarballName,
-  tarballUrl,
-} from "../../../cluster/etcd-release";
+import { checksumsUrl, DEFAULT_RELEASE, tarballName, tarballUrl } from "../../../cluster/etcd-release";
 import { ExternalError } from "../../../errors";
 import { runProgram } from "../../../run-program";
 import { readRelease, type EtcdSearch, type FoundEtcd, type SourceAnswer } from "./etcd-source";
 import { cachedTarball } from "../../../downloads/tarball";
 import { fetchChecksums } from "../../../downloads/download";
 import { publishFolder, withScratchFolder } from "../../../downloads/cache";
-import { cacheEntry } from "./from-cache";
+import { cacheEntry, expectedSha256 } from "./from-cache";
 
 /** Release 3.4 does not have etcdutl. */
 const PROGRAMS: readonly string[] = ["etcd", "etcdctl", "etcdutl"];
@@ -59,20 +53,17 @@ function archiveFor({
 }
 
 /** Checksums are only pinned for Linux. On macOS, they are downloaded with the release. */
-async function checksumOf(
-  { release, architecture, name }: Archive,
-  { release: wanted, sha256, downloadBaseUrl, signal }: EtcdSearch,
-): Promise<string | undefined> {
-  if (process.platform === "linux")
-    return (wanted && sha256[architecture]) || pinnedSha256(release, architecture);
+async function checksumOf({ release, name }: Archive, search: EtcdSearch): Promise<string | undefined> {
+  if (process.platform === "linux") return expectedSha256(search, release);
+  const { downloadBaseUrl, signal } = search;
   const url = checksumsUrl(release, downloadBaseUrl);
   return (await fetchChecksums(url, { signal, timeoutMs: 10_000 })).get(name);
 }
 
 async function fetchRelease(search: EtcdSearch, archive: Archive, sha256: string): Promise<FoundEtcd> {
   const { cacheDir, signal, onProgress } = search;
-  const { release, architecture, url } = archive;
-  const folder = cacheEntry(cacheDir, "release", release, architecture);
+  const { release, url } = archive;
+  const folder = cacheEntry(search, "release", release);
   // On Linux, deploys on AWS use the same cached file.
   const { file, from } = await cachedTarball({ url, sha256, cacheDir, signal, say: onProgress });
   await withScratchFolder(join(cacheDir, "release"), `v${release}`, async (scratch) => {

@@ -25,7 +25,7 @@ import {
   type EtcdSource,
   type FoundEtcd,
 } from "./etcd-source";
-import { fromCache } from "./from-cache";
+import { fromCache, hasDifferentChecksum } from "./from-cache";
 import { fromPackage } from "./from-package";
 import { fromMembers, fromPath, givenEtcd } from "./from-path";
 import { fromRelease } from "./from-release";
@@ -85,7 +85,15 @@ export async function resolveEtcd(
   options: ResolveEtcdOptions = {},
   program: EtcdProgram = "etcd",
 ): Promise<FoundEtcd> {
-  const search: EtcdSearch = {
+  const search = searchFor(options, program);
+  if (options.path !== undefined) return givenEtcd(options.path, search);
+  return searchSources(search, options).catch((error: unknown) => {
+    throw explainSystemError("cannot search for etcd", error);
+  });
+}
+
+function searchFor(options: ResolveEtcdOptions, program: EtcdProgram): EtcdSearch {
+  return {
     program,
     release: options.release ?? (options.path === undefined ? options.members?.release : undefined),
     memberEtcd: options.members?.etcd,
@@ -97,10 +105,6 @@ export async function resolveEtcd(
     signal: options.signal,
     onProgress: options.onProgress ?? (() => undefined),
   };
-  if (options.path !== undefined) return givenEtcd(options.path, search);
-  return searchSources(search, options).catch((error: unknown) => {
-    throw explainSystemError("cannot search for etcd", error);
-  });
 }
 
 /** A program that runs on this machine. */
@@ -122,7 +126,8 @@ export async function resolveProgram(
 ): Promise<FoundProgram> {
   const { release: pinned, members, signal } = options;
   const wanted = pinned ?? members?.release;
-  const besideEtcd = [path, members?.etcd].flatMap((etcd) =>
+  const isOutdated = hasDifferentChecksum(members?.etcd ?? "", searchFor(options, program));
+  const besideEtcd = [path, isOutdated ? undefined : members?.etcd].flatMap((etcd) =>
     etcd === undefined ? [] : [join(dirname(resolve(etcd)), program)],
   );
   for (const file of [...besideEtcd.filter(existsSync), ...findOnPath(program)]) {
