@@ -1,6 +1,10 @@
-import { chmodSync, mkdirSync, statSync } from "node:fs";
-import { relative } from "node:path";
+import { chmodSync, existsSync, mkdirSync, statSync } from "node:fs";
+import { join, relative, sep } from "node:path";
 import { ExternalError } from "./errors";
+import { replaceFile } from "./replace-file";
+
+/** The folder in a project with the data of local clusters, backups and downloads. */
+export const STATE_FOLDER = ".cdktf-etcd";
 
 const OWNER_ONLY = 0o700;
 const WRITABLE_BY_OTHERS = 0o022;
@@ -10,6 +14,13 @@ const STICKY = 0o1000;
 export function makePrivateFolder(path: string): void {
   mkdirSync(path, { recursive: true, mode: OWNER_ONLY });
   protectFolder(path);
+  if (relative("", path).split(sep)[0] === STATE_FOLDER) ignoreInGit(STATE_FOLDER);
+}
+
+/** Keeps all files of a folder out of the user's repository. */
+export function ignoreInGit(folder: string): void {
+  const file = join(folder, ".gitignore");
+  if (!existsSync(file)) replaceFile(file, "*\n", 0o644);
 }
 
 /**

@@ -4,7 +4,7 @@ import { mkdtemp } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { stackId, type Cluster } from "../cluster/cluster";
 import { ExternalError } from "../errors";
-import { makePrivateFolder } from "../private-folder";
+import { ignoreInGit, makePrivateFolder } from "../private-folder";
 import { targetOf } from "./target";
 
 /** Creates an app with the cluster's stack. */
@@ -32,6 +32,8 @@ interface SynthesizedStack {
 export async function synthesizeRun(cluster: Cluster): Promise<SynthesizedStack> {
   const { output = "cdktf.out", context } = readProject();
   makePrivateFolder(join(output, "runs"));
+  // A run that fails or is killed can leave its plan and state here.
+  ignoreInGit(join(output, "runs"));
   const folder = await mkdtemp(join(output, "runs", `${stackId(cluster)}-`));
   const app = new App({ outdir: output, ...(context === undefined ? {} : { context }) });
   const stack = await (await targetOf(cluster)).addStack(app);
@@ -57,10 +59,9 @@ function readProject(): { readonly output?: string; readonly context?: Record<st
   try {
     const { output, context } = JSON.parse(text) as ReturnType<typeof readProject>;
     return { ...(typeof output === "string" && { output }), ...(context && { context }) };
-  } catch (error) {
-    throw new ExternalError(
-      `cdktf.json is not a JSON object: ${error instanceof Error ? error.message : String(error)}`,
-      { remedy: "fix it, or delete it if you do not use cdktf in this folder" },
-    );
+  } catch {
+    throw new ExternalError("cdktf.json is not a JSON object", {
+      remedy: "fix it, or delete it if you do not use cdktf in this folder",
+    });
   }
 }

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { MemberIndex } from "../../cluster/members";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { parseJson } from "../../parse-json";
-import { makePrivateFolder } from "../../private-folder";
+import { makePrivateFolder, STATE_FOLDER } from "../../private-folder";
 import { replaceFile } from "../../replace-file";
 import type { ListedMember } from "../../verification";
 
@@ -21,7 +21,7 @@ export interface ClusterRecord {
 
 /** The folder of a local cluster, relative to the project's folder. */
 export function stateDirOf(clusterName: string): string {
-  return join(".cdktf-etcd", clusterName);
+  return join(STATE_FOLDER, clusterName);
 }
 
 /**
