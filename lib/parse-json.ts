@@ -4,13 +4,8 @@ import { ExternalError } from "./errors";
 export function parseJson(text: string, origin: string, remedy: string): unknown {
   try {
     return JSON.parse(text);
-  } catch (error) {
-    throw new ExternalError(
-      `${origin} is not JSON: ${error instanceof Error ? error.message : String(error)}`,
-      {
-        remedy,
-        cause: error,
-      },
-    );
+  } catch {
+    // The parser's error quotes the text, which may be a secret.
+    throw new ExternalError(`${origin} is not JSON${text.trim() === "" ? ": it is empty" : ""}`, { remedy });
   }
 }

@@ -88,6 +88,11 @@ function toValue(text: string): { document: Document; value: unknown } | { mista
     merge: true,
   });
   const mistakes = yamlMistakes(document, text);
+  // The mistakes quote parts of the text, and a different file may contain secrets.
+  if (mistakes.length > 0 && !/\bname["']?\s*:/.test(text)) {
+    const message = "not valid YAML, and not a cluster definition";
+    return { mistakes: [{ offset: mistakes[0]?.offset, message, remedy: MINIMAL_DEFINITION }] };
+  }
   if (mistakes.length > 0) return { mistakes };
   const { contents } = document;
   if (contents === null || (isScalar(contents) && contents.value === null)) {
@@ -96,7 +101,7 @@ function toValue(text: string): { document: Document; value: unknown } | { mista
   const read = toJs(document);
   if ("mistakes" in read) return read;
   if (!isMap(contents)) {
-    const message = `must be a mapping (key: value) at the top level, got ${quote(read.value)}`;
+    const message = `must be a mapping (key: value) at the top level, got ${isScalar(contents) ? "a single value" : "a list"}`;
     return { mistakes: [{ offset: contents.range[0], message, remedy: MINIMAL_DEFINITION }] };
   }
   return { document, value: read.value };

@@ -53,6 +53,8 @@ export function readMembers(file: string): unknown {
       `${file} has ${found.length === 0 ? "no output" : "several outputs named"} ${MEMBERS_OUTPUT}`,
       { remedy },
     );
+  if (!Array.isArray(found[0]))
+    throw new UsageError(`${MEMBERS_OUTPUT} in ${file} is not a list`, { remedy });
   // Terraform writes null for attributes that are not set.
   return JSON.parse(JSON.stringify(found[0]), (_, value: unknown) => value ?? undefined);
 }

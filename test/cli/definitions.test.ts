@@ -53,6 +53,31 @@ test("ssh.membersFrom: reads Terraform's outputs, and reports their mistakes wit
   );
 });
 
+test.each([
+  "hunter2-secret\n",
+  '{"token": hunter2}',
+  '"hunter2"',
+  '{"token": "hunter2"}',
+  '{"etcd_members": "hunter2"}',
+  "!hunter2",
+  "*hunter2",
+  "|hunter2",
+  "%hunter2\n---\n",
+  "[default]\nkey = hunter2\n",
+])("errors: do not quote a file that was named by mistake: %j", async (secret) => {
+  writeFileSync("secret", secret);
+  writeFileSync("cluster.yaml", "name: a\ntarget: ssh\nssh: { membersFrom: secret }\n");
+  const commands = ["render one", "status --outputs secret"];
+  // JSON is valid YAML, and the errors of a definition name its values.
+  if (!secret.includes("{")) commands.push("render one --cluster secret");
+  for (const command of commands) {
+    const { code, stdout, stderr } = await cli(...command.split(" "));
+    expect(code).not.toBe(0);
+    expect(stderr).toContain("secret");
+    expect(stdout + stderr).not.toContain("hunter");
+  }
+});
+
 const MANY = `name: Demo Cluster
 target: azure
 members: 4
