@@ -240,6 +240,20 @@ test("registration: reports all invalid options", () => {
     expect(() => register(wrong)).toThrow(word);
 });
 
+test("registration: refuses addresses that clients cannot connect to", async () => {
+  const { registration } = register();
+  await registration.ready();
+  const unspecified = `0.0.0.0:8080 0.0.0.0 0:8080 0x0:80 :8080 *:8080 http://+:80 http://:8080 http://0.0.0.0/a
+    [::]:8080 [::0]:80 [::] :: :::8080 0:0:0:0:0:0:0:0:80 [::ffff:0.0.0.0]:80 grpc://me@[::]:80 dns:///0.0.0.0:80`;
+  for (const endpoint of unspecified.split(/\s+/))
+    expect(() => register({ endpoint }), endpoint).toThrow("is an address to listen on");
+  for (const endpoint of ["10.0.3.7:0", "http://login:0/a", "[::1]:00"])
+    expect(() => register({ endpoint }), endpoint).toThrow("has the port 0");
+  await expect(registration.update({ endpoint: ":8080" })).rejects.toMatchObject({ code: "ERR_USAGE" });
+  const valid = "10.0.0.0:80 [::1]:80 fd00::1:0 0 /run/0 unix:///0/s redis://a:1/0 arn:aws:a:0 0.example.com";
+  for (const endpoint of valid.split(" ")) await registration.update({ endpoint });
+});
+
 test("registration: without a quorum, is recovering, and close() reports isConfirmed: false", async () => {
   const [first, second] = [register({ ttlSeconds: 5 }), register({ ttlSeconds: 5 })];
   await Promise.all([first.registration.ready(), second.registration.ready()]);

@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { isIPv6 } from "node:net";
 import { constants, hostname } from "node:os";
 import type { EndpointProblem } from "../../client";
 import { UsageError } from "../../errors";
@@ -14,7 +15,7 @@ export interface RegisterOptions<M = Metadata> {
    * @default - host name, process ID and a random part
    */
   readonly instance?: string | undefined;
-  /** Address for clients. */
+  /** Address for clients, in any format. Addresses that are only for listening, like `0.0.0.0:8080`, are refused. */
   readonly endpoint: string;
   /** @default {} */
   readonly metadata?: M | undefined;
@@ -166,9 +167,36 @@ function mistakesOf({ endpoint, metadata }: Entry): string[] {
   const mistakes: string[] = [];
   if (typeof endpoint !== "string" || endpoint === "")
     mistakes.push(`endpoint must be an address like "10.0.3.7:8080", got ${shown(endpoint)}`);
+  else mistakes.push(...addressMistakes(endpoint));
   const problem = jsonProblem(metadata);
   if (problem !== undefined) mistakes.push(`metadata ${problem}`);
   return mistakes;
+}
+
+/** Hosts with which servers listen on all addresses: as `URL` writes them, and the wildcards of other languages. */
+const UNSPECIFIED_HOSTS = ["0.0.0.0", "[::]", "[::ffff:0:0]", "", "*", "+"];
+
+/** Finds addresses that a server can listen on, but no client can connect to. Other formats are not checked. */
+function addressMistakes(endpoint: string): string[] {
+  // Paths of sockets and plain numbers are not network addresses.
+  if (/^(unix|\d+$)/.test(endpoint)) return [];
+  const authority = /^(?:[\w+.-]+:\/{2,3}|\/\/)?(?:[^/@]*@)?([^/?#]*)/.exec(endpoint.trim())?.[1] ?? "";
+  if (authority === "") return [];
+  // Without brackets, the end of an IPv6 address looks like a port.
+  const [, host = authority, port] = (isIPv6(authority) ? null : /^(.*):(\d+)$/.exec(authority)) ?? [];
+  const mistake = (reason: string): string[] => [`endpoint ${shown(endpoint)} ${reason}`];
+  if (UNSPECIFIED_HOSTS.includes(normalizedHost(host)))
+    return mistake(
+      "is an address to listen on, which clients cannot connect to: use the address or name of this machine",
+    );
+  return Number(port) === 0 && !/^[^[].*:/.test(host)
+    ? mistake("has the port 0, which clients cannot connect to: use the port that the server listens on")
+    : [];
+}
+
+function normalizedHost(host: string): string {
+  const url = `http://${isIPv6(host) ? `[${host}]` : host}`;
+  return URL.canParse(url) ? new URL(url).hostname : host;
 }
 
 function keyOf(layout: Layout, service: string, instance: string, mistakes: string[]): string {

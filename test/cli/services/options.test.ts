@@ -43,6 +43,7 @@ test.each<[string[], string[]]>([
   [["register", "a", ...UNREACHABLE], ["required option '--endpoint <url>' not specified"]],
   [["regster"], ["Did you mean register?"]],
   [["register", "a", "--endpoint", "x", ...UNREACHABLE, "--ttl", "1s"], ["5"]],
+  [["register", "a", "--endpoint", "0.0.0.0:8080", ...UNREACHABLE], ["is an address to listen on"]],
   [["register", "/a/", "--endpoint", "x", ...UNREACHABLE], ['"/a/"']],
   [
     ["list", "", "a//b", ...UNREACHABLE],
