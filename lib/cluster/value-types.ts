@@ -121,13 +121,13 @@ export function duration(
   });
 }
 
-export function oneOf<const V extends string>(values: readonly V[]): ValueType<V> {
+export function oneOf<const V extends string>(values: readonly V[], allowed?: string): ValueType<V> {
   return {
     jsonSchema: { type: "string", enum: values },
     parse: (input) => {
       const value = values.find((candidate) => candidate === input);
       return value === undefined
-        ? mustBe(joinOr(values.map((known) => `"${known}"`)), input)
+        ? mustBe(allowed ?? joinOr(values.map((known) => `"${known}"`)), input)
         : { ok: true, value };
     },
     toEtcdEnv: (value) => value,

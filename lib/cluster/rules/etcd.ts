@@ -179,10 +179,14 @@ export const etcdRules: readonly Rule[] = [
     needs: ["tls"],
     *check({ etcd, tls }) {
       const suites = etcd?.settings?.cipherSuites;
-      if (tls === undefined && suites?.every((suite) => !suite.startsWith("TLS_ECDHE_ECDSA_")))
+      // HTTP/2, which gRPC uses, does not allow CBC: https://www.rfc-editor.org/rfc/rfc9113#appendix-A
+      if (
+        tls === undefined &&
+        suites?.every((suite) => !suite.includes("_ECDSA_") || suite.includes("_CBC_"))
+      )
         yield mistakeAt(
           "etcd.settings.cipherSuites",
-          `must contain a cipher suite for the ECDSA keys of the members, got only ${suites.join(", ")}`,
+          `must contain a cipher suite for HTTP/2 and the ECDSA keys of the members, got only ${suites.join(", ")}`,
           "add TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
         );
     },

@@ -2,25 +2,43 @@ import { boolean, compactionRetention, duration, integer, listOf, oneOf, size, t
 import { promotedVariable, setting, variable, variableThenGate } from "./row";
 
 /**
- * HTTP/2, which gRPC uses, does not allow the other TLS 1.2 suites of Go
- * (https://www.rfc-editor.org/rfc/rfc9113#appendix-A). TLS 1.3 suites cannot be configured in Go.
+ * The names that etcd accepts, except for RC4 and 3DES. Those of TLS 1.3, at the end, have no effect in Go.
+ * @see https://github.com/etcd-io/etcd/blob/v3.6.0/client/pkg/tlsutil/cipher_suites.go
  */
 const CIPHER_SUITES = [
   "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
   "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
   "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305",
+  "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
   "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
   "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
   "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305",
+  "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
+  "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
+  "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256",
+  "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA",
+  "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA",
+  "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256",
+  "TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA",
+  "TLS_RSA_WITH_AES_128_CBC_SHA",
+  "TLS_RSA_WITH_AES_128_CBC_SHA256",
+  "TLS_RSA_WITH_AES_256_CBC_SHA",
+  "TLS_RSA_WITH_AES_128_GCM_SHA256",
+  "TLS_RSA_WITH_AES_256_GCM_SHA384",
+  "TLS_AES_128_GCM_SHA256",
+  "TLS_AES_256_GCM_SHA384",
+  "TLS_CHACHA20_POLY1305_SHA256",
 ] as const;
-const suites = listOf(oneOf(CIPHER_SUITES));
+const suites = listOf(
+  oneOf(CIPHER_SUITES, `a cipher suite of Go without the insecure RC4 and 3DES, like "${CIPHER_SUITES[0]}"`),
+);
 
-/** Go's HTTP/2 server does not start without an AES-128-GCM suite. */
+/** Go's HTTP/2 server does not start without a suite with ECDHE and AES-128-GCM. */
 const cipherSuites: typeof suites = {
   ...suites,
   parse: (input) => {
     const parsed = suites.parse(input);
-    if (!parsed.ok || parsed.value.some((suite) => suite.endsWith("_AES_128_GCM_SHA256"))) return parsed;
+    if (!parsed.ok || parsed.value.some((suite) => /_ECDHE_.+_AES_128_GCM_/.test(suite))) return parsed;
     return {
       ok: false,
       message: `must contain a cipher suite that HTTP/2 requires, got only ${parsed.value.join(", ")}`,

@@ -70,7 +70,8 @@ function cipherSuiteProblems(
   const [own] = isPemFile(file) ? certificatesIn(file.content) : [];
   if (own === undefined || !isPemFile(file) || cipherSuites === undefined) return [];
   const type = own.publicKey.asymmetricKeyType === "rsa" ? "RSA" : "ECDSA";
-  if (cipherSuites.some((suite) => suite.startsWith(`TLS_ECDHE_${type}_`))) return [];
+  if (cipherSuites.some((suite) => suite.startsWith(`TLS_ECDHE_${type}_`) && !suite.includes("_CBC_")))
+    return [];
   return [
     {
       kind: "unsuitable",
