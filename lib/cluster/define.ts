@@ -76,7 +76,7 @@ export function parseCluster(
   return cluster;
 }
 
-function examine(
+export function examine(
   input: unknown,
   target: Target,
   definedIn: Cluster["definedIn"],

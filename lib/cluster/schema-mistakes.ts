@@ -124,17 +124,33 @@ function describeUnknownKey(key: string, place: string): Pick<PlacedMistake, "me
   };
 }
 
-function similarKey(key: string, place: string): string | undefined {
-  const known = validKeys().get(place) ?? [];
-  const [nearest] = known
+/** The places that an unknown key may stand for, if it is misspelled or indented one level too little. */
+export function intendedPlaces(path: Path): string[] {
+  const [key, parent] = [String(path.at(-1)), path.slice(0, -1)];
+  const nearest = nearestKey(key, placeOf(parent));
+  const below = (validKeys().get(placeOf(parent)) ?? [])
+    .filter((section) =>
+      validKeys()
+        .get(placeOf([...parent, section]))
+        ?.includes(key),
+    )
+    .map((section) => [section, key]);
+  return [...(nearest === undefined ? [] : [[nearest]]), ...below].map((end) => placeOf([...parent, ...end]));
+}
+
+function nearestKey(key: string, place: string): string | undefined {
+  const [nearest] = (validKeys().get(place) ?? [])
     .map((candidate) => ({ candidate, difference: distance(comparable(key), comparable(candidate)) }))
     .toSorted((a, b) => a.difference - b.difference);
-  if (
-    nearest !== undefined &&
+  return nearest !== undefined &&
     nearest.difference <= Math.max(1, Math.floor(nearest.candidate.length * 0.4))
-  ) {
-    return `did you mean ${quote(nearest.candidate)}?`;
-  }
+    ? nearest.candidate
+    : undefined;
+}
+
+function similarKey(key: string, place: string): string | undefined {
+  const nearest = nearestKey(key, place);
+  if (nearest !== undefined) return `did you mean ${quote(nearest)}?`;
   const home = [...validKeys()].find(([, keys]) => keys.includes(key))?.[0];
   if (home !== undefined) return `it belongs ${home === "" ? "at the top level" : `under ${home}`}`;
   const setting = SETTING_KEYS.find((name) =>

@@ -20,9 +20,9 @@ export function backupsToVerify(
   const { name, target } = deployed;
   if (target === "local" && !existsSync(backupsDirOf(stateDirOf(name)))) return undefined;
   const read: VerifyOptions["backups"] = async () => {
-    const { clusterOn } = await import("./deployed.js");
+    const { deployedClusterOn } = await import("./deployed.js");
     const { reportBackups } = await import("../backups/report.js");
-    const cluster = await clusterOn(target, options);
+    const cluster = await deployedClusterOn(target, options);
     if (cluster?.name !== name || cluster.etcd.backup === undefined) return undefined;
     const signal = AbortSignal.any([interruption, AbortSignal.timeout(TIMEOUT_MS)]);
     const all = { ...options, target, deployed, signal, onLine: () => undefined };

@@ -18,6 +18,7 @@ import { withBackupTarget } from "./backup-target";
 import { findTools } from "./backup-tools";
 import { withMembers, type ConnectionOptions } from "./connection/connect";
 import { commandFor, loadCluster } from "./definition-file";
+import { loadDeployedCluster } from "./deployed";
 import { durationMs } from "./options";
 
 export interface BackupOptions
@@ -26,6 +27,8 @@ export interface BackupOptions
     StepOptions {
   readonly name?: string | undefined;
   readonly at?: string | undefined;
+  /** Refuse an invalid definition, instead of using the deployed cluster. @default false */
+  readonly needsDefinition?: boolean;
 }
 
 export interface RestoreOptions extends BackupOptions, Pick<AwsBackupOptions, "confirmPlan"> {
@@ -40,8 +43,10 @@ async function withTarget<T>(
   options: BackupOptions,
   use: (target: BackupTarget, cluster: Cluster) => Promise<T>,
 ): Promise<T> {
-  const cluster = await loadCluster(options, "local");
-  return withBackupTarget(cluster, { ...options, target: cluster.target }, (target) =>
+  const cluster = await (options.needsDefinition === true
+    ? loadCluster(options, "local")
+    : loadDeployedCluster(options));
+  return withBackupTarget(cluster, { ...options, target: cluster.target, isWarned: true }, (target) =>
     use(target, cluster),
   ).catch((error: unknown) => {
     throw explainSystemError("cannot access the backups", error);
@@ -63,7 +68,8 @@ function withContext<T>(
         onLine,
         tools: await findTools(cluster, signal),
         // Without the target, the members could be those of ETCDCTL_ENDPOINTS or of a different deployment.
-        withClient: (work) => withMembers({ ...options, target: cluster.target }, signal, work),
+        withClient: (work) =>
+          withMembers({ ...options, target: cluster.target, isWarned: true }, signal, work),
         command: (words) => commandFor(words, options),
       }),
     ),
@@ -131,7 +137,7 @@ export function get(options: BackupOptions & { readonly to: string }): Promise<s
 
 export function runDrill(options: BackupOptions): Promise<void> {
   const selection = selectionOf(options);
-  return withContext(options, async (context) => {
+  return withContext({ ...options, needsDefinition: true }, async (context) => {
     const backup = await selectBackup(context.store, selection);
     const age = humanizeDuration(Math.max(0, Date.now() - Date.parse(backup.time)));
     options.onLine(
@@ -146,7 +152,7 @@ export function runRestore({ from, startOver, confirm, ...options }: RestoreOpti
   const { timeout } = options;
   const request = { ...(from === undefined ? selectionOf(options) : sourceOf(from)), startOver };
   const givenMs = timeout === undefined ? undefined : durationMs("--timeout", timeout);
-  return withContext(options, (context) => {
+  return withContext({ ...options, needsDefinition: true }, (context) => {
     const { name, target } = context.cluster;
     const timeoutMs = givenMs ?? (target === "local" ? 120_000 : 600_000);
     return restore(request, { ...context, timeoutMs, confirm: () => confirm(name) });

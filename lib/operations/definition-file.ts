@@ -70,9 +70,28 @@ export async function loadCluster(
     target,
     defaultTarget,
     (name) => readClusterRecord(stateDirOf(name))?.indexes ?? [],
-    (path) => readMembers(isAbsolute(path) ? path : join(dirname(file), path)),
+    (path) => readMembers(besideDefinition(file, path)),
   );
 }
+
+/** What an invalid definition says about its deployed cluster; undefined if that is not enough to identify it. */
+export async function loadValidPart(options: DefinitionOptions): Promise<Cluster | undefined> {
+  const file = definitionFile(options);
+  const { readMembers } = await import("./outputs-file.js");
+  const { parseValidPart } = await import("../cluster/valid-part.js");
+  const { recordedMachines } = await import("../targets/ssh/target.js");
+  return parseValidPart(readDefinition(file, undefined), {
+    target: selectedTarget(options),
+    readMembers: (path) => readMembers(besideDefinition(file, path)),
+    recordedMembers: (name, target) =>
+      target === "ssh"
+        ? recordedMachines(name)
+        : readClusterRecord(stateDirOf(name))?.indexes.map((member) => ({ name: member.name })),
+  });
+}
+
+const besideDefinition = (file: string, path: string): string =>
+  isAbsolute(path) ? path : join(dirname(file), path);
 
 function readDefinition(file: string, alternative: string | undefined): string {
   try {

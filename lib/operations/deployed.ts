@@ -1,12 +1,22 @@
-import { stateFileName, TARGETS, type Cluster, type Target } from "../cluster/cluster";
+import { existsSync } from "node:fs";
+import { TARGETS, type Cluster, type Target } from "../cluster/cluster";
 import { parseOutputs, type ClusterOutputs } from "../cluster/outputs";
-import { DefinitionError, ExternalError, UsageError } from "../errors";
+import { CdktfEtcdError, ExternalError } from "../errors";
 import { joinOr } from "../messages";
 import { parseJson } from "../parse-json";
+import { printWarning } from "../print";
 import { OUTPUTS_VARIABLE } from "../targets/deploy-variables";
+import { backupsDirOf, stateDirOf } from "../targets/local/cluster-record";
 import { targetOf } from "../targets/target";
-import { stateInFile, type StateLocation } from "../terraform/state";
-import { commandFor, selectedTarget, loadCluster, type DefinitionOptions } from "./definition-file";
+import type { StateLocation } from "../terraform/state";
+import {
+  commandFor,
+  definitionFile,
+  selectedTarget,
+  loadCluster,
+  loadValidPart,
+  type DefinitionOptions,
+} from "./definition-file";
 import { readOutputsFile } from "./outputs-file";
 
 /** Options that select a deployed cluster. */
@@ -15,13 +25,15 @@ export interface DeployedOptions extends DefinitionOptions {
   readonly outputs?: string | undefined;
   /** The outputs, if the caller has already read them. */
   readonly deployed?: ClusterOutputs | undefined;
+  /** Do not warn about an invalid definition, because another step of the command does. @default false */
+  readonly isWarned?: boolean | undefined;
 }
 
 /**
  * Reads the outputs of the deployed stack.
  *
  * @throws {ExternalError} if nothing is deployed, or a state cannot be read
- * @throws {DefinitionError} if the definition is invalid
+ * @throws {DefinitionError} if the definition is invalid, and does not identify a deployed cluster
  */
 export async function deployedOutputs(options: DeployedOptions): Promise<ClusterOutputs> {
   if (options.deployed !== undefined) return options.deployed;
@@ -35,30 +47,85 @@ export async function deployedOutputs(options: DeployedOptions): Promise<Cluster
       parseJson(passed, OUTPUTS_VARIABLE, "unset it; it is only for the steps of a deploy"),
       OUTPUTS_VARIABLE,
     );
-  const cluster = await loadCluster(
+  const { cluster, error } = await loadLeniently(
     options,
-    "local",
     "for an EtcdCluster in TypeScript, use --outputs FILE; for a cluster that was deployed elsewhere, use --endpoints URL,URL",
   );
   const target = selectedTarget(options);
   const others = target === undefined ? await otherDeployments(cluster, options) : [];
-  const states = [(await targetOf(cluster)).state, ...others.map(({ state }) => state)];
-  for (const state of states) {
+  const deployments = [{ state: (await targetOf(cluster)).state, error }, ...others];
+  for (const { state, error: invalid } of deployments) {
     const outputs = await state.readOutput();
-    if (outputs !== undefined) return outputsFrom(outputs, state.name);
+    if (outputs === undefined) continue;
+    const found = outputsFrom(outputs, state.name);
+    if (invalid === undefined) return found;
+    warnAboutDefinition(invalid, found, options);
+    // Over SSH, the release is only that of the definition.
+    return found.target === "ssh" ? { ...found, release: undefined } : found;
   }
+  if (error !== undefined) throw error;
   throw new ExternalError(
-    `cluster ${cluster.name} is not deployed (no ${joinOr(states.map(({ name }) => name))})`,
+    `cluster ${cluster.name} is not deployed (no ${joinOr(deployments.map(({ state }) => state.name))})`,
     {
       remedy: `run \`${commandFor("up", { ...options, target })}\`, or go to the folder where you ran it; to use other endpoints, use --endpoints URL,URL or --from definition`,
     },
   );
 }
 
+/**
+ * Loads the definition for a command that does not deploy it. If it is invalid, warns, and returns only what is needed
+ * to use the deployed cluster.
+ *
+ * @param targets those on which the command accepts an invalid definition
+ * @throws {DefinitionError} if the definition is invalid, and does not identify a deployed cluster
+ */
+export async function loadDeployedCluster(
+  options: DeployedOptions,
+  targets: readonly Target[] = TARGETS,
+): Promise<Cluster> {
+  const { cluster, error } = await loadLeniently(options);
+  if (error === undefined) return cluster;
+  const { state } = await targetOf(cluster);
+  const stateDir = stateDirOf(cluster.name);
+  const files = cluster.target === "local" ? [stateDir, backupsDirOf(stateDir)] : [state.name];
+  if (!targets.includes(cluster.target) || !(state.isRemote || files.some(existsSync))) throw error;
+  warnAboutDefinition(error, cluster, options);
+  return cluster;
+}
+
+/** @returns with an error, the valid part of the definition */
+async function loadLeniently(
+  options: DefinitionOptions,
+  alternative?: string,
+): Promise<{ cluster: Cluster; error?: CdktfEtcdError }> {
+  try {
+    return { cluster: await loadCluster(options, "local", alternative) };
+  } catch (error) {
+    if (!(error instanceof CdktfEtcdError)) throw error;
+    const cluster = await loadValidPart(options).catch(ignoreOwnError);
+    if (cluster === undefined) throw error;
+    return { cluster, error };
+  }
+}
+
+function warnAboutDefinition(
+  error: CdktfEtcdError,
+  { name, target }: Pick<Cluster, "name" | "target">,
+  options: DeployedOptions,
+): void {
+  if (options.isWarned === true) return;
+  printWarning({
+    message: `${definitionFile(options)} is invalid; using the deployed cluster ${name} (target ${target})`,
+    remedy: error.message.replaceAll("\n", "\n  "),
+  });
+}
+
 /** The state of the cluster on another target. */
 interface OtherDeployment {
   readonly target: Target;
   readonly state: StateLocation;
+  /** Why the definition is invalid for this target. */
+  readonly error: CdktfEtcdError | undefined;
 }
 
 /**
@@ -81,24 +148,28 @@ async function otherDeployments(cluster: Cluster, options: DefinitionOptions): P
   const targets = TARGETS.filter((target) => target !== cluster.target);
   const found = await Promise.all(
     targets.map(async (target) => {
-      const other = await clusterOn(target, options);
-      if (other !== undefined) return { target, state: (await targetOf(other)).state };
-      return target === "ssh"
+      const other = await loadLeniently({ ...options, target }).catch(ignoreOwnError);
+      return other === undefined
         ? []
-        : { target, state: stateInFile(stateFileName({ name: cluster.name, target })) };
+        : { target, state: (await targetOf(other.cluster)).state, error: other.error };
     }),
   );
   return found.flat();
 }
 
 /** The cluster on another target; undefined if the definition is not valid for it. */
-export async function clusterOn(target: Target, options: DefinitionOptions): Promise<Cluster | undefined> {
-  try {
-    return await loadCluster({ ...options, target }, target);
-  } catch (error) {
-    if (error instanceof DefinitionError || error instanceof UsageError) return undefined;
-    throw error;
-  }
+export function clusterOn(target: Target, options: DefinitionOptions): Promise<Cluster | undefined> {
+  return loadCluster({ ...options, target }, target).catch(ignoreOwnError);
+}
+
+/** The cluster on a target, even if the definition is invalid; undefined if it does not identify one. */
+export function deployedClusterOn(target: Target, options: DefinitionOptions): Promise<Cluster | undefined> {
+  return loadDeployedCluster({ ...options, target, isWarned: true }).catch(ignoreOwnError);
+}
+
+function ignoreOwnError(error: unknown): undefined {
+  if (error instanceof CdktfEtcdError) return undefined;
+  throw error;
 }
 
 /** @throws {ExternalError} if the value is not the output of a cluster */

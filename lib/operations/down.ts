@@ -3,8 +3,8 @@ import { AwsTarget } from "../targets/aws/target";
 import { targetOf } from "../targets/target";
 import { refuseDeletingBackups } from "./aws-backups";
 import { userOption } from "./connection/credentials";
-import { loadCluster, type DefinitionOptions } from "./definition-file";
-import { alsoDeployedOn } from "./deployed";
+import type { DefinitionOptions } from "./definition-file";
+import { alsoDeployedOn, loadDeployedCluster } from "./deployed";
 import { downLocal, findLostMembers } from "./local-cluster";
 import { withTerraform, type ApplyOptions } from "./run-terraform";
 
@@ -25,7 +25,7 @@ export interface DownOptions extends DefinitionOptions {
  */
 export async function down(options: DownOptions, apply: ApplyOptions): Promise<void> {
   const { onLine } = apply;
-  const cluster = await loadCluster(options, "local");
+  const cluster = await loadDeployedCluster(options, ["local"]);
   const { state, location } = await targetOf(cluster);
   const hasLostMembers = cluster.target === "local" && (await findLostMembers(cluster, onLine));
   const isDeployed = state.isRemote || existsSync(state.name) || hasLostMembers;

@@ -25,8 +25,8 @@ import {
 } from "./connection/etcdctl-environment";
 import { openSockets, type TunnelSockets } from "./connection/tunnel-sockets";
 import { tunnelsIfNeeded } from "./connection/tunnels";
-import { definitionFile, loadCluster } from "./definition-file";
-import { deployedOutputs, type DeployedOptions } from "./deployed";
+import { definitionFile } from "./definition-file";
+import { deployedOutputs, loadDeployedCluster, type DeployedOptions } from "./deployed";
 import { explainDenied } from "./denied";
 import { runCommand } from "./run-command";
 
@@ -145,7 +145,11 @@ async function releaseOf(
 ): Promise<ResolveEtcdOptions> {
   const isMissing = options.cluster === undefined && !existsSync(definitionFile(options));
   if (options.outputs !== undefined || isMissing) return { release: outputs?.release };
-  const cluster = await loadCluster(options, "local");
+  const cluster = await loadDeployedCluster({
+    ...options,
+    target: outputs?.target ?? options.target,
+    isWarned: outputs !== undefined,
+  });
   const { release, sha256, downloadBaseUrl } = cluster.etcd;
   const source = { release, sha256, downloadBaseUrl, hasDefinition: true };
   if (cluster.target !== "local") return source;

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import type { SshCluster } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
 import { UsageError } from "../../errors";
@@ -8,6 +9,15 @@ import type { DeploymentTarget, MemberFile } from "../target";
 
 /** This computer's copy of the record on the machines. */
 export const localRecordFile = (clusterName: string): string => `${stateDirOf(clusterName)}.ssh.json`;
+
+/** The machines in this computer's copy of the record, not validated; undefined if it cannot be read. */
+export function recordedMachines(clusterName: string): unknown {
+  try {
+    return (JSON.parse(readFileSync(localRecordFile(clusterName), "utf8")) as { machines: unknown }).machines;
+  } catch {
+    return undefined;
+  }
+}
 
 export class SshTarget implements DeploymentTarget {
   readonly location = "over SSH";
