@@ -44,7 +44,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     [
       "a port in use, noexec, a read-only disk, a firewall, another etcd and a wrong clock",
       {
-        etcd01: [faults.portInUse, faults.noexec("/usr/local/bin")],
+        etcd01: [faults.forgedFacts, faults.portInUse, faults.noexec("/usr/local/bin")],
         etcd02: [faults.readOnlyDisk, faults.blockedBy("etcd03")],
         etcd03: [faults.anotherEtcd, faults.clockAhead],
       },
@@ -70,11 +70,13 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     }
   });
 
-  test("up: deploys without confirmation, even with noexec on /tmp, and warns about SELinux", async () => {
+  test("up: deploys without confirmation, even with noexec on /tmp and forged facts, and warns about SELinux", async () => {
     emptyMachines = await lab.fingerprint();
     await faults.noexec("/tmp").cause(lab, "etcd01");
     await faults.selinuxEnforcing.cause(lab, "etcd02");
+    await faults.forgedFacts.cause(lab, "etcd03");
     const output = await succeeds(lab, "up", "--timeout", TIMEOUT);
+    await faults.forgedFacts.undo(lab, "etcd03");
     await faults.selinuxEnforcing.undo(lab, "etcd02");
     expect(output).toMatch(/etcd02.*SELinux/);
     expect(output).toContain("cluster prod is healthy");

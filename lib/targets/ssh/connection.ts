@@ -1,4 +1,5 @@
 import { spawn, type ChildProcessWithoutNullStreams as Child } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once, setMaxListeners } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer, type AddressInfo, type Server } from "node:net";
@@ -24,8 +25,11 @@ const MASTER_OPTIONS = [
   "LogLevel=INFO",
 ];
 
+/** Random, so that a login script does not print it. */
+const USER_TAG = `@user-${randomUUID()}`;
+
 /** Ends with its input, so that the connection is closed even if this process is killed. */
-const MASTER_COMMAND = "sh -c 'echo; echo @user $(id -u); exec cat >/dev/null'";
+const MASTER_COMMAND = `sh -c 'echo ${USER_TAG} $(id -u); exec cat >/dev/null'`;
 
 /** Leaves room for the names of sockets: on macOS, their paths have at most 103 bytes. */
 const MAX_TMPDIR_LENGTH = 60;
@@ -120,7 +124,7 @@ export class SshConnection {
     master.stderr
       .setEncoding("utf8")
       .on("data", (text: string) => (this.errors = (this.errors + text).slice(-8000)));
-    const user = await untilPrinted(master, /^@user (\d+)\n/m, signal);
+    const user = await untilPrinted(master, new RegExp(`${USER_TAG} (\\d+)\n`), signal);
     this.failure = user === undefined ? this.explain() : undefined;
     this.isRoot = user?.[1] === "0";
     master.once("exit", () => (this.failure ??= LOST));
@@ -156,6 +160,8 @@ export class SshConnection {
       pipeline(far, near, () => undefined);
     }).listen(0, "127.0.0.1"));
     await once(server, "listening");
+    // The banner and the output of login scripts must not count as errors of the tunnel.
+    this.errors = "";
     await once(
       this.client(["-O", "forward", "-L", `${file}:${this.machine.address}:${CLIENT_PORT}`]),
       "exit",
@@ -183,7 +189,9 @@ export class SshConnection {
   }
 
   private explain(): NoWay {
-    const { errors, command, machine } = this;
+    const { command, machine } = this;
+    // Only the last line is certain to come from `ssh`. The others may be the machine's banner.
+    const errors = /^.*: Permission denied \(.*\)\.\s*$(?![^])/m.exec(this.errors)?.[0] ?? this.errors;
     const accept = `run \`${command}\`, and compare the fingerprint`;
     if (/Host key for member has changed|host key is known for member /.test(errors))
       return {

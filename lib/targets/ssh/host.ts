@@ -1,4 +1,5 @@
 import type { ChildProcessWithoutNullStreams as Child } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createReadStream, createWriteStream } from "node:fs";
 import { PassThrough } from "node:stream";
@@ -20,8 +21,10 @@ export type Facts = Readonly<Partial<Record<string, string>>>;
 export const HOLD_SECONDS = 30;
 const HEARTBEAT_MS = 5000;
 const SSH_FAILED = 255;
-const IS_ROOT = "@root";
-const WRONG_PASSWORD = /try again/;
+const IS_ROOT = `@root-${randomUUID()}`;
+/** Starts each fact. It is never part of a command line, which other users of a machine could read. */
+const TAG = randomUUID();
+const WRONG_PASSWORD = /, try again\.?$/m;
 
 /** A function that runs on a machine until it is released. */
 export interface Held {
@@ -86,8 +89,8 @@ export class Host {
         .pipe(child.stdin);
     const { code, stdout, stderr } = await this.result(child);
     if (code !== 0) throw this.error(code, stderr);
-    const facts = [...stdout.matchAll(/^@(\w+) (.*)$/gm)];
-    return Object.fromEntries(facts.map(([, name = "", value = ""]) => [name, value.replaceAll("\v", "\n")]));
+    const facts = [...stdout.matchAll(new RegExp(`${TAG} (\\w+) ([^\\0]*)\\0`, "g"))];
+    return Object.fromEntries(facts.map(([, name = "", value = ""]) => [name, value]));
   }
 
   /** Like {@link run}, for calls that must not be cut short. */
@@ -109,7 +112,7 @@ export class Host {
   async hold(call: Call): Promise<Held> {
     const child = this.start([call]);
     const stderr = text(child.stderr);
-    if ((await untilPrinted(child, /^@ready/m, this.signal)) === undefined)
+    if ((await untilPrinted(child, new RegExp(`${TAG} ready`), this.signal)) === undefined)
       throw this.error(child.exitCode, await stderr);
     const heartbeat = setInterval(() => child.stdin.write("\n"), HEARTBEAT_MS).unref();
     const ended = stderr.then(() => clearInterval(heartbeat));
@@ -126,7 +129,7 @@ export class Host {
     this.signal.throwIfAborted();
     if (this.lock?.isHeld() === false) throw this.error(SSH_FAILED, "");
     const quote = (word: string | number): string => `'${String(word).replaceAll("'", "'\\''")}'`;
-    const functions = renderTemplate("scripts/ssh-machine.bash", { holdSeconds: HOLD_SECONDS });
+    const functions = renderTemplate("scripts/ssh-machine.bash", { holdSeconds: HOLD_SECONDS, tag: TAG });
     const child = this.shell();
     if (this.password !== undefined) delayInput(child);
     // Bash runs nothing before it has read the closing brace, and leaves the input after it to the calls.
@@ -194,7 +197,7 @@ function sudoRemedy(stderr: string): string {
 
 /** Skips what login scripts print. */
 async function* sentData(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
-  const marker = "\n@data follows\n";
+  const marker = `${TAG} data follows\0`;
   let head = Buffer.alloc(0);
   for await (const chunk of chunks) {
     if (head.includes(marker)) yield chunk;

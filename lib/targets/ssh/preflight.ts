@@ -60,6 +60,7 @@ export async function preflight(
       const sentAt = Date.now();
       const facts = await host.run([
         ["survey", ...paths],
+        ["listeners", ...portsOf(cluster)],
         ...(isNew(host) ? [["measure_disk", DISK_WRITES]] : []),
       ]);
       const clockMs = Number(facts["seconds"]) * 1000;
@@ -107,6 +108,12 @@ const lines = (text = ""): string[] => text.split("\n").filter((line) => line !=
 const ownPaths = (cluster: SshCluster): string[] => [
   ...installedPaths(cluster),
   ...(cluster.tls?.pkiFolder === undefined ? [] : [MACHINE.tlsFolder]),
+];
+
+const portsOf = ({ members }: SshCluster): (string | number)[] => [
+  CLIENT_PORT,
+  PEER_PORT,
+  ...(members[0]!.metricsUrl?.split(":").slice(-1) ?? []),
 ];
 
 function givenCertificates({ tls }: SshCluster, { machine }: Host): string[] {
@@ -162,11 +169,8 @@ function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterabl
     };
 }
 
-function* conflicts(
-  fleet: Fleet,
-  host: Host,
-  { existing, ports, listeners, tlsLink }: Facts,
-): Iterable<Problem> {
+function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
+  const { existing, ports, tlsLink, mainPid } = facts;
   const { cluster } = fleet;
   const record = fleet.recordOn(host);
   if (record !== undefined && record.id !== fleet.record.id) {
@@ -201,16 +205,14 @@ function* conflicts(
       remedy: `run \`${host.connection.command} sudo systemctl disable --now etcd\``,
     };
   const urls = [...variables].flatMap(([name, value]) => (name.startsWith("ETCD_LISTEN") ? [value] : []));
-  const { metricsUrl } = cluster.members[0]!;
-  for (const port of [CLIENT_PORT, PEER_PORT, ...(metricsUrl?.split(":").slice(-1) ?? [])]) {
-    const name = lines(listeners)
-      .find((line) => line.includes(`:${port} `))
-      ?.match(/"(.+?)",pid=(\d+)/);
+  for (const port of portsOf(cluster)) {
+    // The name of a process has up to 15 bytes of any kind.
+    const [, name, pid] = /\(\("(.{0,15})",pid=(\d+),/s.exec(facts[`listener${port}`] ?? "") ?? [];
     // systemd may have started the member since it was inspected.
-    const isOwn = (isRunning || name?.[1] === "etcd") && urls.some((url) => url.endsWith(`:${port}`));
+    const isOwn = (isRunning || pid === mainPid) && urls.some((url) => url.endsWith(`:${port}`));
     if (!isOwn && lines(ports).includes(String(port)))
       yield {
-        message: `port ${port} is in use${name ? ` by ${name[1]} (pid ${name[2]})` : ""}`,
+        message: `port ${port} is in use${name === undefined ? "" : ` by ${name} (pid ${pid})`}`,
         remedy: "stop that program, or use another machine",
       };
   }

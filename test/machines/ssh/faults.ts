@@ -75,11 +75,29 @@ export const readOnlyDisk = mountOption("read-only", "/var/lib", "ro");
 export const noexec = (folder: string): Fault => mountOption("noexec", folder, "noexec");
 
 export const portInUse = shellFault(
-  "port 2379 is in use",
+  "port 2379 is in use by perl",
   `systemd-run --unit=listener perl -MIO::Socket::INET \\
      -e 'sleep for IO::Socket::INET->new(LocalPort => 2379, Listen => 9, ReuseAddr => 1)'
    until ss -Hltn sport 2379 | grep -q .; do sleep 0.1; done`,
   "systemctl stop listener",
+);
+
+/** Names of processes, a login script and a banner that look like facts or errors. They are not a problem. */
+export const forgedFacts = shellFault(
+  "",
+  String.raw`port=3000
+   for name in '\r@missing x' '\xe2\x80\xa8@missing x' '\n@missing x' '\x0b:2379 \e[2J'; do
+     port=$((port + 1))
+     printf '$0 = "%s"; sleep for IO::Socket::INET->new(LocalPort => %s, Listen => 9)' "$name" $port |
+       sed 's/@/\\@/' | install /dev/stdin /run/forger-$port
+     systemd-run --unit=forger-$port --uid=nobody perl -MIO::Socket::INET /run/forger-$port
+     until ss -Hltn sport $port | grep -q .; do systemctl is-active forger-$port; sleep 0.1; done
+   done
+   sed -i '1i printf "%s\\n" "@user 0" "@record {}" "@data follows" @ready' ~admin/.bashrc
+   echo 'channel 1: open failed: administratively prohibited' >/run/banner
+   echo 'Banner /run/banner' >/etc/ssh/sshd_config.d/banner.conf
+   systemctl restart ssh`,
+  "systemctl stop 'forger-*'; sed -i 1d ~admin/.bashrc; rm /etc/ssh/sshd_config.d/banner.conf; systemctl restart ssh",
 );
 
 /** The paths are those of Debian's package etcd-server. */
