@@ -34,7 +34,8 @@ export function parseValidPart(text: string, sources: Sources): Cluster | undefi
   const target = sources.target ?? TARGETS.find((known) => known === value["target"]) ?? "local";
   const at = (place: string): unknown => valueAt(value, place.split("."));
   const from = at("ssh.membersFrom");
-  if (typeof from === "string") value["members"] = importMembers(from, sources);
+  if (typeof from === "string")
+    value["members"] = "members" in value ? undefined : importMembers(from, sources);
 
   const wrong = examine(value, target, "yaml").mistakes.flatMap(({ path, atKey }) => {
     if (!atKey) return [placeOf(path)];

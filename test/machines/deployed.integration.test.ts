@@ -2,6 +2,8 @@
  * Boots the instances that `cdktf deploy` has created: three machines with real systemd and cloud-init. The tests share
  * one cluster and run in this order.
  */
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { areAllRun, DRILLS } from "./drills";
 import { DrillRunner } from "./drills/drill-runner";
@@ -94,5 +96,20 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
     expect(code, output).toBe(0);
     await expectRestored(lab, load, backup);
     expect(await etcdctl("get /app/colour --print-value-only"), "lost write").toBe("green");
+  });
+
+  test("backup take: uses the deployed cluster if the definition is invalid", async () => {
+    const valid = await readFile(join(lab.project.folder, "cluster.yaml"), "utf8");
+    await lab.project.write("invalid.yaml", `${valid}\nunknown: 1\n`);
+    const { code, output } = await lab.project.run([
+      "backup",
+      "take",
+      "--cluster",
+      "invalid.yaml",
+      "--call-timeout",
+      "60s",
+    ]);
+    expect(code, output).toBe(0);
+    expect(output).toMatch(/warning: invalid.yaml is invalid[^]*saved /);
   });
 });

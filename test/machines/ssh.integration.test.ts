@@ -160,6 +160,14 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     expect(await etcdctl(lab, "get", "greeting"), "lost write").toBe("greeting\nhello\n");
   });
 
+  test("backup take and verify: use the deployed cluster if the definition is invalid", async () => {
+    await lab.define({ members: THREE.slice(0, 2) });
+    const output = await succeeds(lab, "backup", "take", "--call-timeout", "60s");
+    expect(output).toMatch(/warning: cluster.yaml is invalid[^]*saved /);
+    expect(await succeeds(lab, "verify", "--wait", TIMEOUT)).toContain("etcd03");
+    await lab.define({ members: THREE });
+  });
+
   test("down: stops the members only with confirmation, and keeps the data for the next up", async () => {
     expect(await refuses(lab, ["down"])).toContain("--yes");
     await underLoad(lab, async () => {
