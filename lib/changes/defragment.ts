@@ -68,6 +68,7 @@ function reasonToSkip({
   alarms,
 }: MemberStatus): string | undefined {
   if (isLearner) return "a learner cannot be defragmented";
+  if (dbSizeInUseBytes === undefined) return undefined;
   const freePercent = (100 * (dbSizeBytes - dbSizeInUseBytes)) / dbSizeBytes;
   // At the quota, a little room is enough to go on.
   const isFull = alarms.some(({ type }) => type === "NOSPACE");

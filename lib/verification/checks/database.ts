@@ -103,6 +103,7 @@ export function checkFragmentation({
   dbSizeBytes,
   dbSizeInUseBytes,
 }: Pick<MemberStatus, "dbSizeBytes" | "dbSizeInUseBytes">): Finding {
+  if (dbSizeInUseBytes === undefined) return skipped("etcd reports the size in use only since 3.4");
   const freePercent =
     dbSizeBytes === 0 ? 0 : Math.floor((100 * (dbSizeBytes - dbSizeInUseBytes)) / dbSizeBytes);
   const reason = `${freePercent}% of ${humanizeBytes(dbSizeBytes)} is free`;

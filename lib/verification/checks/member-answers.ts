@@ -1,4 +1,4 @@
-import { isAboutUser } from "../../client";
+import { isAboutUser, settle } from "../../client";
 import {
   respondingMembers,
   describeGroups,
@@ -12,7 +12,7 @@ import {
   type Finding,
 } from "../check";
 import { freeSpaceRemedy, type FullDatabase } from "./database";
-import { parseAlarm } from "../probes/member-status";
+import { hasShortStatus, listAlarms, parseAlarm } from "../probes/member-status";
 
 export const memberAnswers: Check = {
   id: "member-answers",
@@ -102,6 +102,12 @@ export const noAlarms: Check = {
     const members = respondingMembers(await context.facts);
     if (members.length === 0) return [skipped("no member responds")];
     const alarms = members.flatMap(({ status }) => status.alarms);
+    if (members.every(({ status }) => hasShortStatus(status))) {
+      const { client } = context.members.find(({ endpoint }) => endpoint === members[0]?.endpoint)!;
+      const listed = await settle(listAlarms(client));
+      if (!listed.ok) return [skipped(`could not be checked: ${listed.problem.message}`)];
+      alarms.push(...listed.value);
+    }
     const distinct = new Map(alarms.map((alarm) => [`${alarm.memberId} ${alarm.type}`, alarm]));
     const others = members.flatMap(({ endpoint, status }) =>
       status.errors
@@ -138,7 +144,7 @@ async function fullestDatabase({ facts, members }: CheckContext): Promise<FullDa
   const compacted = values("etcd_debugging_mvcc_compact_revision");
   return {
     dbSizeBytes: Math.max(...statuses.map(({ dbSizeBytes }) => dbSizeBytes)),
-    dbSizeInUseBytes: Math.max(...statuses.map(({ dbSizeInUseBytes }) => dbSizeInUseBytes)),
+    dbSizeInUseBytes: Math.max(...statuses.map((status) => status.dbSizeInUseBytes ?? status.dbSizeBytes)),
     quotaBytes: quotas.length === 0 ? undefined : Math.min(...quotas),
     revision: statuses.reduce((latest, { revision }) => (revision > latest ? revision : latest), 0n),
     compactRevision: compacted.length === 0 ? undefined : BigInt(Math.max(...compacted)),

@@ -249,6 +249,9 @@ function memberViews(facts: readonly MemberFacts[]): MemberView[] {
   );
 }
 
+const progressOf = (status: MemberView["status"]): bigint =>
+  status?.raftAppliedIndex ?? status?.raftIndex ?? 0n;
+
 /**
  * Members that respond but were removed, and may not know it. Lists of members that are behind in the log do not count:
  * they may be from before the member was added.
@@ -260,7 +263,7 @@ function removedMembers(views: readonly MemberView[]): Finding[] {
     const without = views.filter(
       (other) =>
         !other.list.some(({ id }) => id === status.memberId) &&
-        (other === view || (other.status?.raftAppliedIndex ?? 0n) > status.raftAppliedIndex),
+        (other === view || progressOf(other.status) > progressOf(status)),
     );
     if (without.length === 0) return [];
     const source = without.includes(view)

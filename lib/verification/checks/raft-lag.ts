@@ -60,6 +60,7 @@ async function follow(
   // The second status may have come when the time was up. Then one more request is allowed.
   for (let requests = 2; answer.ok; requests += 1) {
     const finding = checkLag(answer.value, milestones, askedAt);
+    if (finding.outcome === "skipped") return finding;
     if (finding.outcome === "passed" && !isBehind(answer.value, milestones)) return finding;
     const isTooLate = requests > 2 && performance.now() > until;
     if (isTooLate || !(await pause(pollIntervalMs, signal))) return finding;
@@ -70,7 +71,7 @@ async function follow(
 }
 
 const isBehind = (status: MemberStatus, milestones: readonly Milestone[]): boolean =>
-  status.raftAppliedIndex < highest(status.clusterId, milestones);
+  (status.raftAppliedIndex ?? 0n) < highest(status.clusterId, milestones);
 
 const highest = (clusterId: string, milestones: readonly Milestone[]): bigint =>
   milestones
@@ -90,6 +91,7 @@ export function checkLag(
   milestones: readonly Milestone[],
   askedAt: number,
 ): Finding {
+  if (raftAppliedIndex === undefined) return skipped("etcd reports the applied index only since 3.4");
   const old = milestones.filter(({ seenAt }) => askedAt - seenAt >= lateMs);
   const due = highest(clusterId, old);
   const behind = due - raftAppliedIndex;

@@ -82,7 +82,11 @@ export const sameData: Check = {
   },
 };
 
-function whyNotHashed({ isLearner, dbSizeInUseBytes }: MemberStatus): string | undefined {
+function whyNotHashed({
+  isLearner,
+  dbSizeBytes,
+  dbSizeInUseBytes = dbSizeBytes,
+}: MemberStatus): string | undefined {
   // `isRPCSupportedForLearner` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/api/v3rpc/util.go
   if (isLearner) return "learners do not support hashes";
   if (dbSizeInUseBytes <= largestHashedBytes) return undefined;

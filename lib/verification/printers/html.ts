@@ -146,7 +146,7 @@ function row({ endpoint, member, status, problem, tookMs }: EndpointStatus): Mar
     cell(2, markup`${status.version}`),
     cell(3, markup`${roleOf(status)}`),
     cell(4, markup`${String(status.raftTerm)}`),
-    cell(5, raftIndex(status.raftIndex, status.raftAppliedIndex)),
+    cell(5, raftIndex(status.raftIndex, status.raftAppliedIndex ?? status.raftIndex)),
     cell(6, markup`${String(status.revision)}`),
     cell(7, markup`${humanizeBytes(status.dbSizeBytes)}`),
     cell(8, milliseconds(tookMs)),

@@ -61,9 +61,10 @@ function endpointJson({
         : {
             ...status,
             leaderId: status.leaderId ?? null,
+            dbSizeInUseBytes: status.dbSizeInUseBytes ?? null,
             raftTerm: String(status.raftTerm),
             raftIndex: String(status.raftIndex),
-            raftAppliedIndex: String(status.raftAppliedIndex),
+            raftAppliedIndex: status.raftAppliedIndex?.toString() ?? null,
             revision: String(status.revision),
             alarms: [...status.alarms],
             errors: [...status.errors],

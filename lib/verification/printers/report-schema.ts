@@ -34,14 +34,18 @@ const status = z
     isLearner: z.boolean(),
     version: z.string().describe("Release of the member, without v."),
     dbSizeBytes: z.number().nonnegative().describe("Size of the database file."),
-    dbSizeInUseBytes: z.number().nonnegative().describe("Size after defragmentation."),
+    dbSizeInUseBytes: z
+      .number()
+      .nonnegative()
+      .nullable()
+      .describe("Size after defragmentation; null before etcd 3.4."),
     raftTerm: uint64,
     raftIndex: uint64,
-    raftAppliedIndex: uint64,
+    raftAppliedIndex: uint64.nullable().describe("null before etcd 3.4."),
     revision: uint64.describe("Revision of the key-value store, in decimal."),
     alarms: z
       .array(z.object({ memberId: id, type: z.string().describe("NOSPACE or CORRUPT.") }))
-      .describe("Alarms of all members, as this member reports them."),
+      .describe("Alarms of all members, as this member reports them; empty before etcd 3.4."),
     errors: z.array(z.string()).describe("Error messages of the member."),
   })
   .describe("Status of the member.");

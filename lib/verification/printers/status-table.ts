@@ -28,7 +28,7 @@ export function renderMembers(endpoints: readonly EndpointStatus[]): string {
 
 function cells({ endpoint, member, status }: EndpointStatus): string[] {
   if (status === undefined) return [member ?? "-", endpoint, ...HEADERS.slice(2).map(() => "-")];
-  const { memberId, version, dbSizeBytes, raftTerm, raftIndex, raftAppliedIndex } = status;
+  const { memberId, version, dbSizeBytes, raftTerm, raftIndex, raftAppliedIndex = raftIndex } = status;
   return [
     member ?? memberId,
     endpoint,

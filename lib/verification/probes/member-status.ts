@@ -18,12 +18,14 @@ export interface MemberStatus {
   readonly isLearner: boolean;
   readonly version: string;
   readonly dbSizeBytes: number;
-  readonly dbSizeInUseBytes: number;
+  /** `undefined` before etcd 3.4. */
+  readonly dbSizeInUseBytes: number | undefined;
   readonly raftTerm: bigint;
   readonly raftIndex: bigint;
-  readonly raftAppliedIndex: bigint;
+  /** `undefined` before etcd 3.4. */
+  readonly raftAppliedIndex: bigint | undefined;
   readonly revision: bigint;
-  /** All alarms that this member knows, including those of other members. */
+  /** All alarms that this member knows, including those of other members. Empty before etcd 3.4. */
   readonly alarms: readonly Alarm[];
   /** etcd's error messages, for example `etcdserver: no leader`, including alarms. */
   readonly errors: readonly string[];
@@ -59,6 +61,10 @@ export interface MemberFacts {
 /** etcd sends 64-bit IDs as decimal text; a JavaScript number would corrupt them beyond 2^53. */
 const hex = (id: string): string => BigInt(id).toString(16);
 
+/** Before 3.4, the status has no applied index, size in use, errors or alarms. gRPC returns missing numbers as 0. */
+export const hasShortStatus = ({ version }: Pick<MemberStatus, "version">): boolean =>
+  /^3\.[0-3]\./.test(version);
+
 /** @throws EndpointProblem */
 export async function getStatus(member: MemberClient): Promise<MemberStatus> {
   const reply = await callWithoutUser((call) =>
@@ -83,10 +89,10 @@ export async function getStatus(member: MemberClient): Promise<MemberStatus> {
     isLearner: reply.isLearner,
     version: reply.version,
     dbSizeBytes: Number(reply.dbSize),
-    dbSizeInUseBytes: Number(reply.dbSizeInUse),
+    dbSizeInUseBytes: hasShortStatus(reply) ? undefined : Number(reply.dbSizeInUse),
     raftTerm: BigInt(reply.raftTerm),
     raftIndex: BigInt(reply.raftIndex),
-    raftAppliedIndex: BigInt(reply.raftAppliedIndex),
+    raftAppliedIndex: hasShortStatus(reply) ? undefined : BigInt(reply.raftAppliedIndex),
     revision: BigInt(reply.header.revision),
     alarms: reply.errors.flatMap((error) => parseAlarm(error) ?? []),
     errors: reply.errors,
@@ -109,6 +115,16 @@ export async function listMembers(member: MemberClient): Promise<ListedMember[]>
     clientUrls: clientURLs,
     isLearner,
   }));
+}
+
+/**
+ * The alarms of all members. Unlike the status, this needs a quorum.
+ *
+ * @throws EndpointProblem
+ */
+export async function listAlarms(member: MemberClient): Promise<Alarm[]> {
+  const { alarms } = await member.call((etcd, options) => etcd.maintenance.alarm({ action: "Get" }, options));
+  return alarms.map(({ memberID, alarm }) => ({ memberId: hex(memberID), type: alarm.toUpperCase() }));
 }
 
 /**
