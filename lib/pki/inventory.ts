@@ -42,6 +42,9 @@ export function isAbsent({ problems, keyProblem }: Authority): boolean {
   return keyProblem?.kind === "missing" && problems.some(({ kind }) => kind === "missing");
 }
 
+export const hasExpired = ({ problems }: Authority): boolean =>
+  problems.some(({ kind }) => kind === "expired");
+
 /** The CAs that have signed certificates. */
 export function planesInUse(plan: PkiPlan, context: PkiContext): Plane[] {
   return [...plan.leaves, ...applicationPlans(plan, context)]

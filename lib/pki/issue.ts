@@ -25,6 +25,7 @@ import {
 import {
   applicationPlans,
   authoritiesOf,
+  hasExpired,
   isAbsent,
   planesInUse,
   assertNotEmpty,
@@ -127,7 +128,7 @@ export interface RenewRequest {
  *
  * @returns no step if no certificate expires soon
  * @throws {UsageError} if there is no certificate of this name
- * @throws {ExternalError} if a CA or its key is missing; nothing was changed in this case
+ * @throws {ExternalError} if a CA has expired, or it or its key is missing; nothing was changed in this case
  */
 export async function renewCertificates(
   clusters: Clusters,
@@ -149,6 +150,8 @@ export async function renewCertificates(
     );
   }
   const authorities = authoritiesOf(plan, context);
+  const expired = names.length > 0 ? [] : Object.values(authorities).filter(hasExpired);
+  refuse(expired.flatMap((authority) => authorityProblems(authority, true, plan)));
   const endsInTime = (leaf: LeafPlan): boolean => {
     const authority = authorities[leaf.plane];
     const { certificate } = examineLeaf(leaf, authority, context);

@@ -46,7 +46,7 @@ export function authorityProblems(
     missing: canCreate ? advice.init : restore,
     "wrong-key": `replace it with the key of ${certFile}, or remove it: it is only needed to issue certificates`,
     unreadable: "make it readable for the current user",
-    expired: restore,
+    expired: `${advice.replaceExpired}: it replaces both CAs and all certificates, and keeps the data`,
     unsuitable: restore,
   };
   return problems.map((problem) => ({ ...problem, remedy: remedies[problem.kind] ?? problem.remedy }));

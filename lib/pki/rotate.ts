@@ -2,17 +2,17 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { isSignedBy } from "../certificates/facts";
+import { endOf, isSignedBy } from "../certificates/facts";
 import { privateKeyIn } from "../certificates/pem";
 import { OPERATOR } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../errors";
 import { contextOf, examineLeaf, type PkiContext } from "./examine";
 import { replaceLeaf, replacePem } from "./files";
-import { applicationPlans, assertNotEmpty, authoritiesOf, fileExists } from "./inventory";
+import { applicationPlans, assertNotEmpty, authoritiesOf, fileExists, hasExpired } from "./inventory";
 import { absolute, refuse, renewCertificates, validity, type PkiWriteOptions } from "./issue";
 import { createAuthority, createLeaf } from "./make-certificate";
 import { authorityProblems } from "./mistakes";
-import { clientPlan, PLANES, planPki, type Clusters, type PkiPlan, type Plane } from "./plan";
+import { clientPlan, PLANES, planPki, type Clusters, type LeafPlan, type PkiPlan, type Plane } from "./plan";
 import { CA_LIFE_MS, LEAF_LIFE_MS } from "./profile";
 import { rotationOf, type Rotation, type RotationStep } from "./rotation-state";
 
@@ -31,6 +31,8 @@ export interface RotateOptions extends PkiWriteOptions {
  * 2. Issues all certificates with the new CAs.
  * 3. Removes the old CAs.
  *
+ * If a CA has expired, members cannot be changed one at a time. Then this writes all of it at once, as step 3.
+ *
  * @returns the step that the files are at
  * @throws {UsageError} if `cdktf-etcd pki` does not manage the certificates of this cluster, or a step would be skipped
  * @throws {ExternalError} if the key of a new CA is missing, or a certificate still needs an old CA
@@ -40,16 +42,25 @@ export async function rotateCas(clusters: Clusters, options: RotateOptions = {})
   const context = contextOf(options);
   assertNotEmpty(plan, context);
   const rotation = rotationOf(plan, context);
-  if (rotation?.isWritten === true && rotation.step === options.step) return rotation.step;
-  const step = nextStep(rotation);
+  const isExpired = hasExpiredCa(plan, context);
+  if (!isExpired && rotation?.isWritten === true && rotation.step === options.step) return rotation.step;
+  const step = isExpired ? 3 : nextStep(rotation);
   if (options.step !== undefined && options.step !== step)
     throw new UsageError(`cannot write step ${options.step} of the CA rotation: step ${step} is next`, {
       remedy: `write and deploy step ${step} first`,
     });
   const authorities = authoritiesOf(plan, context);
-  refuse(PLANES.flatMap((plane) => authorityProblems(authorities[plane], true, plan)));
+  refuse(
+    PLANES.flatMap((plane) => authorityProblems(authorities[plane], true, plan)).filter(
+      // An interrupted run may have installed the new key.
+      ({ kind }) => !isExpired || (kind !== "expired" && kind !== "wrong-key"),
+    ),
+  );
 
-  const isNew = rotation === undefined || (rotation.step === 3 && step === 1);
+  const isNew =
+    rotation === undefined ||
+    (rotation.step === 3 && step === 1) ||
+    PLANES.some((plane) => endOf(rotation.newCas[plane]) < context.now);
   const newCas = isNew ? await createCas(plan, context) : rotation.newCas;
   // No step may continue towards CAs whose keys are lost.
   const signers = PLANES.map((plane) => ({ plane, ...newSigner(plane, newCas, plan, context) }));
@@ -58,7 +69,11 @@ export async function rotateCas(clusters: Clusters, options: RotateOptions = {})
     for (const { plane, pem } of signers) installKey(plane, pem, plan, context);
     await renewCertificates(clusters, { all: true }, options);
   }
-  if (step === 3) refuseOldCertificates(newCas, plan, context);
+  if (isExpired) {
+    for (const leaf of [...plan.leaves, ...applicationPlans(plan, context)])
+      await issueWithNewCa(leaf, newCas, plan, context);
+    for (const { plane, pem } of signers) installKey(plane, pem, plan, context);
+  } else if (step === 3) refuseOldCertificates(newCas, plan, context);
 
   if (rotation?.isSplit !== true) {
     const previous = PLANES.map((plane) => read(plan.authorities[plane].certFile, context));
@@ -73,7 +88,11 @@ export async function rotateCas(clusters: Clusters, options: RotateOptions = {})
   return step;
 }
 
-/** The step that `rotateCas` writes. */
+export function hasExpiredCa(plan: PkiPlan, context: PkiContext): boolean {
+  return Object.values(authoritiesOf(plan, context)).some(hasExpired);
+}
+
+/** The step that `rotateCas` writes, unless a CA has expired. */
 export function nextStep(rotation: Rotation | undefined): RotationStep {
   if (rotation === undefined) return 1;
   return rotation.isWritten ? (((rotation.step % 3) + 1) as RotationStep) : rotation.step;
@@ -113,10 +132,17 @@ function newSigner(plane: Plane, newCas: NewCas, { authorities, layout }: PkiPla
 /** A folder that was restored from the bucket has no certificate for the operator, and only the new CA can sign one. */
 async function ensureOperator(newCas: NewCas, plan: PkiPlan, context: PkiContext): Promise<void> {
   const operator = clientPlan(plan.layout, OPERATOR);
-  if (fileExists(operator.certFile, context)) return;
-  const signer = newSigner("client", newCas, plan, context);
-  const pem = await createLeaf(operator, validity(context.now, LEAF_LIFE_MS), signer);
-  replaceLeaf(absolute(operator, context), pem);
+  if (!fileExists(operator.certFile, context)) await issueWithNewCa(operator, newCas, plan, context);
+}
+
+async function issueWithNewCa(
+  leaf: LeafPlan,
+  newCas: NewCas,
+  plan: PkiPlan,
+  context: PkiContext,
+): Promise<void> {
+  const signer = newSigner(leaf.plane, newCas, plan, context);
+  replaceLeaf(absolute(leaf, context), await createLeaf(leaf, validity(context.now, LEAF_LIFE_MS), signer));
 }
 
 /** Lets the new CA sign all certificates from now on, and keeps a copy of the old key. */

@@ -201,6 +201,17 @@ describe("pki renew", () => {
     expect(readFileSync("pki/demo/client-ca.crt", "utf8")).toBe(before);
   });
 
+  test("renews what it can, and fails if a CA expires within the given time", async () => {
+    define(ONE);
+    await ensurePki(onLocal({ members: 1 }), { now: daysFromNow(20 - 3650) });
+    expect((await cli("pki", "renew")).stdout.match(/^renewed /gm)).toHaveLength(3);
+    const { code, stdout, stderr } = await cli("pki", "renew", "--cluster", "cluster.yaml");
+    expect({ code, stdout }).toEqual({ code: EXIT.external, stdout: "" });
+    expect(stderr).toContain(`pki/demo/peer-ca.crt expires on ${day(20)}`);
+    expect(stderr).toContain("run `cdktf-etcd pki rotate-ca --cluster cluster.yaml`");
+    expect((await cli("pki", "renew", "--within", "10d")).code).toBe(EXIT.ok);
+  });
+
   test.each<[string[], string]>([
     [["--all", "etcd-0"], "--all cannot be combined with names (etcd-0)"],
     [["nobody"], "no certificate found for nobody; there are certificates for etcd-0, operator"],

@@ -1,5 +1,6 @@
 /** A project folder with a definition and certificates. */
-import { createHash, X509Certificate } from "node:crypto";
+import "reflect-metadata";
+import { createHash, createPrivateKey, webcrypto, X509Certificate } from "node:crypto";
 import {
   existsSync,
   lstatSync,
@@ -13,6 +14,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import * as x509 from "@peculiar/x509";
 import { onTestFinished } from "vitest";
 import type { AwsCluster, Cluster, LocalCluster } from "../../lib/cluster/cluster";
 import { defineCluster } from "../../lib/cluster/define";
@@ -111,4 +113,19 @@ export class PkiProject {
         ]),
     );
   }
+}
+
+/** The same CA with a different lifetime, so that its certificates are still signed by it. */
+export async function withLifetime(
+  certificate: string,
+  key: string,
+  lifetime: { readonly notBefore: Date; readonly notAfter: Date },
+): Promise<string> {
+  const { subjectName, publicKey, extensions } = new x509.X509Certificate(certificate);
+  const der = createPrivateKey(key).export({ type: "pkcs8", format: "der" });
+  const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
+  const signingKey = await webcrypto.subtle.importKey("pkcs8", der, algorithm, false, ["sign"]);
+  const names = { subject: subjectName, issuer: subjectName };
+  const options = { ...names, ...lifetime, publicKey, extensions, signingKey, signingAlgorithm: algorithm };
+  return `${(await x509.X509CertificateGenerator.create(options, webcrypto as never)).toString("pem")}\n`;
 }

@@ -6,7 +6,7 @@ import { issueCertificates } from "../../lib/pki/issue";
 import { rotateCas } from "../../lib/pki/rotate";
 import type { RotationStep } from "../../lib/pki/rotation-state";
 import { killedBefore } from "./killed-before";
-import { onLocal, PkiProject } from "./pki-project";
+import { daysFromNow, onLocal, PkiProject } from "./pki-project";
 
 const CLUSTER = onLocal({ members: 1 });
 const STEPS = [1, 2, 3] as const;
@@ -103,4 +103,20 @@ test("rotateCas: stops if a new key is lost, and can start again", async () => {
   rmSync(project.path(layout.newCasFile));
   for (const step of STEPS) await rotate(project, step);
   expect(project.mistakes(CLUSTER)).toEqual([]);
+});
+
+test("rotateCas: replaces expired CAs at once, even if it was killed before any write", async () => {
+  const before = await afterStep(0);
+  const now = daysFromNow(3700);
+  for (let file = 0, isKilled = true; isKilled; file += 1) {
+    const project = PkiProject.create();
+    cpSync(before.folder, project.folder, { recursive: true });
+    const replace = () => rotateCas(CLUSTER, { projectDir: project.folder, step: 3, now });
+    isKilled = await killedBefore(file, replace);
+    await replace();
+    expect(project.mistakes(CLUSTER, now)).toEqual([]);
+    expect(isSignedBy(project.certificate(APP), project.certificate(clientCa))).toBe(true);
+    // Plans for AWS accept instances that have these files.
+    expect(project.read(layout.previousCasFile)).toBe(caFiles(before));
+  }
 });

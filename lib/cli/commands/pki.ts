@@ -2,11 +2,12 @@ import type { Command } from "commander";
 import { DAY_MS, formatDay } from "../../certificates/facts";
 import { parseDuration } from "../../cluster/units";
 import { isAuthEnabled, ROOT } from "../../client";
-import { CdktfEtcdError, UsageError } from "../../errors";
+import { CdktfEtcdError, ExternalError, UsageError } from "../../errors";
 import { joinAnd } from "../../messages";
 import { loadForAllTargets } from "../../operations/certificates";
 import { withMembers } from "../../operations/connection/connect";
 import { etcdctlCommand } from "../../operations/connection/endpoints";
+import { commandFor } from "../../operations/definition-file";
 import { oneOf } from "../../operations/options";
 import { ensurePki, issueCertificates, renewCertificates, type PkiStep } from "../../pki/issue";
 import { listCertificates, type ListedCertificate } from "../../pki/inventory";
@@ -176,7 +177,28 @@ async function renew(
     throw new UsageError(`--all cannot be combined with names (${names.join(", ")})`);
   const withinMs = parseDays("--within", within);
   const clusters = await loadForAllTargets(options);
-  const steps = await renewCertificates(clusters, { names, all, withinMs }, { onStep: printStep, signal });
+  // Certificates end with their CA, so a cron job must not succeed.
+  const endingCas = listCertificates(clusters)
+    .flatMap(({ purpose, certFile, certificate }) =>
+      names.length === 0 && purpose.endsWith("CA") && certificate !== undefined
+        ? { certFile, end: certificate.notAfter, leftMs: certificate.notAfter.getTime() - Date.now() }
+        : [],
+    )
+    .filter(({ leftMs }) => leftMs <= withinMs);
+  const isExpired = endingCas.some(({ leftMs }) => leftMs < 0);
+  const steps = isExpired
+    ? []
+    : await renewCertificates(clusters, { names, all, withinMs }, { onStep: printStep, signal });
+  if (endingCas.length > 0) {
+    const ends = endingCas.map(
+      ({ certFile, end, leftMs }) => `${certFile} ${leftMs < 0 ? "expired" : "expires"} on ${formatDay(end)}`,
+    );
+    throw new ExternalError(`${joinAnd(ends)}; a certificate cannot outlast its CA`, {
+      remedy: isExpired
+        ? `run \`${commandFor("pki rotate-ca --allow-downtime", options)}\`: it replaces both CAs and all certificates, and keeps the data`
+        : `replace the CAs before then: run \`${commandFor("pki rotate-ca", options)}\``,
+    });
+  }
   if (steps.length === 0) printLine(`nothing to renew: no certificate expires within ${within}`);
   pkiWarnings(clusters).forEach(printWarning);
   return EXIT.ok;

@@ -8,8 +8,8 @@ import { alsoDeployedOn } from "../../operations/deployed";
 import { up as planUp, type UpOptions } from "../../operations/up";
 import { contextOf } from "../../pki/examine";
 import { planPki, type PkiPlan } from "../../pki/plan";
-import { endRotation, nextStep, rotateCas } from "../../pki/rotate";
-import { rotationOf } from "../../pki/rotation-state";
+import { endRotation, hasExpiredCa, nextStep, rotateCas } from "../../pki/rotate";
+import { rotationOf, type Rotation } from "../../pki/rotation-state";
 import { printLine } from "../../print";
 import { targetOf } from "../../targets/target";
 import { EXIT } from "../exit-codes";
@@ -22,18 +22,25 @@ export type RotateCaOptions = UpOptions & ConfirmOptions;
 export async function rotateCa(options: RotateCaOptions, signal: AbortSignal): Promise<number> {
   const cluster = await loadCluster(options, "local");
   const plan = planPki(cluster);
-  await checkTarget(cluster, options);
   const context = contextOf({});
   const rotation = rotationOf(plan, context);
   // A run that fails after the last member has not told the user what applications need before the next step.
   const doneFile = join(plan.layout.folder, "finished-rotation-step");
   const done = existsSync(doneFile) ? Number(readFileSync(doneFile, "utf8")) : undefined;
+  const isExpired = hasExpiredCa(plan, context);
+  await checkTarget(cluster, options, isExpired ? plan.layout.folder : undefined);
+  if (isExpired && options.allowDowntime !== true)
+    throw new UsageError("a CA has expired, so all members have to restart at once; nothing was changed", {
+      remedy: `to accept this, run \`${commandFor(rotateCommand(true), options)}\``,
+    });
   const isUnfinished =
+    !isExpired &&
     rotation !== undefined &&
     (!rotation.isWritten || rotation.step !== done || (await hasPendingMembers(options, signal)));
-  const step = isUnfinished ? rotation.step : nextStep(rotation);
-  const again = `run \`${commandFor("pki rotate-ca", options)}\` again`;
-  const { title, question, next } = stepTexts(plan, again)[step];
+  const step = isUnfinished ? rotation.step : isExpired ? 3 : nextStep(rotation);
+  const again = `run \`${commandFor(rotateCommand(options.allowDowntime), options)}\` again`;
+  const isAtOnce = isExpired || (isUnfinished && hasSkippedSteps(rotation, plan));
+  const { title, question, next } = stepTexts(plan, again)[isAtOnce ? "expired" : step];
   printLine(`${isUnfinished ? "continuing " : ""}step ${step} of 3: ${title}`);
   if (!isUnfinished) await ask(question, options, signal);
   await rotateCas(await loadForAllTargets(options), { step, signal });
@@ -54,6 +61,18 @@ export async function rotateCa(options: RotateCaOptions, signal: AbortSignal): P
   return EXIT.ok;
 }
 
+/** Whether the CA files went from the old CAs directly to the new ones. */
+function hasSkippedSteps({ step, newCas }: Rotation, { layout: { previousCasFile } }: PkiPlan): boolean {
+  return (
+    step === 3 &&
+    existsSync(previousCasFile) &&
+    !readFileSync(previousCasFile, "utf8").includes(newCas.peer.toString())
+  );
+}
+
+const rotateCommand = (allowDowntime = false): string =>
+  `pki rotate-ca${allowDowntime ? " --allow-downtime" : ""}`;
+
 function stepTexts({ clusterName, layout: { folder, clientCa } }: PkiPlan, again: string) {
   return {
     1: {
@@ -71,6 +90,11 @@ function stepTexts({ clusterName, layout: { folder, clientCa } }: PkiPlan, again
       question: "Members will reject the old certificates. Do all clients use new ones?",
       next: `back up ${folder}, and give all applications ${clientCa.certFile}, which no longer contains the old CA`,
     },
+    expired: {
+      title: "replace the CAs and all certificates at once, because a CA has expired",
+      question: "All members will restart at once, and all clients will need new certificates. Continue?",
+      next: `back up ${folder}, and give all applications ${clientCa.certFile} and their new certificates and keys from ${folder}/clients`,
+    },
   };
 }
 
@@ -82,17 +106,18 @@ async function hasPendingMembers(options: UpOptions, signal: AbortSignal): Promi
 }
 
 /** All targets share the certificates, so a rotation on the wrong target would leave the real cluster behind. */
-async function checkTarget(cluster: Cluster, options: UpOptions): Promise<void> {
+async function checkTarget(cluster: Cluster, options: UpOptions, expiredFolder?: string): Promise<void> {
   const others = cluster.target === "local" ? await alsoDeployedOn(cluster, options) : [];
   for (const { target, state } of others) {
     if ((await state.readOutput()) === undefined) continue;
     throw new UsageError(`cluster ${cluster.name} uses these CAs on the target ${target} (${state.name})`, {
-      remedy: `run \`${commandFor("pki rotate-ca", { ...options, target })}\``,
+      remedy: `run \`${commandFor(rotateCommand(options.allowDowntime), { ...options, target })}\``,
     });
   }
   const { state } = await targetOf(cluster);
+  const moveFirst = expiredFolder === undefined ? "" : `, after you have moved ${expiredFolder} away`;
   if ((await state.readOutput()) === undefined)
     throw new UsageError(`cluster ${cluster.name} is not deployed (no ${state.name})`, {
-      remedy: `select its target with --target, or run \`${commandFor("up", options)}\` first`,
+      remedy: `select its target with --target, or run \`${commandFor("up", options)}\` first${moveFirst}`,
     });
 }
