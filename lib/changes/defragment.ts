@@ -1,6 +1,8 @@
 import { EndpointProblem, type ClusterClient, type MemberClient } from "../client";
 import { ExternalError } from "../errors";
+import { joinAnd, quoteForShell } from "../messages";
 import type { AskOptions, ListedMember } from "../verification";
+import { haveSameAddress } from "../verification/addresses";
 import { humanizeBytes, humanizeDuration } from "../verification/printers/text";
 import { getStatus, listMembers, type MemberStatus } from "../verification/probes/member-status";
 import { untilHealthy } from "./health";
@@ -23,7 +25,7 @@ const MIN_FREE_PERCENT = 5;
  * first hands over to another member.
  *
  * @param client is connected to all members of `connection`
- * @throws {ExternalError} if the members are not healthy in time
+ * @throws {ExternalError} if the members are not healthy in time, or an endpoint may hide members that were not reached
  */
 export async function defragment(
   client: ClusterClient,
@@ -39,8 +41,12 @@ export async function defragment(
   const members = await Promise.all(
     client.all.map(async (member) => ({ member, isLeader: (await getStatus(member)).isLeader })),
   );
+  /** The endpoint at which each member was reached, by its ID. */
+  const reached = new Map<string, string>();
   for (const { member } of members.sort((a, b) => Number(a.isLeader) - Number(b.isLeader))) {
     const before = await getStatus(member);
+    if (reached.has(before.memberId)) continue;
+    reached.set(before.memberId, member.endpoint.url);
     const size = humanizeBytes(before.dbSizeBytes);
     const name = names.get(before.memberId) ?? member.endpoint.url;
     const skipped = reasonToSkip(before);
@@ -59,6 +65,41 @@ export async function defragment(
     onLine(`${name}: ${size} → ${humanizeBytes(dbSizeBytes)} in ${took}`);
     await untilAllHealthy();
   }
+  reportMissed(listed, reached, onLine);
+}
+
+/**
+ * The members' own URLs select these members. Any other endpoint may be a load balancer, which stands for the whole
+ * cluster but leads to one member.
+ */
+function reportMissed(
+  listed: readonly ListedMember[],
+  reached: ReadonlyMap<string, string>,
+  onLine: DefragmentOptions["onLine"],
+): void {
+  const voters = listed.filter(({ isLearner, name }) => !isLearner && name !== "");
+  const missed = voters.filter(({ id }) => !reached.has(id));
+  if (missed.length === 0) return;
+  const message = `${joinAnd(missed.map(({ name }) => name))} ${missed.length === 1 ? "was" : "were"} not defragmented`;
+  const ownersOf = (endpoint: string): string[] =>
+    listed
+      .filter(({ clientUrls }) => clientUrls.some((url) => haveSameAddress(url, endpoint)))
+      .map(({ id }) => id);
+  const [, indirect] = [...reached].find(([id, endpoint]) => ownersOf(endpoint).join() !== id) ?? [];
+  if (indirect === undefined) {
+    onLine(
+      `warning: ${message}: the endpoints lead to only ${voters.length - missed.length} of ${voters.length} members`,
+    );
+    return;
+  }
+  const urls = new Set(voters.flatMap(({ clientUrls }) => clientUrls.slice(0, 1)));
+  const example = urls.size === voters.length ? `: --endpoints ${quoteForShell([...urls].join(","))}` : "";
+  throw new ExternalError(
+    `${message}: ${indirect} may be a load balancer, and leads to one member at a time`,
+    {
+      remedy: `use the client URL of each member${example}`,
+    },
+  );
 }
 
 function reasonToSkip({

@@ -124,9 +124,9 @@ const rows: readonly Row[] = [
     remedy: "Use https:// if the member uses TLS. Otherwise, check which program uses the port.",
   },
   {
-    // The error of Node's HTTP/2 client for a response in another protocol.
+    // The error of Node's HTTP/2 client for a response in another protocol, and that of gRPC for a web server.
     kind: "not-etcd",
-    pattern: /Last error: (?:Error: )?Protocol error/,
+    pattern: /Last error: (?:Error: )?Protocol error|Received HTTP status code 404/,
     message: "the server does not speak gRPC",
     remedy:
       "Correct the endpoint: another program or a proxy responds. Clients use port 2379 by default, not 2380.",

@@ -4,11 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { verify } from "../../lib/verification";
+import { cli, inEmptyFolder } from "../cli/in-process";
 import { TestAuthority } from "../support/certificates";
 import { defaultEtcd } from "../support/etcd";
 import { freePorts } from "../support/free-ports";
 import { RawCluster } from "../support/raw-cluster";
-import { balancer, gateway, silentListener, type Listener } from "./support/listeners";
+import { balancer, closingListener, gateway, silentListener, type Listener } from "./support/listeners";
 
 const listeners: Listener[] = [];
 let folder: string;
@@ -16,12 +17,14 @@ let foreign: TestAuthority;
 let ours: RawCluster;
 let plain: RawCluster;
 let metricsPort: number;
+let tlsMetricsPort: number;
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-not-etcd-"));
   foreign = await TestAuthority.create(folder);
   const binaries = await defaultEtcd();
-  ours = await RawCluster.start({ binaries, size: 1, tls: {} });
-  [metricsPort = 0] = await freePorts(1);
+  [metricsPort = 0, tlsMetricsPort = 0] = await freePorts(2);
+  const flags = [`--listen-metrics-urls=https://127.0.0.1:${tlsMetricsPort}`];
+  ours = await RawCluster.start({ binaries, size: 1, tls: {}, flags });
   const flagsOf = ({ name }: { readonly name: string }): string[] =>
     name === "etcd-1" ? [`--listen-metrics-urls=http://127.0.0.1:${metricsPort}`] : [];
   plain = await RawCluster.start({ binaries, size: 2, flagsOf });
@@ -64,6 +67,71 @@ test("verify: reports an unhealthy cluster if a member may be down", async () =>
   const proxy = await listening(gateway());
   expect(await problemsOf([`http://127.0.0.1:${port}`, proxy])).toEqual(["refused", "not-etcd", "unhealthy"]);
   expect(await problemsOf([await listening(silentListener())])).toEqual(["silent", "unhealthy"]);
+});
+
+/** The output of each kind of command, which must fail. */
+async function failuresAt(endpoint: string): Promise<string[]> {
+  const options = [
+    "--endpoints",
+    endpoint,
+    ...(endpoint.startsWith("https:") ? ours.cliOptions.slice(2) : []),
+  ];
+  const outputs: string[] = [];
+  for (const command of ["status", "services list", "grant", "defrag --timeout 1ms"]) {
+    const { code, stdout, stderr } = await cli(...command.split(" "), ...options);
+    expect(code, `${command} ${endpoint}`).not.toBe(0);
+    outputs.push(`${command} ${endpoint}: ${stdout}${stderr}`);
+  }
+  return outputs;
+}
+
+test("all commands: recognize the port for metrics, with and without TLS", async () => {
+  inEmptyFolder();
+  for (const endpoint of [
+    `https://127.0.0.1:${tlsMetricsPort}`,
+    `https://127.0.0.1:${metricsPort}`,
+    `http://127.0.0.1:${metricsPort}`,
+  ])
+    for (const output of await failuresAt(endpoint))
+      expect(output).toContain("this port only serves metrics");
+});
+
+test("all commands: recognize a load balancer whose member is dead, with and without TLS", async () => {
+  inEmptyFolder();
+  const closed = "accepts connections, and closes them without a response";
+  for (const close of ["end", "resetAndDestroy"] as const) {
+    const idle = await listening(closingListener((socket) => socket[close]()));
+    for (const endpoint of [idle, overHttps(idle)])
+      for (const output of await failuresAt(endpoint)) expect(output).toContain(closed);
+  }
+});
+
+test("verify: recognizes a load balancer that retries its dead member before it closes the connection", async () => {
+  // Like HAProxy. The probe takes half of the call timeout, so it ends earlier.
+  const idle = await listening(closingListener((socket) => setTimeout(() => socket.end(), 3200)));
+  const report = await verify({
+    endpoints: [idle, overHttps(idle).replace("127.0.0.1", "localhost")],
+    callTimeoutMs: 6000,
+    checks: [],
+  });
+  expect(report.endpoints.map(({ problem }) => problem?.kind)).toEqual(["disconnected", "disconnected"]);
+});
+
+test("defrag: names the members that the endpoints do not lead to, and fails through a load balancer", async () => {
+  inEmptyFolder();
+  const [first = "", second = ""] = plain.endpoints;
+  const balanced = await cli("defrag", "--endpoints", await listening(balancer(first, first)));
+  expect(balanced.code).toBe(4);
+  expect(balanced.stderr).toMatch(/etcd-2 was not defragmented: \S+ may be a load balancer/);
+  const advised = await cli("defrag", ...(/--endpoints \S+/.exec(balanced.stderr)?.[0].split(" ") ?? []));
+  expect(advised.code, advised.stderr).toBe(0);
+  expect(advised.stdout.match(/^\S+/gm)?.toSorted()).toEqual(["etcd-1:", "etcd-2:"]);
+
+  const twice = await cli("defrag", "--endpoints", `${second},${second.replace("127.0.0.1", "localhost")}`);
+  expect(twice.stdout.match(/^etcd-2:/gm)).toHaveLength(1);
+  expect(twice.stdout + twice.stderr).toContain(
+    "etcd-1 was not defragmented: the endpoints lead to only 1 of 2 members",
+  );
 });
 
 test("verify: reports an unhealthy cluster if a member rejects the client or is not trusted", async () => {

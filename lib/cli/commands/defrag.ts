@@ -22,7 +22,7 @@ export function declare(program: Command, run: Run): void {
 etcd reuses the space of deleted and compacted keys, but its files only shrink when they are
 defragmented. A member does not respond during this time, so the leader comes last, and hands over
 to another member first. Members with little free space are skipped. With --endpoints, only these
-members are checked and defragmented.
+members are checked and defragmented. A load balancer leads to only one, so the command fails.
 `,
   )
     .option("--timeout <duration>", "how long to wait before each member until all are healthy", "60s")

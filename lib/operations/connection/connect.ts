@@ -76,7 +76,7 @@ export function withMembers<T>(
   });
 }
 
-/** For a denied request, a rejected certificate or stopped local members, returns an error with the details. */
+/** For a denied request, a rejected certificate, a wrong port or stopped local members, returns an error with the details. */
 export async function explainFailure(
   error: unknown,
   connection: AskOptions,
@@ -102,16 +102,21 @@ export async function explainFailure(
   // Without `user`, the problem is that the certificate's user does not exist.
   const isDenied = (kind: string): boolean =>
     kind === "permission-denied" || (kind === "wrong-password" && user === undefined);
-  if (!(error instanceof EndpointProblem) || !isDenied(error.kind)) return withCertificate(error, connection);
+  if (!(error instanceof EndpointProblem) || !isDenied(error.kind)) return withDiagnosis(error, connection);
   const { message, remedy } = explainDenied(options, { tls, user: user?.name });
   return new EndpointProblem(error.kind, message, { remedy, detail: error.detail, cause: error });
 }
 
-/** For a rejected certificate, returns the error of `status`, which names the certificate and its CA. */
-async function withCertificate(error: unknown, connection: AskOptions): Promise<unknown> {
-  if (!(error instanceof EndpointProblem) || !/certificate|^tls$/.test(error.kind)) return error;
+/** Kinds of problems whose cause a client can only guess. */
+const GUESSED = /certificate|^(?:tls|not-etcd|speaks-tls|speaks-plain-text|disconnected)$/;
+
+/** Returns the error of `status`, which probes the endpoint, and names a rejected certificate and its CA. */
+async function withDiagnosis(error: unknown, connection: AskOptions): Promise<unknown> {
+  if (!(error instanceof EndpointProblem) || !GUESSED.test(error.kind)) return error;
   const rows = await status(connection);
-  const row = rows.find(({ problem }) => problem?.kind.includes("certificate") === true);
+  const row =
+    rows.find(({ problem }) => problem?.kind.includes("certificate") === true) ??
+    rows.find(({ problem }) => GUESSED.test(problem?.kind ?? ""));
   if (row?.problem === undefined) return error;
   const { kind, message, remedy = "", detail } = row.problem;
   const subject = rows.length > 1 ? `${row.endpoint}: ` : "";

@@ -56,6 +56,19 @@ export async function balancer(first: string, second: string): Promise<Listener>
   };
 }
 
+/** A load balancer without a healthy member, which ends each connection in this way. */
+export async function closingListener(close: (socket: Socket) => void): Promise<Listener> {
+  const server = createServer((socket) => close(socket.on("error", () => undefined).resume())).listen(
+    0,
+    "127.0.0.1",
+  );
+  await once(server, "listening");
+  return {
+    endpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    stop: () => new Promise((done) => server.close(() => done())),
+  };
+}
+
 /** Speaks gRPC, but fails each request with this message. */
 export async function failingServer(message: string): Promise<Listener> {
   const sessions = new Set<ServerHttp2Session>();
