@@ -21,6 +21,8 @@ export type ProblemKind =
   | "not-serving"
   /** Like `not-serving`, because the peers reject the member's certificate. */
   | "foreign-peer-certificate"
+  /** Like `not-serving`, because its peer certificate or the CA has expired, or is not yet valid. */
+  | "outdated-peer-certificate"
   | "disconnected"
   | "server-certificate-unknown-ca"
   | "server-certificate-expired"

@@ -150,6 +150,11 @@ export interface ClusterExpectation {
    */
   readonly startMembers?: string | undefined;
   /**
+   * How to replace certificates that are not valid at this time.
+   * @default - replace their files
+   */
+  readonly certificateRemedies?: CertificateRemedies | undefined;
+  /**
    * Formats a command of `cdktf-etcd` with the options that select this cluster.
    * @default - advice has no such options, and names etcdctl for changes of the members
    */
@@ -169,6 +174,11 @@ export interface ClusterExpectation {
   /** @default 1000, as etcd's */
   readonly electionTimeoutMs?: number | undefined;
 }
+
+/** By the fault of a member's certificate; `client` is for a client certificate that expires. */
+export type CertificateRemedies = {
+  readonly [Fault in "expired" | "not-yet-valid" | "outdated-ca" | "client"]?: string | undefined;
+};
 
 /** The part of a definition that a deployed cluster must agree with. */
 export interface DefinedCluster {

@@ -57,6 +57,7 @@ export async function withSession<T>(options: AskOptions, use: (session: Session
             reports.peerUrlsAt(url),
           hasLeader: () => reports.hasLeader,
           privateNetwork: options.privateNetwork ?? false,
+          remedies: options.expectation?.certificateRemedies,
         });
         if (!answer.ok)
           return withCause(

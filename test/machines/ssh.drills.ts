@@ -1,8 +1,11 @@
 /** Long scenarios of the ssh target. Each group has its own machines, so that `-t` can select one. */
-import { cp, readFile } from "node:fs/promises";
-import { join } from "node:path";
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { cp, readFile, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
+import { createLeaf } from "../../lib/pki/make-certificate";
+import { daysFromNow, withLifetime } from "../pki/pki-project";
 import { etcdBinaries } from "../support/etcd";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { terraformBinary } from "../support/terraform";
@@ -190,6 +193,62 @@ describe("maintenance", OPTIONS, () => {
       expect(certificates).toContain((await readFile(lab.tls.caFile, "utf8")).trim());
       expect(certificates).not.toContain(oldCa.trim());
     }
+  });
+});
+
+describe("expired certificates", OPTIONS, () => {
+  useCluster();
+  const expired = { notBefore: daysFromNow(-10), notAfter: daysFromNow(-2) };
+  const pki = (file: string): string => join(dirname(lab.tls.caFile), file);
+  const read = (file: string): Promise<string> => readFile(pki(file), "utf8");
+  const install = async (name: string, file: string, text: string, copy: string): Promise<void> => {
+    await writeFile(pki(copy), text);
+    await lab.on(name, 'printf %s "$2" > "/etc/etcd/tls/$1"', file, text);
+  };
+  /** Restarts the members, and runs the commands that `verify` then names. */
+  const followAdvice = async (says: RegExp): Promise<void> => {
+    for (const name of THREE)
+      await lab.on(name, "systemctl kill -s KILL etcd; systemctl restart --no-block etcd");
+    const verify = async () => (await lab.run("verify")).output.replaceAll(/\s+/g, " ");
+    await expect.poll(verify, { timeout: 120_000 }).toMatch(says);
+    for (const command of new Set((await verify()).match(/(?<=`cdktf-etcd )[^`]+/g)))
+      await succeeds(
+        lab,
+        ...command.split(" "),
+        ...(command === "pki renew" ? [] : ["--yes", "--timeout", TIMEOUT]),
+      );
+    await succeeds(lab, "verify");
+    expect(await etcdctl(lab, "get", "kept"), "lost write").toContain("yes");
+  };
+
+  test("verify: names the commands that renew peer certificates", async () => {
+    await etcdctl(lab, "put", "kept", "yes");
+    const signer = {
+      certificate: new X509Certificate(await read("peer-ca.crt")),
+      key: createPrivateKey(await read("peer-ca.key")),
+    };
+    for (const owner of THREE) {
+      const plan = {
+        certFile: "",
+        keyFile: "",
+        purpose: "peer",
+        plane: "peer",
+        owner,
+        names: [lab.address(owner)],
+      } as const;
+      const { certificate, key } = await createLeaf(plan, expired, signer);
+      await install(owner, "peer.crt", certificate, `members/${owner}/peer.crt`);
+      await install(owner, "peer.key", key, `members/${owner}/peer.key`);
+    }
+    await followAdvice(/expired on .*pki renew/);
+  });
+
+  test("verify: names the command that replaces the CAs", async () => {
+    for (const ca of ["client-ca", "peer-ca"]) {
+      const certificate = await withLifetime(await read(`${ca}.crt`), await read(`${ca}.key`), expired);
+      for (const name of THREE) await install(name, `${ca}.crt`, certificate, `${ca}.crt`);
+    }
+    await followAdvice(/which expired on .*pki rotate-ca/);
   });
 });
 

@@ -127,5 +127,5 @@ export async function withLifetime(
   const signingKey = await webcrypto.subtle.importKey("pkcs8", der, algorithm, false, ["sign"]);
   const names = { subject: subjectName, issuer: subjectName };
   const options = { ...names, ...lifetime, publicKey, extensions, signingKey, signingAlgorithm: algorithm };
-  return `${(await x509.X509CertificateGenerator.create(options, webcrypto as never)).toString("pem")}\n`;
+  return `${(await x509.X509CertificateGenerator.create(options, webcrypto)).toString("pem")}\n`;
 }

@@ -133,3 +133,29 @@ test("authentication: the common name of the client certificate is the user", as
   const refused = await ask(cluster, { checks, user: { name: "root", password: "wrong" } });
   expect(check(refused, "authentication").outcome).toBe("failed");
 });
+
+test("verify: reports expired peer certificates of members that wait for a quorum", async () => {
+  const stuck = await start({ size: 2 });
+  const lifetime = { notBefore: new Date("2020-01-01"), notAfter: new Date("2020-02-01") };
+  const expired = await stuck.secrets!.peerAuthority.issue("expired", lifetime);
+  await Promise.all(stuck.members.map((member) => member.kill()));
+  for (const member of stuck.members) {
+    await member.replaceCertificate("peer", expired);
+    member.start();
+  }
+  const expectation = { ...stuck.expectation, certificateRemedies: { expired: "Renew them." } };
+  const results = async () => {
+    const report = await verify({
+      expectation,
+      tls: stuck.tls,
+      callTimeoutMs: 1500,
+      checks: ["peer-certificate"],
+    });
+    return report.checks.flatMap(({ results }) => results.filter(({ outcome }) => outcome === "failed"));
+  };
+  const result = {
+    reason: expect.stringContaining("expired on 2020-02-01") as string,
+    remedy: "Renew them.",
+  };
+  await expect.poll(results, { timeout: 60_000 }).toMatchObject([result, result]);
+});

@@ -18,10 +18,12 @@ export async function fromDefinition(options: EndpointOptions): Promise<ClusterE
   const cluster = await loadCluster(options, "local");
   const { name, target, learners, etcd, tls } = cluster;
   const where = { aws: "on AWS", local: "on this machine", ssh: "on their machines" }[target];
+  const clientTls = readClusterTls(options, name, tls?.operator);
   return {
     cluster: {
       expectation: {
         clusterName: name,
+        certificateRemedies: certificateRemedies(options, cluster, clientTls),
         members: membersOf(cluster),
         release: etcd.release,
         learners,
@@ -29,7 +31,7 @@ export async function fromDefinition(options: EndpointOptions): Promise<ClusterE
         ...raftTiming(cluster),
       },
     },
-    tls: readClusterTls(options, name, tls?.operator),
+    tls: clientTls,
     privateNetwork: target === "aws",
     notice: `using the members in ${definitionFile(options)}, ${where}`,
   };
@@ -54,6 +56,7 @@ export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpo
         release,
         learners,
         command: (words) => commandFor(words, target === "local" ? options : { ...options, target }),
+        certificateRemedies: defined && certificateRemedies(options, defined, tls),
         memberUsers: memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]),
         ...(target !== "aws" && {
           startMembers: `Run \`${commandFor("up", options)}\`, which starts stopped members.`,
@@ -91,6 +94,29 @@ export function memberUsers(
 ): string[] | undefined {
   if (target === "local" || tls?.caFile !== pkiLayout(name).clientCa.certFile) return undefined;
   return [...new Set(members.map((member) => member.name))];
+}
+
+/** The commands that replace certificates, if `pki` has issued them. */
+function certificateRemedies(
+  { cluster }: EndpointOptions,
+  { target, tls }: Cluster,
+  client: TlsOptions | undefined,
+): ClusterExpectation["certificateRemedies"] {
+  if (tls?.pkiFolder === undefined) return undefined;
+  const onTarget = (words: string): string => `\`${commandFor(words, { cluster, target })}\``;
+  const renew = (words: string): string => `\`${commandFor(words, { cluster })}\``;
+  const install = {
+    local: ". Members use the new certificates without a restart.",
+    ssh: `, then ${onTarget("up")}.`,
+    aws: `, then ${onTarget("up")}. Members fetch the new certificates within two hours, or immediately with \`systemctl start etcd-sync\`.`,
+  }[target];
+  return {
+    expired: `Run ${renew("pki renew")}${install}`,
+    "not-yet-valid": `Check the clock of this machine. If it is correct, run ${renew("pki renew --all")}${install}`,
+    "outdated-ca": `Check the clock of this machine. If the CA has expired, run ${onTarget("pki rotate-ca --allow-downtime")}.`,
+    client:
+      client?.certFile?.startsWith(`${tls.pkiFolder}/`) === true ? `Run ${renew("pki renew")}.` : undefined,
+  };
 }
 
 /** The certificates to connect with. Includes the CA for peers if we have it. */

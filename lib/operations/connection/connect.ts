@@ -76,7 +76,7 @@ export function withMembers<T>(
   });
 }
 
-/** For a denied request, a rejected certificate, a wrong port or stopped local members, returns an error with the details. */
+/** For a denied request, a rejected certificate, a wrong port or stopped local members, adds the details. */
 export async function explainFailure(
   error: unknown,
   connection: AskOptions,

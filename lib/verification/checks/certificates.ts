@@ -14,6 +14,7 @@ import {
   type CheckContext,
   type Finding,
 } from "../check";
+import type { CertificateRemedies } from "../options";
 import { serverCertificateFaults } from "../probes/certificate-faults";
 import { gatewayStatus } from "../probes/member-http";
 import type { PeerPort } from "../probes/ports";
@@ -31,7 +32,7 @@ export const serverCertificate: Check = {
 };
 
 async function checkServerCertificate(
-  { tls, budgetMs }: CheckContext,
+  { tls, budgetMs, expectation }: CheckContext,
   member: CheckedMember,
 ): Promise<Finding[]> {
   const { endpoint, status, handshake } = member;
@@ -44,6 +45,7 @@ async function checkServerCertificate(
     hosts: [endpoint.serverName],
     usages: ["serverAuth"],
     trust: trustOf(tls),
+    remedies: expectation?.certificateRemedies,
   });
   if (findings.some(({ outcome }) => outcome === "failed")) return findings;
   const fault = await gatewayFault(await handshake(), endpoint, tls, budgetMs());
@@ -76,7 +78,7 @@ async function gatewayFault(
 }
 
 /** When the client certificate expires, all members refuse it at once. */
-function ownCertificate({ tls }: CheckContext, now = new Date()): Finding[] {
+function ownCertificate({ tls, expectation }: CheckContext, now = new Date()): Finding[] {
   const [certificate] = certificatesIn(tls?.cert);
   if (certificate === undefined || !endsSoon(certificate, now)) return [];
   // Members that require one refuse it, which is reported elsewhere.
@@ -84,7 +86,7 @@ function ownCertificate({ tls }: CheckContext, now = new Date()): Finding[] {
   return [
     warned(
       `the client certificate ("${subjectOf(certificate)}") expires in ${leftOf(certificate, now)}`,
-      "Renew it.",
+      expectation?.certificateRemedies?.client ?? "Renew it.",
     ),
   ];
 }
@@ -108,7 +110,7 @@ async function checkPeerCertificates(
 }
 
 function checkPeerCertificate(
-  { tls, members }: CheckContext,
+  { tls, members, expectation }: CheckContext,
   endpoint: Endpoint,
   { url, host, unreached, tls: handshake }: PeerPort,
   isOneOfSeveral: boolean,
@@ -124,6 +126,7 @@ function checkPeerCertificate(
     usages: mustBeClient ? ["serverAuth", "clientAuth"] : ["serverAuth"],
     // Peers may have a different CA from clients.
     trust: tls?.peerCa && trustOf({ ca: tls.peerCa }),
+    remedies: expectation?.certificateRemedies,
   });
 }
 
@@ -131,6 +134,7 @@ interface CertificateRules extends Requirements {
   readonly endpoint: Endpoint;
   /** Beginning of each reason, with a space at its end; may be empty. */
   readonly subject: string;
+  readonly remedies?: CertificateRemedies | undefined;
 }
 
 /** All faults of a server's certificate, or one finding that there are none. */
@@ -148,7 +152,8 @@ export function checkCertificate(
   if (faults.length > 0)
     return faults.map(({ message, remedy }) => permanentFailure(`${subject}${message}`, remedy, endpoint));
   const details = `${leftOf(certificate, now)}, ${keyOf(certificate)}, issued by ${issuerOf(certificate)}`;
-  const remedy = "Replace the certificate file. etcd reloads it without a restart.";
+  const remedy =
+    requirements.remedies?.expired ?? "Replace the certificate file. etcd reloads it without a restart.";
   return endsSoon(certificate, now)
     ? [warned(`${subject}expires in ${details}`, remedy, endpoint)]
     : [passed(`${subject}valid for ${details}`, endpoint)];

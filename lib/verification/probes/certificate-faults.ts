@@ -2,6 +2,7 @@ import { isSignedByAny, issuerOf, subjectOf } from "../../certificates/facts";
 import { faultsOf, type Fault, type Requirements } from "../../certificates/faults";
 import { certificatesIn } from "../../certificates/pem";
 import { trustOf, type ProblemKind, type TlsOptions } from "../../client";
+import type { CertificateRemedies } from "../options";
 import type { TlsHandshake } from "./tls-handshake";
 
 export interface CertificateFault {
@@ -43,13 +44,18 @@ const ofServer: Readonly<Record<Fault["kind"], Omit<CertificateFault, "message">
  */
 export function serverCertificateFaults(
   { chain, chainError }: Pick<TlsHandshake, "chain" | "chainError">,
-  requirements: Requirements,
+  { remedies, ...requirements }: Requirements & { readonly remedies?: CertificateRemedies | undefined },
   now = new Date(),
 ): CertificateFault[] {
   const faults = faultsOf(chain, requirements, now);
   if (faults.length === 0 && requirements.trust !== undefined && chainError !== undefined)
     return [{ ...ofServer.unsuitable, message: `is invalid: ${chainError}` }];
-  return faults.map(({ kind, message }) => ({ ...ofServer[kind], message }));
+  const own: Readonly<Record<string, string | undefined>> = remedies ?? {};
+  return faults.map(({ kind, message }) => ({
+    ...ofServer[kind],
+    message,
+    remedy: own[kind] ?? ofServer[kind].remedy,
+  }));
 }
 
 /**

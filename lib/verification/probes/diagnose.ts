@@ -1,5 +1,4 @@
 import { issuerOf } from "../../certificates/facts";
-import { certificatesIn } from "../../certificates/pem";
 import {
   classify,
   EndpointProblem,
@@ -11,6 +10,7 @@ import {
   trustOf,
   type TlsOptions,
 } from "../../client";
+import type { CertificateRemedies } from "../options";
 import { clientCertificateFault, serverCertificateFaults } from "./certificate-faults";
 import { httpGet } from "./member-http";
 import { getStatus, type MemberStatus, type StatusAnswer } from "./member-status";
@@ -26,6 +26,7 @@ interface AskStatusOptions {
   readonly hasLeader: () => boolean;
   /** Whether a proxy may respond instead of the member. */
   readonly privateNetwork: boolean;
+  readonly remedies: CertificateRemedies | undefined;
 }
 
 /**
@@ -40,7 +41,7 @@ export async function askStatus(member: MemberClient, options: AskStatusOptions)
 
 async function askOnce(
   member: MemberClient,
-  { callTimeoutMs, tls, peerUrls, hasLeader, privateNetwork }: AskStatusOptions,
+  { callTimeoutMs, tls, peerUrls, hasLeader, ...others }: AskStatusOptions,
 ): Promise<Answer<MemberStatus>> {
   const { endpoint } = member;
   const half = callTimeoutMs / 2;
@@ -61,7 +62,7 @@ async function askOnce(
   }
   const probe = await probeOnce(0);
   if (probe === undefined) return answer;
-  const circumstances = { endpoint, tls: tls.options, callTimeoutMs, hasLeader: hasLeader(), privateNetwork };
+  const circumstances = { endpoint, tls: tls.options, callTimeoutMs, hasLeader: hasLeader(), ...others };
   const problem = diagnose(answer.problem, probe, circumstances);
   return { ok: false, problem: (await metricsPortProblem(problem, endpoint, tls.options, half)) ?? problem };
 }
@@ -106,6 +107,7 @@ interface Circumstances {
   readonly hasLeader: boolean;
   /** Whether a proxy may respond instead of the member. */
   readonly privateNetwork: boolean;
+  readonly remedies: CertificateRemedies | undefined;
 }
 
 /** The cause of a failed call, from the error of the client and from the probe. */
@@ -122,10 +124,12 @@ function diagnose(
 
 function diagnoseConnection(
   problem: EndpointProblem,
-  { tls }: EndpointProbe,
+  probe: EndpointProbe,
   { callTimeoutMs }: Circumstances,
 ): EndpointProblem {
-  if (problem.kind !== "timed-out") return problem;
+  const { tls } = probe;
+  // The reset can arrive before Node reports the connection.
+  if (problem.kind !== "timed-out") return closedConnection(problem, probe) ?? problem;
   if (tls.error !== undefined) return classify(tls.error);
   return problemOf(problem, "unreachable", `no response to connection attempts within ${callTimeoutMs} ms`, {
     remedy: "Check that the machine runs, then check routes, security groups and firewalls.",
@@ -149,13 +153,14 @@ function diagnoseTls(
       });
     }
     if (probe.inTheClear.server === "other") return notEtcd(problem);
-    if (tls.error === undefined) return diagnoseSilence(problem, probe, circumstances);
+    if (tls.error === undefined && !wasClosed(problem)) return diagnoseSilence(problem, probe, circumstances);
     return privateNetwork ? notEtcd(problem) : (closedConnection(problem, probe) ?? problem);
   }
   const faultOfServer = serverCertificateFaults(tls, {
     hosts: [endpoint.serverName],
     usages: ["serverAuth"],
     trust: trustOf(circumstances.tls),
+    remedies: circumstances.remedies,
     // Node accepts some certificates that Go would reject.
   }).find(({ kind }) => kind !== "server-certificate-invalid" || tls.chainError !== undefined);
   if (
@@ -175,17 +180,17 @@ function diagnoseTls(
   }
   if (tls.answer === "refused") {
     const fault = clientCertificateFault(tls.error, circumstances.tls);
-    return problemOf(problem, fault.kind, fault.message, fault);
+    const renew = fault.kind === "client-certificate-expired" ? circumstances.remedies?.client : undefined;
+    return problemOf(problem, fault.kind, fault.message, { remedy: renew ?? fault.remedy });
   }
   if (problem.kind !== "timed-out") return problem;
-  return problemOf(
-    problem,
-    "timed-out",
-    `accepts connections but does not respond (${circumstances.callTimeoutMs} ms)`,
-    {
+  const silent = `accepts connections but does not respond (${circumstances.callTimeoutMs} ms)`;
+  return (
+    (probe.peer && peerCertificateProblem(problem, silent, probe.peer, circumstances)) ??
+    problemOf(problem, "timed-out", silent, {
       remedy:
         "Check its log: it may be overloaded or waiting for a disk. On a slow network, raise the call timeout.",
-    },
+    })
   );
 }
 
@@ -213,12 +218,20 @@ function diagnosePlainText(
   return circumstances.privateNetwork ? notEtcd(problem) : (closedConnection(problem, probe) ?? problem);
 }
 
-/** A load balancer without a healthy member accepts connections, and closes them without a response. */
+/** A client takes a connection that is closed before any response for the wrong protocol. */
+const wasClosed = ({ kind }: EndpointProblem): boolean =>
+  kind === "speaks-plain-text" || kind === "speaks-tls";
+
+/**
+ * A load balancer without a healthy member accepts connections, and closes them without a response. If it retries the
+ * member first, it does so only after the probe has ended.
+ */
 function closedConnection(
   problem: EndpointProblem,
   { tls, inTheClear }: EndpointProbe,
 ): EndpointProblem | undefined {
-  if (inTheClear.server !== "silent" || tls.error !== "ECONNRESET") return undefined;
+  const isClosed = tls.error === undefined ? wasClosed(problem) : ["ECONNRESET", "EPIPE"].includes(tls.error);
+  if (inTheClear.server !== "silent" || !isClosed) return undefined;
   return problemOf(problem, "disconnected", "accepts connections, and closes them without a response", {
     remedy: "If this is a load balancer or a proxy, check the members behind it, or use their client URLs.",
   });
@@ -243,15 +256,8 @@ function diagnoseSilence(
         "Restart it, for example with `cdktf-etcd roll MEMBER`. If it freezes again, check for a stopped process, swapping or a hung disk.",
     });
   }
-  const signer = foreignSigner(peer, circumstances.tls);
-  if (signer !== undefined) {
-    return problemOf(
-      problem,
-      "foreign-peer-certificate",
-      `${silent}: its peer certificate is signed by another CA, "${signer}"`,
-      { remedy: "Install the peer certificate, key and CA of this cluster, and restart the member." },
-    );
-  }
+  const rejected = peerCertificateProblem(problem, silent, peer, circumstances);
+  if (rejected !== undefined) return rejected;
   // A member that does not serve clients yet looks like any program that accepts connections without responding.
   return circumstances.hasLeader
     ? problemOf(
@@ -269,12 +275,30 @@ function diagnoseSilence(
       });
 }
 
-/** The issuer of its peer certificate, if that is not the CA for peers. */
-function foreignSigner({ chain, chainError }: PeerProbe, tls: TlsOptions | undefined): string | undefined {
-  const [certificate] = chain;
-  // Peers may have another CA than clients.
-  if (certificate === undefined || chainError === undefined || tls?.peerCa === undefined) return undefined;
-  return certificatesIn(tls.peerCa).length > 0 ? issuerOf(certificate) : undefined;
+/** Why the other members reject its peer certificate, if they do. */
+function peerCertificateProblem(
+  problem: EndpointProblem,
+  silent: string,
+  { chain }: PeerProbe,
+  { tls, remedies }: Circumstances,
+): EndpointProblem | undefined {
+  // Peers may have a different CA from clients.
+  const trust = tls?.peerCa && trustOf({ ca: tls.peerCa });
+  const [fault] = serverCertificateFaults({ chain, chainError: undefined }, { trust, remedies });
+  if (fault === undefined || fault.kind === "server-certificate-invalid") return undefined;
+  return fault.kind === "server-certificate-unknown-ca"
+    ? problemOf(
+        problem,
+        "foreign-peer-certificate",
+        `${silent}: its peer certificate is signed by another CA, "${issuerOf(chain[0]!)}"`,
+        { remedy: "Install the peer certificate, key and CA of this cluster, and restart the member." },
+      )
+    : problemOf(
+        problem,
+        "outdated-peer-certificate",
+        `${silent}: its peer certificate ${fault.message}`,
+        fault,
+      );
 }
 
 function notEtcd(problem: EndpointProblem): EndpointProblem {
