@@ -1,5 +1,13 @@
 import type { MemberClient } from "../client";
 import { getStatus, listMembers } from "../verification/probes/member-status";
+import { readBucket } from "./database-format";
+import type { Snapshot } from "./snapshot-file";
+
+/** Each key is an `AlarmMember` in Protocol Buffers, whose last byte is the type. */
+export async function alarmsIn({ file }: Snapshot): Promise<Set<"CORRUPT" | "NOSPACE">> {
+  const keys = [...(await readBucket(file, "alarm")).keys()];
+  return new Set(keys.map((key) => (key.endsWith("\x02") ? "CORRUPT" : "NOSPACE")));
+}
 
 /**
  * Disarms the alarms that came with a backup. They belong to members that no longer exist, but still block requests.

@@ -1,4 +1,5 @@
 /** Backups, and what a target implements to store and restore them. */
+import type { Snapshot } from "./snapshot-file";
 
 /**
  * - `regular`: from a member that had a quorum. Only these are pruned, and only these count as the latest backup.
@@ -83,8 +84,22 @@ export interface Restore {
   readonly replacesUnfinished?: boolean | undefined;
   /** Name of the backup that undoes the restore. */
   readonly undo?: string | undefined;
+  /** Whether too many members were killed, so that the last writes may only be in their write-ahead logs. */
+  readonly undoMayLackWrites?: boolean | undefined;
   /** `undo` of the first of the unfinished restores that this one replaces. */
   readonly firstUndo?: string | undefined;
+}
+
+/**
+ * How a member's etcd has ended. It keeps the next file of its log as `member/wal/*.tmp`, and deletes that when it
+ * stops cleanly (`filePipeline` in server/storage/wal).
+ */
+export type StopState = "clean" | "killed" | "no-data";
+
+/** @param names the files in `member/wal` */
+export function stopStateOf(names: readonly string[]): StopState {
+  const has = (ending: string): boolean => names.some((name) => name.endsWith(ending));
+  return !has(".wal") ? "no-data" : has(".tmp") ? "killed" : "clean";
 }
 
 /**
@@ -102,20 +117,23 @@ export interface RestoreMachines {
   write(restore: Restore): Promise<void>;
   /**
    * Creates the new data directory of each member beside the one in use, and deletes those prepared for other tokens.
-   *
-   * @param snapshot the backup on this machine, checked and not compressed
    */
-  prepare(restore: Restore, snapshot: string): Promise<void>;
-  /** Stops all members, including those that are no longer defined. */
-  stop(restore: Restore): Promise<void>;
+  prepare(restore: Restore, snapshot: Snapshot): Promise<void>;
+  /** Stops all members, including those that are no longer defined, and the leader last. */
+  stop(restore: Restore): Promise<readonly StopState[]>;
   /**
    * Copies `member/snap/db` of the stopped members into `folder`. The one with the highest revision is enough.
    *
    * @returns nothing if the target cannot read the members' disks
    */
   databases(folder: string): Promise<readonly { readonly member: string; readonly file: string }[]>;
-  /** Moves the old data aside and the new data in, where this is not done yet, and starts all members. */
-  start(restore: Restore): Promise<void>;
+  /**
+   * Moves the old data aside and the new data in, where this is not done yet, and starts all members without their
+   * initial corruption check.
+   *
+   * @returns where it has moved the old data
+   */
+  start(restore: Restore): Promise<readonly string[]>;
 }
 
 export interface BackupTarget {

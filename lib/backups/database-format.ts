@@ -1,34 +1,64 @@
-/** Two facts from the first pages of a database. The layout is in https://github.com/etcd-io/bbolt/tree/main/internal/common. */
+/**
+ * Reads the small buckets of a database, which no program of etcd prints without a user. The layout is in
+ * https://github.com/etcd-io/bbolt/tree/main/internal/common.
+ */
 import { createReadStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
 
-/** Offsets in the first page. */
-const META = { pageSize: 24, rootPage: 32, pageCount: 56 };
+/** Offsets in the first two pages. */
+const META = { pageSize: 24, rootPage: 32, pageCount: 56, transaction: 64, end: 72 };
 /** Offsets in any page. */
-const PAGE = { flags: 8, count: 10, overflow: 12, firstChild: 24 };
+const PAGE = { flags: 8, count: 10, overflow: 12, elements: 16 };
+/** Offsets in an element of a page. */
+const ELEMENT = { position: 4, keySize: 8, valueSize: 12, child: 8, end: 16 };
 const BRANCH_FLAG = 1;
-const BRANCH_ELEMENT_BYTES = 16;
+/** A bucket starts with the ID of its root page. If that is 0, the page follows at this offset. */
+const INLINE_PAGE = 16;
 
 /** The size that a complete file has at least. */
 export const usedBytes = (start: Buffer): number =>
   start.readUInt32LE(META.pageSize) * Number(start.readBigUInt64LE(META.pageCount));
 
 /**
- * The version that etcd 3.6 and later write to the bucket `meta`, which is small enough to be in the root pages.
- * etcd 3.5 ignores it, and would start with data of a later release. The structure of the file must have been checked.
+ * @returns the values by their keys in Latin-1; empty if there is no such bucket
+ * @throws {RangeError} if the file is damaged
  */
-export async function storageVersion(file: string, start: Buffer): Promise<string | undefined> {
-  const size = start.readUInt32LE(META.pageSize);
-  const read = (id: bigint, count: number): Promise<Buffer> =>
-    buffer(createReadStream(file, { start: Number(id) * size, end: (Number(id) + count) * size - 1 }));
-  const ids = new Set([start.readBigUInt64LE(META.rootPage)]);
-  for (const id of ids) {
-    const page = await read(id, 1 + (await read(id, 1)).readUInt32LE(PAGE.overflow));
-    const [, version] = /storageVersion(\d+\.\d+\.0)/.exec(page.toString("latin1")) ?? [];
-    if (version !== undefined) return version;
-    if (page.readUInt16LE(PAGE.flags) !== BRANCH_FLAG) continue;
-    for (let index = 0; index < page.readUInt16LE(PAGE.count); index += 1)
-      ids.add(page.readBigUInt64LE(PAGE.firstChild + index * BRANCH_ELEMENT_BYTES));
-  }
-  return undefined;
+export async function readBucket(file: string, name: string): Promise<Map<string, Buffer>> {
+  const read = (start: number, bytes: number): Promise<Buffer> =>
+    buffer(createReadStream(file, { start, end: start + bytes - 1 }));
+  const first = await read(0, META.end);
+  const size = first.readUInt32LE(META.pageSize);
+  const second = await read(size, META.end);
+  const transaction = (meta: Buffer): bigint => meta.readBigUInt64LE(META.transaction);
+  const readPage = async (id: bigint): Promise<Buffer> => {
+    const start = Number(id) * size;
+    return read(start, size * (1 + (await read(start, size)).readUInt32LE(PAGE.overflow)));
+  };
+  const entriesOf = async (bucket: Buffer): Promise<Map<string, Buffer>> => {
+    const entries = new Map<string, Buffer>();
+    const ids = new Set([bucket.readBigUInt64LE()]);
+    for (const id of ids) {
+      const page = id === 0n ? bucket.subarray(INLINE_PAGE) : await readPage(id);
+      for (let index = 0; index < page.readUInt16LE(PAGE.count); index += 1) {
+        const element = page.subarray(PAGE.elements + index * ELEMENT.end);
+        if (page.readUInt16LE(PAGE.flags) === BRANCH_FLAG) {
+          ids.add(element.readBigUInt64LE(ELEMENT.child));
+          continue;
+        }
+        const key = element.readUInt32LE(ELEMENT.position);
+        const value = key + element.readUInt32LE(ELEMENT.keySize);
+        const end = value + element.readUInt32LE(ELEMENT.valueSize);
+        entries.set(element.toString("latin1", key, value), element.subarray(value, end));
+      }
+    }
+    return entries;
+  };
+  const meta = transaction(second) > transaction(first) ? second : first;
+  const bucket = (await entriesOf(meta.subarray(META.rootPage))).get(name);
+  return bucket === undefined ? new Map() : entriesOf(bucket);
+}
+
+/** The version that etcd 3.6 and later write. etcd 3.5 ignores it, and would start with data of a later release. */
+export async function storageVersion(file: string): Promise<string | undefined> {
+  return /^\d+\.\d+\.0$/.exec((await readBucket(file, "meta")).get("storageVersion")?.toString() ?? "")?.[0];
 }

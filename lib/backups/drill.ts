@@ -11,6 +11,7 @@ import {
   createDataDir,
   DamagedSnapshotError,
   errorIn,
+  isNewerThanTools,
   withTemporaryFolder,
   type Snapshot,
   type Workspace,
@@ -50,7 +51,7 @@ export async function drill(
 ): Promise<{ revision: number; keys: number }> {
   const { label, file, version = "3.4.0" } = snapshot;
   const { release } = workspace.tools;
-  if (compareReleases(minorVersion(version), minorVersion(release)) > 0)
+  if (isNewerThanTools(version, workspace.tools))
     throw new ExternalError(
       `${label} is from etcd ${minorVersion(version)}, which is newer than the cluster's ${release}`,
       {

@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import type { BackupReport } from "../verification/options";
 import { GZIP_SIZE_BYTES, isEndOfSnapshot } from "../verification/probes/snapshot-files";
 import { backupName, type BackupStore } from "./backup";
-import { oldestFirst } from "./select";
+import { futureWarnings, isInFuture, oldestFirst } from "./select";
 import { checksumState, temporaryFile, withTemporaryFolder } from "./snapshot-file";
 
 /** `verify` may run every minute, so it reads only the end of larger backups. */
@@ -14,8 +14,10 @@ export async function reportBackups(
   isHourly: boolean,
   signal: AbortSignal,
 ): Promise<BackupReport> {
-  const backup = (await oldestFirst(store)).findLast(({ kind }) => kind === "regular");
-  const report = { location: store.location, isHourly, warnings: (await store.warnings?.()) ?? [] };
+  const regular = (await oldestFirst(store)).filter(({ kind }) => kind === "regular");
+  const backup = regular.findLast((one) => !isInFuture(one));
+  const warnings = [...futureWarnings(regular), ...((await store.warnings?.()) ?? [])];
+  const report = { location: store.location, isHourly, warnings };
   if (backup === undefined) return report;
   const state = await withTemporaryFolder(async (folder) => {
     const file = temporaryFile({ folder });

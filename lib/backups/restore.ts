@@ -2,57 +2,23 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { EndpointProblem, isAboutUser, pause, readPosition, settle } from "../client";
-import type { Cluster } from "../cluster/cluster";
-import { compareReleases } from "../cluster/etcd-release";
-import { effectiveSettings } from "../cluster/settings";
-import { formatSize } from "../cluster/units";
+import { quorum } from "../cluster/cluster";
+import { compareReleases, minorVersion, PINNED_RELEASES } from "../cluster/etcd-release";
 import { CdktfEtcdError, ExternalError, UsageError } from "../errors";
-import { explainSystemError, joinAnd, reasonOf } from "../messages";
+import { explainSystemError, reasonOf } from "../messages";
+import { verify } from "../verification";
 import { disarmRestoredAlarms } from "./alarms";
-import {
-  backupName,
-  parseBackupName,
-  type Backup,
-  type BackupFacts,
-  type Restore,
-  type RestoreMachines,
-} from "./backup";
-import { drill } from "./drill";
-import { formatCount, formatTime, selectBackup, type Selection } from "./select";
-import { DamagedSnapshotError, readStatus, unpack, type Snapshot } from "./snapshot-file";
-import {
-  AccessDeniedError,
-  backupTime,
-  fetchSnapshot,
-  mostRecentMember,
-  PROBE_KEY,
-  storeSnapshot,
-  takeBackup,
-  type BackupContext,
-  type SourceMember,
-} from "./take";
+import { backupName, parseBackupName, type BackupFacts, type Restore } from "./backup";
+import { review, type RestoreContext, type Source } from "./review";
+import { formatTime, selectBackup, type Selection } from "./select";
+import { DamagedSnapshotError, isNewerThanTools, readStatus, unpack } from "./snapshot-file";
+import { backupTime, fetchSnapshot, mostRecentMember, PROBE_KEY, storeSnapshot, takeBackup } from "./take";
 
 export interface RestoreRequest extends Selection {
   /** A snapshot or a member's database on this machine. */
   readonly file?: string | undefined;
   /** Do not continue an unfinished restore. */
   readonly startOver?: boolean | undefined;
-}
-
-export interface RestoreContext extends BackupContext {
-  readonly cluster: Cluster;
-  readonly machines: RestoreMachines;
-  /** How long to wait for the restored members. */
-  readonly timeoutMs: number;
-  /** Throws unless the user agrees. */
-  readonly confirm: () => Promise<void>;
-  /** Formats a command with the options that select this cluster. */
-  readonly command: (words: string) => string;
-}
-
-interface Source {
-  readonly snapshot: Snapshot;
-  readonly facts: BackupFacts | Backup;
 }
 
 /** The first release whose etcdutl has `--bump-revision`. */
@@ -98,12 +64,12 @@ export async function restore(request: RestoreRequest, context: RestoreContext):
       onLine(`continuing the restore of ${backupName(last.backup)}`);
       return finish(last, context);
     }
-    const revision = await review(source, context);
+    const { presentRevision, ...reviewed } = await review(source, last, context);
     await context.confirm();
     const prepared = await withAdvice(
       "no member was stopped; to retry, run the same command again",
       context,
-      () => prepare(source, revision, last, context),
+      () => prepare(reviewed, presentRevision, last, context),
     );
     const cancel = hasMixedData(prepared) ? "" : `, or \`${context.command("up")}\` to keep the present data`;
     const stopped = await withAdvice(
@@ -141,65 +107,6 @@ async function openSource(
   return { snapshot, facts: { ...origin, kind: "imported", revision, keys } };
 }
 
-/**
- * Checks that the cluster can use the backup, and prints what will be lost.
- *
- * @returns the cluster's revision, or 0 if it is unknown
- */
-async function review({ snapshot, facts }: Source, context: RestoreContext): Promise<number> {
-  const { cluster, tools, onLine } = context;
-  const { keys } = await drill(snapshot, context);
-  const { quotaBackendBytes = 0 } = effectiveSettings(cluster.etcd.settings, tools.release);
-  if (quotaBackendBytes > 0 && snapshot.sizeBytes >= quotaBackendBytes)
-    throw new UsageError(
-      `${snapshot.label} is larger than the quota of ${formatSize(quotaBackendBytes)}: etcd would reject all writes`,
-      {
-        remedy: "set a higher etcd.settings.quotaBackendBytes",
-      },
-    );
-  onLine(`checked ${snapshot.label}: revision ${snapshot.revision}, ${formatCount(keys, "key")}`);
-  const present = await context.withClient(mostRecentMember).catch((error: unknown) => {
-    if (
-      !(error instanceof CdktfEtcdError) ||
-      error instanceof AccessDeniedError ||
-      error instanceof UsageError
-    )
-      throw error;
-    onLine(`cannot read the present state: ${error.message}`);
-    return undefined;
-  });
-  const [defined, restored] = [cluster.members, context.machines.members ?? cluster.members].map((members) =>
-    joinAnd(members.map(({ name }) => name).toSorted()),
-  );
-  onLine(
-    `this stops cluster ${cluster.name} (target ${cluster.target}), and replaces the data of ${restored}`,
-  );
-  if (defined !== restored)
-    onLine(`to change the members to ${defined}, run \`${context.command("up")}\` afterwards`);
-  onLine(`will be lost: ${await describeLoss({ ...facts, revision: snapshot.revision }, present, context)}`);
-  if (present?.hasQuorum === false && present.revision > snapshot.revision)
-    onLine(
-      `${present.name} has newer data; to keep it, first run \`${context.command("backup take")} --without-quorum\``,
-    );
-  return present?.revision ?? 0;
-}
-
-async function describeLoss(
-  { kind, time, revision }: BackupFacts,
-  present: SourceMember | undefined,
-  { machines }: RestoreContext,
-): Promise<string> {
-  // The file may be from a different cluster.
-  if (kind === "imported") return "all data that is not in this file";
-  const since = `since ${formatTime(time)}`;
-  const last = await machines.read();
-  const isAcrossRestore = last !== undefined && revision < last.revision;
-  if (present === undefined || present.revision < revision || isAcrossRestore) return `all changes ${since}`;
-  const count = present.revision - revision;
-  if (!present.hasQuorum && count === 0) return `only writes that did not reach ${present.name}`;
-  return `${present.hasQuorum ? "" : "at least "}${formatCount(count, "revision")} ${since}`;
-}
-
 /** Does everything that is possible while the members still serve. */
 async function prepare(
   { snapshot, facts }: Source,
@@ -223,7 +130,7 @@ async function prepare(
   // Preparing deletes the data that the unfinished restore needs, so that one must not be continued any more.
   if (last?.phase === "switching")
     await machines.write({ ...last, phase: "stopping", replacesUnfinished: true });
-  await machines.prepare(record, snapshot.file);
+  await machines.prepare(record, snapshot);
   return { ...record, undo: presentRevision === 0 ? undefined : await saveRunningState(context) };
 }
 
@@ -250,7 +157,7 @@ async function stop(record: Restore, context: RestoreContext): Promise<Restore> 
   const { machines, signal, onLine, tools } = context;
   signal.throwIfAborted();
   await machines.write(record);
-  await machines.stop(record);
+  const stops = await machines.stop(record);
   let { undo } = record;
   const savedRevision = (): number => parseBackupName(undo ?? "")?.revision ?? -1;
   for (const { member, file } of await machines.databases(mkdtempSync(join(context.folder, "members")))) {
@@ -258,7 +165,10 @@ async function stop(record: Restore, context: RestoreContext): Promise<Restore> 
       const label = `the database of ${member}`;
       if ((await readStatus(file, label, context)).revision <= savedRevision()) continue;
       const snapshot = await unpack(file, label, context);
-      const facts = { kind: "before-restore", time: backupTime(), member, release: tools.release } as const;
+      // The restore may return to an older release, whose tools these are.
+      const known = [parseBackupName(undo ?? "")?.release, snapshot.version];
+      const release = known.find((one) => isNewerThanTools(one, tools)) ?? tools.release;
+      const facts = { kind: "before-restore", time: backupTime(), member, release } as const;
       undo = backupName(await storeSnapshot(snapshot, facts, context));
       rmSync(snapshot.file);
       onLine(`saved the final state of ${member} as ${undo}`);
@@ -270,7 +180,12 @@ async function stop(record: Restore, context: RestoreContext): Promise<Restore> 
   // The next run finds this revision in the list of backups.
   if (savedRevision() >= record.revision)
     throw new ExternalError(`the members are at revision ${savedRevision()}, which is higher than expected`);
-  const stopped: Restore = { ...record, undo, phase: "switching" };
+  // Each acknowledged write is in the logs of a quorum. Only a clean stop ensures that it is in their databases.
+  const [clean = 0, killed = 0] = ["clean", "killed"].map(
+    (state) => stops.filter((one) => one === state).length,
+  );
+  const undoMayLackWrites = clean < quorum(clean + killed);
+  const stopped: Restore = { ...record, undo, undoMayLackWrites, phase: "switching" };
   signal.throwIfAborted();
   await machines.write(stopped);
   return stopped;
@@ -280,18 +195,23 @@ async function finish(record: Restore, context: RestoreContext): Promise<void> {
   const { cluster, machines, onLine, command } = context;
   const advice =
     "the restore is not finished; run the same command again to continue it, or add --start-over if the members have changed";
-  await withAdvice(advice, context, async () => {
-    await machines.start(record);
+  const oldData = await withAdvice(advice, context, async () => {
+    const moved = await machines.start(record);
     await untilServing(record.revision, context);
     await machines.write({ ...record, phase: "done" });
+    return moved;
   });
   const { kind, time } = record.backup;
   // The time of a file may be that of its download.
   const source = kind === "imported" ? "from the file" : `to ${formatTime(time)}`;
   onLine(`restored cluster ${cluster.name} ${source}; its revision is now ${record.revision}`);
-  if (record.undo !== undefined) onLine(`to undo this, run: ${command("restore")} --from ${record.undo}`);
+  if (record.undo !== undefined) onLine(`to undo this, ${howToRestore(record.undo, context)}`);
+  if (record.undo !== undefined && record.undoMayLackWrites === true)
+    onLine(
+      `warning: the undo may lack the last writes, because the cluster did not stop cleanly; the write-ahead logs in the old data directories have them: ${oldData.join(", ") || "beside the present ones"}`,
+    );
   if (record.firstUndo !== undefined)
-    onLine(`to undo the unfinished restore as well, run: ${command("restore")} --from ${record.firstUndo}`);
+    onLine(`to undo the unfinished restore as well, ${howToRestore(record.firstUndo, context)}`);
   // Otherwise, the latest backup would have the data that was just replaced.
   await context
     .withClient(async (client) => {
@@ -305,12 +225,23 @@ async function finish(record: Restore, context: RestoreContext): Promise<void> {
     );
 }
 
+function howToRestore(name: string, { cluster, tools, command }: RestoreContext): string {
+  const run = `run: ${command("restore")} --from ${name}`;
+  const { release = tools.release } = parseBackupName(name) ?? {};
+  if (!isNewerThanTools(release, tools)) return run;
+  // The version of a file format is not that of a patch release.
+  const pinned = PINNED_RELEASES.find((one) => minorVersion(one) === minorVersion(release));
+  const wanted = release.endsWith(".0") ? (pinned ?? release) : release;
+  const hasPath = cluster.target === "local" && cluster.local.etcdPath !== undefined;
+  return `set etcd.release to ${wanted}${hasPath ? " and local.etcdPath to its binary" : ""}, then ${run}`;
+}
+
 async function untilServing(
   revision: number,
   { withClient, signal, timeoutMs, onLine }: RestoreContext,
 ): Promise<void> {
   const until = performance.now() + timeoutMs;
-  await withClient(async ({ all }) => {
+  await withClient(async ({ all }, connection) => {
     for (const member of all)
       for (;;) {
         const alarms = await settle(disarmRestoredAlarms(member, onLine));
@@ -325,6 +256,14 @@ async function untilServing(
         await pause(POLL_MS, signal);
         signal.throwIfAborted();
       }
+    // The members have skipped their initial corruption check.
+    const { checks } = await verify({ ...connection, checks: ["same-data"] });
+    const { results = [] } = checks.find(({ id }) => id === "same-data") ?? {};
+    const differing = results.find(({ outcome }) => outcome === "failed");
+    if (differing !== undefined)
+      throw new ExternalError(`${differing.endpoint ?? "the restored members"}: ${differing.reason}`, {
+        remedy: "to restore the data again, add --start-over",
+      });
   });
 }
 

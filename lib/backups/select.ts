@@ -1,5 +1,6 @@
 import { ExternalError, UsageError } from "../errors";
 import { quote } from "../messages";
+import { printWarning } from "../print";
 import { backupName, type Backup, type BackupStore } from "./backup";
 
 export interface Selection {
@@ -15,14 +16,31 @@ export async function oldestFirst(store: BackupStore): Promise<Backup[]> {
   );
 }
 
+/** Clocks that differ by more are wrong. */
+const MAX_CLOCK_SKEW_MS = 300_000;
+
+/** Such a backup is forged or from a wrong clock, and would stay the latest one. */
+export const isInFuture = ({ time }: Backup): boolean => Date.parse(time) > Date.now() + MAX_CLOCK_SKEW_MS;
+
+/** @returns at most one warning */
+export function futureWarnings(backups: readonly Backup[]): { message: string; remedy: string }[] {
+  const ignored = backups.filter(isInFuture);
+  return ignored.slice(0, 1).map((first) => ({
+    message: `ignoring ${formatCount(ignored.length, "backup")} dated in the future, such as ${backupName(first)}`,
+    remedy: "check the clocks of this machine and the members; `restore --from NAME` uses such a backup",
+  }));
+}
+
 /** @throws {ExternalError} if no backup matches */
 export async function selectBackup(store: BackupStore, { name, at }: Selection): Promise<Backup> {
   const all = await oldestFirst(store);
-  const found = all.findLast((backup) =>
+  const matching = all.filter((backup) =>
     name === undefined
       ? backup.kind === "regular" && (at === undefined || new Date(backup.time) <= at)
       : backupName(backup) === name,
   );
+  if (name === undefined) futureWarnings(matching).forEach(printWarning);
+  const found = matching.findLast((backup) => name !== undefined || !isInFuture(backup));
   if (found !== undefined) return found;
   const wanted = name ?? (at === undefined ? undefined : `from ${formatTime(at.toISOString())} or earlier`);
   throw new ExternalError(

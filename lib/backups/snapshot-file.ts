@@ -1,12 +1,13 @@
 /** Checks, unpacks and compresses snapshots on this machine. Only their owner can read the files. */
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream, mkdtempSync, rmSync } from "node:fs";
-import { appendFile, mkdtemp, stat } from "node:fs/promises";
+import { appendFile, mkdir, mkdtemp, rename, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { PassThrough } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { constants, createGunzip, createGzip } from "node:zlib";
+import { compareReleases, minorVersion, parseRelease } from "../cluster/etcd-release";
 import { ExternalError } from "../errors";
 import { explainSystemError, reasonOf } from "../messages";
 import { runProgram, type ProgramResult } from "../run-program";
@@ -48,7 +49,15 @@ export interface Snapshot {
   readonly sizeBytes: number;
   /** Version of the file format, e.g. `3.6.0`. Releases before 3.6 do not write it. */
   readonly version: string | undefined;
+  /** Whether it is smaller than the stored backup. @default false */
+  readonly isDefragmented?: boolean;
 }
+
+/** Whether data of this release or format has a later minor version than the cluster, which cannot load it. */
+export const isNewerThanTools = (version: string | undefined, { release }: EtcdTools): boolean =>
+  version !== undefined &&
+  parseRelease(version) !== undefined &&
+  compareReleases(minorVersion(version), minorVersion(release)) > 0;
 
 export class DamagedSnapshotError extends ExternalError {
   constructor(label: string, reason: string) {
@@ -136,22 +145,34 @@ export async function checkSnapshot(file: string, label: string, workspace: Work
     for await (const chunk of createReadStream(file, { signal })) hash.update(chunk as Buffer);
     await appendFile(file, hash.digest());
   }
-  return { ...snapshot, version: snapshot.version ?? (await storageVersion(file, start)) };
+  return { ...snapshot, version: snapshot.version ?? (await storageVersion(file)) };
 }
 
-function runSnapshotCommand(
+/** Removes the free pages of a snapshot, whose file it takes over. */
+export async function defragment({ file, label }: Snapshot, workspace: Workspace): Promise<Snapshot> {
+  const dataDir = temporaryFile(workspace);
+  const database = join(dataDir, "member", "snap", "db");
+  await mkdir(dirname(database), { recursive: true });
+  await rename(file, database);
+  const { failure, stderr } = await runEtcdutl(["defrag", `--data-dir=${dataDir}`], workspace);
+  if (failure !== undefined)
+    throw new ExternalError(`cannot defragment ${label}: ${errorIn(stderr) ?? failure}`);
+  return { ...(await checkSnapshot(database, label, workspace)), isDefragmented: true };
+}
+
+function runEtcdutl(
   args: readonly string[],
   { tools, signal }: Pick<Workspace, "tools" | "signal">,
 ): Promise<ProgramResult> {
   // ETCDCTL_* variables of the shell would conflict with the flags.
   const env = { PATH: process.env["PATH"] };
-  return runProgram(tools.etcdutl, ["snapshot", ...args], { env, signal, timeoutMs: FILE_TIMEOUT_MS });
+  return runProgram(tools.etcdutl, args, { env, signal, timeoutMs: FILE_TIMEOUT_MS });
 }
 
 /** Runs `etcdutl snapshot status`, which checks the structure of the database, but not its checksum. */
 export async function readStatus(file: string, label: string, workspace: Workspace): Promise<Snapshot> {
-  const { stdout, stderr, failure } = await runSnapshotCommand(
-    ["status", file, "--write-out=json"],
+  const { stdout, stderr, failure } = await runEtcdutl(
+    ["snapshot", "status", file, "--write-out=json"],
     workspace,
   );
   if (failure !== undefined) throw new DamagedSnapshotError(label, errorIn(stderr) ?? failure);
@@ -197,7 +218,7 @@ export async function createDataDir(
   args: readonly string[],
   workspace: Pick<Workspace, "tools" | "signal">,
 ): Promise<void> {
-  const { failure, stderr } = await runSnapshotCommand(["restore", ...args], workspace);
+  const { failure, stderr } = await runEtcdutl(["snapshot", "restore", ...args], workspace);
   if (failure !== undefined)
     throw new ExternalError(`cannot restore ${label}: ${errorIn(stderr) ?? failure}`);
 }

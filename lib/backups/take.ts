@@ -4,6 +4,7 @@ import { saveSnapshotOf } from "../changes/snapshot";
 import { isAboutUser, readPosition, settle, type ClusterClient, type MemberClient } from "../client";
 import { MAX_INSPECTED_KEYS } from "../cluster/bucket";
 import { ExternalError } from "../errors";
+import type { AskOptions } from "../verification";
 import { getStatus, listMembers } from "../verification/probes/member-status";
 import { backupName, type Backup, type BackupFacts, type BackupKind, type BackupStore } from "./backup";
 import {
@@ -19,7 +20,7 @@ import {
 export interface BackupContext extends Workspace {
   readonly store: BackupStore;
   /** Connects to the members as they are now. */
-  readonly withClient: <T>(use: (client: ClusterClient) => Promise<T>) => Promise<T>;
+  readonly withClient: <T>(use: (client: ClusterClient, connection: AskOptions) => Promise<T>) => Promise<T>;
 }
 
 /** A member that can send a snapshot. */

@@ -7,15 +7,22 @@ import { untilHealthy } from "./health";
 import type { ChangeLock } from "./lock";
 import { addLearner, promote, removeMember, updatePeerUrl } from "./membership";
 
+export interface StartOptions {
+  /** `ETCD_INITIAL_CLUSTER` for a new member of an existing cluster. */
+  readonly existingCluster?: string;
+  /**
+   * Whether all members start together. Then this start skips the initial corruption check, which would wait 7 s for
+   * each peer, and compare nothing. The caller compares the data afterwards.
+   * @default false
+   */
+  readonly withAllOthers?: boolean;
+}
+
 /** The machines of a cluster's members. */
 export interface Machines {
   observe(): Promise<Situation>;
-  /**
-   * Starts a member, with its data if it has any. Resolves when etcd responds to the other members.
-   *
-   * @param options.existingCluster `ETCD_INITIAL_CLUSTER` for a new member of an existing cluster
-   */
-  start(step: Step, options?: { readonly existingCluster?: string }): Promise<void>;
+  /** Starts a member, with its data if it has any. Resolves when etcd responds to the other members. */
+  start(step: Step, options?: StartOptions): Promise<void>;
   stop(memberName: string): Promise<void>;
   /** Moves the data of a member away, which it cannot use any more. @default - its machine does this */
   setDataAside?(memberName: string): Promise<void> | void;
@@ -125,7 +132,14 @@ async function carryOutAll(
   machines: Machines,
   options: ApplyOptions,
 ): Promise<void> {
-  const results = await Promise.allSettled(steps.map((step) => carryOut(step, situation, machines, options)));
+  const withAllOthers =
+    steps.length > 1 &&
+    situation.actual.every(
+      ({ name, isRunning }) => !isRunning || steps.some((step) => (step.renamedFrom ?? step.member) === name),
+    );
+  const results = await Promise.allSettled(
+    steps.map((step) => carryOut(step, situation, machines, { ...options, withAllOthers })),
+  );
   const errors = results.flatMap((result) =>
     result.status === "rejected" ? [result.reason as unknown] : [],
   );
@@ -141,7 +155,7 @@ async function carryOut(
   step: Step,
   situation: Situation,
   machines: Machines,
-  options: ApplyOptions,
+  { withAllOthers, ...options }: ApplyOptions & { readonly withAllOthers: boolean },
 ): Promise<void> {
   const name = step.renamedFrom ?? step.member;
   const own = situation.listed.find((one) => one.name === name || one.peerUrls.includes(name));
@@ -149,7 +163,7 @@ async function carryOut(
     case "create":
       return machines.start(step);
     case "start":
-      return machines.start(step).catch(async (error: unknown) => {
+      return machines.start(step, { withAllOthers }).catch(async (error: unknown) => {
         // The others have the data. The next comparison lets the member join them again.
         if (!(error instanceof DamagedDataError && situation.hasQuorum && situation.listed.length > 1))
           throw error;
@@ -163,7 +177,7 @@ async function carryOut(
         await announcePeerUrl(step, own, situation, machines, options);
       }
       await machines.stop(name);
-      return machines.start(step);
+      return machines.start(step, { withAllOthers });
     case "remove":
     case "replace":
       // While it still runs, its vote counts for its own removal.

@@ -1,6 +1,7 @@
 /** Backups and restores of clusters on AWS. */
 import type { BackupTarget } from "../backups/backup";
 import { refuseDuringRestore } from "../backups/restore";
+import { findLeader } from "../changes/stop-all";
 import type { AwsCluster } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { ExternalError, UsageError } from "../errors";
@@ -11,6 +12,7 @@ import { AwsRestoreMachines } from "../targets/aws/backups/restore-machines";
 import { plannedMembers } from "../targets/aws/planned-members";
 import type { StepOptions } from "../targets/target";
 import type { PlanJson } from "../terraform/json-output";
+import { clientUrls, withEndpoints } from "./connection/connect";
 import { commandFor, type DefinitionOptions } from "./definition-file";
 import { deployedOutputs, type DeployedOptions } from "./deployed";
 import { durationMs } from "./options";
@@ -31,6 +33,10 @@ export async function awsBackupTarget(cluster: AwsCluster, options: AwsBackupOpt
     ...options,
     timeoutMs: durationMs("--timeout", options.timeout ?? "10m"),
     recreateLost: () => recreateLost(cluster, outputs, options),
+    findLeader: () =>
+      withEndpoints(options, options.signal, (connection) =>
+        findLeader(clientUrls(connection), connection),
+      ).catch(() => undefined),
   });
   return { store: new BucketStore(bucket), machines };
 }

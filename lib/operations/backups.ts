@@ -1,13 +1,17 @@
 /** The commands `backup` and `restore`. */
-import { existsSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
+import type { Operator } from "../backups/authentication";
 import { backupName, parseBackupName, type Backup, type BackupTarget } from "../backups/backup";
 import { drill } from "../backups/drill";
-import { restore, type RestoreContext, type RestoreRequest } from "../backups/restore";
+import { restore, type RestoreRequest } from "../backups/restore";
+import type { RestoreContext } from "../backups/review";
 import { formatCount, oldestFirst, parseTime, selectBackup, type Selection } from "../backups/select";
 import { checksumState, DamagedSnapshotError, withTemporaryFolder } from "../backups/snapshot-file";
 import { fetchSnapshot, mostRecentMember, takeBackup } from "../backups/take";
+import { commonNameOf } from "../client";
 import type { Cluster } from "../cluster/cluster";
+import { OPERATOR } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../errors";
 import { explainSystemError, quoteForShell } from "../messages";
 import { flushToDisk } from "../replace-file";
@@ -19,6 +23,7 @@ import { findTools } from "./backup-tools";
 import { withMembers, type ConnectionOptions } from "./connection/connect";
 import { commandFor, loadCluster } from "./definition-file";
 import { loadDeployedCluster } from "./deployed";
+import { grantRootToOperator } from "./denied";
 import { durationMs } from "./options";
 
 export interface BackupOptions
@@ -70,10 +75,23 @@ function withContext<T>(
         // Without the target, the members could be those of ETCDCTL_ENDPOINTS or of a different deployment.
         withClient: (work) =>
           withMembers({ ...options, target: cluster.target, isWarned: true }, signal, work),
+        operator: () => operatorOf(cluster, options),
         command: (words) => commandFor(words, options),
       }),
     ),
   );
+}
+
+function operatorOf({ tls }: Cluster, { user, cert, cluster, target }: BackupOptions): Operator {
+  const login = user ?? (tls === undefined ? process.env["ETCDCTL_USER"] || undefined : undefined);
+  const file = cert ?? tls?.operator.certFile ?? "";
+  const commonName = existsSync(file) ? commonNameOf({ cert: readFileSync(file) }) : tls && OPERATOR;
+  return {
+    name: login?.split(":")[0] ?? commonName,
+    hasPassword: login !== undefined,
+    grantRoot: (users) =>
+      tls?.pkiFolder === undefined ? [] : grantRootToOperator({ cluster, target }, users.includes(OPERATOR)),
+  };
 }
 
 function selectionOf({ name, at }: BackupOptions): Selection {

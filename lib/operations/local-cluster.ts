@@ -19,13 +19,12 @@ import { withClusterLock } from "../targets/local/cluster-lock";
 import { backupsDirOf, outputsFile, snapshotsDirOf, stateDirOf } from "../targets/local/cluster-record";
 import { currentEtcd } from "../targets/local/current-etcd";
 import { checkForV2Data, findEtcd, preflightMembersOf } from "../targets/local/find-etcd";
-import { LocalMachines, operatorTls } from "../targets/local/machines";
+import { LocalMachines, operatorTls, stopMembers } from "../targets/local/machines";
 import { checkOwnCertificates } from "../targets/local/own-certificates";
 import { recordLostProcesses } from "../targets/local/process/lost-processes";
 import { hasLog, memberFolder, timestamp } from "../targets/local/process/member-folder";
 import { preflight } from "../targets/local/process/preflight";
 import { readRecords } from "../targets/local/process/record";
-import { stopMember } from "../targets/local/process/stop";
 import { refuseDataLoss } from "../targets/local/refusals";
 import type { StepOptions } from "../targets/target";
 import { ensureCertificates } from "./certificates";
@@ -191,7 +190,6 @@ export async function downLocal(cluster: LocalCluster, options: LocalDownOptions
   }
 }
 
-/** Stops all members, even those that are not in the definition any more. */
 async function stopAll(
   cluster: LocalCluster,
   { deleteData, user, signal, onLine }: LocalDownOptions,
@@ -204,16 +202,8 @@ async function stopAll(
       ([name, { kind }]) => kind === "running" && !hasLog(memberFolder(stateDir, name)),
     );
     if (isOnlyCopy && !deleteData) await saveLocalSnapshot(cluster, { user, signal, onLine });
-    await Promise.all(
-      [...records].map(async ([memberName, { kind }]) => {
-        if (kind === "none") return;
-        const { message, data } = await stopMember({
-          folder: memberFolder(stateDir, memberName),
-          memberName,
-        });
-        const kept = deleteData || data === undefined ? "" : `, ${data}`;
-        onLine(`${memberName}: ${message}${kept}`);
-      }),
+    await stopMembers(cluster, (name, { message, data }) =>
+      onLine(`${name}: ${message}${deleteData || data === undefined ? "" : `, ${data}`}`),
     );
     rmSync(outputsFile(stateDir), { force: true });
   });

@@ -1,6 +1,13 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import type { BackupTarget, Restore, RestoreMachines } from "../backups/backup";
+import {
+  stopStateOf,
+  type BackupTarget,
+  type Restore,
+  type RestoreMachines,
+  type StopState,
+} from "../backups/backup";
+import type { Snapshot } from "../backups/snapshot-file";
 import { initialCluster, type SshCluster } from "../cluster/cluster";
 import { CdktfEtcdError } from "../errors";
 import { printNotice } from "../print";
@@ -86,7 +93,7 @@ class SshRestore implements RestoreMachines {
     }
   }
 
-  async prepare({ token, bumpRevision }: Restore, snapshot: string): Promise<void> {
+  async prepare({ token, bumpRevision }: Restore, { file: snapshot }: Snapshot): Promise<void> {
     const { cluster, machines, fleet, options } = this;
     await stageEtcd(machines, options);
     const steps = [...machines.installations].map(async ([host, { member, build }]) => {
@@ -111,13 +118,11 @@ class SshRestore implements RestoreMachines {
     await Promise.all(steps);
   }
 
-  async stop(): Promise<void> {
-    await Promise.all(
-      this.fleet.own.map(async (host) => {
-        await this.fleet.stop(host);
-        if (this.fleet.installedOn(host).isRunning) this.options.onLine(`${host.label}: stopped`);
-      }),
-    );
+  async stop(): Promise<StopState[]> {
+    const facts = await this.machines.stopAll((host) => {
+      if (this.fleet.installedOn(host).isRunning) this.options.onLine(`${host.label}: stopped`);
+    });
+    return facts.map(({ logFiles = "" }) => stopStateOf(logFiles.split("\n")));
   }
 
   async databases(folder: string): ReturnType<RestoreMachines["databases"]> {
@@ -131,16 +136,18 @@ class SshRestore implements RestoreMachines {
     );
   }
 
-  async start({ token }: Restore): Promise<void> {
+  async start({ token }: Restore): Promise<string[]> {
     const { cluster, machines, fleet, options } = this;
     await stageEtcd(machines, options);
     // No member starts before all have the new data.
-    await Promise.all(
+    const oldData = await Promise.all(
       fleet.own.map(async (host) => {
         const { moved } = await host.change(
           fleet.wanted.includes(host) ? ["switch_data", token] : ["set_data_aside"],
         );
-        if (moved !== undefined) options.onLine(`${host.label}: moved its data to ${moved}`);
+        if (moved === undefined) return [];
+        options.onLine(`${host.label}: moved its data to ${moved}`);
+        return [`${moved} on ${host.label}`];
       }),
     );
     const members = cluster.members.map(({ name, peerUrl }) => ({
@@ -152,7 +159,10 @@ class SshRestore implements RestoreMachines {
     }));
     await fleet.save({ members });
     await Promise.all(
-      members.map(({ name }) => machines.start({ kind: "start", member: name, reason: "restored" })),
+      members.map(({ name }) =>
+        machines.start({ kind: "start", member: name, reason: "restored" }, { withAllOthers: true }),
+      ),
     );
+    return oldData.flat();
   }
 }

@@ -242,14 +242,16 @@ export function downOverSsh(
         ],
       );
     else if (problems.length === 0) onLine(`cluster ${cluster.name} is not installed on its machines`);
-    await Promise.all(
-      own.map(async (host) => {
-        await (deleteData ? fleet.uninstall(host, "delete_data") : fleet.stop(host));
-        onLine(
-          `${host.label}: ${deleteData ? "uninstalled etcd, and deleted its data" : `stopped, data kept in ${MACHINE.dataDir}`}`,
-        );
-      }),
-    );
+    await new SshMachines(fleet, { ...apply, timeoutMs: 0 }).stopAll(({ label }) => {
+      if (!deleteData) onLine(`${label}: stopped, data kept in ${MACHINE.dataDir}`);
+    });
+    if (deleteData)
+      await Promise.all(
+        own.map(async (host) => {
+          await fleet.uninstall(host, "delete_data");
+          onLine(`${host.label}: uninstalled etcd, and deleted its data`);
+        }),
+      );
     if (deleteBackups) await backups.deleteAll();
     if (deleteBackups || own.length > 0)
       onLine(`${deleteBackups ? "deleted" : "kept"} the backups in ${backups.location}`);

@@ -48,6 +48,10 @@ export const MACHINE = {
   envFile: "/etc/etcd/etcd.env",
   /** Additional settings of a member that joins an existing cluster; empty for others. */
   joinEnvFile: "/run/etcd/join.env",
+  /** Overrides settings until etcd stops. */
+  onceEnvFile: "/run/etcd-once.env",
+  /** Finds `initialCorruptCheck: true` in the env file of any release, for JavaScript and `sed -E`. */
+  corruptCheckPattern: "(INITIAL_CORRUPT_CHECK|InitialCorruptCheck)=true",
   tlsFolder: MACHINE_TLS_FOLDER,
   setupUnit: "etcd-setup.service",
   /** Installed from the tarball, beside etcd. */

@@ -27,18 +27,19 @@ test.each(["", "yesterday", "25:00", "2026-02-30T10:00", "2026-13-01T10:00"])(
 
 test("backups: only complete, regular backups are selected by time", async () => {
   const store = new LocalBackupStore(inEmptyFolder());
-  const name = (hour: number): string => `20261225T${hour}0500Z_r${hour}_k1_v3.6.14_my_etcd.0.db.gz`;
+  const name = (hour: number): string => `20241225T${hour}0500Z_r${hour}_k1_v3.6.14_my_etcd.0.db.gz`;
   for (const file of [
     name(10),
     name(11),
     `before-restore_${name(12)}`,
     `no-quorum_${name(13)}`,
     `${name(14)}.part`,
+    name(15).replace("2024", "2099"),
   ])
     writeFileSync(file, "");
   expect(await selectBackup(store, {})).toMatchObject({ revision: 11, member: "my_etcd.0" });
-  expect(await selectBackup(store, { at: parseTime("11:04", NOW) })).toMatchObject({ revision: 10 });
-  await expect(selectBackup(store, { at: parseTime("10:04", NOW) })).rejects.toThrow("or earlier");
+  expect(await selectBackup(store, { at: parseTime("2024-12-25T11:04") })).toMatchObject({ revision: 10 });
+  await expect(selectBackup(store, { at: parseTime("2024-12-25T10:04") })).rejects.toThrow("or earlier");
 });
 
 test("restore: raises the revision even if the clock went back, or the last revision is unknown", () => {
@@ -52,7 +53,6 @@ test.each([
   { age: undefined, uptime: 3, isHourly: true, outcome: "failed" },
   { age: 1, uptime: 9, isHourly: true, outcome: "passed" },
   { age: 3, uptime: 9, isHourly: true, outcome: "warned" },
-  { age: -3, uptime: 9, isHourly: true, outcome: "warned" },
   { age: 24, uptime: 1, isHourly: true, outcome: "failed" },
   { age: 24, uptime: 99, isHourly: false, outcome: "passed" },
 ])(

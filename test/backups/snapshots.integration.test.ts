@@ -101,7 +101,9 @@ test(
     const restore = `restore --yes --from ${backup} ${PATIENT}`;
     expect(await project.run(restore, 4, env)).toContain("set TMPDIR");
     mkdirSync(env.TMPDIR);
-    expect(await project.run(restore, 0, env)).toContain("disarmed the alarm CORRUPT");
+    expect(await project.run(restore, 0, env)).toMatch(
+      /taken during the alarm CORRUPT.*stopped.*disarmed the alarm CORRUPT/s,
+    );
     await project.etcdctl("put /app/a 1");
     expect(await project.run("backup tkae", 2)).toContain("unknown command 'tkae'");
   },

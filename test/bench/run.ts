@@ -4,6 +4,7 @@ import { benchBackup } from "./backup";
 import { benchDeadMembers } from "./dead-members";
 import { benchIdle } from "./idle";
 import { benchManyEndpoints } from "./many-endpoints";
+import { benchRestore } from "./restore";
 import { benchRoll } from "./roll";
 import { benchServices } from "./services";
 import { benchSsh } from "./ssh";
@@ -22,6 +23,7 @@ const benches: Readonly<Record<string, () => string[][] | Promise<string[][]>>> 
   up: () => benchUp(FEW_ROUNDS),
   ssh: () => benchSsh(FEW_ROUNDS),
   roll: () => benchRoll(FEW_ROUNDS),
+  restore: () => benchRestore(FEW_ROUNDS),
   verify: async () => [...(await benchVerify(ROUNDS, false)), ...(await benchVerify(ROUNDS, true))],
   dead: () => benchDeadMembers(FEW_ROUNDS),
   many: () => benchManyEndpoints(FEW_ROUNDS),

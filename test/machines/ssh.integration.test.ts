@@ -153,10 +153,23 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     for (const name of THREE) await lab.firewall(name);
   });
 
+  /** Checks that no member has waited for a new leader, or for the hashes of members that also start. */
+  async function withoutTimeouts(action: () => Promise<void>): Promise<void> {
+    const count = (pattern: string): Promise<string[]> =>
+      Promise.all(THREE.map((name) => lab.on(name, 'journalctl -u etcd | grep -cE "$1" || :', pattern)));
+    const waits = "starting initial corruption check|leadership transfer starting";
+    const before = await count(waits);
+    await action();
+    expect(await count(waits)).toEqual(before);
+    expect(await lab.on("etcd01", "cat /etc/etcd/etcd.env")).toContain("InitialCorruptCheck=true");
+  }
+
   test("restore: brings back a deleted key from the hourly backup", async () => {
     await hourlyBackup(lab);
     await etcdctl(lab, "del", "greeting");
-    await succeeds(lab, ...RESTORE, "--call-timeout", "60s");
+    await withoutTimeouts(async () => {
+      expect(await succeeds(lab, ...RESTORE, "--call-timeout", "60s")).not.toContain("may lack");
+    });
     expect(await etcdctl(lab, "get", "greeting"), "lost write").toBe("greeting\nhello\n");
   });
 
@@ -170,14 +183,20 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
 
   test("down: stops the members only with confirmation, and keeps the data for the next up", async () => {
     expect(await refuses(lab, ["down"])).toContain("--yes");
-    await underLoad(lab, async () => {
-      await succeeds(lab, "down", "--yes");
-      for (const name of THREE) {
-        expect(await unitProperty(lab, name, "MainPID"), name).toBe("0");
-        expect(await unitProperty(lab, name, "UnitFileState"), name).not.toBe("enabled");
-      }
-      await up(lab);
-    });
+    await underLoad(lab, () =>
+      withoutTimeouts(async () => {
+        await succeeds(lab, "down", "--yes");
+        for (const name of THREE) {
+          expect(await unitProperty(lab, name, "MainPID"), name).toBe("0");
+          expect(await unitProperty(lab, name, "UnitFileState"), name).not.toBe("enabled");
+        }
+        await up(lab);
+      }),
+    );
+    // A member that restarts alone compares its data again.
+    await lab.on("etcd01", "systemctl restart etcd; journalctl --sync");
+    const log = "journalctl _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID etcd)";
+    expect(await lab.on("etcd01", log)).toContain("starting initial corruption check");
   });
 
   test("down --delete-data: removes everything that up installed, but no backups", async () => {

@@ -160,8 +160,6 @@ export const SETTINGS = {
    * Compare the data with the other members before serving clients.
    * @default true - false for local members, which then restart faster
    */
-  // When all members start together, as local ones do after `down` and `up`, etcd 3.6 and later wait up to 7 s for each
-  // peer that cannot serve its hash yet.
   initialCorruptCheck: setting(
     variableThenGate("ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK", "InitialCorruptCheck"),
     boolean(),

@@ -1,7 +1,8 @@
 import { existsSync, readFileSync } from "node:fs";
-import type { Machines } from "../../changes/apply";
+import type { Machines, StartOptions } from "../../changes/apply";
 import type { ActualMember, Situation, Step } from "../../changes/compare";
 import { askMembers, type KnownMembers } from "../../changes/membership";
+import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
 import type { TlsOptions, UserCredentials } from "../../client";
 import { quorum, type LocalCluster, type Member } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
@@ -20,7 +21,7 @@ import { parseEnvFile, readEnvFile } from "./process/env-file";
 import { dataReleaseOf, hasLog, memberFolder, renameMember, setDataAside } from "./process/member-folder";
 import { readRecord, readRecords, type RecordState } from "./process/record";
 import { startMember } from "./process/start";
-import { stopMember } from "./process/stop";
+import { stopMember, type StopResult } from "./process/stop";
 import { keepsTrust, trustOf, withAbsoluteTls } from "./tls-paths";
 
 interface LocalMachinesOptions {
@@ -34,6 +35,8 @@ interface LocalMachinesOptions {
 /** The members of a local cluster, which are processes on this machine. */
 export class LocalMachines implements Machines {
   readonly connection: Machines["connection"];
+  /** Where this run has moved the data of members. */
+  readonly oldDataDirs: string[] = [];
   private readonly stateDir: string;
 
   constructor(
@@ -134,7 +137,7 @@ export class LocalMachines implements Machines {
 
   async start(
     { member: name, renamedFrom }: Step,
-    { existingCluster }: { existingCluster?: string } = {},
+    { existingCluster, withAllOthers = false }: StartOptions = {},
   ): Promise<void> {
     const { cluster, stateDir } = this;
     const { signal, onLine } = this.options;
@@ -142,7 +145,7 @@ export class LocalMachines implements Machines {
     if (renamedFrom !== undefined) renameMember(stateDir, renamedFrom, name);
     const folder = memberFolder(stateDir, name);
     const member = cluster.members.find((one) => one.name === name);
-    const common = { folder, memberName: name, signal, onProgress };
+    const common = { folder, memberName: name, signal, onProgress, skipCorruptCheck: withAllOthers };
     if (member === undefined) {
       // It leaves the cluster after this start.
       const last = dataReleaseOf(folder) ?? this.options.etcd;
@@ -161,7 +164,9 @@ export class LocalMachines implements Machines {
 
   setDataAside(memberName: string): void {
     const path = setDataAside(memberFolder(this.stateDir, memberName));
-    if (path !== undefined) this.options.onLine(`${memberName}: moved its data to ${path}`);
+    if (path === undefined) return;
+    this.oldDataDirs.push(path);
+    this.options.onLine(`${memberName}: moved its data to ${path}`);
   }
 
   private rememberMembers(members: readonly ListedMember[]): void {
@@ -199,6 +204,23 @@ export class LocalMachines implements Machines {
     const indexes = this.cluster.members.map(({ name, index }) => ({ name, index }));
     this.remember({ indexes, ...(trigger === undefined ? {} : { trigger }) });
   }
+}
+
+/** Stops all members, even those that are not in the definition any more. */
+export async function stopMembers(
+  cluster: Pick<LocalCluster, "name" | "tls">,
+  onStopped: (memberName: string, result: StopResult) => void,
+): Promise<void> {
+  const stateDir = stateDirOf(cluster.name);
+  const records = [...readRecords(stateDir)].filter(([, { kind }]) => kind !== "none");
+  const running = new Map(
+    records.flatMap(([name, state]) => (state.kind === "running" ? [[state.record.clientUrl, name]] : [])),
+  );
+  const leader = await findLeader([...running.keys()], { tls: operatorTls(cluster) });
+  const stop = async (memberName: string): Promise<void> =>
+    onStopped(memberName, await stopMember({ folder: memberFolder(stateDir, memberName), memberName }));
+  const names = records.map(([name]) => name);
+  await stopLeaderLast(names, running.get(leader ?? ""), (some) => allDone(some.map(stop)));
 }
 
 /** What a member has to be restarted for, in the words of the definition. */

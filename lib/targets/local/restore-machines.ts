@@ -1,8 +1,8 @@
 import { existsSync, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import type { Restore, RestoreMachines } from "../../backups/backup";
-import { createDataDir, type EtcdTools } from "../../backups/snapshot-file";
+import { stopStateOf, type Restore, type RestoreMachines, type StopState } from "../../backups/backup";
+import { createDataDir, type EtcdTools, type Snapshot } from "../../backups/snapshot-file";
+import { allDone } from "../../changes/stop-all";
 import type { UserCredentials } from "../../client";
 import { initialCluster, type LocalCluster } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
@@ -16,14 +16,12 @@ import type { FoundEtcd } from "./binary/etcd-source";
 import { withClusterLock } from "./cluster-lock";
 import { outputsFile, stateDirOf, writeOutputs } from "./cluster-record";
 import { preflightMembersOf } from "./find-etcd";
-import { LocalMachines } from "./machines";
+import { LocalMachines, stopMembers } from "./machines";
 import { checkOwnCertificates } from "./own-certificates";
 import { recordLostProcesses } from "./process/lost-processes";
-import { hasLog, memberFolder, writeDataRelease } from "./process/member-folder";
+import { hasLog, logFilesOf, memberFolder, writeDataRelease } from "./process/member-folder";
 import { preflight } from "./process/preflight";
 import { readRecords } from "./process/record";
-
-const STOP_INTERVAL_MS = 500;
 
 interface LocalRestoreOptions extends StepOptions {
   readonly user: UserCredentials | undefined;
@@ -68,7 +66,7 @@ export class LocalRestoreMachines implements RestoreMachines {
     await (await this.machines()).observe().catch(() => undefined);
   }
 
-  async prepare({ token, bumpRevision }: Restore, snapshot: string): Promise<void> {
+  async prepare({ token, bumpRevision }: Restore, snapshot: Snapshot): Promise<void> {
     const { cluster, stateDir, options } = this;
     discardPrepared(this.stateDir);
     checkOwnCertificates(cluster);
@@ -79,7 +77,7 @@ export class LocalRestoreMachines implements RestoreMachines {
       makePrivateFolder(folder);
       for (const { name, peerUrl } of cluster.members) {
         const args = [
-          snapshot,
+          snapshot.file,
           `--data-dir=${join(folder, name)}`,
           `--name=${name}`,
           `--initial-advertise-peer-urls=${peerUrl}`,
@@ -99,13 +97,11 @@ export class LocalRestoreMachines implements RestoreMachines {
     }
   }
 
-  async stop(): Promise<void> {
-    const machines = await this.machines();
-    const started = [...readRecords(this.stateDir)].filter(([, { kind }]) => kind !== "none");
-    // If all stopped at once, the leader would wait 7 s for one of the others to take over.
-    // Members with open watches take as long, so they do not wait for each other either.
-    await allDone(
-      started.map(([name], index) => sleep(index * STOP_INTERVAL_MS).then(() => machines.stop(name))),
+  async stop(): Promise<StopState[]> {
+    const { cluster, stateDir, options } = this;
+    await stopMembers(cluster, (name, { message }) => options.onLine(`${name}: ${message}`));
+    return [...readRecords(stateDir).keys()].map((name) =>
+      stopStateOf(logFilesOf(memberFolder(stateDir, name))),
     );
   }
 
@@ -117,7 +113,7 @@ export class LocalRestoreMachines implements RestoreMachines {
     return Promise.resolve(all.filter(({ file }) => existsSync(file)));
   }
 
-  async start({ token }: Restore): Promise<void> {
+  async start({ token }: Restore): Promise<string[]> {
     const { cluster, stateDir } = this;
     const [machines, tools] = [await this.machines(), await this.tools()];
     const names = cluster.members.map(({ name }) => name);
@@ -138,7 +134,12 @@ export class LocalRestoreMachines implements RestoreMachines {
     }
     machines.remember({ members: [] });
     machines.finish(undefined);
-    await allDone(names.map((member) => machines.start({ kind: "start", member, reason: "restored" })));
+    await allDone(
+      names.map((member) =>
+        machines.start({ kind: "start", member, reason: "restored" }, { withAllOthers: true }),
+      ),
+    );
+    return machines.oldDataDirs;
   }
 
   private tools(): Promise<EtcdTools & FoundEtcd> {
@@ -148,10 +149,4 @@ export class LocalRestoreMachines implements RestoreMachines {
   private async machines(): Promise<LocalMachines> {
     return new LocalMachines(this.cluster, { ...this.options, etcd: await this.tools() });
   }
-}
-
-/** Waits for all members even if one fails, so that the lock is held until then. */
-async function allDone(steps: readonly Promise<void>[]): Promise<void> {
-  await Promise.allSettled(steps);
-  await Promise.all(steps);
 }

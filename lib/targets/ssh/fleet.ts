@@ -172,8 +172,8 @@ export class Fleet {
   }
 
   /** Stops a member, so that it stays stopped after a reboot. */
-  async stop(host: Host): Promise<void> {
-    await host.change(["stop_units", BACKUP_TIMER, "etcd-backup.service", "etcd.service"]);
+  stop(host: Host): Promise<Facts> {
+    return host.change(["stop_units", BACKUP_TIMER, "etcd-backup.service", "etcd.service"], ["log_files"]);
   }
 
   /** Removes what `up` has installed. */

@@ -1,6 +1,7 @@
-import { DamagedDataError, type Machines } from "../../changes/apply";
+import { DamagedDataError, type Machines, type StartOptions } from "../../changes/apply";
 import type { Situation, Step } from "../../changes/compare";
 import { askMembers, CATCH_UP_TIMEOUT_MS } from "../../changes/membership";
+import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
 import { addressOf, ClusterClient, pause, type UserCredentials } from "../../client";
 import { initialCluster, quorum, type Architecture } from "../../cluster/cluster";
 import { CLIENT_PORT, PEER_PORT } from "../../cluster/members";
@@ -19,7 +20,8 @@ import type { Facts, Host } from "./host";
 import { Installation, wantedTrust } from "./installation";
 
 interface SshMachinesOptions extends StepOptions {
-  readonly architectures: ReadonlyMap<Host, Architecture>;
+  /** @default - nothing is installed */
+  readonly architectures?: ReadonlyMap<Host, Architecture>;
   /** How long to wait for a member. */
   readonly timeoutMs: number;
   readonly user?: UserCredentials | undefined;
@@ -47,10 +49,12 @@ export class SshMachines implements Machines {
   ) {
     const { cluster, wanted } = fleet;
     this.installations = new Map(
-      wanted.map((host, index) => [
-        host,
-        new Installation(cluster, cluster.members[index]!, options.architectures.get(host)!),
-      ]),
+      wanted.flatMap((host, index) => {
+        const architecture = options.architectures?.get(host);
+        return architecture === undefined
+          ? []
+          : [[host, new Installation(cluster, cluster.members[index]!, architecture)]];
+      }),
     );
   }
 
@@ -172,7 +176,7 @@ export class SshMachines implements Machines {
 
   async start(
     { member: name, kind }: Step,
-    { existingCluster }: { existingCluster?: string } = {},
+    { existingCluster, withAllOthers = false }: StartOptions = {},
   ): Promise<void> {
     const { fleet } = this;
     const { onLine, signal, allowDowntime = false } = this.options;
@@ -198,7 +202,12 @@ export class SshMachines implements Machines {
     onLine(`${name}: ${kind === "restart" ? "restarting" : "starting"}`);
     // One call, so that a lost connection does not leave the member stopped.
     const install = this.installations.get(host)?.install(installed, existingCluster) ?? [];
-    let result = await host.change(["stop_etcd"], ...install, start);
+    let result = await host.change(
+      ["stop_etcd"],
+      ...install,
+      ...(withAllOthers ? [["skip_corrupt_check"]] : []),
+      start,
+    );
     for (
       let attempt = 1;
       kind === "add" && attempt < JOIN_ATTEMPTS && result["status"] === "1";
@@ -223,6 +232,20 @@ export class SshMachines implements Machines {
     const isDamaged =
       status !== TIMED_OUT && dataRelease === this.fleet.cluster.etcd.release && isDamagedData(errors);
     return new (isDamaged ? DamagedDataError : ExternalError)(message, { remedy });
+  }
+
+  /** Stops all members, so that they stay stopped after a reboot. */
+  async stopAll(onStopped: (host: Host) => void): Promise<Facts[]> {
+    const { fleet } = this;
+    const running = fleet.own.filter((host) => fleet.installedOn(host).isRunning);
+    await Promise.allSettled(running.map((host) => this.findWay(host)));
+    const leader = this.hostAt(await findLeader(this.endpoints, this.connection));
+    const stop = async (host: Host): Promise<Facts> => {
+      const facts = await fleet.stop(host);
+      onStopped(host);
+      return facts;
+    };
+    return stopLeaderLast(fleet.own, leader, (some) => allDone(some.map(stop)));
   }
 
   /** {@link start} and {@link setDataAside} stop the member. */

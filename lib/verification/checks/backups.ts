@@ -46,12 +46,6 @@ export function checkLatestBackup(
   if (state === "broken" || state === "no-checksum")
     return failed(`the latest backup is damaged or incomplete (${name})`, `${take}, and check ${location}.`);
   const ageMs = Date.now() - time.getTime();
-  // It would hide that later backups are missing.
-  if (ageMs < -HOUR_MS)
-    return warned(
-      `the latest backup is dated in the future (${name})`,
-      "Check the clocks of the members and of this machine.",
-    );
   const reason = `the latest backup is ${humanizeDuration(Math.max(0, ageMs))} old (${name})`;
   if (isHourly && ageMs > WARN_AFTER_MS) return (ageMs > FAIL_AFTER_MS ? failed : warned)(reason, stopped);
   return passed(

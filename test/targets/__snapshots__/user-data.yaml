@@ -67,11 +67,13 @@ write_files:
    User=etcd
    Group=etcd
    EnvironmentFile=/etc/etcd/etcd.env
+   EnvironmentFile=-/run/etcd-once.env
    EnvironmentFile=-/run/etcd/join.env
    ExecStartPre=+/usr/local/sbin/etcd-join https://10.40.0.10:2379 https://10.40.1.10:2379 https://10.40.2.10:2379
    ExecStart=/usr/local/bin/etcd
    ExecStartPost=+/usr/bin/touch /var/lib/etcd/bootstrapped
    ExecStartPost=-+/usr/bin/systemctl start --no-block etcd-sync.service
+   ExecStopPost=-+/bin/rm -f /run/etcd-once.env
    Restart=always
    RestartSec=2s
    TimeoutStartSec=infinity
@@ -381,7 +383,7 @@ write_files:
    e47756202add679cfb43a9973006eab2d127f848dea1a67458f031f922b929fa  etcd-backup
    976e14a9d9adfd3721ddb12e7ee90376317601c913919ca8026acbeb1a90d7b6  etcd-backup.service
    9b833fc724048127c546024d6382794a2655db899d4a1a103cca3ec9a62249c9  etcd-backup.timer
-   f365737158ad1a74f4de0364ec2413e0c33c4c7c772e87b179180425c9c98659  etcd-restore
+   97bde32543fc0f782c1523aa7edb38f3fce9e076a20ee87b9f868b4f9d78c6dd  etcd-restore
    a12cf642334f5d4d5cefe71a39ff08c170e0206fdbf3c9ecef3910d69e007bbb  etcd-restore.service
 - path: /etc/profile.d/etcdctl.sh
   content: |

@@ -1,4 +1,5 @@
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { isRunning, readRecord, writeRecord } from "../../../lib/targets/local/process/record";
@@ -38,14 +39,22 @@ test.runIf(process.platform === "linux")("isRunning: is true until the last thre
   }
 });
 
-test("stopMember: kills a process that does not exit after SIGTERM", async () => {
+test("stopMember: stops a paused process without SIGKILL", async () => {
   const record = await members.start(await members.optionsFor("a"));
   process.kill(record.pid, "SIGSTOP");
-  const result = await stopMember({
-    folder: memberFolder(members.stateDir, "a"),
-    memberName: "a",
-    timeoutMs: 500,
-  });
+  const result = await stopMember({ folder: memberFolder(members.stateDir, "a"), memberName: "a" });
+  expect(result.outcome).toBe("stopped");
+});
+
+test("stopMember: kills a process that does not exit after SIGTERM", async () => {
+  const folder = memberFolder(members.stateDir, "a");
+  const etcd = await members.start(await members.optionsFor("a"));
+  await stopMember({ folder, memberName: "a" });
+  const hanging = spawn("sh", ["-c", "trap '' TERM; echo; read line"]);
+  await once(hanging.stdout, "data");
+  const record = { ...etcd, pid: hanging.pid!, startTime: startTimeOf(hanging.pid!)! };
+  writeRecord(folder, record);
+  const result = await stopMember({ folder, memberName: "a", timeoutMs: 500 });
   expect(result.outcome).toBe("killed");
   expect(isRunning(record)).toBe(false);
 });

@@ -1,13 +1,16 @@
 import { randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import type { Restore, RestoreMachines } from "../../../backups/backup";
+import { stopStateOf, type Restore, type RestoreMachines, type StopState } from "../../../backups/backup";
+import { compress, type Snapshot } from "../../../backups/snapshot-file";
+import { stopLeaderLast } from "../../../changes/stop-all";
 import { pause } from "../../../client";
 import { replyKeys, RESTORE_KEYS, RESTORE_POLL_SECONDS } from "../../../cluster/bucket";
 import { initialCluster } from "../../../cluster/cluster";
 import type { ClusterOutputs } from "../../../cluster/outputs";
 import { ExternalError } from "../../../errors";
 import { joinAnd } from "../../../messages";
+import { MACHINE } from "../../../rendering/machine-layout";
 import { humanizeDuration } from "../../../verification/printers/text";
 import type { StepOptions } from "../../target";
 import { consoleCommand } from "../machines";
@@ -20,6 +23,8 @@ interface AwsRestoreOptions extends StepOptions {
   readonly timeoutMs: number;
   /** Creates the instances and volumes that no longer exist. */
   readonly recreateLost?: () => Promise<ClusterOutputs>;
+  /** Finds the endpoint of the leader. */
+  readonly findLeader?: () => Promise<string | undefined>;
 }
 
 /** What templates/scripts/etcd-restore.py.hbs does on a machine, and how it is reported. */
@@ -42,7 +47,9 @@ interface Reply {
   readonly id: string;
   readonly error?: string;
   /** Revision of a stopped member's database. */
-  readonly revision?: number | null;
+  readonly revision?: number;
+  /** Paths of the files of a stopped member's write-ahead log. */
+  readonly logFiles?: unknown;
 }
 
 const POLL_MS = 1000;
@@ -81,13 +88,15 @@ export class AwsRestoreMachines implements RestoreMachines {
     await this.bucket.writeJson(RESTORE_KEYS.record, restore);
   }
 
-  async prepare(restore: Restore, snapshot: string): Promise<void> {
+  async prepare(restore: Restore, snapshot: Snapshot): Promise<void> {
     await this.ensureMachines(restore);
     await this.lock.check();
     // Members cannot read the backups, which contain keys that have been deleted since.
-    await this.bucket.copy(objectOf(restore.backup), RESTORE_KEYS.backup);
+    if (snapshot.isDefragmented === true)
+      await this.bucket.upload(await compress(snapshot, this.options.signal), RESTORE_KEYS.backup);
+    else await this.bucket.copy(objectOf(restore.backup), RESTORE_KEYS.backup);
     try {
-      await this.complete(await this.send("prepare", restore, { sizeBytes: statSync(snapshot).size }));
+      await this.complete(await this.send("prepare", restore, { sizeBytes: statSync(snapshot.file).size }));
     } catch (error) {
       // If this fails too, the next restore deletes the prepared data.
       await this.discardPrepared(restore).catch(() => undefined);
@@ -95,11 +104,17 @@ export class AwsRestoreMachines implements RestoreMachines {
     }
   }
 
-  async stop(restore: Restore): Promise<void> {
-    const replies = await this.complete(await this.send("stop", restore));
-    [this.newest] = [...replies]
+  async stop(restore: Restore): Promise<StopState[]> {
+    const { members } = this.outputs;
+    const endpoint = await this.options.findLeader?.();
+    const leader = members.find((member) => member.endpoint === endpoint);
+    const replies = await stopLeaderLast(members, leader, async (some) => [
+      ...(await this.complete(await this.send("stop", restore, { members: some.map(({ name }) => name) }))),
+    ]);
+    [this.newest] = replies
       .flatMap(([name, { revision }]) => (typeof revision === "number" ? [{ name, revision, restore }] : []))
       .toSorted((a, b) => b.revision - a.revision);
+    return replies.map(([, { logFiles }]) => stopStateOf([logFiles].flat().map(String)));
   }
 
   async databases(folder: string): Promise<{ member: string; file: string }[]> {
@@ -111,9 +126,10 @@ export class AwsRestoreMachines implements RestoreMachines {
     return [{ member: name, file }];
   }
 
-  async start(restore: Restore): Promise<void> {
+  async start(restore: Restore): Promise<string[]> {
     await this.ensureMachines(restore);
     await this.complete(await this.send("start", restore));
+    return [`${MACHINE.dataDir}.before-${restore.token} on each machine`];
   }
 
   /** Starts the members with the data that they had. No member may have switched to the new data. */

@@ -77,9 +77,12 @@ export function hasData(folder: MemberFolder): boolean {
   return namesIn(folder.dataDir).length > 0;
 }
 
+/** Names of the files of the write-ahead log. */
+export const logFilesOf = (folder: MemberFolder): string[] => namesIn(join(folder.dataDir, "member", "wal"));
+
 /** Whether there is a write-ahead log. Without one, etcd starts as a new member and ignores the other data. */
 export function hasLog(folder: MemberFolder): boolean {
-  return namesIn(join(folder.dataDir, "member", "wal")).some((name) => name.endsWith(".wal"));
+  return logFilesOf(folder).some((name) => name.endsWith(".wal"));
 }
 
 /**

@@ -8,6 +8,7 @@ import { ExternalError } from "../../../errors";
 import { getVersion, type VersionOptions } from "../../../etcd-version";
 import { explainSystemError } from "../../../messages";
 import { makePrivateFolder } from "../../../private-folder";
+import { MACHINE } from "../../../rendering/machine-layout";
 import { parseEnvFile } from "./env-file";
 import { exitError, upgradedFrom } from "./exit";
 import { lastErrors } from "./log-errors";
@@ -34,6 +35,8 @@ export interface StartOptions {
   readonly env: string;
   /** Hash of the CAs; see `trustOf`. */
   readonly trust: string;
+  /** For this process only; `etcd.env` keeps the setting. @default false */
+  readonly skipCorruptCheck?: boolean;
   /** Aborts the start and stops the process. */
   readonly signal?: AbortSignal | undefined;
   readonly onProgress?: (line: string) => void;
@@ -97,10 +100,14 @@ async function startProcess(options: StartOptions): Promise<ProcessRecord> {
 }
 
 /** Writes the file and reads it back, so that etcd gets the same variables as on a server. */
-function writeEnvironment({ folder, env, memberName }: StartOptions): Map<string, string> {
+function writeEnvironment({ folder, env, memberName, skipCorruptCheck }: StartOptions): Map<string, string> {
   writeFileSync(folder.envFile, env, { mode: 0o600 });
   chmodSync(folder.envFile, 0o600);
-  const variables = parseEnvFile(readFileSync(folder.envFile, "utf8"), folder.envFile);
+  const text = readFileSync(folder.envFile, "utf8");
+  const variables = parseEnvFile(
+    skipCorruptCheck === true ? text.replace(new RegExp(MACHINE.corruptCheckPattern), "$1=false") : text,
+    folder.envFile,
+  );
   if (variables.get("ETCD_DATA_DIR") !== folder.dataDir) {
     throw new Error(
       `${memberName}: ETCD_DATA_DIR must be ${folder.dataDir}, got ${variables.get("ETCD_DATA_DIR")}`,

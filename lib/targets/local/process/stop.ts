@@ -7,10 +7,10 @@ import type { MemberFolder } from "./member-folder";
 import { isRunning, readRecord, removeRecord, type ProcessRecord } from "./record";
 
 /**
- * On SIGTERM, etcd transfers leadership and closes its files. This takes one or two seconds, and longer with a slow
- * disk.
+ * The default of systemd. After SIGTERM, etcd waits for open requests and the next leader, which takes longer with a
+ * long election timeout. Only a process that hangs should get SIGKILL: its last writes would only be in its log.
  */
-const TERM_TIMEOUT_MS = 15_000;
+const TERM_TIMEOUT_MS = 90_000;
 const KILL_TIMEOUT_MS = 5_000;
 const POLL_MS = 25;
 
@@ -27,7 +27,7 @@ export interface StopResult {
 export interface StopOptions {
   readonly folder: MemberFolder;
   readonly memberName: string;
-  /** How long to wait before SIGKILL. @default 15000 */
+  /** How long to wait before SIGKILL. @default 90000 */
   readonly timeoutMs?: number;
 }
 
@@ -65,6 +65,8 @@ export async function stopProcess(
   timeoutMs: number = TERM_TIMEOUT_MS,
 ): Promise<"stopped" | "killed"> {
   signalProcess(record, "SIGTERM");
+  // A paused process cannot handle the signal.
+  signalProcess(record, "SIGCONT");
   if (await hasExited(record, timeoutMs)) return "stopped";
   signalProcess(record, "SIGKILL");
   if (await hasExited(record, KILL_TIMEOUT_MS)) return "killed";

@@ -1,0 +1,140 @@
+/** What a restore changes about authentication, which is part of the data. */
+import { rmSync } from "node:fs";
+import { Reader } from "protobufjs/minimal";
+import { saveSnapshotOf } from "../changes/snapshot";
+import { isAuthEnabled, ROOT } from "../client";
+import { joinAnd, joinOr, quoteForShell } from "../messages";
+import { readBucket } from "./database-format";
+import { temporaryFile, type Workspace } from "./snapshot-file";
+import type { SourceMember } from "./take";
+
+interface User {
+  /** Empty without a password. */
+  readonly passwordHash: string;
+  readonly roles: readonly string[];
+}
+
+export interface Authentication {
+  readonly isEnabled: boolean;
+  readonly users: ReadonlyMap<string, User>;
+  /** The encoded permissions by the name of their role. */
+  readonly roles: ReadonlyMap<string, string>;
+}
+
+/** Who runs the restore. */
+export interface Operator {
+  /** The user of the password or the certificate; undefined if there is neither. */
+  readonly name: string | undefined;
+  readonly hasPassword: boolean;
+  /** Commands that give the role root to the cluster's own client certificate; empty without the cluster's CA. */
+  readonly grantRoot: (users: readonly string[]) => readonly string[];
+}
+
+/** The buckets are in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/schema/bucket.go. */
+export async function readAuthentication(file: string): Promise<Authentication> {
+  const read = async <T>(bucket: string, decode: (value: Buffer) => T): Promise<Map<string, T>> =>
+    new Map(
+      [...(await readBucket(file, bucket))].map(([key, value]) => [
+        Buffer.from(key, "latin1").toString(),
+        decode(value),
+      ]),
+    );
+  return {
+    isEnabled: (await readBucket(file, "auth")).get("authEnabled")?.[0] === 1,
+    users: await read("authUsers", decodeUser),
+    roles: await read("authRoles", (value) => value.toString("hex")),
+  };
+}
+
+/** `User` in https://github.com/etcd-io/etcd/blob/release-3.6/api/authpb/auth.proto. All its fields have a length. */
+function decodeUser(value: Buffer): User {
+  const fields: (readonly [number, string])[] = [];
+  for (const reader = Reader.create(value); reader.pos < reader.len;)
+    fields.push([reader.uint32() >>> 3, reader.string()]);
+  const field = (wanted: number): string[] => fields.flatMap(([id, text]) => (id === wanted ? text : []));
+  return { passwordHash: field(2).join(), roles: field(3) };
+}
+
+/**
+ * Only a snapshot has the password hashes, and works without a quorum.
+ *
+ * @returns undefined if the member's database is damaged
+ * @throws {EndpointProblem}
+ */
+export async function presentAuthentication(
+  { client, hasQuorum }: SourceMember,
+  workspace: Workspace,
+): Promise<Authentication | undefined> {
+  if (hasQuorum && !(await isAuthEnabled(client))) {
+    const { users } = await client.call(({ auth }, call) => auth.userList(call));
+    if (users.length === 0) return { isEnabled: false, users: new Map(), roles: new Map() };
+  }
+  const file = temporaryFile(workspace);
+  try {
+    await saveSnapshotOf(client, file, workspace.signal);
+    return await readAuthentication(file).catch(() => undefined);
+  } finally {
+    rmSync(file, { force: true });
+  }
+}
+
+const OPEN = "every client that can connect can read and write all keys";
+
+const listOf = (names: readonly string[]): string => joinAnd(names.toSorted().map(quoteForShell));
+
+/** @param present undefined if it is unknown */
+export function describeChanges(present: Authentication | undefined, restored: Authentication): string[] {
+  const [users, state] = [[...restored.users.keys()], restored.isEnabled ? "on" : `off: ${OPEN}`];
+  if (present === undefined)
+    return [
+      `authentication will be ${state}`,
+      ...(users.length === 0 ? [] : [`the users will be ${listOf(users)}`]),
+    ];
+  const differing = (part: (user: User) => string): string[] =>
+    [...restored.users].flatMap(([name, user]) =>
+      part(present.users.get(name) ?? user) === part(user) ? [] : name,
+    );
+  const changes = {
+    "users that will be deleted": [...present.users.keys()].filter((name) => !restored.users.has(name)),
+    "users that will come back": users.filter((name) => !present.users.has(name)),
+    "users that will have the password in the backup": differing(({ passwordHash }) => passwordHash),
+    "users that will have different roles": differing(({ roles }) => roles.join()),
+    "roles that will have different permissions": [...restored.roles].flatMap(([name, permissions]) =>
+      (present.roles.get(name) ?? permissions) === permissions ? [] : name,
+    ),
+  };
+  return [
+    ...(present.isEnabled === restored.isEnabled ? [] : [`warning: authentication will be turned ${state}`]),
+    ...Object.entries(changes).flatMap(([title, names]) =>
+      names.length === 0 ? [] : `${title}: ${listOf(names)}`,
+    ),
+  ];
+}
+
+/** @returns a warning with the way in; undefined if the operator keeps the role root */
+export function describeLockout(
+  present: Authentication | undefined,
+  restored: Authentication,
+  { name, hasPassword, grantRoot }: Operator,
+): string | undefined {
+  if (!restored.isEnabled) return undefined;
+  const user = restored.users.get(name ?? "");
+  const isSamePassword = present?.users.get(name ?? "")?.passwordHash === user?.passwordHash;
+  if (user?.roles.includes(ROOT) === true && (!hasPassword || isSamePassword)) return undefined;
+  const problem =
+    name === undefined
+      ? "commands will need a user"
+      : user?.roles.includes(ROOT) === true
+        ? `the present password of ${quoteForShell(name)} may stop working`
+        : `you will be locked out: ${quoteForShell(name)} does not have the role root in this backup`;
+  const logins = [...restored.users].flatMap(([one, { roles, passwordHash }]) =>
+    roles.includes(ROOT) && passwordHash !== "" ? `--user ${quoteForShell(one)}` : [],
+  );
+  const commands = grantRoot([...restored.users.keys()]);
+  const ways = [
+    ...(logins.length === 0 ? [] : [`use ${joinOr(logins)}, with the password from the time of the backup`]),
+    ...(commands.length === 0 ? [] : [["run:", ...commands].join("\n    ")]),
+  ];
+  if (ways.length === 0) ways.push("use a client certificate with the common name root");
+  return `warning: ${problem}\n  to get in after the restore, ${ways.join("\n  or ")}`;
+}

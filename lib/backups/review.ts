@@ -1,0 +1,146 @@
+/** What `restore` checks and prints before it asks. */
+import { NEEDS_ROOT } from "../changes/membership";
+import { EndpointProblem, isAboutUser } from "../client";
+import type { Cluster } from "../cluster/cluster";
+import { effectiveSettings } from "../cluster/settings";
+import { formatSize } from "../cluster/units";
+import { CdktfEtcdError, UsageError } from "../errors";
+import { joinAnd } from "../messages";
+import { alarmsIn } from "./alarms";
+import {
+  describeChanges,
+  describeLockout,
+  presentAuthentication,
+  readAuthentication,
+  type Authentication,
+  type Operator,
+} from "./authentication";
+import type { Backup, BackupFacts, Restore, RestoreMachines } from "./backup";
+import { drill } from "./drill";
+import { formatCount, formatTime } from "./select";
+import { defragment, type Snapshot } from "./snapshot-file";
+import { AccessDeniedError, mostRecentMember, type BackupContext, type SourceMember } from "./take";
+
+export interface RestoreContext extends BackupContext {
+  readonly cluster: Cluster;
+  readonly machines: RestoreMachines;
+  readonly operator: () => Operator;
+  /** How long to wait for the restored members. */
+  readonly timeoutMs: number;
+  /** Throws unless the user agrees. */
+  readonly confirm: () => Promise<void>;
+  /** Formats a command with the options that select this cluster. */
+  readonly command: (words: string) => string;
+}
+
+export interface Source {
+  readonly snapshot: Snapshot;
+  readonly facts: BackupFacts | Backup;
+}
+
+interface Review extends Source {
+  /** The cluster's revision, or 0 if it cannot be read. */
+  readonly presentRevision: number;
+}
+
+interface PresentState {
+  readonly member: SourceMember;
+  readonly authentication: Authentication | undefined;
+}
+
+/** Checks that the cluster can use the backup, and prints what will change. */
+export async function review(
+  { snapshot: original, facts }: Source,
+  last: Restore | undefined,
+  context: RestoreContext,
+): Promise<Review> {
+  const { cluster, onLine } = context;
+  const snapshot = await fitIntoQuota(original, context);
+  const { keys } = await drill(snapshot, context);
+  onLine(`checked ${snapshot.label}: revision ${snapshot.revision}, ${formatCount(keys, "key")}`);
+  const { member, authentication } = (await readPresentState(facts, last, context)) ?? {};
+  const [defined, restored] = [cluster.members, context.machines.members ?? cluster.members].map((members) =>
+    joinAnd(members.map(({ name }) => name).toSorted()),
+  );
+  onLine(
+    `this stops cluster ${cluster.name} (target ${cluster.target}), and replaces the data of ${restored}`,
+  );
+  if (defined !== restored)
+    onLine(`to change the members to ${defined}, run \`${context.command("up")}\` afterwards`);
+  onLine(`will be lost: ${describeLoss({ ...facts, revision: snapshot.revision }, member, last)}`);
+  if (member?.hasQuorum === false && member.revision > snapshot.revision)
+    onLine(
+      `${member.name} has newer data; to keep it, first run \`${context.command("backup take")} --without-quorum\``,
+    );
+  for (const type of await alarmsIn(snapshot)) {
+    const risk = type === "CORRUPT" ? "its data may be wrong" : "writes were rejected at that time";
+    onLine(`warning: this backup was taken during the alarm ${type}, so ${risk}`);
+  }
+  const inBackup = await readAuthentication(snapshot.file);
+  describeChanges(authentication, inBackup).forEach((line) => onLine(line));
+  const lockout = describeLockout(authentication, inBackup, context.operator());
+  if (lockout !== undefined) onLine(lockout);
+  return { snapshot, facts, presentRevision: member?.revision ?? 0 };
+}
+
+/** etcd's quota counts the free pages of the file, which a snapshot keeps. */
+async function fitIntoQuota(original: Snapshot, context: RestoreContext): Promise<Snapshot> {
+  const { cluster, tools, onLine } = context;
+  const { quotaBackendBytes = Infinity } = effectiveSettings(cluster.etcd.settings, tools.release);
+  // Half, so that the restored cluster does not start just below its quota.
+  if (original.sizeBytes < quotaBackendBytes / 2) return original;
+  onLine(`defragmenting a copy of ${original.label}`);
+  const snapshot = await defragment(original, context);
+  if (snapshot.sizeBytes < quotaBackendBytes) return snapshot;
+  throw new UsageError(
+    `${snapshot.label} is larger than the quota of ${formatSize(quotaBackendBytes)}: etcd would reject all writes`,
+    {
+      remedy: `set etcd.settings.quotaBackendBytes to ${2 * Math.ceil(snapshot.sizeBytes / 2 ** 20)}MiB or more`,
+    },
+  );
+}
+
+/** @returns undefined if no member responds */
+async function readPresentState(
+  { kind }: BackupFacts,
+  last: Restore | undefined,
+  context: RestoreContext,
+): Promise<PresentState | undefined> {
+  try {
+    return await context.withClient(async (client) => {
+      const member = await mostRecentMember(client);
+      const authentication = await presentAuthentication(member, context).catch((error: unknown) => {
+        if (!(error instanceof EndpointProblem)) throw error;
+        if (isAboutUser(error.kind)) throw new AccessDeniedError(error.message);
+        return undefined;
+      });
+      return { member, authentication };
+    });
+  } catch (error) {
+    if (!(error instanceof CdktfEtcdError) || error instanceof UsageError) throw error;
+    // The restore that is undone may have locked the user out. The stopped members still give their final state.
+    if (error instanceof AccessDeniedError && kind !== "before-restore") {
+      const undo = `\nto undo the last restore, which needs no user, run: ${context.command("restore")} --from ${last?.undo}`;
+      throw new AccessDeniedError(error.message, {
+        remedy: `${NEEDS_ROOT}${last?.undo === undefined ? "" : undo}`,
+      });
+    }
+    context.onLine(`cannot read the present state: ${error.message}`);
+    return undefined;
+  }
+}
+
+function describeLoss(
+  { kind, time, revision }: BackupFacts,
+  present: SourceMember | undefined,
+  last: Restore | undefined,
+): string {
+  // The file may be from a different cluster.
+  if (kind === "imported") return "all data that is not in this file";
+  const since = `since ${formatTime(time)}`;
+  const isAcrossRestore = last !== undefined && revision < last.revision;
+  if (present === undefined || present.revision < revision || isAcrossRestore) return `all changes ${since}`;
+  const count = present.revision - revision;
+  if (!present.hasQuorum && count === 0) return `only writes that did not reach ${present.name}`;
+  return `${present.hasQuorum ? "" : "at least "}${formatCount(count, "revision")} ${since}`;
+}
