@@ -29,8 +29,11 @@ export type * from "./definition-aws";
 
 const port = integer({ min: 1, max: 65535 });
 
+export const CLUSTER_NAME = /^[a-z](?:[a-z0-9-]{0,30}[a-z0-9])?$/;
+export const MEMBER_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
+
 const memberName = text(
-  /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/,
+  MEMBER_NAME,
   'a name of at most 63 letters, digits, ".", "_" or "-", starting with a letter or digit',
 );
 
@@ -195,7 +198,7 @@ export const definitionSchema = keys({
    */
   name: required(
     text(
-      /^[a-z](?:[a-z0-9-]{0,30}[a-z0-9])?$/,
+      CLUSTER_NAME,
       "a name of at most 32 lowercase letters, digits and hyphens, starting with a letter and not ending with a hyphen",
     ),
   ),

@@ -31,6 +31,7 @@ export function withSshBackups<T>(
   use: (target: BackupTarget) => Promise<T>,
 ): Promise<T> {
   return Fleet.with(cluster, { ...options, withoutLock: true }, (fleet) => {
+    fleet.warnings.forEach((line) => printNotice(line));
     for (const { host, message } of unusable(fleet.hosts))
       printNotice(`warning: cannot read the backups on ${host.label}: ${message}`);
     return use({

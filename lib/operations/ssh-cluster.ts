@@ -51,6 +51,7 @@ export function upOverSsh(
   const warning = plainHttpWarning(cluster);
   if (warning !== undefined) onLine(`warning: ${warning}`);
   return Fleet.with(cluster, { ...apply, withoutLock: dryRun }, async (fleet) => {
+    fleet.warnings.forEach((line) => onLine(line));
     refuseDuringRestore(fleet.record.restore);
     const architectures = await preflight(fleet, onLine);
     checkCas(fleet, allowDowntime, onLine);
@@ -58,6 +59,7 @@ export function upOverSsh(
     const machines = new SshMachines(fleet, { ...options, ...apply, architectures });
     const situation = await machines.situation();
     const dataRelease = dataReleaseOf(fleet, situation);
+    refuseUnconfirmedMembers(fleet, situation);
     refuseDataLoss(fleet, situation, dataRelease);
     const steps = compare({ ...situation, restart: new Set(restart) });
     if (dryRun) {
@@ -128,6 +130,20 @@ function dataReleaseOf(fleet: Fleet, { listed }: Situation): string | undefined 
     .map((host) => fleet.installedOn(host))
     .flatMap(({ data, dataRelease = [] }) => (data === "kept" ? dataRelease : []))
     .sort(compareReleases)[0];
+}
+
+/** `up` would take them for members that were added by hand, and forget their machines. */
+function refuseUnconfirmedMembers({ unconfirmed }: Fleet, { listed }: Situation): void {
+  const names = unconfirmed
+    .filter(({ address }) => listed.some(({ peerUrls }) => peerUrls[0]?.includes(`//${address}:`)))
+    .map(({ name, address }) => `${name} (${address})`);
+  if (names.length > 0)
+    throw new ExternalError(`cannot remove ${joinAnd(names)}, which only one machine names; nothing was changed`, {
+      remedy: [
+        "if you know these machines, put them back in the definition and run `cdktf-etcd up`; then remove them",
+        "if they are lost, run this on the computer that last ran `cdktf-etcd up`, or run `cdktf-etcd restore`",
+      ].join("\n"),
+    });
 }
 
 function refuseDataLoss(fleet: Fleet, situation: Situation, dataRelease: string | undefined): void {
@@ -229,6 +245,7 @@ export function downOverSsh(
   const { onLine } = apply;
   return Fleet.with(cluster, apply, async (fleet) => {
     const { own } = fleet;
+    fleet.warnings.forEach((line) => onLine(line));
     const problems = unusable(fleet.hosts);
     const action = deleteData ? "uninstall etcd, and DELETE its data" : "stop etcd, and keep its data";
     const backups = new SshBackupStore(fleet, onLine);

@@ -1,11 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
-import * as z from "zod";
-import type { Restore } from "../../backups/backup";
+import { isDeepStrictEqual } from "node:util";
 import { runName } from "../../changes/lock";
 import type { SshCluster, SshMachine } from "../../cluster/cluster";
-import { HOST_KEY, SSH_HOST } from "../../cluster/definition";
 import { ExternalError } from "../../errors";
 import { makePrivateFolder } from "../../private-folder";
 import { MACHINE } from "../../rendering/machine-layout";
@@ -14,52 +12,9 @@ import type { StepOptions } from "../target";
 import { SshConnection } from "./connection";
 import { HOLD_SECONDS, Host, type Facts, type Held } from "./host";
 import { BACKUP_TIMER, installedPaths, parseInstalled, tlsSources, type Installed } from "./installation";
+import { chooseRecord, emptyRecord, parseRecord, recordSchema, type ClusterRecord } from "./record";
 import { sudoPassword } from "./sudo-password";
 import { localRecordFile } from "./target";
-
-/**
- * Marks a machine as part of a cluster, and has what `up` needs while etcd is stopped. Every machine has a copy, so
- * that any computer with the definition and `pki/` can change the cluster.
- */
-const recordSchema = z.object({
-  name: z.string(),
-  /** Distinguishes clusters of the same name. */
-  id: z.string(),
-  /** Grows with each change. */
-  serial: z.number(),
-  /** Including those that are about to join or leave. */
-  machines: z.array(
-    z.object({
-      name: z.string().regex(/^\w[\w.-]*$/),
-      address: z.ipv4(),
-      sshHost: z.string().regex(SSH_HOST).optional(),
-      hostKey: z.string().regex(HOST_KEY).optional(),
-    }),
-  ),
-  /** etcd's member list; empty until the members have formed the cluster. */
-  members: z
-    .array(
-      z.object({
-        id: z.string(),
-        name: z.string(),
-        peerUrls: z.array(z.url()).readonly(),
-        clientUrls: z.array(z.string()).readonly(),
-        isLearner: z.boolean(),
-      }),
-    )
-    .readonly(),
-  /** The latest one. Its token becomes part of paths. */
-  restore: z.custom<Restore>((value) => /^[\w-]+$/.test((value as Restore).token)).optional(),
-});
-type ClusterRecord = z.infer<typeof recordSchema>;
-
-function parseRecord(text = ""): ClusterRecord | undefined {
-  try {
-    return recordSchema.parse(JSON.parse(text));
-  } catch {
-    return undefined;
-  }
-}
 
 interface FleetOptions extends StepOptions {
   /** For runs that do not change the members. @default false */
@@ -73,6 +28,8 @@ export class Fleet {
   /** Names of the members before this run. */
   previousNames: readonly string[] = [];
   record: ClusterRecord;
+  /** Machines outside the definition that only one member names. No command connects to them. */
+  unconfirmed: readonly SshMachine[] = [];
   private readonly locks: Held[] = [];
   private readonly broken = new Set<Host>();
   private readonly facts = new Map<Host, Facts>();
@@ -81,7 +38,7 @@ export class Fleet {
     readonly cluster: SshCluster,
     private readonly options: FleetOptions,
   ) {
-    this.record = { name: cluster.name, id: randomUUID(), serial: 0, machines: [], members: [] };
+    this.record = emptyRecord({ name: cluster.name, id: randomUUID() });
   }
 
   /**
@@ -98,15 +55,14 @@ export class Fleet {
     try {
       fleet.wanted.push(...(await fleet.connect(cluster.members)));
       const file = localRecordFile(cluster.name);
-      // The copy on this computer is for the case that all machines in the definition are new or empty.
       const local = existsSync(file) ? parseRecord(readFileSync(file, "utf8")) : undefined;
-      fleet.record = fleet.latestRecord(fleet.wanted, local?.id) ?? local ?? fleet.record;
+      fleet.readRecord(fleet.wanted, local);
       const isUnknown = ({ address }: SshMachine): boolean =>
         !fleet.hosts.some(({ machine }) => machine.address === address);
       // Former machines have a later record if a different computer has changed the cluster.
       while (fleet.record.machines.some(isUnknown)) {
         fleet.former.push(...(await fleet.connect(fleet.record.machines.filter(isUnknown))));
-        fleet.record = fleet.latestRecord(fleet.own, fleet.record.id) ?? fleet.record;
+        fleet.readRecord(fleet.own, local);
       }
       fleet.previousNames = fleet.record.machines.map(({ name }) => name);
       return await use(fleet);
@@ -122,7 +78,35 @@ export class Fleet {
 
   /** The hosts that can be used, and on which this cluster is installed. */
   get own(): Host[] {
-    return this.hosts.filter((host) => this.recordOn(host)?.id === this.record.id);
+    return this.hosts.filter((host) => this.isOwn(host));
+  }
+
+  isOwn(host: Host): boolean {
+    const { name, id } = this.recordOn(host) ?? {};
+    return name === this.record.name && id === this.record.id;
+  }
+
+  /** What was ignored in the records. An older record is normal, because a machine can miss a change. */
+  get warnings(): string[] {
+    const { record } = this;
+    const ignored = this.own.flatMap((host) => {
+      const own = this.recordOn(host)!;
+      const start = `warning: ${host.label}: ignoring ${MACHINE.recordFile}`;
+      if (own.serial === 0) return `${start}, which is invalid`;
+      const isSame = isDeepStrictEqual(own, this.unconfirmed.length > 0 ? { ...record, machines: own.machines } : record);
+      return isSame || own.serial < record.serial
+        ? []
+        : `${start}, which the other machines do not confirm; unless a run was interrupted, check who changed it`;
+    });
+    const outside = this.unconfirmed.map(
+      ({ name, address }) =>
+        `warning: ignoring ${name} (${address}): it is not in the definition, and only one machine names it`,
+    );
+    return [...ignored, ...outside];
+  }
+
+  hasInvalidRecord(host: Host): boolean {
+    return this.facts.get(host)?.["record"] !== undefined && this.recordOn(host) === undefined;
   }
 
   recordOn(host: Host): ClusterRecord | undefined {
@@ -131,7 +115,7 @@ export class Fleet {
 
   /** What the last {@link inspect} found. Machines that do not belong to the cluster count as empty. */
   installedOn(host: Host): Installed {
-    return parseInstalled(this.recordOn(host)?.id === this.record.id ? this.facts.get(host)! : {});
+    return parseInstalled(this.isOwn(host) ? this.facts.get(host)! : {});
   }
 
   async inspect(hosts: readonly Host[] = this.own): Promise<void> {
@@ -230,16 +214,13 @@ export class Fleet {
     }
   }
 
-  /** If machines belong to different clusters of this name, the one with the most machines is meant. */
-  private latestRecord(hosts: readonly Host[], knownId: string | undefined): ClusterRecord | undefined {
-    const records = hosts
-      .flatMap((host) => this.recordOn(host) ?? [])
-      .filter(({ name }) => name === this.cluster.name);
-    const count = ({ id }: ClusterRecord): number => records.filter((one) => one.id === id).length;
-    const isKnown = ({ id }: ClusterRecord): number => Number(id === knownId);
-    return records.toSorted(
-      (a, b) => isKnown(b) - isKnown(a) || count(b) - count(a) || b.serial - a.serial,
-    )[0];
+  private readRecord(hosts: readonly Host[], local: ClusterRecord | undefined): void {
+    const { name } = this.cluster;
+    const found = hosts.flatMap((host) => this.recordOn(host) ?? []).filter((one) => one.name === name);
+    const addresses = this.hosts.map(({ machine }) => machine.address);
+    const chosen = chooseRecord(found, local?.name === name ? local : undefined, addresses);
+    this.record = chosen?.record ?? this.record;
+    this.unconfirmed = chosen?.unconfirmed ?? [];
   }
 }
 

@@ -30,6 +30,8 @@ export interface Installed extends Pick<ActualMember, "isRunning" | "data" | "se
   readonly isEnabled: boolean;
   readonly takesBackups: boolean;
   readonly hasPreparedRestore: boolean;
+  /** Token of the restore that has created the data. */
+  readonly restoreToken: string | undefined;
   /** Output of `sha256sum`. */
   readonly checksums: string;
 }
@@ -56,6 +58,7 @@ export function parseInstalled(facts: Facts): Installed {
   return {
     isRunning: /^MainPID=[1-9]/m.test(unit) && !isFailing,
     hasPreparedRestore: Boolean(facts["prepared"]),
+    restoreToken: /restored-([\w-]+)$/.exec(facts["restored"] ?? "")?.[1],
     isEnabled: /^UnitFileState=enabled$/m.test(unit),
     takesBackups: facts["timer"] === "enabled",
     data: logs !== "0" ? "kept" : started === undefined ? "none" : "lost",

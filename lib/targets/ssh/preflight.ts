@@ -11,6 +11,7 @@ import { MACHINE } from "../../rendering/machine-layout";
 import type { Fleet } from "./fleet";
 import type { Facts, Host } from "./host";
 import { installedPaths } from "./installation";
+import { localRecordFile } from "./target";
 
 interface Problem {
   readonly message: string;
@@ -173,10 +174,18 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
   const { existing, ports, tlsLink, mainPid } = facts;
   const { cluster } = fleet;
   const record = fleet.recordOn(host);
-  if (record !== undefined && record.id !== fleet.record.id) {
+  if (fleet.hasInvalidRecord(host)) {
+    yield {
+      message: `${MACHINE.recordFile} is invalid`,
+      remedy: `if the machine belongs to this cluster, replace the file with that of another member, or with ${localRecordFile(cluster.name)}`,
+    };
+    return;
+  }
+  if (record !== undefined && !fleet.isOwn(host)) {
+    const mayBeRenamed = record.name !== cluster.name && fleet.own.length === 0;
     yield {
       message: `belongs to another etcd cluster, named ${record.name}`,
-      remedy: `use another machine${record.name === cluster.name ? "" : `, or set name: ${record.name} if it is this cluster`}`,
+      remedy: `use another machine${mayBeRenamed ? `, or set name: ${record.name} if it is this cluster` : ""}`,
     };
     return;
   }
@@ -195,14 +204,20 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
       message: `${MACHINE.tlsFolder} has your own certificates`,
       remedy: "set tls again; to replace them, run `cdktf-etcd down` and move that folder away",
     };
-  const { isRunning, variables } = fleet.installedOn(host);
-  const { restore, members } = fleet.record;
+  const { isRunning, variables, restoreToken } = fleet.installedOn(host);
+  const { restore, members, serial } = fleet.record;
   const isMember = members.some(({ peerUrls }) => peerUrls[0]?.includes(`//${host.machine.address}:`));
   // Such machines can have a quorum of their own, which `up` would take for the cluster.
   if (isRunning && !isMember && record?.restore?.token !== restore?.token)
     yield {
       message: "runs etcd with the data from before the last restore",
       remedy: `run \`${host.connection.command} sudo systemctl disable --now etcd\``,
+    };
+  // Its record was outvoted, but the majority may be the machines that missed the restore.
+  if (restoreToken !== undefined && restoreToken !== restore?.token && restoreToken === record?.restore?.token && record.serial > serial)
+    yield {
+      message: "has the data of a restore that the other machines do not know",
+      remedy: "if they missed it, run `cdktf-etcd up` without them in the definition, then add them again; otherwise, replace this machine",
     };
   const urls = [...variables].flatMap(([name, value]) => (name.startsWith("ETCD_LISTEN") ? [value] : []));
   for (const port of portsOf(cluster)) {

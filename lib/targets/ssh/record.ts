@@ -1,0 +1,131 @@
+/** The record on the machines. Root on one of them can write anything into it, so one copy alone proves nothing. */
+import { isDeepStrictEqual } from "node:util";
+import * as z from "zod";
+import { parseBackupName, type Restore } from "../../backups/backup";
+import { quorum } from "../../cluster/cluster";
+import { CLUSTER_NAME, HOST_KEY, MEMBER_NAME, SSH_HOST } from "../../cluster/definition";
+
+const backupFile = z.string().refine((name) => parseBackupName(name) !== undefined);
+
+/** Its texts become part of paths, shell commands and advice. */
+const restoreSchema = z.object({
+  backup: z
+    .object({ id: backupFile, sizeBytes: z.int().nonnegative() })
+    .transform((file) => ({ ...parseBackupName(file.id)!, ...file })),
+  token: z.string().regex(/^\w[\w-]{0,63}$/),
+  revision: z.int().nonnegative(),
+  bumpRevision: z.int().nonnegative(),
+  phase: z.enum(["stopping", "switching", "done"]),
+  replacesUnfinished: z.boolean().optional(),
+  undo: backupFile.optional(),
+  firstUndo: backupFile.optional(),
+} satisfies Record<keyof Restore, z.ZodType>);
+
+/** Members that were added by hand can have any name and URL, so odd ones are replaced instead of refused. */
+const word = z
+  .string()
+  .regex(/^[\w.-]*$/)
+  .catch("unknown");
+const urls = z
+  .array(
+    z
+      .url()
+      .regex(/^\w+:\/\/[\w.:[\]-]+$/)
+      .catch("http://unknown"),
+  )
+  .readonly();
+
+const identitySchema = z.object({
+  name: z.string().regex(CLUSTER_NAME),
+  /** Distinguishes clusters of the same name. */
+  id: z.uuid(),
+});
+
+/**
+ * Marks a machine as part of a cluster, and has what `up` needs while etcd is stopped. Every machine has a copy, so
+ * that any computer with the definition and `pki/` can change the cluster.
+ */
+export const recordSchema = identitySchema.extend({
+  /** Grows with each change. It is 0 if the record was never saved, or is invalid. */
+  serial: z.number().nonnegative(),
+  /** Including those that are about to join or leave. */
+  machines: z.array(
+    z.object({
+      name: z.string().regex(MEMBER_NAME),
+      address: z.ipv4(),
+      sshHost: z.string().regex(SSH_HOST).optional(),
+      hostKey: z.string().regex(HOST_KEY).optional(),
+    }),
+  ),
+  /** etcd's member list; empty until the members have formed the cluster. */
+  members: z
+    .array(z.object({ id: word, name: word, peerUrls: urls, clientUrls: urls, isLearner: z.boolean() }))
+    .readonly(),
+  /** The latest one. */
+  restore: restoreSchema.optional(),
+});
+export type ClusterRecord = z.infer<typeof recordSchema>;
+
+export const emptyRecord = ({ name, id }: Pick<ClusterRecord, "name" | "id">): ClusterRecord => ({
+  name,
+  id,
+  serial: 0,
+  machines: [],
+  members: [],
+});
+
+/** @returns an empty record if only the name and the ID are valid, so that `up` can repair it */
+export function parseRecord(text = ""): ClusterRecord | undefined {
+  try {
+    const value: unknown = JSON.parse(text);
+    return recordSchema.safeParse(value).data ?? emptyRecord(identitySchema.parse(value));
+  } catch {
+    return undefined;
+  }
+}
+
+export interface ChosenRecord {
+  /** Of the machines outside the definition, it has only the confirmed ones. */
+  readonly record: ClusterRecord;
+  readonly unconfirmed: ClusterRecord["machines"];
+}
+
+/**
+ * Chooses the latest record that the local copy or a majority confirms, or else the oldest one. A run only acts on a
+ * change after it has saved it everywhere, so the previous record is still true after an interruption.
+ *
+ * @param found the records with the cluster's name, one for each machine
+ * @param local this computer's copy; it is the record if all machines are new or empty
+ * @param defined the addresses in the definition, and those that are already confirmed
+ */
+export function chooseRecord(
+  found: readonly ClusterRecord[],
+  local: ClusterRecord | undefined,
+  defined: readonly string[],
+): ChosenRecord | undefined {
+  // If machines belong to different clusters of this name, the known one or the one with the most machines is meant.
+  const weight = ({ id }: ClusterRecord): number =>
+    id === local?.id ? found.length + 1 : found.filter((one) => one.id === id).length;
+  const identity = found.toSorted((a, b) => weight(b) - weight(a))[0] ?? local;
+  if (identity === undefined) return undefined;
+  const known = local?.id === identity.id ? local : undefined;
+  const records = found
+    .filter(({ id, serial }) => id === identity.id && serial > 0)
+    .sort((a, b) => a.serial - b.serial);
+  const hasMajority = (agrees: (record: ClusterRecord) => boolean): boolean =>
+    records.filter(agrees).length >= Math.max(2, quorum(records.length));
+  const isConfirmed = (record: ClusterRecord): boolean =>
+    isDeepStrictEqual(record, known) || hasMajority((other) => isDeepStrictEqual(other, record));
+  const record = records.findLast(isConfirmed) ?? records[0] ?? known ?? emptyRecord(identity);
+  const unconfirmed: ChosenRecord["unconfirmed"] = [];
+  const machines = record.machines.flatMap((machine) => {
+    const isNamed = (other: ClusterRecord): boolean =>
+      other.machines.some((one) => isDeepStrictEqual(one, machine));
+    if (defined.includes(machine.address) || hasMajority(isNamed)) return machine;
+    // The local entry is used, because a forged sshHost would lead to a different machine.
+    const entry = known?.machines.find(({ address }) => address === machine.address);
+    if (entry === undefined) unconfirmed.push(machine);
+    return entry ?? [];
+  });
+  return { record: { ...record, machines }, unconfirmed };
+}
