@@ -93,7 +93,7 @@ describe("replaced machines", OPTIONS, () => {
       await lab.replace("etcd02");
       expect(await refuses(lab, UP)).toMatch(problemRow("etcd02", "host key"));
       await lab.acceptHostKey("etcd02");
-      expect(await up(lab)).toContain("etcd02: promoted to a voting member");
+      expect(await up(lab)).toMatch(/etcd02: promoted to a voting member[^]*old machine of etcd02/);
     });
     await expectVoters(lab, THREE);
   });
@@ -101,7 +101,9 @@ describe("replaced machines", OPTIONS, () => {
   test("up: moves the member of a failed machine to a different address", async () => {
     await lab.add("spare");
     await lab.define({ members: ["etcd01", "etcd02", { name: "etcd03", address: lab.address("spare") }] });
-    await underLoad(
+    await lab.write("stolen.crt", await lab.on("etcd03", "cat /etc/etcd/tls/server.crt"));
+    await lab.write("stolen.key", await lab.on("etcd03", "cat /etc/etcd/tls/server.key"));
+    const output = await underLoad(
       lab,
       () =>
         lab
@@ -112,6 +114,15 @@ describe("replaced machines", OPTIONS, () => {
     );
     await expectVoters(lab, THREE);
     expect(await etcdctl(lab, "member", "list")).not.toContain(lab.address("etcd03"));
+
+    expect(output).toMatch(/old machine of etcd03 .* role root/);
+    const steal = 'etcdctl --cacert "$1" --cert stolen.crt --key stolen.key --endpoints "$2" --dial-timeout 20s --command-timeout 20s get x';
+    const read = () => lab.shell(steal, lab.tls.caFile, lab.endpoint("etcd01"));
+    expect((await read()).code).toBe(0);
+    const advice = /wrong hands, run `cdktf-etcd (.*)` three times/.exec(output)![1]!.split(" ");
+    for (let step = 0; step < 3; step += 1)
+      expect(await succeeds(lab, ...advice, "--yes")).not.toContain("wrong hands");
+    expect((await read()).code).toBe(1);
   });
 });
 

@@ -41,6 +41,8 @@ export class SshMachines implements Machines {
   /** Machines to which this run has copied etcd. */
   readonly staged = new Set<Host>();
   private readonly direct = new Set<Host>();
+  /** Members' machines that were reinstalled or replaced at the same address. */
+  private readonly emptied: readonly Host[];
   private hasQuorum = false;
 
   constructor(
@@ -48,6 +50,7 @@ export class SshMachines implements Machines {
     private readonly options: SshMachinesOptions,
   ) {
     const { cluster, wanted } = fleet;
+    this.emptied = wanted.filter((host) => !fleet.isOwn(host) && this.isRecordedMember(host));
     this.installations = new Map(
       wanted.flatMap((host, index) => {
         const architecture = options.architectures?.get(host);
@@ -273,9 +276,8 @@ export class SshMachines implements Machines {
       );
     }
     if (!this.hasQuorum) return;
-    const gone = fleet.former.filter(
-      (host) => !fleet.record.members.some(({ peerUrls }) => this.hostAt(peerUrls[0]) === host),
-    );
+    const gone = fleet.former.filter((host) => !this.isRecordedMember(host));
+    const reachable = gone.filter((host) => fleet.isOwn(host));
     for (const host of gone) {
       if (fleet.own.includes(host)) {
         await fleet.unlessBroken(host, fleet.uninstall(host, "set_data_aside"));
@@ -287,7 +289,28 @@ export class SshMachines implements Machines {
       } else if (host.failure !== undefined)
         onLine(`warning: ${host.label} keeps its data and private keys: ${host.failure.message}`);
     }
+    this.warnAboutKeys([...this.emptied, ...gone.filter((host) => fleet.isOwn(host) || !reachable.includes(host))]);
     fleet.former = fleet.former.filter((host) => !gone.includes(host));
     await fleet.save();
+  }
+
+  private isRecordedMember(host: Host): boolean {
+    return this.fleet.record.members.some(({ peerUrls }) => this.hostAt(peerUrls[0]) === host);
+  }
+
+  /** Certificates are not revoked, and etcd cannot distinguish the old and the new one of a member. */
+  private warnAboutKeys(lost: readonly Host[]): void {
+    const { tls, members } = this.fleet.cluster;
+    if (tls === undefined || lost.length === 0) return;
+    const { onLine } = this.options;
+    for (const { machine: { name, address } } of lost) {
+      const role = members.some((member) => member.name === name) ? " (with authentication, the role root)" : "";
+      onLine(`warning: the key of the old machine of ${name} (${address}) keeps its access${role} until its certificate expires`);
+    }
+    const remedy =
+      tls.pkiFolder === undefined
+        ? "replace your CAs and all certificates, and run `cdktf-etcd roll --all`"
+        : "run `cdktf-etcd pki rotate-ca --target ssh` three times";
+    onLine(`  if a machine or its disk may be in the wrong hands, ${remedy}`);
   }
 }
