@@ -11,9 +11,10 @@ import { MACHINE } from "../../rendering/machine-layout";
 import type { Fleet } from "./fleet";
 import type { Facts, Host } from "./host";
 import { installedPaths } from "./installation";
+import { oldPackageProblems } from "./old-package";
 import { localRecordFile } from "./target";
 
-interface Problem {
+export interface Problem {
   readonly message: string;
   readonly remedy: string;
   /** etcd can run despite it. @default false */
@@ -193,10 +194,12 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
   const foreign = lines(existing).find(
     (path) => !given.includes(path) && !path.startsWith(MACHINE.oldDataPrefix),
   );
-  if (record === undefined && foreign !== undefined)
+  const packages = oldPackageProblems(facts, record !== undefined);
+  yield* packages;
+  if (record === undefined && foreign !== undefined && packages.length === 0)
     yield {
       message: `another etcd is installed: ${foreign}`,
-      remedy: "use another machine; if that etcd is unused, uninstall it and move its data away",
+      remedy: "use another machine; if that etcd is unused, move its data away, then uninstall it",
     };
   const hasOwnTls = record !== undefined && tlsLink === "" && lines(existing).includes(MACHINE.tlsFolder);
   if (hasOwnTls)
@@ -235,7 +238,7 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
 
 function* capacityProblems(
   { etcd }: SshCluster,
-  { mounts, memory = "", dd = "", dataFolderMode = "" }: Facts,
+  { mounts, memory = "", dd = "", dataFolderMode = "", purgeScripts }: Facts,
   isNew: boolean,
 ): Iterable<Problem> {
   const { quotaBackendBytes = 0 } = effectiveSettings(etcd.settings, etcd.release);
@@ -256,7 +259,8 @@ function* capacityProblems(
     if (path === MACHINE.binFolder && options.split(",").includes("noexec"))
       yield { message: `${path} is mounted with noexec`, remedy: "mount it without noexec" };
   }
-  if (dataFolderMode.endsWith("-"))
+  // The advice for an old package also replaces its folder.
+  if (dataFolderMode.endsWith("-") && !(isNew && purgeScripts))
     yield {
       message: `the user etcd cannot enter ${MACHINE.mountPoint}`,
       remedy: `run \`sudo chmod o+x ${MACHINE.mountPoint}\``,

@@ -1,0 +1,35 @@
+import { MACHINE } from "../../rendering/machine-layout";
+import type { Facts } from "./host";
+import type { Problem } from "./preflight";
+
+/**
+ * Purging Debian's or Ubuntu's `etcd-server` deletes the data folder and the user `etcd`, and disables `etcd.service`,
+ * even years after the package was removed. dpkg keeps the script that does this until then.
+ *
+ * @param isInstalled whether `up` has used this machine
+ */
+export function oldPackageProblems(
+  { purgeScripts = "", dataFolder, existing = "" }: Facts,
+  isInstalled: boolean,
+): Problem[] {
+  const { mountPoint, dataDir, oldDataPrefix } = MACHINE;
+  const paths = existing.split("\n");
+  const hasOurData = isInstalled || paths.some((path) => path === `${dataDir}/member` || path.startsWith(oldDataPrefix));
+  return [...purgeScripts.matchAll(/^\/var\/lib\/dpkg\/info\/(\w[\w.+:-]*)\.postrm$/gm)].map(([script, name]) => {
+    const message = `the package ${name} has a script that deletes ${mountPoint} when it is purged`;
+    if (hasOurData)
+      return { message, remedy: `to keep the data, disable that script: \`sudo mv ${script} /root/\``, isWarning: isInstalled };
+    const aside = `${mountPoint}-old-${new Date().toISOString().replace(/\D/g, "").slice(0, 14)}`;
+    const commands = [
+      ...(paths.includes("/usr/bin/etcd") ? ["systemctl stop etcd"] : []),
+      ...(dataFolder === "folder" ? [`mv -T ${mountPoint} ${aside}`] : []),
+      // A mount point cannot be renamed, and the script would empty it.
+      ...(dataFolder === "mount"
+        ? [`mkdir -m 700 ${aside}`, `find ${mountPoint} -mindepth 1 -maxdepth 1 -exec mv -t ${aside} {} +`, `chmod 755 ${mountPoint}`]
+        : []),
+      `apt purge ${name}`,
+    ];
+    const line = commands.map((command) => `sudo ${command}`).join(" && ");
+    return { message, remedy: `if that etcd is unused, move its data away, then purge it: \`${line}\`` };
+  });
+}
