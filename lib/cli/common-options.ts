@@ -104,6 +104,11 @@ export const ALLOW_DOWNTIME_OPTION = [
   "on AWS and over SSH, restart members even if there is only one, or no quorum",
 ] as const;
 
+export const MACHINE_OPTION = [
+  "--machine <name>",
+  "over SSH, the machine whose copy of the backup is used (default: the majority's)",
+] as const;
+
 export const AT_OPTION = [
   "--at <time>",
   "latest backup up to this time, e.g. 14:05 or 2026-12-25T14:05; UTC unless it has an offset",

@@ -32,6 +32,8 @@ export interface BackupOptions
     StepOptions {
   readonly name?: string | undefined;
   readonly at?: string | undefined;
+  /** Over SSH, the machine whose copy of the backup is used. @default - those of the majority */
+  readonly machine?: string | undefined;
   /** Refuse an invalid definition, instead of using the deployed cluster. @default false */
   readonly needsDefinition?: boolean;
 }

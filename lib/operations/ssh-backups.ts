@@ -27,7 +27,7 @@ const START_TIMEOUT_MS = 300_000;
 
 export function withSshBackups<T>(
   cluster: SshCluster,
-  options: ConnectionOptions & StepOptions,
+  options: ConnectionOptions & StepOptions & { readonly machine?: string | undefined },
   use: (target: BackupTarget) => Promise<T>,
 ): Promise<T> {
   return Fleet.with(cluster, { ...options, withoutLock: true }, (fleet) => {
@@ -35,7 +35,7 @@ export function withSshBackups<T>(
     for (const { host, message } of unusable(fleet.hosts))
       printNotice(`warning: cannot read the backups on ${host.label}: ${message}`);
     return use({
-      store: new SshBackupStore(fleet, options.onLine),
+      store: new SshBackupStore(fleet, options.onLine, options.machine),
       machines: new SshRestore(cluster, options),
     });
   });

@@ -6,7 +6,7 @@ import type { BackupOptions } from "../../operations/backups";
 import { oneOf } from "../../operations/options";
 import { printLine, printNotice } from "../../print";
 import { humanizeBytes } from "../../verification/printers/text";
-import { addExamples, addRootOptions, AT_OPTION, CLUSTER_OPTION, TARGET_OPTION } from "../common-options";
+import { addExamples, addRootOptions, AT_OPTION, CLUSTER_OPTION, MACHINE_OPTION, TARGET_OPTION } from "../common-options";
 import { EXIT } from "../exit-codes";
 import type { Run } from "../program";
 
@@ -44,6 +44,7 @@ export function declare(program: Command, run: Run): void {
   subcommand("get", "Download a backup, and print its path", "--at 14:05 --to backup.db.gz")
     .argument(...NAME_ARGUMENT)
     .option(...AT_OPTION)
+    .option(...MACHINE_OPTION)
     .option("--to <path>", "new file, or a folder", ".")
     .action((name: string | undefined, options: { to: string }) =>
       perform(options, async ({ get }, all) => printLine(await get({ ...all, name, onLine: printNotice }))),
@@ -51,6 +52,7 @@ export function declare(program: Command, run: Run): void {
   subcommand("drill", "Test a backup by restoring it into a temporary etcd on this machine", "--target aws")
     .argument(...NAME_ARGUMENT)
     .option(...AT_OPTION)
+    .option(...MACHINE_OPTION)
     .action((name: string | undefined, options: object) =>
       perform(options, ({ runDrill }, all) => runDrill({ ...all, name })),
     );

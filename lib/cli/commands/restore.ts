@@ -1,7 +1,7 @@
 import { Option, type Command } from "commander";
 import type { RestoreOptions } from "../../operations/backups";
 import { printLine } from "../../print";
-import { addExamples, addRootOptions, AT_OPTION, CLUSTER_OPTION, TARGET_OPTION } from "../common-options";
+import { addExamples, addRootOptions, AT_OPTION, CLUSTER_OPTION, MACHINE_OPTION, TARGET_OPTION } from "../common-options";
 import { EXIT } from "../exit-codes";
 import { ask, confirmPlan, type ConfirmOptions } from "../output/confirm-plan";
 import type { Run } from "../program";
@@ -13,7 +13,8 @@ export function declare(program: Command, run: Run): void {
     .option(...CLUSTER_OPTION)
     .option(...TARGET_OPTION)
     .addOption(new Option(...AT_OPTION).conflicts("from"))
-    .option("--from <file>", "name of a backup, a snapshot file, or a member's database");
+    .option("--from <file>", "name of a backup, a snapshot file, or a member's database")
+    .option(...MACHINE_OPTION);
   addRootOptions(command)
     .option("--timeout <duration>", "how long to wait for the restored members (default: 10m; 2m locally)")
     .option("--start-over", "do not continue an unfinished restore")

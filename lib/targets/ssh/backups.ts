@@ -6,11 +6,14 @@ import {
   type BackupFacts,
   type BackupStore,
 } from "../../backups/backup";
+import { quorum } from "../../cluster/cluster";
+import { sha256OfFile } from "../../downloads/tarball";
 import { ExternalError } from "../../errors";
-import { joinAnd } from "../../messages";
+import { joinAnd, joinOr } from "../../messages";
+import { printNotice } from "../../print";
 import { backupFolderOf } from "../../rendering/backup-files";
 import type { Fleet } from "./fleet";
-import type { Host } from "./host";
+import type { Facts, Host } from "./host";
 import { problemTable, unusable } from "./preflight";
 
 /** Types of file systems that outlive a machine, as `findmnt` names them. */
@@ -22,6 +25,17 @@ interface Listing {
   readonly backups: readonly Backup[];
 }
 
+interface Copy {
+  readonly host: Host;
+  /** As the machine reports it. */
+  readonly sha256: string | undefined;
+}
+
+/** The most items that have the same key. Of several such groups, it returns the first. */
+function largestGroup<T>(items: readonly T[], key: (item: T) => unknown): T[] {
+  return items.map((item) => items.filter((one) => key(one) === key(item))).sort((a, b) => b.length - a.length)[0]!;
+}
+
 /** The backup folders of all machines. They may be one network share, or each machine's own. */
 export class SshBackupStore implements BackupStore {
   readonly location: string;
@@ -29,9 +43,11 @@ export class SshBackupStore implements BackupStore {
   private readonly maxDiskPercent: number;
   private listings: Promise<Listing[]> | undefined;
 
+  /** @param machine name or address of the only machine from which backups are downloaded */
   constructor(
     private readonly fleet: Fleet,
     private readonly onLine: (line: string) => void,
+    private readonly machine?: string,
   ) {
     ({ folder: this.folder, maxDiskPercent: this.maxDiskPercent } = backupFolderOf(fleet.cluster));
     this.location = `${this.folder} on the members' machines`;
@@ -50,16 +66,64 @@ export class SshBackupStore implements BackupStore {
 
   async list(): Promise<readonly Backup[]> {
     const all = (await this.read()).flatMap(({ backups }) => backups);
-    // The longest copy counts, because a shorter one is truncated.
-    return [...new Map(all.sort((a, b) => a.sizeBytes - b.sizeBytes).map((one) => [one.id, one])).values()];
+    const copies = new Map<string, Backup[]>();
+    for (const backup of all.sort((a, b) => b.sizeBytes - a.sizeBytes))
+      copies.set(backup.id, [...(copies.get(backup.id) ?? []), backup]);
+    // The most common size counts, or else the largest, because a shorter copy may be truncated.
+    return [...copies.values()].map((same) => largestGroup(same, ({ sizeBytes }) => sizeBytes)[0]!);
   }
 
   async download({ id, sizeBytes }: Backup, file: string, offsetBytes = 0): Promise<void> {
-    const found = (await this.read()).find(({ backups }) =>
-      backups.some((one) => one.id === id && one.sizeBytes >= sizeBytes),
+    const { machine } = this;
+    const copies = (await this.read())
+      .filter(({ host }) => machine === undefined || [host.label, host.machine.address].includes(machine))
+      .flatMap(({ host, backups }) => backups.filter((one) => one.id === id).map((one) => ({ ...one, host })));
+    if (copies.length === 0)
+      throw new ExternalError(`${id} not found in ${machine === undefined ? this.location : `${this.folder} on ${machine}`}`);
+    const path = `${this.folder}/${id}`;
+    // `verify` reads only the end of a large backup, and must not make the machines read all of it.
+    if (copies.length > 1 && offsetBytes === 0)
+      for (const { host, sha256 } of await this.trustedCopies(id, copies.map(({ host }) => host))) {
+        await host.download(path, file);
+        if ((await sha256OfFile(file)) === sha256) return;
+        printNotice(`warning: ${host.label} sent a copy of ${id} that does not have the checksum it reported`);
+      }
+    else return (copies.find((one) => one.sizeBytes === sizeBytes) ?? copies[0]!).host.download(path, file, offsetBytes);
+    throw new ExternalError(`no machine has sent an intact copy of ${id}`, { remedy: "run the same command again" });
+  }
+
+  /**
+   * The copies that equal most of the complete ones. Root on one machine can store anything under a backup's name.
+   *
+   * @throws {ExternalError} if there is no majority
+   */
+  private async trustedCopies(id: string, hosts: readonly Host[]): Promise<Copy[]> {
+    const ask = (host: Host, name: string): Promise<Facts> =>
+      host.run([[name, `${this.folder}/${id}`]]).catch((error: unknown) => {
+        if (!(error instanceof ExternalError)) throw error;
+        return {};
+      });
+    const all = await Promise.all(
+      hosts.map(async (host) => ({ host, sha256: (await ask(host, "hash_backup"))["sha256"]?.slice(0, 64) })),
     );
-    if (found === undefined) throw new ExternalError(`${id} not found in ${this.location}`);
-    await found.host.download(`${this.folder}/${id}`, file, offsetBytes);
+    if (all.every(({ sha256 }) => sha256 === all[0]!.sha256)) return all;
+    const tests = await Promise.all(hosts.map((host) => ask(host, "test_backup")));
+    const complete = all.filter((_, index) => tests[index]!["complete"] !== undefined);
+    // The caller reports the damage.
+    if (complete.length === 0) return all;
+    const majority = largestGroup(complete, ({ sha256 }) => sha256);
+    const names = (copies: readonly Copy[]): string => joinAnd(copies.map(({ host }) => host.label));
+    if (majority.length < quorum(complete.length)) {
+      const options = complete.map(({ host }) => `--machine ${this.fleet.wanted.includes(host) ? host.label : host.machine.address}`);
+      throw new ExternalError(`the copies of ${id} on ${names(complete)} differ, and none has a majority`, {
+        remedy: `one may be forged; to choose the machine that you trust, run \`cdktf-etcd restore\`, \`backup get\` or \`backup drill\` with ${joinOr(options)}`,
+      });
+    }
+    for (const copy of all.filter((one) => !majority.includes(one))) {
+      const state = complete.includes(copy) ? "differs, and may be forged" : "is damaged or incomplete";
+      printNotice(`warning: the copy of ${id} on ${copy.host.label} ${state}; using that of ${names(majority)}`);
+    }
+    return majority;
   }
 
   /** Each machine with a folder of its own gets a copy. */
