@@ -138,12 +138,15 @@ function refuseUnconfirmedMembers({ unconfirmed }: Fleet, { listed }: Situation)
     .filter(({ address }) => listed.some(({ peerUrls }) => peerUrls[0]?.includes(`//${address}:`)))
     .map(({ name, address }) => `${name} (${address})`);
   if (names.length > 0)
-    throw new ExternalError(`cannot remove ${joinAnd(names)}, which only one machine names; nothing was changed`, {
-      remedy: [
-        "if you know these machines, put them back in the definition and run `cdktf-etcd up`; then remove them",
-        "if they are lost, run this on the computer that last ran `cdktf-etcd up`, or run `cdktf-etcd restore`",
-      ].join("\n"),
-    });
+    throw new ExternalError(
+      `cannot remove ${joinAnd(names)}, which only one machine names; nothing was changed`,
+      {
+        remedy: [
+          "if you know these machines, put them back in the definition and run `cdktf-etcd up`; then remove them",
+          "if they are lost, run this on the computer that last ran `cdktf-etcd up`, or run `cdktf-etcd restore`",
+        ].join("\n"),
+      },
+    );
 }
 
 function refuseDataLoss(fleet: Fleet, situation: Situation, dataRelease: string | undefined): void {

@@ -131,7 +131,9 @@ describe("machines that missed a restore", OPTIONS, () => {
     await lab.define({ members: THREE });
     expect(await refuses(lab, UP)).toMatch(problemRow("etcd01", "before the last restore"));
     await lab.shell("mv .cdktf-etcd elsewhere");
-    expect(await refuses(lab, UP)).toMatch(problemRow("etcd03", "restore that the other machines do not know"));
+    expect(await refuses(lab, UP)).toMatch(
+      problemRow("etcd03", "restore that the other machines do not know"),
+    );
     await lab.define({ members: ["etcd03"] });
     await up(lab);
     await lab.define({ members: THREE });

@@ -3,13 +3,29 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { MACHINE } from "../../lib/rendering/machine-layout";
-import { distributionCodename, readAptSources, sourceForSuite } from "../../lib/targets/local/binary/debian/apt-sources";
+import {
+  distributionCodename,
+  readAptSources,
+  sourceForSuite,
+} from "../../lib/targets/local/binary/debian/apt-sources";
 import { PrivateApt } from "../../lib/targets/local/binary/debian/private-apt";
 import type { ClusterRecord } from "../../lib/targets/ssh/record";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { SUITE } from "./image/recipe";
 import { labProblem } from "./image/requirements";
-import { etcdctl, expectVoters, problemRow, refuses, RESTORE, STEP_MS, succeeds, TIMEOUT, unitProperty, up, UP } from "./ssh/expectations";
+import {
+  etcdctl,
+  expectVoters,
+  problemRow,
+  refuses,
+  RESTORE,
+  STEP_MS,
+  succeeds,
+  TIMEOUT,
+  unitProperty,
+  up,
+  UP,
+} from "./ssh/expectations";
 import { SshLab, THREE } from "./ssh/ssh-lab";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
@@ -28,7 +44,8 @@ function useMachines(isDeployed: boolean): void {
   afterAll(() => lab?.dispose(), STEP_MS);
 }
 
-const colour = async (): Promise<string> => (await etcdctl(lab, "get", "colour", "--print-value-only")).trim();
+const colour = async (): Promise<string> =>
+  (await etcdctl(lab, "get", "colour", "--print-value-only")).trim();
 const login = (name: string): string => `admin@${lab.address(name)}`;
 
 describe("the package etcd-server", OPTIONS, () => {

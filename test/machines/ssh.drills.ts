@@ -116,7 +116,8 @@ describe("replaced machines", OPTIONS, () => {
     expect(await etcdctl(lab, "member", "list")).not.toContain(lab.address("etcd03"));
 
     expect(output).toMatch(/old machine of etcd03 .* role root/);
-    const steal = 'etcdctl --cacert "$1" --cert stolen.crt --key stolen.key --endpoints "$2" --dial-timeout 20s --command-timeout 20s get x';
+    const steal =
+      'etcdctl --cacert "$1" --cert stolen.crt --key stolen.key --endpoints "$2" --dial-timeout 20s --command-timeout 20s get x';
     const read = () => lab.shell(steal, lab.tls.caFile, lab.endpoint("etcd01"));
     expect((await read()).code).toBe(0);
     const advice = /wrong hands, run `cdktf-etcd (.*)` three times/.exec(output)![1]!.split(" ");

@@ -6,7 +6,14 @@ import type { BackupOptions } from "../../operations/backups";
 import { oneOf } from "../../operations/options";
 import { printLine, printNotice } from "../../print";
 import { humanizeBytes } from "../../verification/printers/text";
-import { addExamples, addRootOptions, AT_OPTION, CLUSTER_OPTION, MACHINE_OPTION, TARGET_OPTION } from "../common-options";
+import {
+  addExamples,
+  addRootOptions,
+  AT_OPTION,
+  CLUSTER_OPTION,
+  MACHINE_OPTION,
+  TARGET_OPTION,
+} from "../common-options";
 import { EXIT } from "../exit-codes";
 import type { Run } from "../program";
 

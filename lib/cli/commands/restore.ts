@@ -1,7 +1,14 @@
 import { Option, type Command } from "commander";
 import type { RestoreOptions } from "../../operations/backups";
 import { printLine } from "../../print";
-import { addExamples, addRootOptions, AT_OPTION, CLUSTER_OPTION, MACHINE_OPTION, TARGET_OPTION } from "../common-options";
+import {
+  addExamples,
+  addRootOptions,
+  AT_OPTION,
+  CLUSTER_OPTION,
+  MACHINE_OPTION,
+  TARGET_OPTION,
+} from "../common-options";
 import { EXIT } from "../exit-codes";
 import { ask, confirmPlan, type ConfirmOptions } from "../output/confirm-plan";
 import type { Run } from "../program";

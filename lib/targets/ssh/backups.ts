@@ -27,13 +27,15 @@ interface Listing {
 
 interface Copy {
   readonly host: Host;
-  /** As the machine reports it. */
+  /** The checksum that the machine reports. */
   readonly sha256: string | undefined;
 }
 
 /** The most items that have the same key. Of several such groups, it returns the first. */
 function largestGroup<T>(items: readonly T[], key: (item: T) => unknown): T[] {
-  return items.map((item) => items.filter((one) => key(one) === key(item))).sort((a, b) => b.length - a.length)[0]!;
+  return items
+    .map((item) => items.filter((one) => key(one) === key(item)))
+    .sort((a, b) => b.length - a.length)[0]!;
 }
 
 /** The backup folders of all machines. They may be one network share, or each machine's own. */
@@ -77,19 +79,35 @@ export class SshBackupStore implements BackupStore {
     const { machine } = this;
     const copies = (await this.read())
       .filter(({ host }) => machine === undefined || [host.label, host.machine.address].includes(machine))
-      .flatMap(({ host, backups }) => backups.filter((one) => one.id === id).map((one) => ({ ...one, host })));
+      .flatMap(({ host, backups }) =>
+        backups.filter((one) => one.id === id).map((one) => ({ ...one, host })),
+      );
     if (copies.length === 0)
-      throw new ExternalError(`${id} not found in ${machine === undefined ? this.location : `${this.folder} on ${machine}`}`);
+      throw new ExternalError(
+        `${id} not found in ${machine === undefined ? this.location : `${this.folder} on ${machine}`}`,
+      );
     const path = `${this.folder}/${id}`;
     // `verify` reads only the end of a large backup, and must not make the machines read all of it.
     if (copies.length > 1 && offsetBytes === 0)
-      for (const { host, sha256 } of await this.trustedCopies(id, copies.map(({ host }) => host))) {
+      for (const { host, sha256 } of await this.trustedCopies(
+        id,
+        copies.map(({ host }) => host),
+      )) {
         await host.download(path, file);
         if ((await sha256OfFile(file)) === sha256) return;
-        printNotice(`warning: ${host.label} sent a copy of ${id} that does not have the checksum it reported`);
+        printNotice(
+          `warning: ${host.label} sent a copy of ${id} that does not have the checksum it reported`,
+        );
       }
-    else return (copies.find((one) => one.sizeBytes === sizeBytes) ?? copies[0]!).host.download(path, file, offsetBytes);
-    throw new ExternalError(`no machine has sent an intact copy of ${id}`, { remedy: "run the same command again" });
+    else
+      return (copies.find((one) => one.sizeBytes === sizeBytes) ?? copies[0]!).host.download(
+        path,
+        file,
+        offsetBytes,
+      );
+    throw new ExternalError(`no machine has sent an intact copy of ${id}`, {
+      remedy: "run the same command again",
+    });
   }
 
   /**
@@ -114,14 +132,18 @@ export class SshBackupStore implements BackupStore {
     const majority = largestGroup(complete, ({ sha256 }) => sha256);
     const names = (copies: readonly Copy[]): string => joinAnd(copies.map(({ host }) => host.label));
     if (majority.length < quorum(complete.length)) {
-      const options = complete.map(({ host }) => `--machine ${this.fleet.wanted.includes(host) ? host.label : host.machine.address}`);
+      const options = complete.map(
+        ({ host }) => `--machine ${this.fleet.wanted.includes(host) ? host.label : host.machine.address}`,
+      );
       throw new ExternalError(`the copies of ${id} on ${names(complete)} differ, and none has a majority`, {
         remedy: `one may be forged; to choose the machine that you trust, run \`cdktf-etcd restore\`, \`backup get\` or \`backup drill\` with ${joinOr(options)}`,
       });
     }
     for (const copy of all.filter((one) => !majority.includes(one))) {
       const state = complete.includes(copy) ? "differs, and may be forged" : "is damaged or incomplete";
-      printNotice(`warning: the copy of ${id} on ${copy.host.label} ${state}; using that of ${names(majority)}`);
+      printNotice(
+        `warning: the copy of ${id} on ${copy.host.label} ${state}; using that of ${names(majority)}`,
+      );
     }
     return majority;
   }

@@ -93,7 +93,10 @@ export class Fleet {
       const own = this.recordOn(host)!;
       const start = `warning: ${host.label}: ignoring ${MACHINE.recordFile}`;
       if (own.serial === 0) return `${start}, which is invalid`;
-      const isSame = isDeepStrictEqual(own, this.unconfirmed.length > 0 ? { ...record, machines: own.machines } : record);
+      const isSame = isDeepStrictEqual(
+        own,
+        this.unconfirmed.length > 0 ? { ...record, machines: own.machines } : record,
+      );
       return isSame || own.serial < record.serial
         ? []
         : `${start}, which the other machines do not confirm; unless a run was interrupted, check who changed it`;

@@ -289,7 +289,10 @@ export class SshMachines implements Machines {
       } else if (host.failure !== undefined)
         onLine(`warning: ${host.label} keeps its data and private keys: ${host.failure.message}`);
     }
-    this.warnAboutKeys([...this.emptied, ...gone.filter((host) => fleet.isOwn(host) || !reachable.includes(host))]);
+    this.warnAboutKeys([
+      ...this.emptied,
+      ...gone.filter((host) => fleet.isOwn(host) || !reachable.includes(host)),
+    ]);
     fleet.former = fleet.former.filter((host) => !gone.includes(host));
     await fleet.save();
   }
@@ -303,9 +306,15 @@ export class SshMachines implements Machines {
     const { tls, members } = this.fleet.cluster;
     if (tls === undefined || lost.length === 0) return;
     const { onLine } = this.options;
-    for (const { machine: { name, address } } of lost) {
-      const role = members.some((member) => member.name === name) ? " (with authentication, the role root)" : "";
-      onLine(`warning: the key of the old machine of ${name} (${address}) keeps its access${role} until its certificate expires`);
+    for (const {
+      machine: { name, address },
+    } of lost) {
+      const role = members.some((member) => member.name === name)
+        ? " (with authentication, the role root)"
+        : "";
+      onLine(
+        `warning: the key of the old machine of ${name} (${address}) keeps its access${role} until its certificate expires`,
+      );
     }
     const remedy =
       tls.pkiFolder === undefined

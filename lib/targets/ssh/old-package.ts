@@ -14,22 +14,33 @@ export function oldPackageProblems(
 ): Problem[] {
   const { mountPoint, dataDir, oldDataPrefix } = MACHINE;
   const paths = existing.split("\n");
-  const hasOurData = isInstalled || paths.some((path) => path === `${dataDir}/member` || path.startsWith(oldDataPrefix));
-  return [...purgeScripts.matchAll(/^\/var\/lib\/dpkg\/info\/(\w[\w.+:-]*)\.postrm$/gm)].map(([script, name]) => {
-    const message = `the package ${name} has a script that deletes ${mountPoint} when it is purged`;
-    if (hasOurData)
-      return { message, remedy: `to keep the data, disable that script: \`sudo mv ${script} /root/\``, isWarning: isInstalled };
-    const aside = `${mountPoint}-old-${new Date().toISOString().replace(/\D/g, "").slice(0, 14)}`;
-    const commands = [
-      ...(paths.includes("/usr/bin/etcd") ? ["systemctl stop etcd"] : []),
-      ...(dataFolder === "folder" ? [`mv -T ${mountPoint} ${aside}`] : []),
-      // A mount point cannot be renamed, and the script would empty it.
-      ...(dataFolder === "mount"
-        ? [`mkdir -m 700 ${aside}`, `find ${mountPoint} -mindepth 1 -maxdepth 1 -exec mv -t ${aside} {} +`, `chmod 755 ${mountPoint}`]
-        : []),
-      `apt purge ${name}`,
-    ];
-    const line = commands.map((command) => `sudo ${command}`).join(" && ");
-    return { message, remedy: `if that etcd is unused, move its data away, then purge it: \`${line}\`` };
-  });
+  const hasOurData =
+    isInstalled || paths.some((path) => path === `${dataDir}/member` || path.startsWith(oldDataPrefix));
+  return [...purgeScripts.matchAll(/^\/var\/lib\/dpkg\/info\/(\w[\w.+:-]*)\.postrm$/gm)].map(
+    ([script, name]) => {
+      const message = `the package ${name} has a script that deletes ${mountPoint} when it is purged`;
+      if (hasOurData)
+        return {
+          message,
+          remedy: `to keep the data, disable that script: \`sudo mv ${script} /root/\``,
+          isWarning: isInstalled,
+        };
+      const aside = `${mountPoint}-old-${new Date().toISOString().replace(/\D/g, "").slice(0, 14)}`;
+      const commands = [
+        ...(paths.includes("/usr/bin/etcd") ? ["systemctl stop etcd"] : []),
+        ...(dataFolder === "folder" ? [`mv -T ${mountPoint} ${aside}`] : []),
+        // A mount point cannot be renamed, and the script would empty it.
+        ...(dataFolder === "mount"
+          ? [
+              `mkdir -m 700 ${aside}`,
+              `find ${mountPoint} -mindepth 1 -maxdepth 1 -exec mv -t ${aside} {} +`,
+              `chmod 755 ${mountPoint}`,
+            ]
+          : []),
+        `apt purge ${name}`,
+      ];
+      const line = commands.map((command) => `sudo ${command}`).join(" && ");
+      return { message, remedy: `if that etcd is unused, move its data away, then purge it: \`${line}\`` };
+    },
+  );
 }

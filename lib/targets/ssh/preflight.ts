@@ -217,10 +217,16 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
       remedy: `run \`${host.connection.command} sudo systemctl disable --now etcd\``,
     };
   // Its record was outvoted, but the majority may be the machines that missed the restore.
-  if (restoreToken !== undefined && restoreToken !== restore?.token && restoreToken === record?.restore?.token && record.serial > serial)
+  if (
+    restoreToken !== undefined &&
+    restoreToken !== restore?.token &&
+    restoreToken === record?.restore?.token &&
+    record.serial > serial
+  )
     yield {
       message: "has the data of a restore that the other machines do not know",
-      remedy: "if they missed it, run `cdktf-etcd up` without them in the definition, then add them again; otherwise, replace this machine",
+      remedy:
+        "if they missed it, run `cdktf-etcd up` without them in the definition, then add them again; otherwise, replace this machine",
     };
   const urls = [...variables].flatMap(([name, value]) => (name.startsWith("ETCD_LISTEN") ? [value] : []));
   for (const port of portsOf(cluster)) {

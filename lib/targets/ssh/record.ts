@@ -85,7 +85,7 @@ export function parseRecord(text = ""): ClusterRecord | undefined {
 }
 
 export interface ChosenRecord {
-  /** Of the machines outside the definition, it has only the confirmed ones. */
+  /** The record without the unconfirmed machines. */
   readonly record: ClusterRecord;
   readonly unconfirmed: ClusterRecord["machines"];
 }

@@ -32,7 +32,13 @@ describe("record", () => {
     ["uses the older one of two", [FORGED, TWO], undefined, [1, 2], TWO],
     ["lets the local copy decide between two", [record(1, [9]), TWO], TWO, [1, 2], TWO],
     ["does not let a single member add a machine", [record(5, [1, 9])], ONE, [1], ONE],
-    ["does not let a single member add a machine in a new checkout", [record(5, [1, 9])], undefined, [1], ONE],
+    [
+      "does not let a single member add a machine in a new checkout",
+      [record(5, [1, 9])],
+      undefined,
+      [1],
+      ONE,
+    ],
     ["keeps a machine that two members name", [THREE, THREE], undefined, [1, 2], THREE],
     ["keeps machines that the local copy names", [THREE], record(4, [1, 2, 3]), [1], THREE],
     ["continues a change that only the local copy confirms", [GROWN, THREE, THREE], GROWN, [1], GROWN],
@@ -71,7 +77,9 @@ describe("record", () => {
   });
 
   test("parseRecord: replaces shell text in the member list", () => {
-    const members = [{ id: "`id`", name: "$(id)", peerUrls: ["http://a/$(id)"], clientUrls: [], isLearner: false }];
+    const members = [
+      { id: "`id`", name: "$(id)", peerUrls: ["http://a/$(id)"], clientUrls: [], isLearner: false },
+    ];
     expect(JSON.stringify(record(5, [1], { members }).members)).not.toMatch(/[`$]/);
   });
 });
