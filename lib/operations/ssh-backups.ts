@@ -61,9 +61,10 @@ class SshRestore implements RestoreMachines {
       const architectures = await preflight(fleet, options.onLine);
       checkCas(fleet, true, options.onLine);
       await ensureCertificates(cluster, options, options);
-      for (const { host } of unusable(fleet.former))
+      const outside = fleet.unconfirmed.map(({ name }) => name);
+      for (const label of [...unusable(fleet.former).map(({ host }) => host.label), ...outside])
         options.onLine(
-          `warning: cannot stop ${host.label}; make sure that it stays off, or clients may use its old data`,
+          `warning: cannot stop ${label}; make sure that it stays off, or clients may use its old data`,
         );
       const user = userOption(options.user);
       this.machines = new SshMachines(fleet, {

@@ -18,6 +18,7 @@ const restoreSchema = z.object({
   phase: z.enum(["stopping", "switching", "done"]),
   replacesUnfinished: z.boolean().optional(),
   undo: backupFile.optional(),
+  undoMayLackWrites: z.boolean().optional(),
   firstUndo: backupFile.optional(),
 } satisfies Record<keyof Restore, z.ZodType>);
 
