@@ -23,7 +23,6 @@ const ANY_ADDRESS = /^(0\.0\.0\.0|::)\/0$/;
 
 /** Policy statements that can contain `*`, with the reason. */
 const WILDCARDS: Readonly<Record<string, string>> = {
-  IamPoliciesOfThisAccountDecide: "AWS's default policy for keys, in which `*` is the key itself",
   NothingWithoutTls: "a Deny statement",
   BucketOnlyFromVpc: "a Deny statement",
   UpdatesOfAmazonLinux: "AWS's public repositories, which are read without credentials",

@@ -5,8 +5,6 @@ import { Construct } from "constructs";
 /** The AWS account that the cluster is deployed to. */
 export class Account extends Construct {
   readonly id: string;
-  /** The principal for the whole account. Its IAM policies then decide who has access. */
-  readonly rootArn: string;
   /** First part of ARNs: `aws` in most regions. */
   readonly partition: string;
   /** Domain of AWS endpoints: `amazonaws.com` in most regions. */
@@ -22,6 +20,5 @@ export class Account extends Construct {
     this.dnsSuffix = dnsSuffix;
     // IAM rejects ec2.amazonaws.eu. https://github.com/pulumi/pulumi-eks/issues/2341
     this.principalSuffix = region.startsWith("eusc-") ? "amazonaws.com" : dnsSuffix;
-    this.rootArn = `arn:${partition}:iam::${this.id}:root`;
   }
 }

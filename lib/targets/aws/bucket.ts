@@ -70,7 +70,7 @@ export class Storage extends Construct {
     // Policy documents use local values, because a plan shows them as unknown if a resource that they refer to changes,
     // even for a tag. https://developer.hashicorp.com/terraform/language/data-sources#dependencies
     this.bucketArn = new TerraformLocal(this, "bucket_arn", bucket.arn).asString;
-    this.kmsKeyArn = new TerraformLocal(this, "key_arn", bucketKeyArn(this, cluster, account)).asString;
+    this.kmsKeyArn = new TerraformLocal(this, "key_arn", bucketKeyArn(this, cluster)).asString;
 
     const of = { bucket: this.bucketName };
     const versioning = new S3BucketVersioningA(this, "versioning", {
@@ -138,30 +138,18 @@ export class Storage extends Construct {
 const DELETION_WINDOW_DAYS = 30;
 
 /** ARN of the key in the definition, or of a new key for this bucket. */
-function bucketKeyArn(scope: Construct, cluster: AwsCluster, account: Account): string {
+function bucketKeyArn(scope: Construct, cluster: AwsCluster): string {
   const { kmsKeyId } = cluster.aws.bucket;
   if (kmsKeyId !== undefined) return kmsKeyId;
   const name = `etcd-${cluster.name}`;
-  const policy = new DataAwsIamPolicyDocument(scope, "key_policy", {
-    statement: [
-      {
-        // AWS's default policy: IAM policies decide who can use the key. Without this statement, nobody may be able to
-        // manage the key. In a key policy, `*` is only this key.
-        // https://docs.aws.amazon.com/kms/latest/developerguide/key-policy-default.html
-        sid: "IamPoliciesOfThisAccountDecide",
-        principals: [{ type: "AWS", identifiers: [account.rootArn] }],
-        actions: ["kms:*"],
-        resources: ["*"],
-      },
-    ],
-  });
+  // The key gets AWS's default policy, with which IAM policies decide who can use it. To set a policy, the deploy would
+  // need kms:PutKeyPolicy. https://docs.aws.amazon.com/kms/latest/developerguide/key-policy-default.html
   const key = new KmsKey(scope, "key", {
     description: `bucket of the etcd cluster ${cluster.name}`,
     enableKeyRotation: true,
     deletionWindowInDays: DELETION_WINDOW_DAYS,
-    policy: policy.json,
     tags: tagsFor(cluster, `${cluster.name}-bucket`),
-    // Existing backups need this key, even if the definition has another one for new objects.
+    // This has no effect if the definition gets its own key, which removes this resource: see fixed-settings.ts.
     lifecycle: { preventDestroy: cluster.aws.preventDestroy },
   });
   new KmsAlias(scope, "key_alias", { name: `alias/${name}`, targetKeyId: key.keyId });

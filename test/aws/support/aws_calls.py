@@ -23,8 +23,8 @@ def answer_to(call: dict[str, Any]) -> dict[str, Any]:
     if call["operation"] == "read_back":
         return {"ok": True, "response": read_back(**call["parameters"])}
     if call["operation"] == "compare_policy":
-        policy = json.dumps(call["parameters"]["policy"]).encode()
-        with urlopen(f"{os.environ['AWS_ENDPOINT_URL']}/deploy-permissions", policy) as response:
+        body = json.dumps(call["parameters"]).encode()
+        with urlopen(f"{os.environ['AWS_ENDPOINT_URL']}/deploy-permissions", body) as response:
             return {"ok": True, "response": json.load(response)}
     client = client_of(call["service"], *credentials_of(call), call.get("fromVpc", False))
     try:

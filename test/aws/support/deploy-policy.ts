@@ -18,15 +18,13 @@ export const UNTESTED_STATEMENTS: readonly string[] = [
   // The AWS CLI starts sessions, not Terraform.
   "StartSessions",
   "ForwardPorts",
+  "EndSessions",
   // https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html#ebs-encryption-permissions
   "EncryptVolumes",
 ];
 
 /** Other actions that the tests do not need, but deploys can. */
 export const UNTESTED_ACTIONS: readonly string[] = [
-  // AWS only creates a key if its creator can change the key's policy later.
-  // https://docs.aws.amazon.com/kms/latest/APIReference/API_CreateKey.html
-  "kms:PutKeyPolicy",
   // AWS needs it for private DNS names of interface endpoints.
   // https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazonec2.html
   "route53:AssociateVPCWithHostedZone",
@@ -37,10 +35,10 @@ export const UNTESTED_ACTIONS: readonly string[] = [
   "iam:AttachRolePolicy",
   "iam:DetachRolePolicy",
   // After tags were removed from the definition.
-  "ec2:DeleteTags",
-  "iam:UntagInstanceProfile",
   "iam:UntagRole",
   "kms:UntagResource",
   // After subnets or route tables were added to the definition.
   "ec2:ModifyVpcEndpoint",
+  // After the port or the description of a rule has changed.
+  "ec2:ModifySecurityGroupRules",
 ];

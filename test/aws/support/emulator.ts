@@ -97,10 +97,14 @@ export class Emulator {
   /**
    * Compares an IAM policy with the permissions that AWS would have checked for all requests of Terraform.
    *
+   * @param requests other requests to compare it with. Their condition keys are in lower case.
    * @returns the permissions that the policy lacks, and its actions that no request needed
    */
-  async comparePolicy(policy: object): Promise<{ missing: string[]; unused: string[] }> {
-    return (await this.response("emulator", "compare_policy", { policy })) as never;
+  async comparePolicy(
+    policy: object,
+    requests?: readonly (readonly [action: string, resource: string, context: object])[],
+  ): Promise<{ missing: string[]; unused: string[] }> {
+    return (await this.response("emulator", "compare_policy", { policy, requests })) as never;
   }
 
   /**

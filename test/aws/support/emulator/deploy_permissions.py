@@ -3,7 +3,7 @@
 AWS: checks the policies of whoever deploys. moto: lets administrators do everything.
 
 The emulator records which permissions AWS would check for the requests of Terraform. A POST request to /deploy-permissions compares the policy
-in its body with them.
+in its body with them, or with the requests in its body.
 """
 
 import json
@@ -15,9 +15,13 @@ import flask
 from moto.core.authorization import ActionAuthenticatorMixin
 from moto.core.models import DEFAULT_ACCOUNT_ID
 from moto.core.responses import BaseResponse
+from moto.core.utils import camelcase_to_underscores
 from moto.ec2.models import ec2_backends
+from moto.iam.models import iam_backends
 from moto.kms.models import kms_backends
+from placement_groups import GROUPS
 from policies import Decision, as_list, evaluate, matches
+from required_tags import EC2_RESOURCES
 from werkzeug import Request, Response
 
 
@@ -51,8 +55,26 @@ S3_SETTINGS = {
 https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html
 """
 
-EC2_ID = re.compile(r"(?:i|vol|eni)-[0-9a-f]+")
-"""IDs of the resources that a policy should protect: instances, volumes and network interfaces."""
+EC2_TYPES = {
+    "ami": "image",
+    "eipalloc": "elastic-ip",
+    "eni": "network-interface",
+    "i": "instance",
+    "igw": "internet-gateway",
+    "nat": "natgateway",
+    "pg": "placement-group",
+    "rtb": "route-table",
+    "sg": "security-group",
+    "sgr": "security-group-rule",
+    "snap": "snapshot",
+    "subnet": "subnet",
+    "vol": "volume",
+    "vpc": "vpc",
+    "vpce": "vpc-endpoint",
+}
+"""Types of resources, by the prefix of their IDs.
+https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazonec2.html
+"""
 
 
 def install() -> None:
@@ -68,13 +90,15 @@ def install() -> None:
 
 @Request.application
 def compare(request: Request) -> Response:
-    policy = request.get_data(as_text=True)
-    needed = list(recorded)
+    body = json.loads(request.get_data(as_text=True))
+    policy = json.dumps(body["policy"])
+    needed = [Permission(*each) for each in body.get("requests", recorded)]
     granted = [action for each in json.loads(policy)["Statement"] for action in as_list(each["Action"])]
     missing = [
         f"{action} {resource}"
         for action, resource, context in needed
-        if evaluate([policy], action, resource, dict(context)) is not Decision.ALLOWED
+        if evaluate([policy], action, resource, {"aws:principalaccount": DEFAULT_ACCOUNT_ID, **dict(context)})
+        is not Decision.ALLOWED
     ]
     unused = [pattern for pattern in granted if not any(matches(pattern, each.action) for each in needed)]
     return Response(json.dumps({"missing": missing, "unused": unused}))
@@ -125,30 +149,55 @@ def s3_permissions(method: str, path: str, parameters: Any) -> Iterator[Permissi
 
 
 def ec2_permissions(action: str, response: BaseResponse) -> Iterator[Permission]:
+    """AWS checks each resource that a request creates or names."""
+    if action.startswith(("ec2:Describe", "ec2:Get")) or action == "ec2:DeleteSubnetCidrReservation":
+        yield Permission(action)
+        return
     parameters = {name: str(values[0]) for name, values in response.querystring.items()}
-    if any(name.startswith("TagSpecification") for name in parameters):
-        yield Permission("ec2:CreateTags")
+    name = action.removeprefix("ec2:")
+    arn = f"arn:aws:ec2:{response.region}:{DEFAULT_ACCOUNT_ID}"
+    new_tags = response._parse_tag_specification()
+    for kind in EC2_RESOURCES.get(camelcase_to_underscores(name), []):
+        context = tag_context(new_tags.get(kind, {}).items(), "request")
+        yield Permission(action, f"{arn}:{kind}/*", context)
+        if context:
+            yield Permission("ec2:CreateTags", f"{arn}:{kind}/*", (*context, ("ec2:createaction", name)))
     if "IamInstanceProfile.Name" in parameters:
         # The members' profiles have the names of their roles.
         yield pass_role(parameters["IamInstanceProfile.Name"])
-    ids = [value for value in parameters.values() if EC2_ID.fullmatch(value)]
-    if not ids or action.startswith("ec2:Describe"):
-        yield Permission(action)
-        return
-    backend = ec2_backends[DEFAULT_ACCOUNT_ID][response.region]
-    for each in ids:
-        tags = backend.describe_tags(filters={"resource-id": [each]})
-        yield Permission(action, each, tag_context((tag["key"], tag["value"]) for tag in tags))
+    added = [(tag["Key"], tag.get("Value", "")) for tag in response._get_param("Tags") or []]
+    for each, tags in named_resources(parameters, response.region):
+        context = tag_context(tags.items()) + tag_context(added, "request")
+        yield Permission(action, f"{arn}:{EC2_TYPES[each.partition('-')[0]]}/{each}", context)
+
+
+def named_resources(parameters: dict[str, str], region: str) -> Iterator[tuple[str, dict[str, str]]]:
+    """The IDs in a request to EC2, with the tags of these resources."""
+    backend = ec2_backends[DEFAULT_ACCOUNT_ID][region]
+    for name, value in parameters.items():
+        # AWS does not check the group that a rule refers to.
+        if name.startswith(("IpPermissions", "Tag")) or "ReferencedGroupId" in name:
+            continue
+        groups = [each for each in GROUPS[region].values() if value in (each["GroupId"], each["GroupName"])]
+        if groups and "SecurityGroup" not in parameters["Action"]:
+            yield groups[0]["GroupId"], {tag["Key"]: tag["Value"] for tag in groups[0]["Tags"]}
+        elif re.fullmatch(f"({'|'.join(EC2_TYPES)})-[0-9a-f]+", value):
+            yield value, dict(backend.tags.get(value, {}))
 
 
 def iam_permissions(action: str, response: BaseResponse) -> Iterator[Permission]:
     role, profile = (response._get_param(name) for name in ("RoleName", "InstanceProfileName"))
     arn = iam_arn("instance-profile", profile) if profile else iam_arn("role", role)
-    yield Permission(action, arn)
+    yield Permission(action, arn, () if profile else role_tags(role))
     if action.startswith("iam:Create"):
         yield Permission(action.replace("Create", "Tag"), arn)
     if action == "iam:AddRoleToInstanceProfile":
         yield pass_role(role)
+
+
+def role_tags(name: str) -> tuple[tuple[str, str], ...]:
+    roles = [role for role in iam_backends[DEFAULT_ACCOUNT_ID]["global"].roles.values() if role.name == name]
+    return tag_context((tag["Key"], tag["Value"]) for role in roles for tag in role.tags)
 
 
 def iam_arn(kind: str, name: str) -> str:
@@ -170,7 +219,8 @@ def kms_permissions(action: str, response: BaseResponse) -> Iterator[Permission]
     elif alias is None:
         yield Permission(action)
     if "Tags" in parameters and action == "kms:CreateKey":
-        yield Permission("kms:TagResource")
+        tags = ((tag["TagKey"], tag["TagValue"]) for tag in parameters["Tags"])
+        yield Permission("kms:TagResource", "*", tag_context(tags, "request"))
 
 
 def key_permission(action: str, region: str, key_id: str) -> Permission:
@@ -182,5 +232,5 @@ def key_permission(action: str, region: str, key_id: str) -> Permission:
     return Permission(action, f"arn:aws:kms:{region}:{DEFAULT_ACCOUNT_ID}:key/{key}", context)
 
 
-def tag_context(tags: Iterable[tuple[str, str]]) -> tuple[tuple[str, str], ...]:
-    return tuple((f"aws:resourcetag/{name}".lower(), value) for name, value in tags)
+def tag_context(tags: Iterable[tuple[str, str]], of: str = "resource") -> tuple[tuple[str, str], ...]:
+    return tuple((f"aws:{of}tag/{name}".lower(), value) for name, value in tags)

@@ -22,13 +22,18 @@ class Decision(Enum):
 def evaluate(documents: Iterable[str], action: str, resource: str, context: Context) -> Decision:
     decision = Decision.NEITHER
     for document in documents:
-        for statement in as_list(json.loads(document)["Statement"]):
+        for statement in as_list(json.loads(with_variables(document, context))["Statement"]):
             if not applies(statement, action, resource, context):
                 continue
             if statement["Effect"] == "Deny":
                 return Decision.DENIED
             decision = Decision.ALLOWED
     return decision
+
+
+def with_variables(document: str, context: Context) -> str:
+    """https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_variables.html"""
+    return re.sub(r"\$\{([^}]+)\}", lambda found: context.get(found[1].lower(), found[0]), document)
 
 
 def applies(statement: Mapping[str, Any], action: str, resource: str, context: Context) -> bool:
