@@ -1,5 +1,5 @@
 import { readFile, stat, writeFile } from "node:fs/promises";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { renderBucketProgram } from "../../lib/rendering/programs";
 import { aws } from "../targets/definitions";
 import { Ec2Surroundings, STRANGERS_PROFILE } from "./support/ec2-surroundings";
@@ -56,6 +56,44 @@ describe.skipIf(!isRoot)("etcd-bucket", () => {
     }
     const { exitCode, stdout } = await run("list status/etcd-0/nothing");
     expect({ exitCode, stdout }).toEqual({ exitCode: 0, stdout: "" });
+  });
+
+  /** Adds statements to the member's role until the end of the test. */
+  async function addToRole(...Statement: readonly object[]): Promise<void> {
+    const policy = { RoleName: "etcd-etcd-0", PolicyName: "added" };
+    const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement });
+    await surroundings.emulator.response("iam", "put_role_policy", { ...policy, PolicyDocument });
+    onTestFinished(async () => {
+      await surroundings.emulator.response("iam", "delete_role_policy", policy);
+    });
+  }
+
+  test("names the bucket's present key, for policies that deny other uploads", async () => {
+    const { emulator, bucket } = surroundings;
+    const before = await emulator.response("s3", "get_bucket_encryption", { Bucket: bucket });
+    onTestFinished(async () => {
+      await surroundings.s3("put_bucket_encryption", before);
+    });
+    const { Arn } = (await emulator.response("kms", "create_key"))["KeyMetadata"] as { Arn: string };
+    const Rules = [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: "aws:kms", KMSMasterKeyID: Arn } }];
+    await surroundings.s3("put_bucket_encryption", { ServerSideEncryptionConfiguration: { Rules } });
+    const deny = (header: string, value: string) => ({
+      Effect: "Deny",
+      Action: "s3:PutObject",
+      Resource: "*",
+      Condition: { StringNotEquals: { [`s3:x-amz-server-side-encryption${header}`]: value } },
+    });
+    await addToRole(deny("", "aws:kms"), deny("-aws-kms-key-id", Arn), {
+      Effect: "Allow",
+      Action: "kms:GenerateDataKey",
+      Resource: Arn,
+    });
+    expect((await run("put /etc/hostname status/etcd-0/encrypted")).failure).toBeUndefined();
+  });
+
+  test("uploads without permission to read the bucket's encryption", async () => {
+    await addToRole({ Effect: "Deny", Action: "s3:GetEncryptionConfiguration", Resource: "*" });
+    expect((await run("put /etc/hostname status/etcd-0/default")).failure).toBeUndefined();
   });
 
   test.each([

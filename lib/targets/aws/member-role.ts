@@ -152,6 +152,8 @@ function bucketStatements(member: AwsMember, storage: Storage): DataAwsIamPolicy
   return [
     { sid: "ReadOwnFiles", actions: ["s3:GetObject"], resources: [own, ...shared, status] },
     { sid: "WriteOwnStatusAndBackups", actions: ["s3:PutObject"], resources: written },
+    // Uploads name the bucket's key.
+    { sid: "ReadKeyArn", actions: ["s3:GetEncryptionConfiguration"], resources: [bucketArn] },
     {
       // The names of the other members' records show a new member that the cluster already exists.
       sid: "ListStatus",

@@ -157,7 +157,9 @@ export function s3EndpointPolicy(
       {
         sid: isOwnBucket ? "OnlyTheBucketOfTheCluster" : "OnlyRolesOfThisAccount",
         principals: everyone,
-        actions: isOwnBucket ? ["s3:GetObject", "s3:PutObject", "s3:ListBucket"] : ["s3:*"],
+        actions: isOwnBucket
+          ? ["s3:GetObject", "s3:PutObject", "s3:ListBucket", "s3:GetEncryptionConfiguration"]
+          : ["s3:*"],
         resources: isOwnBucket ? [bucketArn, `${bucketArn}/*`] : ["*"],
         condition: [{ test: "StringEquals", variable: "aws:PrincipalAccount", values: [account.id] }],
       },

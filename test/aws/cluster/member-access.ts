@@ -26,6 +26,7 @@ export function testMemberAccess(life: () => ClusterLife): void {
       ["put_object", "restore/etcd-0/reply.json"],
       ["list_objects_v2", "status/etcd-0/"],
       ["list_objects_v2", "status/"],
+      ["get_bucket_encryption", ""],
     ];
     const refused: readonly Request[] = [
       ["get_object", "members/etcd-1/server.key"],
@@ -47,7 +48,7 @@ export function testMemberAccess(life: () => ClusterLife): void {
     const answers = async (requests: readonly Request[], fromVpc: boolean): Promise<string[]> => {
       const found: string[] = [];
       for (const [operation, name] of requests) {
-        const object = operation === "list_objects_v2" ? { Prefix: name } : { Key: name };
+        const object = name === "" ? {} : { [operation === "list_objects_v2" ? "Prefix" : "Key"]: name };
         const parameters = { Bucket: `etcd-demo-${ACCOUNT_ID}-${REGION}`, ...object };
         const answer = await emulator.call({ service: "s3", operation, parameters, credentials, fromVpc });
         found.push(`${operation} ${name}: ${answer.ok ? "allowed" : answer.code}`);

@@ -51,11 +51,10 @@ export class AwsProject {
     await project.write("cdktf.json", cdktfJson(project.folder));
     const namespace = await NetworkNamespace.create();
     try {
-      const emulator = await Emulator.start(
-        namespace,
-        region,
-        requiredTag === undefined ? [] : [`--require-tag=${requiredTag}`],
-      );
+      const emulator = await Emulator.start(namespace, region, [
+        "--require-encryption",
+        ...(requiredTag === undefined ? [] : [`--require-tag=${requiredTag}`]),
+      ]);
       const terraform = await Terraform.create({
         env: emulator.env(),
         command: (words, folder) => namespace.command(words, folder),

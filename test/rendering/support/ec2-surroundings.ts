@@ -44,7 +44,7 @@ export class Ec2Surroundings {
     private readonly router: NetworkNamespace,
     /** Network namespaces of the members' instances. */
     private readonly namespaces: readonly NetworkNamespace[],
-    private readonly emulator: Emulator,
+    readonly emulator: Emulator,
     /** The metadata service and S3. */
     readonly services: Ec2Services,
   ) {}
@@ -226,6 +226,7 @@ function memberStatements(cluster: AwsCluster, member: AwsMember, bucketArn: str
     { Effect: "Allow", Action: "s3:GetObject", Resource: read },
     { Effect: "Allow", Action: "s3:PutObject", Resource: written },
     { Effect: "Allow", Action: "s3:ListBucket", Resource: bucketArn, Condition: list },
+    { Effect: "Allow", Action: "s3:GetEncryptionConfiguration", Resource: bucketArn },
     { Effect: "Allow", Action: "kms:Decrypt", Resource: keyArn, Condition: onlyFor(read) },
     { Effect: "Allow", Action: "kms:GenerateDataKey", Resource: keyArn, Condition: onlyFor(written) },
   ];

@@ -96,7 +96,10 @@ export class BucketClient {
   ): Promise<boolean> {
     return this.attempt("write", key, async () => {
       const written = await this.s3
-        .putObject({ ...this.input({ key }), ...condition, Body: JSON.stringify(value) }, this.options)
+        .putObject(
+          { ...(await this.destination(key)), ...condition, Body: JSON.stringify(value) },
+          this.options,
+        )
         .catch(ignoring("PreconditionFailed", "ConditionalRequestConflict"));
       return written !== undefined;
     });
@@ -114,16 +117,19 @@ export class BucketClient {
 
   upload(file: string, key: string): Promise<ObjectVersion> {
     return this.attempt("upload", key, async () => {
+      const destination = await this.destination(key);
       const content = { ContentLength: statSync(file).size, Body: createReadStream(file) };
-      const { VersionId } = await this.s3.putObject({ ...this.input({ key }), ...content }, this.options);
+      const { VersionId } = await this.s3.putObject({ ...destination, ...content }, this.options);
       return { key, versionId: VersionId };
     });
   }
 
   async copy({ key, versionId }: ObjectVersion, to: string): Promise<void> {
     const version = versionId === undefined ? "" : `?versionId=${encodeURIComponent(versionId)}`;
-    const input = { ...this.input({ key: to }), CopySource: `${this.name}/${encodeURI(key)}${version}` };
-    await this.attempt("copy", key, () => this.s3.copyObject(input, this.options));
+    const CopySource = `${this.name}/${encodeURI(key)}${version}`;
+    await this.attempt("copy", key, async () =>
+      this.s3.copyObject({ ...(await this.destination(to)), CopySource }, this.options),
+    );
   }
 
   async delete(key: string): Promise<void> {
@@ -132,6 +138,23 @@ export class BucketClient {
 
   private input({ key, versionId }: ObjectVersion) {
     return { Bucket: this.name, Key: key, VersionId: versionId };
+  }
+
+  /**
+   * Policies can deny uploads that do not ask for encryption. Such a request must also name the bucket's key, or S3
+   * uses the key aws/s3. Without permission to read that setting, the request leaves both to the bucket.
+   * @see https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingKMSEncryption.html#require-sse-kms
+   */
+  private async destination(key: string) {
+    const found = await this.s3
+      .getBucketEncryption({ Bucket: this.name }, this.options)
+      .catch(ignoring("AccessDenied", "ServerSideEncryptionConfigurationNotFoundError"));
+    const rule = found?.ServerSideEncryptionConfiguration?.Rules?.[0]?.ApplyServerSideEncryptionByDefault;
+    return {
+      ...this.input({ key }),
+      ServerSideEncryption: rule?.SSEAlgorithm,
+      SSEKMSKeyId: rule?.KMSMasterKeyID,
+    };
   }
 
   private async attempt<T>(verb: string, key: string, request: () => Promise<T>): Promise<T> {

@@ -2,6 +2,7 @@
 
 Prints a line of JSON with its port. With --exit-with-stdin, it exits when its standard input is closed, so that it does not
 outlive the program that started it. With --require-tag=KEY, it refuses to create resources without this tag.
+With --require-encryption, it refuses uploads that do not ask for encryption.
 """
 
 import io
@@ -21,6 +22,7 @@ import lifecycle_rules
 import placement_groups
 import private_zones
 import refusals
+import required_encryption
 import required_tags
 import security_group_rules
 import volumes
@@ -85,6 +87,8 @@ def main() -> None:
     for option in sys.argv[1:]:
         if option.startswith("--require-tag="):
             required_tags.install(option.partition("=")[2])
+    if "--require-encryption" in sys.argv:
+        required_encryption.install()
     # Log only errors of the emulator.
     logging.getLogger("werkzeug").setLevel(logging.ERROR)
     moto = DomainDispatcherApplication(create_backend_app)

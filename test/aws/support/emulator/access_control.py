@@ -25,7 +25,7 @@ from moto.iam.models import Policy
 from moto.kms.models import kms_backends
 from moto.s3.exceptions import BucketAccessDeniedError, S3AccessDeniedError
 from moto.s3.models import FakeBucket
-from moto.s3.responses import S3Response
+from moto.s3.responses import ACTION_MAP, S3Response
 from policies import Context, Decision, evaluate
 
 KMS = "aws:kms"
@@ -41,6 +41,8 @@ def install() -> None:
     sign_what_was_sent()
     IAMRequestBase.check_action_permitted = check_action_permitted
     FakeBucket.get_permission = bucket_permission
+    # moto takes this request for ListBucket.
+    ACTION_MAP["BUCKET"]["GET"]["encryption"] = "GetEncryptionConfiguration"
     ask_for_kms_keys()
     hide_missing_objects()
 
