@@ -487,7 +487,7 @@ aws:
     # Default: `etcd-<name>-<account>-<region>`
     name: acme-etcd-full
 
-    # ARN of the KMS key that encrypts the bucket.
+    # ARN of the KMS key that encrypts the bucket. It cannot be set, changed or removed after the first deploy.
     # Default: a new key for this cluster
     kmsKeyId: arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab
 

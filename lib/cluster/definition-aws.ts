@@ -199,7 +199,10 @@ const awsKeys = keys({
   bucket: keys({
     /** Name of the bucket. @default - `etcd-<name>-<account>-<region>` */
     name: optional(newBucketName),
-    /** ARN of the KMS key that encrypts the bucket. @default - a new key for this cluster */
+    /**
+     * ARN of the KMS key that encrypts the bucket. It cannot be set, changed or removed after the first deploy.
+     * @default - a new key for this cluster
+     */
     kmsKeyId: optional(kmsKeyArn),
   }).optional(),
   /**

@@ -1,5 +1,5 @@
 /** A cluster in an existing VPC, with Terraform's state in S3. */
-import { mkdir, readFile } from "node:fs/promises";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { failureAdvice } from "../../lib/terraform/failure-advice";
@@ -20,11 +20,14 @@ const STEP_MS = 240_000;
 
 let project: AwsProject;
 let mirror: ReleaseMirror;
+let kmsKeyId: string;
 beforeAll(async () => {
   project = await AwsProject.create({ definition: "", region: REGION });
   mirror = await releaseMirror(project.namespace);
   const CreateBucketConfiguration = { LocationConstraint: REGION };
   await project.emulator.response("s3", "create_bucket", { Bucket: STATES, CreateBucketConfiguration });
+  const { KeyMetadata } = await project.emulator.response("kms", "create_key");
+  kmsKeyId = (KeyMetadata as { Arn: string }).Arn;
   await project.write("cluster.yaml", JSON.stringify(definition(await createNetwork())));
 }, STEP_MS);
 afterAll(async () => {
@@ -73,6 +76,7 @@ function definition({ vpcId, subnetId, routeTableId }: ExistingNetwork) {
         subnets: [{ id: subnetId, cidr: CIDR, availabilityZone: `${REGION}b` }],
         routeTableIds: [routeTableId],
       },
+      bucket: { kmsKeyId },
       state: { bucket: STATES },
     },
   };
@@ -133,6 +137,24 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
     expect(plan).toMatchObject({ isEmpty: true, warnings: [], errors: [] });
   });
 
+  test("plan: fails if the bucket gets a different key, and names the deployed one", async () => {
+    const before = await readFile(join(project.folder, "cluster.yaml"), "utf8");
+    for (const edit of [`"kmsKeyId":"${kmsKeyId.replace(/key\/.*/, "key/other")}"`, ""]) {
+      await project.write("cluster.yaml", before.replace(`"kmsKeyId":"${kmsKeyId}"`, edit));
+      const { errors } = await planOf(project.terraform, await project.synth(), ["-refresh=false"]);
+      expect(errors).toEqual([expect.stringContaining(`  set aws.bucket.kmsKeyId: ${kmsKeyId}\n`)]);
+    }
+    await project.write("cluster.yaml", before);
+  });
+
+  test("plan: fails if a member's resources get new addresses, as when the construct is renamed", async () => {
+    const folder = await project.synth();
+    const file = join(folder, "cdk.tf.json");
+    await writeFile(file, (await readFile(file, "utf8")).replaceAll("etcd-0_", "moved_etcd-0_"));
+    const { errors } = await planOf(project.terraform, folder, ["-refresh=false"]);
+    expect(errors.join()).toContain("Member etcd-0 already has an instance");
+  });
+
   test(
     "up: moves the role of an existing member only if the user replaces it, even if AWS has no capacity at first",
     { timeout: 2 * STEP_MS },
@@ -162,7 +184,7 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
 
   test("the policy in docs/ is sufficient without the statements for other features", async () => {
     const { Version, Statement } = await deployPolicy("team");
-    const others = ["NewVpc", "Dns", ...UNTESTED_STATEMENTS];
+    const others = ["NewVpc", "TagDefaultGroup", "CreateKey", "DeleteAlias", "Dns", ...UNTESTED_STATEMENTS];
     const docs = await readFile(join(__dirname, "../../docs/aws.md"), "utf8");
     const [, state = ""] = /```json\n(\{\s+"Sid": "State"[^`]*)```/.exec(docs) ?? [];
     const policy = {

@@ -254,6 +254,17 @@ export class DeployedMembers extends Construct {
     return `try([for instance in ${this.instances} : instance.id if instance.tags["${MEMBER_TAG}"] == "${name}"][0], "none")`;
   }
 
+  /**
+   * Fails a plan that creates a network interface for a member that has an instance. If the construct's path changes,
+   * all resources get new addresses, and Terraform deletes the old ones in spite of `prevent_destroy`.
+   */
+  keepsInterface({ name }: Member): Postcondition {
+    return {
+      condition: `\${!contains([for instance in ${this.instances} : instance.id], lookup(self.tags, "${REPLACES_TAG}", ""))}`,
+      errorMessage: `Member ${name} already has an instance, but this deploy would create the member again, and could delete its data. Undo the change of its network, or of the ID or scope of the EtcdCluster. If the cluster was deployed with a different Terraform state, use that state, or a different name.`,
+    };
+  }
+
   /** Fails a plan that stops several members at once, because of `-replace` or a change of their network or disks. */
   preventParallelReplacements(instances: readonly Instance[]): void {
     const ids = instances.map(

@@ -15,6 +15,7 @@ import { addCertificateCheck } from "./certificate-check";
 import { checkDefaultTags } from "./default-tags";
 import { DeployedMembers } from "./deployed-members";
 import { DnsRecords } from "./dns-records";
+import { fixedSettings } from "./fixed-settings";
 import { InterfaceEndpoints } from "./interface-endpoints";
 import { ExistingNetwork, type Network } from "./network";
 import { instancesOnly } from "./member-role";
@@ -125,6 +126,7 @@ export class EtcdCluster extends Construct {
 
     const endpoints = this.addEndpoints(network, securityGroup);
     const placement = placementGroup(this, cluster);
+    const programs = programObjects(this, storage);
     this.instances = this.addMembers({
       deployed,
       network,
@@ -135,7 +137,8 @@ export class EtcdCluster extends Construct {
       amiId: amiId(this, cluster),
       placementGroupName: cluster.aws.placement === "spread" ? placement.name : undefined,
       needed: [
-        ...programObjects(this, storage),
+        ...programs,
+        fixedSettings(this, cluster, programs),
         tarballObjects(this, cluster, { storage, deployed }),
         // Without them, the agent of Session Manager would wait longer after each attempt.
         ...endpoints,

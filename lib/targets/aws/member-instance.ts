@@ -70,16 +70,21 @@ export class MemberInstance extends Construct {
       ...(aws.dataVolume.kmsKeyId === undefined ? {} : { kmsKeyId: aws.dataVolume.kmsKeyId }),
     };
 
+    const replaces = { [REPLACES_TAG]: `\${${props.deployed.instanceIdOf(member)}}` };
     const checks = network.subnetChecks(member.subnet);
     const networkInterface = new NetworkInterface(this, "interface", {
       description: `etcd member ${member.name} of ${cluster.name}`,
       subnetId: network.subnetId(member.subnet),
       privateIps: [member.address],
       securityGroups: [props.securityGroup.id],
-      tags: named(),
+      tags: { ...named(), ...replaces },
       ...(checks.length === 0 ? {} : { dependsOn: checks }),
-      // The address is part of the member list.
-      lifecycle: { preventDestroy: aws.preventDestroy },
+      lifecycle: {
+        // The address is part of the member list.
+        preventDestroy: aws.preventDestroy,
+        ignoreChanges: [`tags["${REPLACES_TAG}"]`],
+        postcondition: [props.deployed.keepsInterface(member)],
+      },
     });
     const routes = [...network.routes(member.subnet), ...this.publicAddress(props, networkInterface)];
 
@@ -124,7 +129,7 @@ export class MemberInstance extends Construct {
       tags: {
         ...named(),
         [CAS_TAG]: `\${${casDigest(this, cluster)}}`,
-        [REPLACES_TAG]: `\${${props.deployed.instanceIdOf(member)}}`,
+        ...replaces,
       },
       dependsOn: [...routes, ...policies, ...objects, ...props.needed],
       lifecycle: {

@@ -103,6 +103,14 @@ export function testHarmfulChanges(life: () => ClusterLife, state: () => AwsStat
     for (const text of expected) expect(errors.join()).toContain(text);
   });
 
+  test("plan: fails if it would destroy the key of the backups, even if the definition names this key", async () => {
+    const bucket = { kmsKeyId: state().kmsKeys[0]?.arn };
+    const { errors } = await life().with({ aws: { bucket } }, () => life().synthAndPlan());
+    expect(errors.join()).toMatch(
+      /aws.bucket.kmsKeyId cannot be changed[^]*\n {2}remove aws.bucket.kmsKeyId\n/,
+    );
+  });
+
   test("plan: fails if it would replace an instance with termination protection", async () => {
     // From 6.8 on, the provider stops the instance before the replacement fails.
     const { errors } = await life().with({ aws: { terminationProtection: false } }, () =>

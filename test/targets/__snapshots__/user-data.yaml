@@ -312,7 +312,7 @@ write_files:
        return answer["AccessKeyId"], answer["SecretAccessKey"], answer["Token"]
 
 
-   def s3(method, key, query="", body=None):
+   def s3(method, key, query="", body=None, more=()):
        url = parse.urlsplit(bucket + parse.quote("/" + key, safe="/~"))._replace(query=query)
        time = datetime.datetime.now(datetime.timezone.utc).strftime("%Y%m%dT%H%M%SZ")
        payload = "UNSIGNED-PAYLOAD"
@@ -320,6 +320,7 @@ write_files:
        if body:
            headers["x-amz-meta-name"] = os.path.basename(body.name)
        headers["x-amz-security-token"] = session
+       headers.update(more)
        names = ";".join(headers)
        lines = [f"{name}:{value}" for name, value in headers.items()]
        canonical = "\n".join([method, url.path, query, *lines, "", names, payload])
@@ -346,9 +347,21 @@ write_files:
            os.replace(file + ".part", file)
 
 
+   def encryption():
+       try:
+           text = s3("GET", "", "encryption=").read().decode()
+       except error.HTTPError as problem:
+           if problem.code > 404:
+               raise
+           return
+       for tag, name in ("SSEAlgorithm", ""), ("KMSMasterKeyID", "-aws-kms-key-id"):
+           for value in re.findall(f"<{tag}>([^<]+)", text):
+               yield "x-amz-server-side-encryption" + name, value
+
+
    def put(file, key):
        with open(file, "rb") as body:
-           s3("PUT", key, body=body).close()
+           s3("PUT", key, "", body, encryption()).close()
 
 
    def show(prefix):
