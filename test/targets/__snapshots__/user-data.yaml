@@ -350,9 +350,7 @@ write_files:
    def encryption():
        try:
            text = s3("GET", "", "encryption=").read().decode()
-       except error.HTTPError as problem:
-           if problem.code > 404:
-               raise
+       except error.HTTPError:
            return
        for tag, name in ("SSEAlgorithm", ""), ("KMSMasterKeyID", "-aws-kms-key-id"):
            for value in re.findall(f"<{tag}>([^<]+)", text):
