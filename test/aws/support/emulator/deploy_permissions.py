@@ -175,8 +175,8 @@ def named_resources(parameters: dict[str, str], region: str) -> Iterator[tuple[s
     """The IDs in a request to EC2, with the tags of these resources."""
     backend = ec2_backends[DEFAULT_ACCOUNT_ID][region]
     for name, value in parameters.items():
-        # AWS does not check the group that a rule refers to.
-        if name.startswith(("IpPermissions", "Tag")) or "ReferencedGroupId" in name:
+        # AWS checks neither the group that a rule refers to, nor the rules that are revoked.
+        if name.startswith(("IpPermissions", "SecurityGroupRuleId", "Tag")) or "ReferencedGroupId" in name:
             continue
         groups = [each for each in GROUPS[region].values() if value in (each["GroupId"], each["GroupName"])]
         if groups and "SecurityGroup" not in parameters["Action"]:
