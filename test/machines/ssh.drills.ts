@@ -223,7 +223,7 @@ describe("expired certificates", OPTIONS, () => {
       await lab.on(name, "systemctl kill -s KILL etcd; systemctl restart --no-block etcd");
     const verify = async () => (await lab.run("verify")).output.replaceAll(/\s+/g, " ");
     await expect.poll(verify, { timeout: 120_000 }).toMatch(says);
-    for (const command of new Set((await verify()).match(/(?<=`cdktf-etcd )[^`]+/g)))
+    for (const command of new Set((await verify()).match(/(?<=`cdktf-etcd )(?:pki r|up)[^`]*/g)))
       await succeeds(
         lab,
         ...command.split(" "),

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { verify } from "../../lib/verification";
+import { status, verify } from "../../lib/verification";
 import { cli, inEmptyFolder } from "../cli/in-process";
 import { TestAuthority } from "../support/certificates";
 import { defaultEtcd } from "../support/etcd";
@@ -106,15 +106,14 @@ test("all commands: recognize a load balancer whose member is dead, with and wit
   }
 });
 
-test("verify: recognizes a load balancer that retries its dead member before it closes the connection", async () => {
+test("status: recognizes a load balancer that retries its dead member before it closes the connection", async () => {
   // Like HAProxy. The probe takes half of the call timeout, so it ends earlier.
   const idle = await listening(closingListener((socket) => setTimeout(() => socket.end(), 3200)));
-  const report = await verify({
+  const rows = await status({
     endpoints: [idle, overHttps(idle).replace("127.0.0.1", "localhost")],
     callTimeoutMs: 6000,
-    checks: [],
   });
-  expect(report.endpoints.map(({ problem }) => problem?.kind)).toEqual(["disconnected", "disconnected"]);
+  expect(rows.map(({ problem }) => problem?.kind)).toEqual(["disconnected", "disconnected"]);
 });
 
 test("defrag: names the members that the endpoints do not lead to, and fails through a load balancer", async () => {
