@@ -5,9 +5,10 @@ import type { Snapshot } from "./snapshot-file";
  * - `regular`: from a member that had a quorum. Only these are pruned, and only these count as the latest backup.
  * - `before-restore`: the state that a restore replaced.
  * - `no-quorum`: from a member that may have been out of date.
+ * - `suspect`: from a member whose data may be corrupt.
  * - `imported`: the file of `restore --from`.
  */
-export type BackupKind = "regular" | "before-restore" | "no-quorum" | "imported";
+export type BackupKind = "regular" | "before-restore" | "no-quorum" | "suspect" | "imported";
 
 export interface BackupFacts {
   readonly kind: BackupKind;
@@ -37,7 +38,7 @@ export function backupName({ kind, time, revision, keys, release, member }: Back
 
 /** Longer revisions are forged, and would leave no room for that of a restore. */
 const NAME =
-  /^(?:(before-restore|no-quorum|imported)_)?(\d{8}T\d{6}Z)_r(\d{1,15})_k(\d+)_v([\dA-Za-z.-]+)_([\w.-]+)\.db\.gz$/;
+  /^(?:(before-restore|no-quorum|suspect|imported)_)?(\d{8}T\d{6}Z)_r(\d{1,15})_k(\d+)_v([\dA-Za-z.-]+)_([\w.-]+)\.db\.gz$/;
 
 /** @returns undefined if it is not the name of a backup */
 export function parseBackupName(name: string): BackupFacts | undefined {
@@ -124,9 +125,13 @@ export interface RestoreMachines {
   /**
    * Copies `member/snap/db` of the stopped members into `folder`. The one with the highest revision is enough.
    *
+   * @param unwanted names of members whose databases will not be used
    * @returns nothing if the target cannot read the members' disks
    */
-  databases(folder: string): Promise<readonly { readonly member: string; readonly file: string }[]>;
+  databases(
+    folder: string,
+    unwanted: readonly string[],
+  ): Promise<readonly { readonly member: string; readonly file: string }[]>;
   /**
    * Moves the old data aside and the new data in, where this is not done yet, and starts all members without their
    * initial corruption check.

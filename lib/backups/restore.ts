@@ -12,7 +12,15 @@ import { backupName, parseBackupName, type BackupFacts, type Restore } from "./b
 import { review, type RestoreContext, type Source } from "./review";
 import { formatTime, selectBackup, type Selection } from "./select";
 import { DamagedSnapshotError, isNewerThanTools, readStatus, unpack } from "./snapshot-file";
-import { backupTime, fetchSnapshot, mostRecentMember, PROBE_KEY, storeSnapshot, takeBackup } from "./take";
+import {
+  backupTime,
+  fetchSnapshot,
+  mostRecentMember,
+  PROBE_KEY,
+  sourceMembers,
+  storeSnapshot,
+  takeBackup,
+} from "./take";
 
 export interface RestoreRequest extends Selection {
   /** A snapshot or a member's database on this machine. */
@@ -66,7 +74,7 @@ export async function restore(request: RestoreRequest, context: RestoreContext):
     }
     const { presentRevision, ...reviewed } = await review(source, last, context);
     await context.confirm();
-    const prepared = await withAdvice(
+    const { corrupt, ...prepared } = await withAdvice(
       "no member was stopped; to retry, run the same command again",
       context,
       () => prepare(reviewed, presentRevision, last, context),
@@ -75,7 +83,7 @@ export async function restore(request: RestoreRequest, context: RestoreContext):
     const stopped = await withAdvice(
       `members may be stopped; run the same command again to continue${cancel}`,
       context,
-      () => stop(prepared, context),
+      () => stop(prepared, corrupt, context),
     );
     return finish(stopped, context);
   });
@@ -113,7 +121,7 @@ async function prepare(
   presentRevision: number,
   last: Restore | undefined,
   context: RestoreContext,
-): Promise<Restore> {
+): Promise<Restore & SavedState> {
   const { cluster, store, machines } = context;
   const known = [...(await store.list()), snapshot].map(({ revision }) => revision);
   const revision = restoredRevision(Math.max(presentRevision, last?.revision ?? 0, ...known));
@@ -131,36 +139,44 @@ async function prepare(
   if (last?.phase === "switching")
     await machines.write({ ...last, phase: "stopping", replacesUnfinished: true });
   await machines.prepare(record, snapshot);
-  return { ...record, undo: presentRevision === 0 ? undefined : await saveRunningState(context) };
+  return { ...record, ...(presentRevision === 0 ? { corrupt: [] } : await saveRunningState(context)) };
 }
 
-function saveRunningState(context: RestoreContext): Promise<string | undefined> {
+interface SavedState extends Pick<Restore, "undo"> {
+  /** Names of the members whose data must not become the undo. */
+  readonly corrupt: readonly string[];
+}
+
+function saveRunningState(context: RestoreContext): Promise<SavedState> {
   return context.withClient(async (client) => {
-    const member = await mostRecentMember(client);
+    const [member, ...others] = await sourceMembers(client);
+    const corrupt = member.isSuspect ? [] : others.flatMap(({ name, isSuspect }) => (isSuspect ? name : []));
     try {
       const name = backupName(await takeBackup(member, "before-restore", context));
       context.onLine(`saved the present state as ${name}`);
-      return name;
+      return { undo: name, corrupt };
     } catch (error) {
       // Damage may be the reason for the restore, and a login with a password needs a quorum.
       const isExpected =
         error instanceof DamagedSnapshotError || (error instanceof EndpointProblem && !member.hasQuorum);
       if (!isExpected) throw error;
       context.onLine(`warning: cannot save the state of ${member.name}: ${error.message}`);
-      return undefined;
+      return { corrupt };
     }
   });
 }
 
 /** Stops the members, and saves the writes that they acknowledged after the last snapshot. */
-async function stop(record: Restore, context: RestoreContext): Promise<Restore> {
+async function stop(record: Restore, corrupt: readonly string[], context: RestoreContext): Promise<Restore> {
   const { machines, signal, onLine, tools } = context;
   signal.throwIfAborted();
   await machines.write(record);
   const stops = await machines.stop(record);
   let { undo } = record;
   const savedRevision = (): number => parseBackupName(undo ?? "")?.revision ?? -1;
-  for (const { member, file } of await machines.databases(mkdtempSync(join(context.folder, "members")))) {
+  const folder = mkdtempSync(join(context.folder, "members"));
+  for (const { member, file } of await machines.databases(folder, corrupt)) {
+    if (corrupt.includes(member)) continue;
     try {
       const label = `the database of ${member}`;
       if ((await readStatus(file, label, context)).revision <= savedRevision()) continue;

@@ -1,4 +1,5 @@
 import { rmSync } from "node:fs";
+import { compareData } from "../changes/corruption";
 import { NEEDS_ROOT } from "../changes/membership";
 import { saveSnapshotOf } from "../changes/snapshot";
 import { isAboutUser, readPosition, settle, type ClusterClient, type MemberClient } from "../client";
@@ -31,6 +32,10 @@ export interface SourceMember {
   readonly revision: number;
   /** Whether it served a linearizable read, which proves that it has every acknowledged write. */
   readonly hasQuorum: boolean;
+  /** Whether an alarm names it, or the members differ and it does not belong to a majority. */
+  readonly isSuspect?: boolean;
+  /** Equal for members with the same data; `undefined` if unknown. */
+  readonly hash?: number | undefined;
 }
 
 export class AccessDeniedError extends ExternalError {}
@@ -38,17 +43,40 @@ export class AccessDeniedError extends ExternalError {}
 export const PROBE_KEY = Buffer.from("health");
 
 /**
- * Finds the member with the most recent data.
+ * Finds the member with the most recent data, among those that are not suspect if there are any.
+ *
+ * @throws {EndpointProblem | AccessDeniedError}
+ */
+export async function mostRecentMember(client: ClusterClient): Promise<SourceMember> {
+  return (await sourceMembers(client))[0];
+}
+
+/**
+ * The members that respond, the best source first.
  *
  * @throws {EndpointProblem} if no member responds
  * @throws {AccessDeniedError}
  */
-export async function mostRecentMember({ all }: ClusterClient): Promise<SourceMember> {
+export async function sourceMembers({ all }: ClusterClient): Promise<[SourceMember, ...SourceMember[]]> {
   const answers = await Promise.all(all.map((member) => settle(describeMember(member))));
-  const [best] = answers
-    .flatMap((answer) => (answer.ok ? [answer.value] : []))
-    .sort((a, b) => Number(b.hasQuorum) - Number(a.hasQuorum) || b.revision - a.revision);
-  if (best !== undefined) return best;
+  const found = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
+  const { members, sound, differ, alarms } = await compareData(
+    found.map(({ client }) => client),
+    { evenIfLarge: true },
+  );
+  const [best, ...others] = found
+    .map((one) => ({
+      ...one,
+      isSuspect: (differ || alarms.length > 0) && !sound.some(({ client }) => client === one.client),
+      hash: members.find(({ client }) => client === one.client)?.hash,
+    }))
+    .sort(
+      (a, b) =>
+        Number(a.isSuspect) - Number(b.isSuspect) ||
+        Number(b.hasQuorum) - Number(a.hasQuorum) ||
+        b.revision - a.revision,
+    );
+  if (best !== undefined) return [best, ...others];
   const problems = answers.flatMap((answer) => (answer.ok ? [] : [answer.problem]));
   const denied = problems.find(({ kind }) => isAboutUser(kind));
   throw denied === undefined
@@ -77,12 +105,13 @@ async function describeMember(client: MemberClient): Promise<SourceMember> {
 
 export const backupTime = (date = new Date()): string => `${date.toISOString().slice(0, 19)}Z`;
 
-/** Saves, checks and stores a snapshot of a member. */
+/** Saves, checks and stores a snapshot of a member. That of a suspect member is never a regular backup. */
 export async function takeBackup(
-  { client, name, release }: SourceMember,
-  kind: BackupKind,
+  { client, name, release, isSuspect = false }: SourceMember,
+  wantedKind: BackupKind,
   context: BackupContext,
 ): Promise<Backup> {
+  const kind = isSuspect && wantedKind !== "before-restore" ? "suspect" : wantedKind;
   const [file, time] = [temporaryFile(context), backupTime()];
   try {
     await saveSnapshotOf(client, file, context.signal);

@@ -2,8 +2,9 @@ import { ClusterClient, pause } from "../client";
 import { failureTolerance } from "../cluster/cluster";
 import { ExternalError } from "../errors";
 import type { AskOptions, ListedMember } from "../verification";
-import { compare, type Situation, type Step, type StepKind } from "./compare";
-import { untilHealthy } from "./health";
+import { compare, isCorrupt, type Situation, type Step, type StepKind } from "./compare";
+import { compareData, disarm, repairOf, type Corruption } from "./corruption";
+import { SEE_VERIFY, untilHealthy } from "./health";
 import type { ChangeLock } from "./lock";
 import { addLearner, promote, removeMember, updatePeerUrl } from "./membership";
 
@@ -45,6 +46,8 @@ interface ApplyOptions {
   readonly timeoutMs: number;
   /** Names of members to restart even if nothing has changed. @default - none */
   readonly restart?: readonly string[] | undefined;
+  /** The result of {@link findCorruption}. @default - none */
+  readonly corruption?: Corruption | undefined;
   /** Is checked before each step. @default - the caller has locked the cluster in another way */
   readonly lock?: ChangeLock | undefined;
   /** @default - steps of all kinds */
@@ -67,13 +70,14 @@ export async function applyChanges(machines: Machines, options: ApplyOptions): P
   const { signal, onLine, only } = options;
   const done = new Set<string>();
   const restart = new Set(options.restart);
+  let { corruption } = options;
   let isWithoutQuorum = false;
   for (;;) {
     signal.throwIfAborted();
     const observed = await machines.observe();
     isWithoutQuorum &&= !observed.hasQuorum;
     const mustRestartTogether = observed.mustRestartTogether === true || isWithoutQuorum;
-    const situation = { restart, ...observed, mustRestartTogether };
+    const situation = { restart, ...observed, corruption, mustRestartTogether };
     const steps = compare(situation).filter(({ kind }) => kind === (only ?? kind));
     // Without a quorum, the steps of this kind are not known.
     if (only !== undefined && !situation.hasQuorum) {
@@ -102,12 +106,26 @@ export async function applyChanges(machines: Machines, options: ApplyOptions): P
     try {
       await carryOutAll(next, situation, machines, options);
       next.forEach(({ member }) => restart.delete(member));
+      if (next.some(({ kind }) => kind === "disarm")) corruption = undefined;
     } catch (error) {
       if (!(error instanceof SituationChangedError)) throw error;
       if (isWithoutQuorum) throw noQuorum();
       next.forEach((step) => done.delete(JSON.stringify(step)));
     }
   }
+}
+
+/** Compares the data of the running members. That is too expensive to repeat before each step. */
+export async function findCorruption(
+  situation: Situation,
+  machines: Machines,
+): Promise<Corruption | undefined> {
+  const listed = situation.listed.filter(
+    ({ name, clientUrls }) =>
+      clientUrls.length > 0 && !situation.actual.some((one) => one.name === name && !one.isRunning),
+  );
+  if (!situation.hasQuorum || listed.length === 0) return undefined;
+  return repairOf(await withOthers({ listed }, undefined, machines, ({ all }) => compareData(all)));
 }
 
 const noQuorum = (): ExternalError =>
@@ -167,6 +185,14 @@ async function carryOut(
         // The others have the data. The next comparison lets the member join them again.
         if (!(error instanceof DamagedDataError && situation.hasQuorum && situation.listed.length > 1))
           throw error;
+        // etcd's initial corruption check also fails on a sound member, if a different one is corrupt.
+        const { differ, majority } = await withOthers(situation, name, machines, ({ all }) =>
+          compareData(all),
+        );
+        if (differ && majority.length === 0)
+          throw new ExternalError(`${step.member} cannot start, and the others have different data`, {
+            remedy: SEE_VERIFY,
+          });
         options.onLine(error.message);
         await machines.setDataAside?.(step.member);
       });
@@ -189,6 +215,12 @@ async function carryOut(
       }
       await machines.stop(name);
       await machines.setDataAside?.(name);
+      return;
+    case "disarm":
+      await withOthers(situation, undefined, machines, (client) =>
+        disarm(client, situation.corruption?.alarms ?? [], options),
+      );
+      options.onLine("disarmed the alarm CORRUPT");
       return;
     case "add":
       return add(step, situation, machines, options);
@@ -238,7 +270,7 @@ async function announcePeerUrl(
 
 /** Connects to all members but one. */
 async function withOthers<T>(
-  { listed }: Situation,
+  { listed }: Pick<Situation, "listed">,
   except: string | undefined,
   { connection: { tls, user, connectTo } }: Machines,
   use: (client: ClusterClient) => Promise<T>,
@@ -266,14 +298,14 @@ function refuseUnstartedVoter({ listed }: Situation, memberName: string): void {
 
 /** So that two members are never away at once. */
 async function untilOthersHealthy(
-  { listed, actual }: Situation,
+  { listed, actual, corruption }: Situation,
   memberName: string,
   machines: Machines,
   { signal, onLine, timeoutMs }: ApplyOptions,
 ): Promise<void> {
   const { tls, user, connectTo } = machines.connection;
   const endpoints = listed
-    .filter(({ name, isLearner }) => name !== memberName && !isLearner)
+    .filter((one) => one.name !== memberName && !one.isLearner && !isCorrupt(one, { corruption }))
     .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   if (endpoints.length === 0) return;
   const problem = `the other members are not healthy, so ${memberName} is not changed`;
@@ -284,7 +316,7 @@ async function untilOthersHealthy(
   };
   await untilHealthy(
     { endpoints, tls, user, connectTo },
-    { signal, onLine, timeoutMs, problem, onUnhealthy },
+    { signal, onLine, timeoutMs, problem, isRepair: corruption !== undefined, onUnhealthy },
   );
 }
 

@@ -1,5 +1,6 @@
 import { failureTolerance } from "../cluster/cluster";
 import type { ListedMember } from "../verification";
+import type { Corruption } from "./corruption";
 
 /** A member as it should run. */
 export interface WantedMember {
@@ -36,6 +37,8 @@ export interface Situation {
   readonly learners: readonly string[];
   /** Names of members to restart even if nothing has changed. @default - none */
   readonly restart?: ReadonlySet<string> | undefined;
+  /** @default - none is known */
+  readonly corruption?: Corruption | undefined;
   /** Whether members with the old and the new settings cannot connect to each other. @default false */
   readonly mustRestartTogether?: boolean | undefined;
 }
@@ -43,12 +46,13 @@ export interface Situation {
 /**
  * - `create`: starts for the first time, as part of a new cluster
  * - `start`: starts with its data
- * - `replace`: leaves the member list, because it lost its data; the next comparison adds it again
+ * - `replace`: leaves the member list, because its data is lost or corrupt; the next comparison adds it again
+ * - `disarm`: clears the alarm CORRUPT, when the corrupt members have left
  * - `add`: joins as a learner, and votes when it has all data
  * - `restart`: stops, and starts with other settings
  * - `remove`: leaves the member list, then stops
  */
-export type StepKind = "create" | "start" | "replace" | "add" | "restart" | "remove";
+export type StepKind = "create" | "start" | "replace" | "disarm" | "add" | "restart" | "remove";
 
 /** A change of one member. */
 export interface Step {
@@ -64,13 +68,15 @@ export interface Step {
 /**
  * Repairs come first, because every other step needs healthy members. Members are added before a running one is taken
  * away, so that the quorum does not get smaller with each step. etcd allows one learner at a time, so the one in the
- * member list is first.
+ * member list is first. Corrupt members leave before any is added, because a corrupt leader would pass on its data.
  */
 const ORDER = [
   "create",
   "start",
   "replace stopped",
   "remove stopped",
+  "corrupt",
+  "disarm",
   "add listed",
   "add",
   "replace",
@@ -115,9 +121,13 @@ export function compare(situation: Situation): Step[] {
         : removalOf(name);
       return [{ step, isLeader: one.id === leaderId, mustWait: false }];
     });
+  if ((situation.corruption?.alarms.length ?? 0) > 0)
+    steps.push({ step: DISARM, isLeader: false, mustWait: false });
   const rank = ({ kind, member }: Step): number => {
     const isStopped = !actual.some((one) => one.name === member && one.isRunning);
     if (isStopped && (kind === "replace" || kind === "remove")) return ORDER.indexOf(`${kind} stopped`);
+    if (listed.some((one) => one.name === member && isCorrupt(one, situation)))
+      return ORDER.indexOf("corrupt");
     const isListed = pairs.some((pair) => pair.member.name === member && pair.own !== undefined);
     return ORDER.indexOf(kind === "add" && isListed ? "add listed" : kind);
   };
@@ -137,6 +147,11 @@ export function compare(situation: Situation): Step[] {
       return { ...step, reason: `${step.reason} (${note})` };
     });
 }
+
+const DISARM: Step = { kind: "disarm", member: "alarm CORRUPT", reason: "a majority has the same data" };
+
+export const isCorrupt = ({ id }: ListedMember, { corruption }: Pick<Situation, "corruption">): boolean =>
+  corruption?.memberIds.includes(id) === true;
 
 const removalOf = (member: string): Step => ({ kind: "remove", member, reason: "not in the definition" });
 
@@ -166,7 +181,7 @@ function ownEntry({ name, peerUrl }: WantedMember, { listed, wanted }: Situation
 function stepFor(
   { name: member, peerUrl, settings }: WantedMember,
   own: ListedMember | undefined,
-  { actual, listed, learners, restart }: Situation,
+  { actual, listed, learners, restart, corruption }: Situation,
 ): Step | undefined {
   if (listed.length === 0) return { kind: "create", member, reason: "new cluster" };
   if (own === undefined) return { kind: "add", member, reason: "new member" };
@@ -177,6 +192,8 @@ function stepFor(
   if (isNew) return { kind: "create", member, reason: "has not started yet" };
   if (machine?.data !== "kept") return { kind: "replace", member, reason: "has lost its data" };
   const renamedFrom = own.name === member ? undefined : own.name;
+  if (isCorrupt(own, { corruption }))
+    return { kind: "replace", member, renamedFrom, reason: "its data is corrupt" };
   const changes = describeChanges(machine.settings, settings, renamedFrom, member);
   if (!machine.isRunning) return { kind: "start", member, renamedFrom, reason: "not running" };
   if (own.isLearner && !learners.includes(member)) return { kind: "add", member, reason: "still a learner" };

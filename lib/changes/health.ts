@@ -6,6 +6,9 @@ import { NEEDS_ROOT } from "./membership";
 
 /** Checks that matter for the quorum. `member-answers`, `no-alarms` and `authentication` always run. */
 const CHECKS = ["one-leader", "raft-term", "raft-lag", "same-data"];
+/** The repair of corrupt data depends on all members, and only some are checked here. */
+export const SEE_VERIFY =
+  "run `cdktf-etcd verify` with the same --target and --cluster, and follow its advice";
 const POLL_MS = 100;
 /** Members often need this long after a restart. */
 const REPORT_AFTER_MS = 5000;
@@ -16,6 +19,8 @@ interface HealthOptions {
   readonly timeoutMs: number;
   /** Begins the error message, for example `the other members are not healthy, so etcd-1 is not changed`. */
   readonly problem: string;
+  /** Whether the change repairs the cause of the alarm CORRUPT. @default false */
+  readonly isRepair?: boolean;
   /** Is called while members are unhealthy. Can throw to stop waiting. */
   readonly onUnhealthy?: () => Promise<void>;
 }
@@ -27,7 +32,7 @@ interface HealthOptions {
  */
 export async function untilHealthy(
   connection: AskOptions,
-  { signal, onLine, timeoutMs, problem, onUnhealthy }: HealthOptions,
+  { signal, onLine, timeoutMs, problem, isRepair = false, onUnhealthy }: HealthOptions,
 ): Promise<void> {
   const began = performance.now();
   let isReported = false;
@@ -36,16 +41,18 @@ export async function untilHealthy(
     const failures = checks
       .flatMap(({ id, results }) => results.map((result) => ({ id, ...result })))
       // A full database does not endanger the quorum, and the way out needs changes.
-      .filter(({ outcome, reason }) => outcome === "failed" && !/NOSPACE/.test(reason));
+      .filter(({ outcome, reason }) => outcome === "failed" && !/NOSPACE/.test(reason))
+      .filter(({ reason }) => !(isRepair && /CORRUPT/.test(reason)));
     if (failures.length === 0) return;
     await onUnhealthy?.();
     const reasons = joinAnd(failures.map(({ endpoint = "", reason }) => `${endpoint} ${reason}`.trim()));
     const waitedMs = performance.now() - began;
     // Waiting does not help, for example, if the user has no access.
     if (waitedMs > timeoutMs || failures.some(({ lasting }) => lasting)) {
-      const remedies = failures.flatMap(({ id, lasting, remedy = [] }) =>
-        id === "authentication" && lasting ? NEEDS_ROOT : remedy,
-      );
+      const remedies = failures.flatMap(({ id, lasting, reason, remedy = [] }) => {
+        if (id === "same-data" || /CORRUPT/.test(reason)) return SEE_VERIFY;
+        return id === "authentication" && lasting ? NEEDS_ROOT : remedy;
+      });
       throw new ExternalError(`${problem}: ${reasons}`, {
         remedy: [...new Set(remedies)].join("\n") || "run the same command again when the cause is fixed",
       });

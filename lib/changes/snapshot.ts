@@ -3,12 +3,14 @@ import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { openSnapshot, type ClusterClient, type MemberClient } from "../client";
 import { makePrivateFolder } from "../private-folder";
+import { compareData } from "./corruption";
 
 /** For the largest databases. */
 const TIMEOUT_MS = 3_600_000;
 
 /**
- * Saves a snapshot of the cluster's data, like `etcdctl snapshot save`. This does not need a quorum.
+ * Saves a snapshot of the cluster's data, like `etcdctl snapshot save`. This does not need a quorum. If members are
+ * corrupt, it uses a sound one.
  *
  * @throws {EndpointProblem} if no member sends it
  */
@@ -16,10 +18,10 @@ export async function saveSnapshot(client: ClusterClient, file: string, signal: 
   makePrivateFolder(dirname(file));
   const part = `${file}.part`;
   try {
-    await client.hedged((member) => saveSnapshotOf(member, part, signal), {
-      hedgeAfterMs: TIMEOUT_MS,
-      signal,
-    });
+    const { members, sound } = await compareData(client.all, { evenIfLarge: true });
+    const save = (member: MemberClient): Promise<void> => saveSnapshotOf(member, part, signal);
+    if (sound[0] !== undefined && sound.length < members.length) await save(sound[0].client);
+    else await client.hedged(save, { hedgeAfterMs: TIMEOUT_MS, signal });
     renameSync(part, file);
   } finally {
     rmSync(part, { force: true });

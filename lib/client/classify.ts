@@ -177,8 +177,7 @@ const rows: readonly Row[] = [
     kind: "corrupt",
     pattern: /corrupt cluster/,
     message: "the alarm CORRUPT is active: etcd refuses reads and writes",
-    remedy:
-      "Find the member whose data differs (`etcdctl endpoint hashkv`), remove it, and add it again with an empty data directory.",
+    remedy: "The check `no-alarms` of `cdktf-etcd verify` names the repair.",
   },
   { kind: "no-leader", pattern: /etcdserver: no leader/, message: "no leader", remedy: restoreQuorum },
   {

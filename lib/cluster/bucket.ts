@@ -92,6 +92,9 @@ export const KEPT_BACKUPS = { hourly: 24, days: 30 } as const;
  */
 export const MAX_INSPECTED_KEYS = 200_000;
 
+/** Like `verify`, hourly backups and `up` do not compare larger databases, unless the alarm CORRUPT is active. */
+export const MAX_HASHED_BYTES = 2 * 2 ** 30;
+
 export const BACKUP_KEYS = {
   all: "backups/",
   /** One object, whose versions are the backups. Only replaced versions expire, so the latest backup never does. */

@@ -94,7 +94,7 @@ export class AwsChange {
       const planned = plannedMembers(json, output);
       const requested = selectMembers(output, restart);
       const machines = new AwsMachines(planned, { ...options, access, lock, requested });
-      const steps = compare(access.isReachable ? await machines.observe() : machines.assume());
+      const steps = compare(access.isReachable ? await machines.examine() : machines.assume());
       return await use(new AwsChange(plan, steps, planned, access, machines, { ...options, lock }));
     } finally {
       await lock.release();
@@ -218,6 +218,7 @@ export class AwsChange {
 
   private async carryOut(only?: StepKind): Promise<void> {
     const { signal, onLine, timeoutMs, lock } = this.options;
-    await applyChanges(this.machines, { signal, onLine, timeoutMs, lock, only });
+    const { corruption } = this.machines;
+    await applyChanges(this.machines, { signal, onLine, timeoutMs, lock, only, corruption });
   }
 }

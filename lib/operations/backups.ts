@@ -8,12 +8,12 @@ import { restore, type RestoreRequest } from "../backups/restore";
 import type { RestoreContext } from "../backups/review";
 import { formatCount, oldestFirst, parseTime, selectBackup, type Selection } from "../backups/select";
 import { checksumState, DamagedSnapshotError, withTemporaryFolder } from "../backups/snapshot-file";
-import { fetchSnapshot, mostRecentMember, takeBackup } from "../backups/take";
+import { fetchSnapshot, sourceMembers, takeBackup } from "../backups/take";
 import { commonNameOf } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../errors";
-import { explainSystemError, quoteForShell } from "../messages";
+import { explainSystemError, joinAnd, quoteForShell } from "../messages";
 import { flushToDisk } from "../replace-file";
 import type { StepOptions } from "../targets/target";
 import { humanizeBytes, humanizeDuration } from "../verification/printers/text";
@@ -112,17 +112,27 @@ export function list(options: BackupOptions): Promise<{ location: string; backup
 export function take(options: BackupOptions & { readonly withoutQuorum?: boolean }): Promise<void> {
   return withContext(options, (context) =>
     context.withClient(async (client) => {
-      const member = await mostRecentMember(client);
+      const members = await sourceMembers(client);
+      const [member] = members;
       if (!member.hasQuorum && options.withoutQuorum !== true)
         throw new ExternalError("no reachable member has a quorum, so the backup could be out of date", {
           remedy: `to save the data of ${member.name} anyway, add --without-quorum`,
         });
-      const backup = await takeBackup(member, member.hasQuorum ? "regular" : "no-quorum", context);
-      options.onLine(
-        `saved ${backupName(backup)} (${humanizeBytes(backup.sizeBytes)}) in ${context.store.location}`,
-      );
-      if (!member.hasQuorum)
-        options.onLine(`to restore it, run: ${context.command("restore")} --from ${backupName(backup)}`);
+      const suspects = members.filter(({ isSuspect }) => isSuspect);
+      if (suspects.length > 0)
+        options.onLine(
+          `warning: the data of ${joinAnd(suspects.map(({ name }) => name).toSorted())} may be corrupt${member.isSuspect ? ", so this is not a regular backup" : ""}; for the repair, run \`${context.command("verify")}\``,
+        );
+      // Without a majority, only the user can decide which version of the data is correct.
+      const versions = suspects.filter((one) => one === suspects.find(({ hash }) => hash === one.hash));
+      for (const source of member.isSuspect ? versions : [member]) {
+        const backup = await takeBackup(source, source.hasQuorum ? "regular" : "no-quorum", context);
+        options.onLine(
+          `saved ${backupName(backup)} (${humanizeBytes(backup.sizeBytes)}) in ${context.store.location}`,
+        );
+        if (backup.kind !== "regular")
+          options.onLine(`to restore it, run: ${context.command("restore")} --from ${backupName(backup)}`);
+      }
     }),
   );
 }

@@ -1,7 +1,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { refuseDuringRestore } from "../backups/restore";
-import { applyChanges, describe } from "../changes/apply";
+import { applyChanges, describe, findCorruption } from "../changes/apply";
 import { compare, type Situation, type Step } from "../changes/compare";
 import { cancelDowngrade, prepareDowngrade } from "../changes/downgrade";
 import { NEEDS_ROOT } from "../changes/membership";
@@ -75,10 +75,11 @@ export async function upLocal(
     const machines = new LocalMachines(cluster, { etcd, signal, onLine, user });
     // If nothing seems to have changed, the checks after this find what the members have to say.
     const recalled = machines.recall();
-    const isUnchanged = restart === undefined && compare(recalled).length === 0;
+    const corruption = await findCorruption(recalled, machines);
+    const isUnchanged = restart === undefined && compare({ ...recalled, corruption }).length === 0;
     const situation = isUnchanged ? recalled : await machines.observe();
     refuseDataLoss(cluster, situation);
-    const steps = compare({ ...situation, restart: new Set(restart) });
+    const steps = compare({ ...situation, corruption, restart: new Set(restart) });
     if (steps.length === 0) onLine("no changes");
     else await preflight({ stateDir, members: preflightMembersOf(cluster) });
     if (dryRun) {
@@ -103,7 +104,7 @@ export async function upLocal(
         // For a new cluster, the lines about the start say enough.
         if (all.some(({ kind }) => kind !== "create")) all.forEach((step) => onLine(describe(step)));
       };
-      await applyChanges(machines, { signal, onLine, timeoutMs, restart, onSteps });
+      await applyChanges(machines, { signal, onLine, timeoutMs, restart, corruption, onSteps });
     }
     const trigger = process.env[TRIGGER_VARIABLE];
     machines.finish(trigger === undefined ? undefined : (JSON.parse(trigger) as string));

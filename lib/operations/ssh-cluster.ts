@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { refuseDuringRestore } from "../backups/restore";
-import { applyChanges, describe } from "../changes/apply";
+import { applyChanges, describe, findCorruption } from "../changes/apply";
 import { compare, type Situation, type Step } from "../changes/compare";
 import { cancelDowngrade, prepareDowngrade } from "../changes/downgrade";
 import { untilAccepted } from "../changes/membership";
@@ -61,7 +61,8 @@ export function upOverSsh(
     const dataRelease = dataReleaseOf(fleet, situation);
     refuseUnconfirmedMembers(fleet, situation);
     refuseDataLoss(fleet, situation, dataRelease);
-    const steps = compare({ ...situation, restart: new Set(restart) });
+    const corruption = await findCorruption(situation, machines);
+    const steps = compare({ ...situation, corruption, restart: new Set(restart) });
     if (dryRun) {
       (steps.length === 0 ? ["no changes"] : steps.map(describe)).forEach((line) => onLine(line));
       return steps;
@@ -73,7 +74,7 @@ export function upOverSsh(
     await fleet.save({ members: situation.listed });
     if (dataRelease !== undefined && situation.hasQuorum)
       await prepareRelease(machines, dataRelease, { ...apply, timeoutMs });
-    if (steps.length > 0) await applyChanges(machines, { signal, onLine, timeoutMs, restart });
+    if (steps.length > 0) await applyChanges(machines, { signal, onLine, timeoutMs, restart, corruption });
     else if (
       [...machines.installations].every(([host, one]) => one.refresh(fleet.installedOn(host)).length === 0)
     )

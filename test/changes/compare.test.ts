@@ -44,6 +44,16 @@ const HEALTHY: Situation = {
 test.each<[title: string, changes: Partial<Situation>, steps: string[]]>([
   ["nothing has changed", {}, []],
   [
+    "the leader is corrupt, and members are added",
+    { wanted: wanted("abcde"), corruption: { memberIds: ["a"], alarms: ["b"] } },
+    [
+      "a: replace, its data is corrupt",
+      "alarm CORRUPT: disarm, a majority has the same data",
+      "d: add, new member",
+      "e: add, new member",
+    ],
+  ],
+  [
     "the cluster is new",
     { actual: [], listed: [], hasQuorum: false, leaderId: undefined },
     ["a: create, new cluster", "b: create, new cluster", "c: create, new cluster"],

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import { describe, SituationChangedError, type Machines } from "../../changes/apply";
-import { compare, type Situation, type Step } from "../../changes/compare";
+import { describe, findCorruption, SituationChangedError, type Machines } from "../../changes/apply";
+import { compare, isCorrupt, type Situation, type Step } from "../../changes/compare";
+import type { Corruption } from "../../changes/corruption";
 import type { ChangeLock } from "../../changes/lock";
 import { NEEDS_ROOT } from "../../changes/membership";
 import { isAboutUser, pause, settle, type ClusterClient } from "../../client";
@@ -45,6 +46,9 @@ const TYPICAL_REPLACEMENT_MS = 180_000;
 
 /** The members of a cluster on AWS. To restart one, Terraform replaces its instance; address and data volume stay. */
 export class AwsMachines implements Machines {
+  corruption: Corruption | undefined;
+  /** Names of the corrupt members. A new instance moves the data of a removed member aside. */
+  private corrupt: readonly string[] = [];
   /** Names of the members whose instances this run has replaced. */
   private readonly replaced = new Set<string>();
   /** The members before the plan is applied. */
@@ -98,6 +102,14 @@ export class AwsMachines implements Machines {
     };
   }
 
+  /** Like {@link observe}, and compares the data of the members. */
+  async examine(): Promise<Situation> {
+    const situation = await this.observe();
+    const corruption = (this.corruption = await findCorruption(situation, this));
+    this.corrupt = situation.listed.flatMap((one) => (isCorrupt(one, { corruption }) ? one.name : []));
+    return { ...situation, corruption };
+  }
+
   /** The situation without asking the members. */
   assume(isRunning: (name: string) => boolean = () => true): Situation {
     const { wanted, leaving, learners } = this.planned;
@@ -130,6 +142,7 @@ export class AwsMachines implements Machines {
         !this.replaced.has(name) &&
         (!isDeepStrictEqual(settings, actualSettings) ||
           this.options.requested.includes(name) ||
+          this.corrupt.includes(name) ||
           this.isStopped(name)),
     );
   }
@@ -219,7 +232,7 @@ export class AwsMachines implements Machines {
     if (!hasQuorum) return this.options.allowDowntime === true;
     return kind === "restart"
       ? actual.every((one) => one.isRunning || !others.some(({ name }) => name === one.name))
-      : !this.responds(member);
+      : !this.responds(member) || !listed.some(({ name }) => name === member);
   }
 
   /** @param goal completes "until it …" */
@@ -245,6 +258,12 @@ export class AwsMachines implements Machines {
             remedy: [
               `to see why, run: ${consoleCommand(access.outputs, name)}`,
               "fix the cause or undo the change in the definition, then run the same command again",
+              ...this.listed
+                .filter((one) => one.name === name && this.listed.length > 2)
+                .map(
+                  ({ id }) =>
+                    `if its data is damaged, remove the member: cdktf-etcd etcdctl --target aws member remove ${id}`,
+                ),
               `if the machine is broken or the member was removed, replace the instance: ${rollCommand} ${name}${this.planned.wanted.length === 1 ? " --allow-downtime" : ""}`,
             ].join("\n"),
           },

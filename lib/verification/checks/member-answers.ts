@@ -13,6 +13,7 @@ import {
 } from "../check";
 import { freeSpaceRemedy, type FullDatabase } from "./database";
 import { hasShortStatus, listAlarms, parseAlarm } from "../probes/member-status";
+import { corruptionRemedy } from "./same-data";
 
 export const memberAnswers: Check = {
   id: "member-answers",
@@ -89,9 +90,6 @@ export const learners: Check = {
   },
 };
 
-const CORRUPT_REMEDY =
-  "Stop all writes, find the member whose data differs (`etcdctl endpoint hashkv`), remove it, and add it again with an empty data directory.";
-
 /** etcd's `ErrNoLeader`, which `one-leader` reports. */
 const NO_LEADER = "etcdserver: no leader";
 
@@ -121,10 +119,13 @@ export const noAlarms: Check = {
     const raised = [...distinct.values()].map(({ memberId, type }): Finding => {
       const endpoint = members.find(({ status }) => status.memberId === memberId)?.endpoint;
       const reason = `raised the alarm ${type}`;
+      const isOnlyMember = endpoint !== undefined && context.expectation?.members.length === 1;
       const subject = memberId === "0" ? "etcd" : `member ${memberId}`;
       return failed(
         endpoint === undefined ? `${subject} ${reason}` : reason,
-        isNoSpace({ type }) ? noSpaceRemedy : CORRUPT_REMEDY,
+        isNoSpace({ type })
+          ? noSpaceRemedy
+          : corruptionRemedy(context.expectation, isOnlyMember ? false : undefined),
         endpoint,
       );
     });

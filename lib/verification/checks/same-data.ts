@@ -1,12 +1,14 @@
-import { settle, withDeadline, type Endpoint } from "../../client";
+import { settle, withDeadline, type CallOptions, type Endpoint } from "../../client";
 import { joinAnd } from "../../messages";
 import {
+  advisedCommand,
   describeGroups,
   groupLabels,
   passed,
   skipped,
   type CheckedMember,
   type Check,
+  type CheckContext,
   type Finding,
 } from "../check";
 import { humanizeBytes } from "../printers/text";
@@ -21,6 +23,8 @@ const largestHashedBytes = 2 * 2 ** 30;
 const laterMs = 900;
 
 const docs = "https://etcd.io/docs/v3.5/op-guide/data_corruption/";
+
+type Expectation = CheckContext["expectation"];
 
 /** A member with its latest status. */
 interface ComparedMember extends Pick<CheckedMember, "endpoint" | "client"> {
@@ -76,6 +80,7 @@ export const sameData: Check = {
       compare(
         members.filter(({ status }) => status.clusterId === id),
         until,
+        context.expectation,
       ),
     );
     return [...(await Promise.all(compared)).flat(), ...notAsked];
@@ -94,13 +99,17 @@ function whyNotHashed({
 }
 
 /** Repeats the comparison if the hashes differ, because they also differ during a compaction. */
-async function compare(members: readonly ComparedMember[], until: number): Promise<Finding[]> {
+async function compare(
+  members: readonly ComparedMember[],
+  until: number,
+  expectation: Expectation,
+): Promise<Finding[]> {
   const first = await hashAll(members);
-  if (!needsRepeat(first)) return checkHashes(first);
+  if (!needsRepeat(first)) return checkHashes(first, expectation);
   const tooLate = new Error("no time left");
   try {
     const leftMs = Math.max(0, until - performance.now());
-    return checkHashes(await withDeadline(hashAgain(members), leftMs, () => tooLate));
+    return checkHashes(await withDeadline(hashAgain(members), leftMs, () => tooLate), expectation);
   } catch (error) {
     if (error !== tooLate) throw error;
     return [skipped("no time left to compare the data again; use a longer --call-timeout")];
@@ -142,7 +151,7 @@ const needsRepeat = ({ hashed, notHashed }: Round): boolean =>
   new Set(hashed.map(({ hash, compactRevision }) => `${hash} ${compactRevision}`)).size > 1 ||
   notHashed.some(({ reason }) => reason.includes("has been compacted"));
 
-export function checkHashes({ revision, hashed, notHashed }: Round): Finding[] {
+export function checkHashes({ revision, hashed, notHashed }: Round, expectation?: Expectation): Finding[] {
   const compactions = groupLabels(hashed, ({ compactRevision }) => String(compactRevision));
   const [compactRevision] = bySize(compactions)[0] ?? [];
   const isComparable = (member: Hashed): boolean => String(member.compactRevision) === compactRevision;
@@ -153,12 +162,17 @@ export function checkHashes({ revision, hashed, notHashed }: Round): Finding[] {
       .map(({ endpoint }) => ({ endpoint, reason: "compacted during the check" })),
   ].map(({ endpoint, reason }) => skipped(reason, endpoint));
   return [
-    ...checkComparable(revision, hashed.filter(isComparable), notCompared.length === 0),
+    ...checkComparable(revision, hashed.filter(isComparable), notCompared.length === 0, expectation),
     ...notCompared,
   ];
 }
 
-function checkComparable(revision: bigint, hashed: readonly Hashed[], isAll: boolean): Finding[] {
+function checkComparable(
+  revision: bigint,
+  hashed: readonly Hashed[],
+  isAll: boolean,
+  expectation: Expectation,
+): Finding[] {
   const groups = bySize(groupLabels(hashed, ({ hash }) => hex(hash)));
   const [largest, second] = groups;
   if (largest === undefined) return [];
@@ -168,8 +182,9 @@ function checkComparable(revision: bigint, hashed: readonly Hashed[], isAll: boo
       ? [skipped(`no other member to compare ${joinAnd(labels)} with`)]
       : [passed(`hash ${hash} at revision ${revision}`)];
   }
-  const { outcome, remedy } = severityOf(hashed);
-  if (labels.length * 2 <= hashed.length) {
+  const hasMajority = labels.length * 2 > hashed.length;
+  const { outcome, remedy } = severityOf(hashed, corruptionRemedy(expectation, hasMajority));
+  if (!hasMajority) {
     const details = describeGroups(groups);
     return [
       {
@@ -191,7 +206,21 @@ function checkComparable(revision: bigint, hashed: readonly Hashed[], isAll: boo
     }));
 }
 
-function severityOf(hashed: readonly Hashed[]): Pick<Finding, "outcome" | "remedy"> {
+/** @param hasMajority whether most members have the same data; `undefined` if that is unknown */
+export function corruptionRemedy(expectation: Expectation, hasMajority?: boolean): string {
+  // Without a definition, `up` and `restore` would change a different cluster.
+  if (expectation === undefined)
+    return `If cdktf-etcd deployed this cluster, run \`cdktf-etcd verify\` with its definition. Otherwise, remove the member whose data differs (\`etcdctl endpoint hashkv\`), run \`etcdctl alarm disarm\`, and add the member again with an empty data directory: ${docs}.`;
+  const [up, take, restore] = ["up", "backup take", "restore"].map((words) =>
+    advisedCommand(words, expectation),
+  );
+  const repair = `Run ${up}. It replaces data that differs from the majority's, keeps the old copy, and disarms the alarm CORRUPT.`;
+  const goBack = `${take}, which saves each version of the data. Then run ${restore} for the latest regular backup, or add --from NAME for one of these versions.`;
+  if (hasMajority === undefined) return `${repair} If no majority has the same data, run ${goBack}`;
+  return hasMajority ? repair : `Run ${goBack}`;
+}
+
+function severityOf(hashed: readonly Hashed[], remedy: string): Pick<Finding, "outcome" | "remedy"> {
   const versions = new Set(hashed.map(({ version }) => version));
   // Only some releases keep a tombstone at the compacted revision: https://github.com/etcd-io/etcd/pull/18274
   return versions.size > 1
@@ -199,10 +228,7 @@ function severityOf(hashed: readonly Hashed[]): Pick<Finding, "outcome" | "remed
         outcome: "warned",
         remedy: `Different releases may hash the same data differently (${joinAnd([...versions])}). Finish the upgrade, compact, and verify again.`,
       }
-    : {
-        outcome: "failed",
-        remedy: `Save a snapshot of a member with the correct data. Then remove the other member, add it again, and start it with an empty data directory: ${docs}.`,
-      };
+    : { outcome: "failed", remedy };
 }
 
 const bySize = (groups: ReadonlyMap<string, readonly string[]>): (readonly [string, readonly string[]])[] =>
@@ -214,6 +240,7 @@ const hex = (hash: number): string => hash.toString(16).padStart(8, "0");
 export async function hashKv(
   client: CheckedMember["client"],
   revision: bigint,
+  call: CallOptions = {},
 ): Promise<{ hash: number; revision: bigint; compactRevision: bigint }> {
   const reply = await client.call(
     (etcd, options) => {
@@ -221,7 +248,7 @@ export async function hashKv(
       const { client: calls } = etcd.maintenance as unknown as { client: RawClient };
       return calls.exec<HashKvReply>("Maintenance", "hashKv", { revision: String(revision) }, options);
     },
-    { needsQuorum: false },
+    { ...call, needsQuorum: false },
   );
   return {
     hash: reply.hash,

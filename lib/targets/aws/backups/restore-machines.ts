@@ -59,8 +59,8 @@ const PING_TIMEOUT_MS = (RESTORE_POLL_SECONDS + 15) * 1000;
 export class AwsRestoreMachines implements RestoreMachines {
   private readonly lock: BucketLock;
   private haveResponded = false;
-  /** The stopped member with the highest revision. */
-  private newest: { readonly name: string; readonly restore: Restore } | undefined;
+  /** The stopped members, ordered by revision. */
+  private newestFirst: readonly { readonly name: string; readonly restore: Restore }[] = [];
 
   constructor(
     private readonly bucket: BucketClient,
@@ -111,15 +111,16 @@ export class AwsRestoreMachines implements RestoreMachines {
     const replies = await stopLeaderLast(members, leader, async (some) => [
       ...(await this.complete(await this.send("stop", restore, { members: some.map(({ name }) => name) }))),
     ]);
-    [this.newest] = replies
+    this.newestFirst = replies
       .flatMap(([name, { revision }]) => (typeof revision === "number" ? [{ name, revision, restore }] : []))
       .toSorted((a, b) => b.revision - a.revision);
     return replies.map(([, { logFiles }]) => stopStateOf([logFiles].flat().map(String)));
   }
 
-  async databases(folder: string): Promise<{ member: string; file: string }[]> {
-    if (this.newest === undefined) return [];
-    const { name, restore } = this.newest;
+  async databases(folder: string, unwanted: readonly string[]): Promise<{ member: string; file: string }[]> {
+    const newest = this.newestFirst.find(({ name }) => !unwanted.includes(name));
+    if (newest === undefined) return [];
+    const { name, restore } = newest;
     const file = join(folder, `${name}.db`);
     await this.complete(await this.send("upload", restore, { members: [name] }));
     await this.bucket.download({ key: replyKeys({ name }).database }, file, { decompress: true });

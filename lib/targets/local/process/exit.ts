@@ -43,7 +43,7 @@ const ADVICE: readonly Advice[] = [
 const DAMAGED: Advice = {
   // etcd panics for many kinds of damage, with messages such as "cannot use none as id".
   pattern:
-    /crc mismatch|corrupt|invalid database|recover v3 backend|snapshot file|failed to open WAL|panic:|fatal error:/i,
+    /crc mismatch|corrupt|data inconsistency|invalid database|recover v3 backend|snapshot file|failed to open WAL|panic:|fatal error:/i,
   remedy: (folder) =>
     `its data is probably damaged. If the other members are healthy, ${moveAway(folder, "damaged")}\n` +
     "Otherwise restore a snapshot: see docs/lost-quorum.md of cdktf-etcd",

@@ -1,6 +1,7 @@
-import { readFile, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { vi } from "vitest";
+import { replaceInDatabase } from "../../../support/corruption";
 import type { RawMember } from "../../../support/raw-cluster";
 import type { Fault } from "../fault";
 import { writeBytes } from "../support/gateway";
@@ -125,14 +126,9 @@ export const dataFaults: readonly Fault[] = [
   },
 ];
 
-/** Replaces text in the database file. Pages of bbolt have no checksum, so etcd serves the changed data. */
 async function replaceText(member: RawMember, from: string, to: string): Promise<void> {
   await member.kill("SIGTERM");
-  const file = join(member.dataDir, "member", "snap", "db");
-  const bytes = await readFile(file);
-  if (!bytes.includes(from)) throw new Error(`${from} is not in ${file}`);
-  for (let at = bytes.indexOf(from); at !== -1; at = bytes.indexOf(from, at + 1)) bytes.write(to, at);
-  await writeFile(file, bytes);
+  await replaceInDatabase(member.dataDir, from, to);
   member.start();
   await member.ready();
 }
