@@ -1,4 +1,4 @@
-import { BACKUP_KEYS, KEPT_BACKUPS, MAX_INSPECTED_KEYS } from "../cluster/bucket";
+import { BACKUP_KEYS, KEPT_BACKUPS, MAX_HASHED_BYTES, MAX_INSPECTED_KEYS } from "../cluster/bucket";
 import { DEFAULT_BACKUP, type EtcdConfig, type SshCluster } from "../cluster/cluster";
 import { MACHINE, type MachineFile } from "./machine-layout";
 import { escapeUnitValue, quoteValue, refuseUnwritable } from "./quoting";
@@ -22,6 +22,7 @@ export function renderBackupFiles(store: NonNullable<EtcdConfig["backup"]> | "bu
     keys: BACKUP_KEYS,
     kept: KEPT_BACKUPS,
     maxInspectedKeys: MAX_INSPECTED_KEYS,
+    maxHashedBytes: MAX_HASHED_BYTES,
   });
   const context = {
     folder: isFolder && escapeUnitValue(quoteValue(store.folder)),

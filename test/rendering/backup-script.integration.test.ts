@@ -8,6 +8,7 @@ import { ClusterClient } from "../../lib/client";
 import { MAX_INSPECTED_KEYS } from "../../lib/cluster/bucket";
 import { BackupProject, PATIENT } from "../backups/backup-project";
 import { fill } from "../backups/fill";
+import { raiseCorruptAlarm, replaceInDatabase } from "../support/corruption";
 import { defaultEtcd, etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
 import { RawCluster, type RawClusterOptions } from "../support/raw-cluster";
 import { backupMachine } from "./support/backup-machine";
@@ -114,6 +115,62 @@ describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
       "cannot confirm that its data is current",
     );
     expect(await readdir(folder)).toEqual(before);
+  });
+
+  test("passes over a corrupt member and one that an alarm names, and needs a majority", async () => {
+    const { cluster, run } = await setUp({ size: 3 });
+    await cluster.etcdctl(["put", "a", "original", "--command-timeout=60s"]);
+    const corrupt = async (index: number, text: string): Promise<void> => {
+      const member = cluster.members[index]!;
+      await cluster.etcdctl(["get", "a", `--endpoints=${member.endpoint}`, "--command-timeout=60s"]);
+      await member.kill("SIGTERM");
+      await replaceInDatabase(member.dataDir, "original", text);
+      member.start();
+      await member.ready();
+    };
+    // The turns follow the order of the URLs.
+    const hour = cluster.endpoints.toSorted().indexOf(cluster.endpoints[0]!);
+    const storing = async (): Promise<number[]> => {
+      const outputs = await Promise.all(
+        [0, 1, 2].map((member) => run("etcd-backup --in-turn", { member, hour })),
+      );
+      return [0, 1, 2].filter((member) => outputs[member]!.includes("stored"));
+    };
+    await corrupt(0, "modified");
+    await expect.poll(storing, RETRY).toBeOneOf([[1], [2]]);
+    await raiseCorruptAlarm({ endpoints: [cluster.endpoints[1]!] });
+    await expect.poll(storing, RETRY).toEqual([2]);
+    await corrupt(1, "replaced");
+    await expect.poll(() => run("etcd-backup", { member: 2 }), RETRY).toContain("etcd-3 may be corrupt");
+  });
+
+  test("follows no links in the folder, and runs no text from etcd or a file name", async () => {
+    const { run } = await setUp();
+    const name = `20261225T140500Z_r1_k0_v${(await defaultEtcd()).release}_etcd-1.db.gz`;
+    const output = await run(`cd "$BACKUPS"; echo precious >/run/victim; mkdir /run/other
+      ln -s /run/other ${name}
+      touch '20000101T \\057run\\057victim Z_r1_k1_v1.db.gz'
+      for DAY in $(seq 10 40); do touch 200101"$DAY"${nameAt("T00")}; done
+      # Another user creates the link as soon as the name of the temporary file is known.
+      printf '#!/bin/sh\\nln -s /run/victim .part; echo .part\\n' >/usr/local/bin/mktemp; chmod +x /usr/local/bin/mktemp
+      etcd-backup || rm /usr/local/bin/mktemp
+      etcd-backup; cat /run/victim; ls /run/other
+      cd /; mv "$BACKUPS" "$BACKUPS.old"; ln -s /run/other "$BACKUPS"
+      etcd-backup || ls /run/other
+      rm "$BACKUPS"; mv "$BACKUPS.old" "$BACKUPS"`);
+    expect(output).toMatch(
+      /File exists\n.*cannot write to .*\n.*stored \S+\nprecious\n.*is a link; replace it with a folder$/,
+    );
+
+    for (const field of ["DBSize", "Count", "Revision", "Version"]) {
+      const hostile = `#!/bin/sh
+        '${(await defaultEtcd()).etcdctl}' "$@" | sed 's,^"${field}" :.*,"${field}" : PATH[$(touch /run/hacked)],'`;
+      const result =
+        await run(`rm /usr/local/bin/etcdctl; cat >/usr/local/bin/etcdctl <<'END'\n${hostile}\nEND
+        chmod +x /usr/local/bin/etcdctl; bash --posix /usr/local/sbin/etcd-backup || ls /run`);
+      expect(result).toContain("FAILED: etcd reports");
+      expect(result).not.toContain("hacked");
+    }
   });
 
   test("needs the member's user if authentication is enabled", async () => {

@@ -60,7 +60,7 @@ test("programs: are valid for Python 3.9", async () => {
   expect(failure, stderr).toBeUndefined();
 });
 
-test("units: are valid for systemd, and etcd.service has a tight sandbox", FIRST_RUN, async () => {
+test("units: are valid for systemd, and etcd and its backups have tight sandboxes", FIRST_RUN, async () => {
   const units = pathsOf(({ path }) => path.startsWith("/etc/systemd/system/"));
   expect(units).toHaveLength(9);
   const { stdout, stderr } = await run("systemd-analyze", ["verify", ...units]);
@@ -83,6 +83,10 @@ test("units: are valid for systemd, and etcd.service has a tight sandbox", FIRST
   const security = ["security", "--offline=true", "--threshold=12", join(folder, "etcd.service")];
   const exposure = await run("systemd-analyze", security);
   expect(exposure.failure, exposure.stdout).toBeUndefined();
+  // It runs as root.
+  const backup = ["security", "--offline=true", "--threshold=25", join(folder, "etcd-backup.service")];
+  const ofBackup = await run("systemd-analyze", backup);
+  expect(ofBackup.failure, ofBackup.stdout).toBeUndefined();
 });
 
 // os-release goes through the same parser as EnvironmentFile= (src/basic/env-file.c), and %B gives one of its values.

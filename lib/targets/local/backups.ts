@@ -1,7 +1,11 @@
+import { randomBytes } from "node:crypto";
 import {
+  constants,
   createReadStream,
   createWriteStream,
   existsSync,
+  lstatSync,
+  openSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -31,8 +35,10 @@ export class LocalBackupStore implements BackupStore {
     return Promise.resolve(
       names.flatMap((name) => {
         const [facts, id] = [parseBackupName(name), join(this.location, name)];
-        const sizeBytes = statSync(id, { throwIfNoEntry: false })?.size;
-        return facts === undefined || sizeBytes === undefined ? [] : [{ ...facts, id, sizeBytes }];
+        const found = lstatSync(id, { throwIfNoEntry: false });
+        return facts === undefined || found?.isFile() !== true
+          ? []
+          : [{ ...facts, id, sizeBytes: found.size }];
       }),
     );
   }
@@ -45,7 +51,7 @@ export class LocalBackupStore implements BackupStore {
     makePrivateFolder(dirname(this.location));
     makePrivateFolder(this.location);
     const id = join(this.location, backupName(facts));
-    const part = `${id}.${process.pid}.part`;
+    const part = `${id}.${randomBytes(6).toString("hex")}.part`;
     try {
       await copy(file, part);
       flushToDisk(part);
@@ -58,8 +64,11 @@ export class LocalBackupStore implements BackupStore {
   }
 }
 
-const copy = (from: string, to: string, start = 0): Promise<void> =>
-  pipeline(createReadStream(from, { start }), createWriteStream(to, { mode: 0o600 }));
+/** Does not follow links, and creates a new file. */
+async function copy(from: string, to: string, start = 0): Promise<void> {
+  const fd = openSync(from, constants.O_RDONLY | constants.O_NOFOLLOW);
+  await pipeline(createReadStream(from, { fd, start }), createWriteStream(to, { flags: "wx", mode: 0o600 }));
+}
 
 export const preparedDirOf = (stateDir: string): string => join(stateDir, "restoring");
 

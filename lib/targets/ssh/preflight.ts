@@ -7,7 +7,9 @@ import { renderColumns } from "../../columns";
 import { ExternalError } from "../../errors";
 import { counted, joinAnd } from "../../messages";
 import { BACKDATED_MS } from "../../pki/profile";
+import { backupFolderOf } from "../../rendering/backup-files";
 import { MACHINE } from "../../rendering/machine-layout";
+import { backupFolderProblems } from "./backup-folder";
 import type { Fleet } from "./fleet";
 import type { Facts, Host } from "./host";
 import { installedPaths } from "./installation";
@@ -63,6 +65,7 @@ export async function preflight(
       const facts = await host.run([
         ["survey", ...paths],
         ["listeners", ...portsOf(cluster)],
+        ["check_backup_folder", backupFolderOf(cluster).folder],
         ...(isNew(host) ? [["measure_disk", DISK_WRITES]] : []),
       ]);
       const clockMs = Number(facts["seconds"]) * 1000;
@@ -75,6 +78,7 @@ export async function preflight(
       [
         ...systemProblems(cluster, host, facts),
         ...conflicts(fleet, host, facts),
+        ...backupFolderProblems(cluster, facts),
         ...capacityProblems(cluster, facts, isNew(host)),
       ].map((problem) => ({ host, ...problem })),
     ),

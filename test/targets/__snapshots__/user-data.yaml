@@ -391,8 +391,8 @@ write_files:
    0ddbca2938ee4be7941368ecfed1b9595cdec61d1a623b95e113d6f201877c0a  etcd-sync
    d68d38699e1c493d68795aeedf2b165357ded8398eced0ff54646f6f9b14b5c6  etcd-join
    93d4344155fc9cdced2c5a7df21ae4a3601fc1addfce1ee07de44b15162e5198  etcd-data-volume
-   e47756202add679cfb43a9973006eab2d127f848dea1a67458f031f922b929fa  etcd-backup
-   976e14a9d9adfd3721ddb12e7ee90376317601c913919ca8026acbeb1a90d7b6  etcd-backup.service
+   934d4f2d7338134203ccfc573a18d354017cab67f73c5ca3585ce85cbd116948  etcd-backup
+   fde716b5cd7c56c9cca586023e5b6aee20a99299ae3500296fce7d5795b1ccac  etcd-backup.service
    9b833fc724048127c546024d6382794a2655db899d4a1a103cca3ec9a62249c9  etcd-backup.timer
    97bde32543fc0f782c1523aa7edb38f3fce9e076a20ee87b9f868b4f9d78c6dd  etcd-restore
    a12cf642334f5d4d5cefe71a39ff08c170e0206fdbf3c9ecef3910d69e007bbb  etcd-restore.service
