@@ -1,5 +1,5 @@
 import { ClusterClient, pause } from "../client";
-import { failureTolerance } from "../cluster/cluster";
+import { failureTolerance, quorum } from "../cluster/cluster";
 import { ExternalError } from "../errors";
 import type { AskOptions, ListedMember } from "../verification";
 import { compare, isCorrupt, type Situation, type Step, type StepKind } from "./compare";
@@ -183,7 +183,7 @@ async function carryOut(
     case "start":
       return machines.start(step, { withAllOthers }).catch(async (error: unknown) => {
         // The others have the data. The next comparison lets the member join them again.
-        if (!(error instanceof DamagedDataError && situation.hasQuorum && situation.listed.length > 1))
+        if (!(error instanceof DamagedDataError && (await othersHaveQuorum(situation, machines, options))))
           throw error;
         // etcd's initial corruption check also fails on a sound member, if a different one is corrupt.
         const { differ, majority } = await withOthers(situation, name, machines, ({ all }) =>
@@ -318,6 +318,20 @@ async function untilOthersHealthy(
     { endpoints, tls, user, connectTo },
     { signal, onLine, timeoutMs, problem, isRepair: corruption !== undefined, onUnhealthy },
   );
+}
+
+/** If a member that cannot start was the leader, the others may still be electing a new one. */
+async function othersHaveQuorum(
+  { hasQuorum, listed, actual }: Situation,
+  machines: Machines,
+  { signal, timeoutMs }: ApplyOptions,
+): Promise<boolean> {
+  if (hasQuorum) return listed.length > 1;
+  if (actual.filter(({ isRunning }) => isRunning).length < quorum(listed.length)) return false;
+  const until = performance.now() + timeoutMs;
+  while (performance.now() < until && (await pause(POLL_MS, signal)))
+    if ((await machines.observe()).hasQuorum) return true;
+  return false;
 }
 
 /** Whether the running members elect a leader, or there is something else to do. */
