@@ -191,6 +191,8 @@ describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
       ...["20261125T07", "20261223T00", ...hourly].map(nameAt),
       `before-restore_${nameAt("20250101T00")}`,
       "notes.txt",
+      nameAt("20990101T00"),
+      nameAt("20990101T01"),
     ];
     for (const name of [...kept, ...["20261124T00", "20261125T08", "20261223T23"].map(nameAt)])
       await writeFile(join(folder, name), "");
