@@ -5,6 +5,7 @@ import { describe, expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { parseValidPart } from "../../lib/cluster/valid-part";
 import { CliProject } from "../support/cli";
+import { skipWithout } from "../support/skip";
 import { cli, inEmptyFolder, writeState } from "./in-process";
 
 const WARNING = /^warning: cluster.yaml is invalid; using the deployed cluster .*\n {2}\S/gm;
@@ -68,7 +69,7 @@ describe("invalid definition", () => {
     expect(JSON.parse(stdout)).toMatchObject({ endpoints: [{ endpoint }] });
   }
 
-  test.each<[keyof typeof ON, string]>([
+  test.for<[keyof typeof ON, string]>([
     ["local", "name: demo\nmembres: 3\n"],
     ["local", "name: demo\netcd: { settings: { electionTimeout: 300ms } }\n"],
     ["local", "name: demo\nmembers:\n  - name: a\n - name: b\n"],
@@ -79,7 +80,8 @@ describe("invalid definition", () => {
     ["ssh", `${SSH}etcd:\n  settings: {\n`],
     ["recorded", SSH.replace("127.0.36.1", "127.0.36")],
     ["recorded", "name: demo\ntls: false\ntarget: ssh\nssh: { membersFrom: missing.json }\n"],
-  ])("status uses the cluster (%s) of %j", async (where, definition) => {
+  ])("status uses the cluster (%s) of %j", async ([where, definition], context) => {
+    if (definition.includes("target: ssh")) skipWithout(context, "ssh");
     deploy(definition);
     await expectUsed(ON[where]);
   });
