@@ -3,7 +3,7 @@ import { failureTolerance, quorum } from "../cluster/cluster";
 import { ExternalError } from "../errors";
 import type { AskOptions, ListedMember } from "../verification";
 import { compare, isCorrupt, type Situation, type Step, type StepKind } from "./compare";
-import { compareData, disarm, repairOf, type Corruption } from "./corruption";
+import { compareData, isUndecided, disarm, repairOf, type Corruption } from "./corruption";
 import { SEE_VERIFY, untilHealthy } from "./health";
 import type { ChangeLock } from "./lock";
 import { addLearner, promote, removeMember, updatePeerUrl } from "./membership";
@@ -115,7 +115,11 @@ export async function applyChanges(machines: Machines, options: ApplyOptions): P
   }
 }
 
-/** Compares the data of the running members. That is too expensive to repeat before each step. */
+/**
+ * Compares the data of the running members. That is too expensive to repeat before each step.
+ *
+ * @throws {ExternalError} if a member has to start, and could get corrupt data from the leader
+ */
 export async function findCorruption(
   situation: Situation,
   machines: Machines,
@@ -125,7 +129,18 @@ export async function findCorruption(
       clientUrls.length > 0 && !situation.actual.some((one) => one.name === name && !one.isRunning),
   );
   if (!situation.hasQuorum || listed.length === 0) return undefined;
-  return repairOf(await withOthers({ listed }, undefined, machines, ({ all }) => compareData(all)));
+  const comparison = await withOthers({ listed }, undefined, machines, ({ all }) => compareData(all));
+  const starting = compare(situation).find(({ kind }) => ["start", "replace", "add"].includes(kind));
+  // With a copy of the leader's data, that member would form a majority against the sound one.
+  if (starting !== undefined && isUndecided(comparison))
+    throw new ExternalError(
+      `${starting.member} is not started, because the running members have different data, and it could get a corrupt copy`,
+      {
+        remedy:
+          "Run `cdktf-etcd backup take`, which saves each version of the data. Then run `cdktf-etcd restore` for the latest regular backup, or add --from NAME for one of these versions. Use the same --target and --cluster.",
+      },
+    );
+  return repairOf(comparison);
 }
 
 const noQuorum = (): ExternalError =>

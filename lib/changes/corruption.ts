@@ -100,6 +100,10 @@ function judge(
   return { members, differ, majority, sound, alarms, voterIds };
 }
 
+/** Whether members of the same release differ, and no majority shows which data is correct. */
+export const isUndecided = ({ differ, majority, members }: DataComparison): boolean =>
+  differ && majority.length === 0 && new Set(members.map(({ status }) => status.version)).size === 1;
+
 /** What `up` can repair, because a majority has the same data. */
 export interface Corruption {
   /** The members whose data differs from that of the majority. */

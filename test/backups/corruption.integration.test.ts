@@ -78,11 +78,13 @@ test(
     await corrupt(0);
     expect((await project.restore()).undo).toMatch(/before-restore_\S+_etcd-[12]\.db/);
 
-    // No two members have the same data.
+    // The running members differ, so the stopped one could get a corrupt snapshot, and complete a wrong majority.
     await corrupt(0);
-    const restored = await follow(await corrupt(1, "replaced-data"));
-    expect(restored).toContain("warning: the data of etcd-0, etcd-1 and etcd-2 may be corrupt");
+    const refusal = await corrupt(1, "replaced-data");
+    expect(project.cli.pids(), refusal).not.toHaveProperty("etcd-1");
+    const restored = await follow(refusal);
+    expect(restored).toContain("warning: the data of etcd-0 and etcd-2 may be corrupt");
     const saved = [...restored.matchAll(/^saved (suspect_\S+)/gm)].map(([, name]) => isGood(name!));
-    expect(saved.toSorted()).toEqual([false, false, true]);
+    expect(saved.toSorted()).toEqual([false, true]);
   },
 );
