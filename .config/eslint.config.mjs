@@ -9,9 +9,13 @@ const layers = [
   "pki",
   "downloads",
   "terraform",
+  "binaries",
+  "project",
   "changes",
   "backups",
+  "constructs",
   "targets",
+  "connection",
   "operations",
   "cli",
 ];
@@ -22,6 +26,23 @@ const layerZones = layers.slice(0, -1).map((layer, index) => ({
   message: `lib/${layer} must not import from a layer above it. From top to bottom: ${layers.toReversed().join(", ")} (docs/architecture.md).`,
 }));
 
+const targets = ["aws", "ssh", "local"];
+
+const targetZones = [
+  ...targets.map((target) => ({
+    target: `./lib/targets/${target}`,
+    from: targets.filter((other) => other !== target).map((other) => `./lib/targets/${other}`),
+    message:
+      "Targets must not import each other. Move shared code to lib/changes, lib/backups or lib/project.",
+  })),
+  {
+    // The layers below lib/targets must not import from it at all.
+    target: ["./bin", "./lib/cli", "./lib/operations", "./lib/connection", "./lib/targets/!(index).ts"],
+    from: targets.map((target) => `./lib/targets/${target}`),
+    message: "Only lib/targets/index.ts selects a target. Use the interfaces in lib/targets/target.ts.",
+  },
+];
+
 /** Packages that only one folder may import, so that replacing a package changes only this folder. */
 const onlyIn = [
   {
@@ -31,8 +52,8 @@ const onlyIn = [
   },
   {
     packages: /^(cdktf|constructs|@cdktf)(\/|$)/,
-    folders: ["lib/targets", "examples"],
-    reason: "only lib/targets uses CDKTF, so that the rest works without it",
+    folders: ["lib/constructs", "lib/targets", "examples"],
+    reason: "only lib/constructs and lib/targets use CDKTF, so that the rest works without it",
   },
   {
     packages: /^(etcd3|cockatiel)(\/|$)/,
@@ -60,6 +81,25 @@ const restricted = (folder) => ({
   ],
 });
 
+const directWrite = {
+  selector: "CallExpression[callee.object.property.name=/^std(out|err)$/][callee.property.name='write']",
+  message: "Use lib/common/print.ts, which escapes text from other programs.",
+};
+
+const targetComparison = {
+  selector: [
+    // `via` is a kind of tunnel, and `path` a key of the definition.
+    "BinaryExpression[operator=/^[!=]==?$/]:not([left.name=/^(via|path)$/], [left.property.name='via'])",
+    "SwitchCase",
+    "CallExpression[callee.property.name=/^(includes|has)$/]",
+    "MemberExpression[property.name='includes'] > ArrayExpression",
+  ]
+    .map((parent) => `${parent} > Literal[value=/^(aws|ssh|local)$/]`)
+    .join(", "),
+  message:
+    "Do not compare with a target's name. Put data into lib/cluster/traits.ts, and behaviour into lib/targets.",
+};
+
 export default tseslint.config(
   { ignores: ["node_modules", "dist", "cdktf.out", "**/__snapshots__", "coverage"] },
   {
@@ -80,13 +120,20 @@ export default tseslint.config(
       },
     },
     rules: {
-      "import-x/no-cycle": "error",
+      // test/bin/imports.test.ts rejects cycles.
       "import-x/no-restricted-paths": [
         "error",
         {
           basePath: fileURLToPath(new URL("..", import.meta.url)),
           zones: [
             ...layerZones,
+            ...targetZones,
+            {
+              target: "./lib/common",
+              from: "./lib",
+              except: ["./common"],
+              message: "All folders use lib/common, so it must not import from any of them.",
+            },
             {
               target: "./lib/pki",
               from: "./lib/rendering",
@@ -106,11 +153,11 @@ export default tseslint.config(
                 "./client",
                 "./cluster/etcd-release.ts",
                 "./certificates",
-                "./columns.ts",
-                "./etcd-version.ts",
-                "./errors.ts",
-                "./lazy-require.ts",
-                "./messages.ts",
+                "./common/columns.ts",
+                "./common/etcd-version.ts",
+                "./common/errors.ts",
+                "./common/lazy-require.ts",
+                "./common/messages.ts",
               ],
               message:
                 "lib/verification works with any etcd cluster. From lib/cluster, it may only use the table of releases.",
@@ -118,26 +165,40 @@ export default tseslint.config(
             {
               target: "./lib/discovery",
               from: "./lib",
-              except: ["./discovery", "./client", "./errors.ts", "./lazy-require.ts"],
+              except: ["./discovery", "./client", "./common/errors.ts", "./common/lazy-require.ts"],
               message:
                 "lib/discovery is for applications and works with any etcd cluster. It may only use lib/client.",
             },
             {
               target: "./lib/client",
               from: "./lib",
-              except: ["./client", "./certificates", "./errors.ts", "./lazy-require.ts", "./messages.ts"],
-              message: "From the folders of lib, lib/client may only use lib/certificates.",
+              except: [
+                "./client",
+                "./certificates",
+                "./common/errors.ts",
+                "./common/lazy-require.ts",
+                "./common/messages.ts",
+              ],
+              message: "lib/client may only use lib/certificates and the listed files of lib/common.",
             },
             {
               target: "./lib/certificates",
               from: "./lib",
-              except: ["./certificates", "./messages.ts"],
-              message: "lib/certificates is the lowest layer.",
+              except: ["./certificates", "./common/messages.ts"],
+              message: "lib/certificates may only use lib/common/messages.ts.",
             },
             {
-              target: ["./lib/cluster", "./lib/rendering", "./lib/pki", "./lib/downloads", "./lib/terraform"],
+              target: [
+                "./lib/cluster",
+                "./lib/rendering",
+                "./lib/pki",
+                "./lib/downloads",
+                "./lib/terraform",
+                "./lib/binaries",
+                "./lib/constructs",
+              ],
               from: ["./lib/client", "./lib/verification", "./lib/discovery"],
-              message: "Only lib/targets, lib/operations and lib/cli connect to clusters.",
+              message: "This layer must not connect to clusters. Do that in lib/changes or a layer above it.",
             },
             { target: "./lib", from: "./bin", message: "bin/ has entry points only." },
             { target: ["./lib", "./bin"], from: "./test", message: "The package does not contain test/." },
@@ -161,7 +222,7 @@ export default tseslint.config(
       "no-new": "off",
     },
   },
-  ...[...layers, "certificates", "client", "verification", "discovery"].map((layer) => ({
+  ...[...layers, "common", "certificates", "client", "verification", "discovery"].map((layer) => ({
     files: [`lib/${layer}/**/*.ts`],
     rules: { "no-restricted-imports": ["error", restricted(`lib/${layer}`)] },
   })),
@@ -194,17 +255,19 @@ export default tseslint.config(
   },
   {
     files: ["lib/**/*.ts"],
-    ignores: ["lib/print.ts", "lib/cli/output/*.ts"],
+    ignores: ["lib/common/print.ts", "lib/cli/output/*.ts"],
     rules: {
-      "no-restricted-syntax": [
-        "error",
-        {
-          selector:
-            "CallExpression[callee.object.property.name=/^std(out|err)$/][callee.property.name='write']",
-          message: "Use lib/print.ts, which escapes text from other programs.",
-        },
-      ],
+      "no-restricted-syntax": ["error", directWrite],
     },
+  },
+  // A later list of a rule replaces the earlier one.
+  {
+    files: ["lib/{cli,operations,connection}/**/*.ts"],
+    rules: { "no-restricted-syntax": ["error", directWrite, targetComparison] },
+  },
+  {
+    files: ["lib/cli/output/*.ts"],
+    rules: { "no-restricted-syntax": ["error", targetComparison] },
   },
   {
     files: ["test/**/*.ts"],

@@ -1,5 +1,5 @@
 import { reportError, withMissingChecksums } from "../lib/cli/report-error";
-import { loadCluster } from "../lib/operations/definition-file";
+import { loadCluster } from "../lib/project/definition-file";
 
 /** The CDKTF app (cdktf.json): reads the definition and writes the Terraform configuration of one stack. */
 async function synthesize(): Promise<void> {

@@ -1,10 +1,10 @@
 /// <reference types="node" preserve="true" />
 /**
- * The public API. Checks for running clusters are in `cdktf-etcd/verification`, service discovery is in
- * `cdktf-etcd/discovery`.
+ * The public API. Commands like `up` are in `cdktf-etcd/operations`, checks for running clusters in
+ * `cdktf-etcd/verification`, and service discovery is in `cdktf-etcd/discovery`.
  */
-export { EtcdCluster, type EtcdClusterProps, type ValidatedClusterProps } from "./targets/aws/etcd-cluster";
-export type { MemberInstance } from "./targets/aws/member-instance";
+export { EtcdCluster, type EtcdClusterProps, type ValidatedClusterProps } from "./constructs/etcd-cluster";
+export type { MemberInstance } from "./constructs/member-instance";
 
 export { ensurePki, issueCertificates, renewCertificates } from "./pki/issue";
 export { rotateCas } from "./pki/rotate";
@@ -22,9 +22,9 @@ export type {
   LocalDefinition,
   MemberDefinition,
 } from "./cluster/definition";
+export type { Architecture } from "./cluster/etcd-release";
 export type { SettingsInput } from "./cluster/settings";
 export type {
-  Architecture,
   AwsCluster,
   AwsMember,
   Cluster,
@@ -37,4 +37,4 @@ export type {
 } from "./cluster/cluster";
 export { CLUSTER_OUTPUT, outputsOf, type ClusterOutputs, type MemberOutput } from "./cluster/outputs";
 
-export { CdktfEtcdError, DefinitionError, ExternalError, UsageError, type Mistake } from "./errors";
+export { CdktfEtcdError, DefinitionError, ExternalError, UsageError, type Mistake } from "./common/errors";

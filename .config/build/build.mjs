@@ -2,9 +2,8 @@
  * Builds the contents of the npm package in dist/:
  *
  * - lib/index.ts and bin/app.ts, which load CDKTF: the output of tsc.
- * - The CLI and `cdktf-etcd/verification`: one bundle each, because loading many small files takes half of the start
- *   time
- *   (`npm run bench`). Dependencies are not bundled, so that npm can update them.
+ * - The CLI, `cdktf-etcd/operations` and `cdktf-etcd/verification`: one bundle each, because loading many small files
+ *   takes half of the start time (`npm run bench`). Dependencies are not bundled, so that npm can update them.
  * - `cdktf-etcd/discovery`: the output of tsc, and an ES module that re-exports it.
  * - dist/bundlers/: the same as ES modules for bundlers, which remove unused modules. Here, lazy requires are imports.
  */
@@ -27,9 +26,10 @@ execFileSync(process.execPath, [tsc, "-p", join(root, ".config/tsconfig.build.js
 });
 
 const VERIFICATION = "lib/verification/index";
+const OPERATIONS = "lib/operations/index";
 const CLI = "bin/cdktf-etcd";
 /** Not bundled: with two copies of an error class, `instanceof` would not work. */
-const ERRORS = "lib/errors";
+const ERRORS = "lib/common/errors";
 const CLIENT = "lib/client/index";
 const DISCOVERY = "lib/discovery/index";
 
@@ -41,6 +41,8 @@ removeScripts(join(dist, "lib/verification"));
 await bundle(`${VERIFICATION}.ts`, VERIFICATION, [externalModules([ERRORS, CLIENT], VERIFICATION)]);
 await writeEsModule(DISCOVERY);
 await writeModulesForBundlers();
+removeScripts(join(dist, "lib/operations"));
+await bundle(`${OPERATIONS}.ts`, OPERATIONS, [externalModules([ERRORS, CLIENT, VERIFICATION], OPERATIONS)]);
 await bundle(`${CLI}.ts`, CLI, [externalModules([ERRORS, CLIENT, VERIFICATION], CLI)]);
 chmodSync(join(dist, `${CLI}.js`), 0o755);
 
@@ -120,7 +122,11 @@ async function writeModulesForBundlers() {
     },
   };
   const options = { ...esm, format: "esm", outExtension: { ".js": ".mjs" }, logLevel: "warning" };
-  const entryPoints = ["lib/errors.ts", "lib/messages.ts", ...modules.filter((name) => name.endsWith(".ts"))];
+  const entryPoints = [
+    "lib/common/errors.ts",
+    "lib/common/messages.ts",
+    ...modules.filter((name) => name.endsWith(".ts")),
+  ];
   await build({ ...options, entryPoints, plugins: [linked] });
   const { metafile } = await build({
     ...options,

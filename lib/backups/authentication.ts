@@ -1,12 +1,11 @@
 /** What a restore changes about authentication, which is part of the data. */
 import { rmSync } from "node:fs";
 import { Reader } from "protobufjs/minimal";
-import { saveSnapshotOf } from "../changes/snapshot";
 import { isAuthEnabled, ROOT } from "../client";
-import { joinAnd, joinOr, quoteForShell } from "../messages";
+import { joinAnd, joinOr, quoteForShell } from "../common/messages";
 import { readBucket } from "./database-format";
 import { temporaryFile, type Workspace } from "./snapshot-file";
-import type { SourceMember } from "./take";
+import { saveSnapshotOf, type SourceMember } from "./take";
 
 interface User {
   /** Empty without a password. */

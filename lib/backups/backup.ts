@@ -4,11 +4,13 @@ import type { Snapshot } from "./snapshot-file";
 /**
  * - `regular`: from a member that had a quorum. Only these are pruned, and only these count as the latest backup.
  * - `before-restore`: the state that a restore replaced.
+ * - `before-upgrade`: the state before a change to another minor version.
  * - `no-quorum`: from a member that may have been out of date.
  * - `suspect`: from a member whose data may be corrupt.
  * - `imported`: the file of `restore --from`.
  */
-export type BackupKind = "regular" | "before-restore" | "no-quorum" | "suspect" | "imported";
+export type BackupKind =
+  "regular" | "before-restore" | "before-upgrade" | "no-quorum" | "suspect" | "imported";
 
 export interface BackupFacts {
   readonly kind: BackupKind;
@@ -38,7 +40,7 @@ export function backupName({ kind, time, revision, keys, release, member }: Back
 
 /** Longer revisions are forged, and would leave no room for that of a restore. */
 const NAME =
-  /^(?:(before-restore|no-quorum|suspect|imported)_)?(\d{8}T\d{6}Z)_r(\d{1,15})_k(\d+)_v([\dA-Za-z.-]+)_([\w.-]+)\.db\.gz$/;
+  /^(?:(before-restore|before-upgrade|no-quorum|suspect|imported)_)?(\d{8}T\d{6}Z)_r(\d{1,15})_k(\d+)_v([\dA-Za-z.-]+)_([\w.-]+)\.db\.gz$/;
 
 /** @returns undefined if it is not the name of a backup */
 export function parseBackupName(name: string): BackupFacts | undefined {
@@ -111,10 +113,6 @@ export function stopStateOf(names: readonly string[]): StopState {
 export interface RestoreMachines {
   /** The members that it restores. @default - those of the definition */
   readonly members?: readonly { readonly name: string }[];
-  /** Keeps other runs out, without a quorum. */
-  withLock<T>(use: () => Promise<T>): Promise<T>;
-  /** The latest restore. `up` must pass it to `refuseDuringRestore`. */
-  read(): Promise<Restore | undefined>;
   write(restore: Restore): Promise<void>;
   /**
    * Creates the new data directory of each member beside the one in use, and deletes those prepared for other tokens.
@@ -139,9 +137,4 @@ export interface RestoreMachines {
    * @returns where it has moved the old data
    */
   start(restore: Restore): Promise<readonly string[]>;
-}
-
-export interface BackupTarget {
-  readonly store: BackupStore;
-  readonly machines: RestoreMachines;
 }

@@ -6,12 +6,13 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { pause } from "../client";
 import { compareReleases, minorVersion } from "../cluster/etcd-release";
-import { ExternalError } from "../errors";
+import { ExternalError } from "../common/errors";
 import {
   createDataDir,
   DamagedSnapshotError,
   errorIn,
   isNewerThanTools,
+  restoreFlags,
   withTemporaryFolder,
   type Snapshot,
   type Workspace,
@@ -19,11 +20,8 @@ import {
 
 /** etcd wants `host:port` even for a Unix socket, and uses it as a file name in its working directory. */
 const SOCKETS = { client: "localhost:1", peer: "localhost:2", metrics: "localhost:3" };
-const MEMBER_FLAGS = [
-  "--name=drill",
-  `--initial-cluster=drill=unix://${SOCKETS.peer}`,
-  `--initial-advertise-peer-urls=unix://${SOCKETS.peer}`,
-];
+const MEMBER = { name: "drill", peerUrl: `unix://${SOCKETS.peer}` };
+const MEMBER_FLAGS = restoreFlags(MEMBER, [MEMBER], { token: "drill", bumpRevision: 0 });
 const SERVER_FLAGS = [
   "--data-dir=data",
   `--listen-peer-urls=unix://${SOCKETS.peer}`,

@@ -1,9 +1,9 @@
 import { readFile } from "node:fs/promises";
 import type { BackupReport } from "../verification/options";
-import { GZIP_SIZE_BYTES, isEndOfSnapshot } from "../verification/probes/snapshot-files";
 import { backupName, type BackupStore } from "./backup";
+import { checksumState, GZIP_SIZE_BYTES, isEndOfSnapshot } from "./checksum";
 import { futureWarnings, isInFuture, oldestFirst } from "./select";
-import { checksumState, temporaryFile, withTemporaryFolder } from "./snapshot-file";
+import { temporaryFile, withTemporaryFolder } from "./snapshot-file";
 
 /** `verify` may run every minute, so it reads only the end of larger backups. */
 const MAX_DOWNLOAD_BYTES = 32 * 2 ** 20;

@@ -4,23 +4,15 @@ import { basename, join } from "node:path";
 import { EndpointProblem, isAboutUser, pause, readPosition, settle } from "../client";
 import { quorum } from "../cluster/cluster";
 import { compareReleases, minorVersion, PINNED_RELEASES } from "../cluster/etcd-release";
-import { CdktfEtcdError, ExternalError, UsageError } from "../errors";
-import { explainSystemError, reasonOf } from "../messages";
+import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
+import { explainSystemError, reasonOf } from "../common/messages";
 import { verify } from "../verification";
 import { disarmRestoredAlarms } from "./alarms";
 import { backupName, parseBackupName, type BackupFacts, type Restore } from "./backup";
 import { review, type RestoreContext, type Source } from "./review";
 import { formatTime, selectBackup, type Selection } from "./select";
 import { DamagedSnapshotError, isNewerThanTools, readStatus, unpack } from "./snapshot-file";
-import {
-  backupTime,
-  fetchSnapshot,
-  mostRecentMember,
-  PROBE_KEY,
-  sourceMembers,
-  storeSnapshot,
-  takeBackup,
-} from "./take";
+import { backupTime, fetchSnapshot, PROBE_KEY, sourceMembers, storeSnapshot, takeBackup } from "./take";
 
 export interface RestoreRequest extends Selection {
   /** A snapshot or a member's database on this machine. */
@@ -28,6 +20,12 @@ export interface RestoreRequest extends Selection {
   /** Do not continue an unfinished restore. */
   readonly startOver?: boolean | undefined;
 }
+
+const FILES = { mkdtempSync, rmSync, fetchSnapshot, readStatus, unpack, storeSnapshot };
+/** How a restore reaches files and etcd. A simulation replaces it with a model. */
+const IO = { ...FILES, review, sourceMembers, takeBackup, untilServing };
+export type RestoreIo = typeof IO;
+type Context = RestoreContext & { readonly io: RestoreIo };
 
 /** The first release whose etcdutl has `--bump-revision`. */
 const OLDEST_RELEASE = "3.5.10";
@@ -55,9 +53,18 @@ export function refuseDuringRestore(record: Restore | undefined): void {
     });
 }
 
-/** Replaces the data of all members, or continues an interrupted restore. Nothing is deleted. */
-export async function restore(request: RestoreRequest, context: RestoreContext): Promise<void> {
-  const { machines, tools, onLine } = context;
+/**
+ * Replaces the data of all members, or continues an interrupted restore. Nothing is deleted.
+ *
+ * @param last the latest restore, read while the caller holds the cluster's lock
+ */
+export async function restore(
+  request: RestoreRequest,
+  last: Restore | undefined,
+  { io = IO, ...given }: RestoreContext & Partial<Context>,
+): Promise<Restore> {
+  const context = { ...given, io };
+  const { tools, onLine } = context;
   if (compareReleases(tools.release, OLDEST_RELEASE) < 0)
     throw new UsageError(
       `etcd ${tools.release} cannot raise the revision in a restore, so clients would miss changes`,
@@ -65,28 +72,25 @@ export async function restore(request: RestoreRequest, context: RestoreContext):
         remedy: `set etcd.release to ${OLDEST_RELEASE} or newer`,
       },
     );
-  await machines.withLock(async () => {
-    const last = await machines.read();
-    const source = await openSource(request, hasMixedData(last) ? last : undefined, context);
-    if (last?.phase === "switching" && request.startOver !== true && isSame(last.backup, source.facts)) {
-      onLine(`continuing the restore of ${backupName(last.backup)}`);
-      return finish(last, context);
-    }
-    const { presentRevision, ...reviewed } = await review(source, last, context);
-    await context.confirm();
-    const { corrupt, ...prepared } = await withAdvice(
-      "no member was stopped; to retry, run the same command again",
-      context,
-      () => prepare(reviewed, presentRevision, last, context),
-    );
-    const cancel = hasMixedData(prepared) ? "" : `, or \`${context.command("up")}\` to keep the present data`;
-    const stopped = await withAdvice(
-      `members may be stopped; run the same command again to continue${cancel}`,
-      context,
-      () => stop(prepared, corrupt, context),
-    );
-    return finish(stopped, context);
-  });
+  const source = await openSource(request, hasMixedData(last) ? last : undefined, context);
+  if (last?.phase === "switching" && request.startOver !== true && isSame(last.backup, source.facts)) {
+    onLine(`continuing the restore of ${backupName(last.backup)}`);
+    return finish(last, context);
+  }
+  const { presentRevision, ...reviewed } = await io.review(source, last, context);
+  await context.confirm();
+  const { corrupt, ...prepared } = await withAdvice(
+    "no member was stopped; to retry, run the same command again",
+    context,
+    () => prepare(reviewed, presentRevision, last, context),
+  );
+  const cancel = hasMixedData(prepared) ? "" : `, or \`${context.command("up")}\` to keep the present data`;
+  const stopped = await withAdvice(
+    `members may be stopped; run the same command again to continue${cancel}`,
+    context,
+    () => stop(prepared, corrupt, context),
+  );
+  return finish(stopped, context);
 }
 
 /** A file that was downloaded again has a different time. */
@@ -96,16 +100,16 @@ const isSame = (a: BackupFacts, b: BackupFacts): boolean =>
 async function openSource(
   { file, name, at }: RestoreRequest,
   unfinished: Restore | undefined,
-  context: RestoreContext,
+  context: Context,
 ): Promise<Source> {
   if (file === undefined) {
     const facts =
       unfinished !== undefined && (name ?? at) === undefined
         ? unfinished.backup
         : await selectBackup(context.store, { name, at });
-    return { facts, snapshot: await fetchSnapshot(facts, context) };
+    return { facts, snapshot: await context.io.fetchSnapshot(facts, context) };
   }
-  const snapshot = await unpack(file, file, context);
+  const snapshot = await context.io.unpack(file, file, context);
   const { revision, keys, version = "unknown" } = snapshot;
   const origin = parseBackupName(basename(file)) ?? {
     time: backupTime(statSync(file).mtime),
@@ -120,14 +124,14 @@ async function prepare(
   { snapshot, facts }: Source,
   presentRevision: number,
   last: Restore | undefined,
-  context: RestoreContext,
+  context: Context,
 ): Promise<Restore & SavedState> {
-  const { cluster, store, machines } = context;
+  const { cluster, store, machines, io } = context;
   const known = [...(await store.list()), snapshot].map(({ revision }) => revision);
   const revision = restoredRevision(Math.max(presentRevision, last?.revision ?? 0, ...known));
   if (!Number.isSafeInteger(revision)) throw new ExternalError("revisions above 2^53 are not supported");
   const record: Restore = {
-    backup: "id" in facts ? facts : await storeSnapshot(snapshot, facts, context),
+    backup: "id" in facts ? facts : await io.storeSnapshot(snapshot, facts, context),
     token: `${cluster.name}-${randomBytes(6).toString("hex")}`,
     revision,
     bumpRevision: revision - snapshot.revision,
@@ -147,12 +151,12 @@ interface SavedState extends Pick<Restore, "undo"> {
   readonly corrupt: readonly string[];
 }
 
-function saveRunningState(context: RestoreContext): Promise<SavedState> {
+function saveRunningState(context: Context): Promise<SavedState> {
   return context.withClient(async (client) => {
-    const [member, ...others] = await sourceMembers(client);
+    const [member, ...others] = await context.io.sourceMembers(client);
     const corrupt = member.isSuspect ? [] : others.flatMap(({ name, isSuspect }) => (isSuspect ? name : []));
     try {
-      const name = backupName(await takeBackup(member, "before-restore", context));
+      const name = backupName(await context.io.takeBackup(member, "before-restore", context));
       context.onLine(`saved the present state as ${name}`);
       return { undo: name, corrupt };
     } catch (error) {
@@ -167,26 +171,26 @@ function saveRunningState(context: RestoreContext): Promise<SavedState> {
 }
 
 /** Stops the members, and saves the writes that they acknowledged after the last snapshot. */
-async function stop(record: Restore, corrupt: readonly string[], context: RestoreContext): Promise<Restore> {
-  const { machines, signal, onLine, tools } = context;
+async function stop(record: Restore, corrupt: readonly string[], context: Context): Promise<Restore> {
+  const { machines, io, signal, onLine, tools } = context;
   signal.throwIfAborted();
   await machines.write(record);
   const stops = await machines.stop(record);
   let { undo } = record;
   const savedRevision = (): number => parseBackupName(undo ?? "")?.revision ?? -1;
-  const folder = mkdtempSync(join(context.folder, "members"));
+  const folder = io.mkdtempSync(join(context.folder, "members"));
   for (const { member, file } of await machines.databases(folder, corrupt)) {
     if (corrupt.includes(member)) continue;
     try {
       const label = `the database of ${member}`;
-      if ((await readStatus(file, label, context)).revision <= savedRevision()) continue;
-      const snapshot = await unpack(file, label, context);
+      if ((await io.readStatus(file, label, context)).revision <= savedRevision()) continue;
+      const snapshot = await io.unpack(file, label, context);
       // The restore may return to an older release, whose tools these are.
       const known = [parseBackupName(undo ?? "")?.release, snapshot.version];
       const release = known.find((one) => isNewerThanTools(one, tools)) ?? tools.release;
       const facts = { kind: "before-restore", time: backupTime(), member, release } as const;
-      undo = backupName(await storeSnapshot(snapshot, facts, context));
-      rmSync(snapshot.file);
+      undo = backupName(await io.storeSnapshot(snapshot, facts, context));
+      io.rmSync(snapshot.file);
       onLine(`saved the final state of ${member} as ${undo}`);
     } catch (error) {
       if (!(error instanceof DamagedSnapshotError)) throw error;
@@ -207,13 +211,13 @@ async function stop(record: Restore, corrupt: readonly string[], context: Restor
   return stopped;
 }
 
-async function finish(record: Restore, context: RestoreContext): Promise<void> {
-  const { cluster, machines, onLine, command } = context;
+async function finish(record: Restore, context: Context): Promise<Restore> {
+  const { cluster, machines, io, onLine, command } = context;
   const advice =
     "the restore is not finished; run the same command again to continue it, or add --start-over if the members have changed";
   const oldData = await withAdvice(advice, context, async () => {
     const moved = await machines.start(record);
-    await untilServing(record.revision, context);
+    await io.untilServing(record.revision, context);
     await machines.write({ ...record, phase: "done" });
     return moved;
   });
@@ -231,14 +235,15 @@ async function finish(record: Restore, context: RestoreContext): Promise<void> {
   // Otherwise, the latest backup would have the data that was just replaced.
   await context
     .withClient(async (client) => {
-      const member = await mostRecentMember(client);
-      await takeBackup(member, member.hasQuorum ? "regular" : "no-quorum", context);
+      const [member] = await io.sourceMembers(client);
+      await io.takeBackup(member, member.hasQuorum ? "regular" : "no-quorum", context);
     })
     .catch((error: unknown) =>
       onLine(
         `warning: cannot back up the restored cluster: ${reasonOf(error)}; run \`${command("backup take")}\``,
       ),
     );
+  return { ...record, phase: "done" };
 }
 
 function howToRestore(name: string, { cluster, tools, command }: RestoreContext): string {

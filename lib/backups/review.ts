@@ -4,8 +4,8 @@ import { EndpointProblem, isAboutUser } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { effectiveSettings } from "../cluster/settings";
 import { formatSize } from "../cluster/units";
-import { CdktfEtcdError, UsageError } from "../errors";
-import { joinAnd } from "../messages";
+import { CdktfEtcdError, UsageError } from "../common/errors";
+import { joinAnd } from "../common/messages";
 import { alarmsIn } from "./alarms";
 import {
   describeChanges,

@@ -1,6 +1,6 @@
-import { ExternalError, UsageError } from "../errors";
-import { quote } from "../messages";
-import { printWarning } from "../print";
+import { ExternalError, UsageError } from "../common/errors";
+import { quote } from "../common/messages";
+import { printWarning } from "../common/print";
 import { backupName, type Backup, type BackupStore } from "./backup";
 
 export interface Selection {

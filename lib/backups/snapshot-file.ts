@@ -7,29 +7,18 @@ import { dirname, join } from "node:path";
 import { PassThrough } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { constants, createGunzip, createGzip } from "node:zlib";
+import type { EtcdTools } from "../binaries/tools";
+import type { NewMember } from "../changes/membership";
+import { initialCluster } from "../cluster/cluster";
 import { compareReleases, minorVersion, parseRelease } from "../cluster/etcd-release";
-import { ExternalError } from "../errors";
-import { explainSystemError, reasonOf } from "../messages";
-import { runProgram, type ProgramResult } from "../run-program";
-import {
-  firstBytes,
-  inspectSnapshot,
-  isDamagedGzip,
-  isDatabase,
-  isGzip,
-} from "../verification/probes/snapshot-files";
+import { ExternalError } from "../common/errors";
+import { explainSystemError, reasonOf } from "../common/messages";
+import { runProgram, type ProgramResult } from "../common/run-program";
+import { checksumState, firstBytes, isDamagedGzip, isDatabase, isGzip } from "./checksum";
 import { storageVersion, usedBytes } from "./database-format";
 
 /** For the largest databases. */
 const FILE_TIMEOUT_MS = 3_600_000;
-
-/** The programs of the cluster's etcd release, on this machine. */
-export interface EtcdTools {
-  readonly etcd: string;
-  /** Before 3.6, this may be etcdctl. */
-  readonly etcdutl: string;
-  readonly release: string;
-}
 
 export interface Workspace {
   readonly tools: EtcdTools;
@@ -192,15 +181,6 @@ export async function readStatus(file: string, label: string, workspace: Workspa
   };
 }
 
-export async function checksumState(path: string, signal: AbortSignal): ReturnType<typeof inspectSnapshot> {
-  const state = await inspectSnapshot(
-    { path, sizeBytes: (await stat(path)).size },
-    { timeoutMs: FILE_TIMEOUT_MS, signal },
-  );
-  signal.throwIfAborted();
-  return state;
-}
-
 /** The cause in the output of etcd or etcdutl, which may end with a stack trace. */
 export const errorIn = (output: string): string | undefined =>
   /^(?:Error|panic|fatal error): (.*)/m.exec(output)?.[1] ??
@@ -210,6 +190,21 @@ export async function compress({ file }: Snapshot, signal: AbortSignal): Promise
   const gzip = createGzip({ level: constants.Z_BEST_SPEED });
   await pipeline(createReadStream(file), gzip, createWriteStream(`${file}.gz`, { mode: 0o600 }), { signal });
   return `${file}.gz`;
+}
+
+/** The flags of `etcdutl snapshot restore` for one member, without `--data-dir`. */
+export function restoreFlags(
+  { name, peerUrl }: NewMember,
+  members: readonly NewMember[],
+  { token, bumpRevision }: { readonly token: string; readonly bumpRevision: number },
+): string[] {
+  return [
+    `--name=${name}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
+    `--initial-cluster=${initialCluster(members)}`,
+    `--initial-cluster-token=${token}`,
+    ...(bumpRevision === 0 ? [] : [`--bump-revision=${bumpRevision}`, "--mark-compacted"]),
+  ];
 }
 
 /** Runs `etcdutl snapshot restore`. */

@@ -1,11 +1,19 @@
-import { rmSync } from "node:fs";
+import { createWriteStream, rmSync } from "node:fs";
+import { pipeline } from "node:stream/promises";
 import { compareData } from "../changes/corruption";
 import { NEEDS_ROOT } from "../changes/membership";
-import { saveSnapshotOf } from "../changes/snapshot";
-import { isAboutUser, readPosition, settle, type ClusterClient, type MemberClient } from "../client";
+import {
+  isAboutUser,
+  openSnapshot,
+  readPosition,
+  settle,
+  type ClusterClient,
+  type MemberClient,
+} from "../client";
 import { MAX_INSPECTED_KEYS } from "../cluster/bucket";
-import { ExternalError } from "../errors";
-import type { AskOptions } from "../verification";
+import { CdktfEtcdError, ExternalError } from "../common/errors";
+import type { ClusterConnection } from "../verification";
+import { humanizeBytes } from "../verification/printers/text";
 import { getStatus, listMembers } from "../verification/probes/member-status";
 import { backupName, type Backup, type BackupFacts, type BackupKind, type BackupStore } from "./backup";
 import {
@@ -14,14 +22,20 @@ import {
   DamagedSnapshotError,
   temporaryFile,
   unpack,
+  withTemporaryFolder,
   type Snapshot,
   type Workspace,
 } from "./snapshot-file";
 
-export interface BackupContext extends Workspace {
+interface StoreContext extends Workspace {
   readonly store: BackupStore;
+}
+
+export interface BackupContext extends StoreContext {
   /** Connects to the members as they are now. */
-  readonly withClient: <T>(use: (client: ClusterClient, connection: AskOptions) => Promise<T>) => Promise<T>;
+  readonly withClient: <T>(
+    use: (client: ClusterClient, connection: ClusterConnection) => Promise<T>,
+  ) => Promise<T>;
 }
 
 /** A member that can send a snapshot. */
@@ -109,7 +123,7 @@ export const backupTime = (date = new Date()): string => `${date.toISOString().s
 export async function takeBackup(
   { client, name, release, isSuspect = false }: SourceMember,
   wantedKind: BackupKind,
-  context: BackupContext,
+  context: StoreContext,
 ): Promise<Backup> {
   const kind = isSuspect && wantedKind !== "before-restore" ? "suspect" : wantedKind;
   const [file, time] = [temporaryFile(context), backupTime()];
@@ -122,10 +136,39 @@ export async function takeBackup(
   }
 }
 
+/**
+ * Takes a backup before members are stopped.
+ *
+ * @throws {ExternalError} if this fails
+ */
+export async function backUpFirst(
+  client: ClusterClient,
+  kind: BackupKind,
+  context: Omit<StoreContext, "folder">,
+): Promise<Backup> {
+  try {
+    const member = await mostRecentMember(client);
+    const backup = await withTemporaryFolder((folder) =>
+      takeBackup(member, member.hasQuorum ? kind : "no-quorum", { ...context, folder }),
+    );
+    context.onLine(savedMessage(backup, context.store));
+    return backup;
+  } catch (cause) {
+    if (!(cause instanceof CdktfEtcdError)) throw cause;
+    throw new ExternalError(`cannot take a backup, so no member was stopped: ${cause.message}`, {
+      remedy: cause.remedy ?? "see `cdktf-etcd verify`",
+      cause,
+    });
+  }
+}
+
+export const savedMessage = (backup: Backup, { location }: BackupStore): string =>
+  `saved ${backupName(backup)} (${humanizeBytes(backup.sizeBytes)}) in ${location}`;
+
 export async function storeSnapshot(
   snapshot: Snapshot,
   facts: Omit<BackupFacts, "revision" | "keys">,
-  { store, signal }: BackupContext,
+  { store, signal }: StoreContext,
 ): Promise<Backup> {
   const file = await compress(snapshot, signal);
   const backup = await store.add(file, { ...facts, revision: snapshot.revision, keys: snapshot.keys });
@@ -134,7 +177,7 @@ export async function storeSnapshot(
 }
 
 /** Downloads and checks a backup. */
-export async function fetchSnapshot(backup: Backup, context: BackupContext): Promise<Snapshot> {
+export async function fetchSnapshot(backup: Backup, context: StoreContext): Promise<Snapshot> {
   const file = temporaryFile(context);
   await context.store.download(backup, file);
   const snapshot = await unpack(file, backupName(backup), context);
@@ -142,4 +185,22 @@ export async function fetchSnapshot(backup: Backup, context: BackupContext): Pro
   // The name may have the revision of a read before the snapshot, whose last change a compaction can remove.
   if (snapshot.revision >= backup.revision || backup.keys > MAX_INSPECTED_KEYS) return snapshot;
   throw new DamagedSnapshotError(snapshot.label, `it contains revision ${snapshot.revision}`);
+}
+
+/** For the largest databases. */
+const SNAPSHOT_TIMEOUT_MS = 3_600_000;
+
+/** Saves the snapshot of one member. After a failure, the file is incomplete. */
+export function saveSnapshotOf(member: MemberClient, file: string, signal: AbortSignal): Promise<void> {
+  return member.call(
+    async (etcd, options) => {
+      const chunks = await openSnapshot(etcd, options);
+      await pipeline(chunks, blobsOf, createWriteStream(file, { mode: 0o600 }), { signal });
+    },
+    { callTimeoutMs: SNAPSHOT_TIMEOUT_MS, needsQuorum: false },
+  );
+}
+
+async function* blobsOf(chunks: AsyncIterable<{ readonly blob: Buffer }>): AsyncIterable<Buffer> {
+  for await (const { blob } of chunks) yield blob;
 }

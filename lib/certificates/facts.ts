@@ -1,7 +1,7 @@
 /** What a certificate says. */
 import type { X509Certificate } from "node:crypto";
 import { isIPv6 } from "node:net";
-import { counted } from "../messages";
+import { counted } from "../common/messages";
 
 export const DAY_MS = 24 * 60 * 60 * 1000;
 /** Leaves time to replace the certificates, and for a second attempt. */

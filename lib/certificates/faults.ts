@@ -1,7 +1,7 @@
 /** What is wrong with a certificate. */
 import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { counted, joinAnd } from "../messages";
+import { counted, joinAnd } from "../common/messages";
 import {
   beginOf,
   daysUntil,
@@ -94,11 +94,11 @@ function nameFault(certificate: X509Certificate, hosts: readonly string[]): Faul
  * `lacks the extended key usage clientAuth`; `undefined` if it has all of them. Without the extension, a certificate
  * can be used for everything.
  */
-export function missingUsages({ keyUsage }: X509Certificate, needed: readonly Usage[]): string | undefined {
+export function missingUsages({ keyUsage }: X509Certificate, required: readonly Usage[]): string | undefined {
   // `undefined` if there are none, unlike in Node's types.
   const usages = keyUsage as string[] | undefined;
   if (usages === undefined || usages.includes(ANY_USAGE)) return undefined;
-  const missing = needed.filter((usage) => !usages.includes(USAGES[usage]));
+  const missing = required.filter((usage) => !usages.includes(USAGES[usage]));
   return missing.length === 0 ? undefined : `lacks the extended key usage ${joinAnd(missing)}`;
 }
 

@@ -3,7 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { basename, resolve } from "node:path";
-import { quoteForShell, reasonOf } from "../messages";
+import { quoteForShell, reasonOf } from "../common/messages";
 import { namesOf, subjectOf } from "./facts";
 import { faultsOf, type Fault, type Requirements } from "./faults";
 import { certificateOf, certificatesIn, keyOf, privateKeyIn } from "./pem";

@@ -1,47 +1,6 @@
-import { failureTolerance } from "../cluster/cluster";
+import { failureTolerance, initialCluster } from "../cluster/cluster";
 import type { ListedMember } from "../verification";
-import type { Corruption } from "./corruption";
-
-/** A member as it should run. */
-export interface WantedMember {
-  readonly name: string;
-  readonly peerUrl: string;
-  /** What etcd reads only when it starts, by key of the definition. */
-  readonly settings: Readonly<Record<string, string>>;
-}
-
-/** What is on a member's machine. */
-export interface ActualMember {
-  readonly name: string;
-  /** Identifies a member that leaves before it has ever started. @default - unknown */
-  readonly peerUrl?: string | undefined;
-  readonly isRunning: boolean;
-  /** `lost`: it had data. `none`: it has never started. */
-  readonly data: "kept" | "lost" | "none";
-  /** Those with which it runs, or ran last; empty if unknown. */
-  readonly settings: Readonly<Record<string, string>>;
-}
-
-export interface Situation {
-  readonly wanted: readonly WantedMember[];
-  readonly actual: readonly ActualMember[];
-  /**
-   * etcd's member list, or if there is no quorum, the last one that is known. Empty if the members have never formed a
-   * cluster.
-   */
-  readonly listed: readonly ListedMember[];
-  readonly hasQuorum: boolean;
-  /** ID of the leader; undefined without a quorum. */
-  readonly leaderId?: string | undefined;
-  /** Names of the members that stay learners. */
-  readonly learners: readonly string[];
-  /** Names of members to restart even if nothing has changed. @default - none */
-  readonly restart?: ReadonlySet<string> | undefined;
-  /** @default - none is known */
-  readonly corruption?: Corruption | undefined;
-  /** Whether members with the old and the new settings cannot connect to each other. @default false */
-  readonly mustRestartTogether?: boolean | undefined;
-}
+import { isAway, votersOf, type Situation, type WantedMember } from "./situation";
 
 /**
  * - `create`: starts for the first time, as part of a new cluster
@@ -57,13 +16,13 @@ export type StepKind = "create" | "start" | "replace" | "disarm" | "add" | "rest
 /** A change of one member. */
 export interface Step {
   readonly kind: StepKind;
-  /** Its name in the definition, or its present one if it leaves; its peer URL if it has never started. */
+  /** Its name; its peer URL if it leaves, and has never started. */
   readonly member: string;
-  /** Its present name, if that is another one. */
-  readonly renamedFrom?: string | undefined;
   /** Why, for the user. */
   readonly reason: string;
 }
+
+export const describe = ({ member, kind, reason }: Step): string => `${member}: ${kind}, ${reason}`;
 
 /**
  * Repairs come first, because every other step needs healthy members. Members are added before a running one is taken
@@ -73,13 +32,14 @@ export interface Step {
 const ORDER = [
   "create",
   "start",
-  "replace stopped",
-  "remove stopped",
+  "replace away",
+  "remove away",
   "corrupt",
   "disarm",
   "add listed",
   "add",
   "replace",
+  "remove lost",
   "restart",
   "remove",
 ];
@@ -124,15 +84,19 @@ export function compare(situation: Situation): Step[] {
   if ((situation.corruption?.alarms.length ?? 0) > 0)
     steps.push({ step: DISARM, isLeader: false, mustWait: false });
   const rank = ({ kind, member }: Step): number => {
-    const isStopped = !actual.some((one) => one.name === member && one.isRunning);
-    if (isStopped && (kind === "replace" || kind === "remove")) return ORDER.indexOf(`${kind} stopped`);
+    // A learner has no vote, and keeps other members from joining.
+    const isLearner = listed.some((one) => one.name === member && one.isLearner);
+    if ((isLearner || isAway(member, situation)) && (kind === "replace" || kind === "remove"))
+      return ORDER.indexOf(`${kind} away`);
     if (listed.some((one) => one.name === member && isCorrupt(one, situation)))
       return ORDER.indexOf("corrupt");
+    // A member that runs with deleted files cannot start again, so the quorum must not come to depend on it.
+    if (kind === "remove" && actual.some(({ name, data }) => name === member && data === "lost"))
+      return ORDER.indexOf("remove lost");
     const isListed = pairs.some((pair) => pair.member.name === member && pair.own !== undefined);
     return ORDER.indexOf(kind === "add" && isListed ? "add listed" : kind);
   };
-  // Members are added before others restart, and removed after that.
-  const isOutage = mustRestartTogether || failureTolerance(Math.max(listed.length, wanted.length)) === 0;
+  const isOutage = mustRestartTogether || restartCostsQuorum(situation);
   return [...steps, ...leaving]
     .sort(
       (a, b) =>
@@ -148,10 +112,25 @@ export function compare(situation: Situation): Step[] {
     });
 }
 
+/** Members are added before others restart, and removed after that, unless they are away or lack sound data. */
+export function restartCostsQuorum(situation: Situation): boolean {
+  const { wanted, actual, listed, hasQuorum } = situation;
+  const others = votersOf(listed).filter((one) => {
+    const machine = actual.find(({ name }) => name === one.name);
+    if (wanted.some((member) => ownEntry(member, situation) === one) || isCorrupt(one, situation))
+      return false;
+    return machine === undefined || (machine.data === "kept" && !(hasQuorum && isAway(one.name, situation)));
+  });
+  return failureTolerance(wanted.length + others.length) === 0;
+}
+
 const DISARM: Step = { kind: "disarm", member: "alarm CORRUPT", reason: "a majority has the same data" };
 
 export const isCorrupt = ({ id }: ListedMember, { corruption }: Pick<Situation, "corruption">): boolean =>
   corruption?.memberIds.includes(id) === true;
+
+export const isWanted = (name: string, { wanted }: Situation): boolean =>
+  wanted.some((one) => one.name === name);
 
 const removalOf = (member: string): Step => ({ kind: "remove", member, reason: "not in the definition" });
 
@@ -170,55 +149,49 @@ const needsPortOfOther = (
   );
 };
 
-/** A member that was renamed keeps its peer URL. */
-function ownEntry({ name, peerUrl }: WantedMember, { listed, wanted }: Situation): ListedMember | undefined {
-  return (
-    listed.find((one) => one.name === name) ??
-    listed.find((one) => one.peerUrls.includes(peerUrl) && !wanted.some((other) => other.name === one.name))
-  );
-}
+/** A member has no name in the list until it has started. */
+const ownEntry = ({ name, peerUrl }: WantedMember, { listed }: Situation): ListedMember | undefined =>
+  listed.find((one) => one.name === name) ??
+  listed.find((one) => one.name === "" && one.peerUrls.includes(peerUrl));
 
 function stepFor(
   { name: member, peerUrl, settings }: WantedMember,
   own: ListedMember | undefined,
-  { actual, listed, learners, restart, corruption }: Situation,
+  { wanted, actual, listed, learners, restart, corruption }: Situation,
 ): Step | undefined {
-  if (listed.length === 0) return { kind: "create", member, reason: "new cluster" };
+  const machine = actual.find(({ name }) => name === member);
+  if (listed.length === 0) {
+    const isWaiting = machine?.isRunning === true && machine.initialCluster === initialCluster(wanted);
+    return isWaiting ? undefined : { kind: "create", member, reason: "new cluster" };
+  }
   if (own === undefined) return { kind: "add", member, reason: "new member" };
-  // After an interrupted start with a new name, the machine already has that name.
-  const machine = actual.find(({ name }) => name === own.name) ?? actual.find(({ name }) => name === member);
   if (own.name === "") return { kind: "add", member, reason: "has not started yet" };
-  const isNew = own.clientUrls.length === 0 && (machine?.data ?? "none") === "none";
-  if (isNew) return { kind: "create", member, reason: "has not started yet" };
-  if (machine?.data !== "kept") return { kind: "replace", member, reason: "has lost its data" };
-  const renamedFrom = own.name === member ? undefined : own.name;
-  if (isCorrupt(own, { corruption }))
-    return { kind: "replace", member, renamedFrom, reason: "its data is corrupt" };
-  const changes = describeChanges(machine.settings, settings, renamedFrom, member);
-  if (!machine.isRunning) return { kind: "start", member, renamedFrom, reason: "not running" };
+  // It may have voted, so it must not start without its data under the same ID.
+  if (machine?.data !== "kept") {
+    const hasStarted = own.clientUrls.length > 0 || machine?.data === "lost";
+    return { kind: "replace", member, reason: hasStarted ? "has lost its data" : "has no data" };
+  }
+  if (isCorrupt(own, { corruption })) return { kind: "replace", member, reason: "its data is corrupt" };
+  if (!machine.isRunning) return { kind: "start", member, reason: "not running" };
   if (own.isLearner && !learners.includes(member)) return { kind: "add", member, reason: "still a learner" };
+  const changes = describeChanges(machine.settings, settings);
   // It was stopped when its port was changed.
   if (changes.length === 0 && !own.peerUrls.includes(peerUrl)) changes.push("new peer URL");
   if (changes.length === 0 && restart?.has(member) !== true) return undefined;
-  return { kind: "restart", member, renamedFrom, reason: changes.join(", ") || "as requested" };
+  return { kind: "restart", member, reason: changes.join(", ") || "as requested" };
 }
 
-/** For example `quotaBackendBytes 2GiB → 4GiB`. A new name also changes paths, which are not listed. */
-function describeChanges(
-  old: Readonly<Record<string, string>>,
-  wanted: Readonly<Record<string, string>>,
-  renamedFrom: string | undefined,
-  name: string,
-): string[] {
-  const renamed = (value: string | undefined): string | undefined =>
-    renamedFrom === undefined ? value : value?.replaceAll(renamedFrom, name);
-  const changes = [...new Set([...Object.keys(old), ...Object.keys(wanted)])]
-    .filter((key) => renamed(old[key]) !== wanted[key])
-    // Another release is always another file.
-    .filter((key, _, keys) => key !== "etcd binary" || !keys.includes("etcd.release"))
-    .filter((key, _, keys) => key !== USER_DATA || keys.length === 1)
-    .map(
-      (key) => `${key.replace("etcd.settings.", "")} ${old[key] ?? "default"} → ${wanted[key] ?? "default"}`,
-    );
-  return renamedFrom === undefined ? changes : ["new name", ...changes];
+/** For example `quotaBackendBytes 2GiB → 4GiB`. */
+function describeChanges(old: WantedMember["settings"], wanted: WantedMember["settings"]): string[] {
+  return (
+    [...new Set([...Object.keys(old), ...Object.keys(wanted)])]
+      .filter((key) => old[key] !== wanted[key])
+      // Another release is always another file.
+      .filter((key, _, keys) => key !== "etcd binary" || !keys.includes("etcd.release"))
+      .filter((key, _, keys) => key !== USER_DATA || keys.length === 1)
+      .map(
+        (key) =>
+          `${key.replace("etcd.settings.", "")} ${old[key] ?? "default"} → ${wanted[key] ?? "default"}`,
+      )
+  );
 }

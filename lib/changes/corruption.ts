@@ -5,6 +5,7 @@ import { quorum } from "../cluster/cluster";
 import { hashKv } from "../verification/checks/same-data";
 import { getStatus, listMembers, type MemberStatus } from "../verification/probes/member-status";
 import { ask, decimal, untilAccepted, type MembershipOptions } from "./membership";
+import type { Corruption } from "./situation";
 
 /** Allows for a disk that reads 20 MB/s. */
 const hashTimeoutMs = ({ dbSizeBytes }: MemberStatus): number => Math.ceil(30_000 + dbSizeBytes / 20_000);
@@ -103,14 +104,6 @@ function judge(
 /** Whether members of the same release differ, and no majority shows which data is correct. */
 export const isUndecided = ({ differ, majority, members }: DataComparison): boolean =>
   differ && majority.length === 0 && new Set(members.map(({ status }) => status.version)).size === 1;
-
-/** What `up` can repair, because a majority has the same data. */
-export interface Corruption {
-  /** The members whose data differs from that of the majority. */
-  readonly memberIds: readonly string[];
-  /** The members that the alarm CORRUPT names. */
-  readonly alarms: readonly string[];
-}
 
 /**
  * Hashes count more than alarms: if the leader is corrupt, its alarm names a follower (`PeriodicCheck` in

@@ -1,18 +1,25 @@
 import { EndpointProblem, type ClusterClient, type MemberClient } from "../client";
-import { ExternalError } from "../errors";
-import { joinAnd, quoteForShell } from "../messages";
-import type { AskOptions, ListedMember } from "../verification";
+import { ExternalError } from "../common/errors";
+import { joinAnd, quoteForShell } from "../common/messages";
+import type { Progress } from "../common/print";
+import type { ClusterConnection, ListedMember } from "../verification";
 import { haveSameAddress } from "../verification/addresses";
 import { humanizeBytes, humanizeDuration } from "../verification/printers/text";
 import { getStatus, listMembers, type MemberStatus } from "../verification/probes/member-status";
 import { untilHealthy } from "./health";
 import { decimal } from "./membership";
 
-interface DefragmentOptions {
-  readonly signal: AbortSignal;
-  readonly onLine: (line: string) => void;
+interface DefragmentOptions extends Progress {
   /** How long to wait before each member until all are healthy. */
   readonly timeoutMs: number;
+}
+
+export interface DefragmentedMember {
+  readonly name: string;
+  readonly bytesBefore: number;
+  readonly bytesAfter: number;
+  /** Why it was not defragmented. */
+  readonly skipped?: string | undefined;
 }
 
 /** etcd copies the whole database, which can take minutes. */
@@ -29,9 +36,10 @@ const MIN_FREE_PERCENT = 5;
  */
 export async function defragment(
   client: ClusterClient,
-  connection: AskOptions,
+  connection: ClusterConnection,
   { signal, onLine, timeoutMs }: DefragmentOptions,
-): Promise<void> {
+): Promise<DefragmentedMember[]> {
+  const results: DefragmentedMember[] = [];
   const problem = "members can only be defragmented while all of them are healthy";
   const untilAllHealthy = (): Promise<void> =>
     untilHealthy(connection, { signal, onLine, timeoutMs, problem });
@@ -52,6 +60,7 @@ export async function defragment(
     const skipped = reasonToSkip(before);
     if (skipped !== undefined) {
       onLine(`${name}: skipped, ${skipped}`);
+      results.push({ name, bytesBefore: before.dbSizeBytes, bytesAfter: before.dbSizeBytes, skipped });
       continue;
     }
     if (before.isLeader) await handOver(member, client, listed);
@@ -63,9 +72,11 @@ export async function defragment(
     const took = humanizeDuration(performance.now() - startedAt);
     const { dbSizeBytes } = await getStatus(member);
     onLine(`${name}: ${size} → ${humanizeBytes(dbSizeBytes)} in ${took}`);
+    results.push({ name, bytesBefore: before.dbSizeBytes, bytesAfter: dbSizeBytes });
     await untilAllHealthy();
   }
   reportMissed(listed, reached, onLine);
+  return results;
 }
 
 /**

@@ -1,12 +1,12 @@
-import { pause, type ClusterClient, type TlsOptions } from "../client";
-import { ExternalError } from "../errors";
-import { httpGet } from "../verification/probes/member-http";
+import { settle, type ClusterClient } from "../client";
+import { ExternalError } from "../common/errors";
+import { pollUntil } from "../common/poll";
+import { getStatus } from "../verification/probes/member-status";
 import { ask, unlessDone, untilAccepted, type EtcdClient } from "./membership";
 
 interface DowngradeOptions {
   /** The minor version to return to, for example `3.5`. */
   readonly version: string;
-  readonly tls: TlsOptions | undefined;
   readonly signal: AbortSignal;
   /** How long to wait until all members have changed their data. */
   readonly timeoutMs: number;
@@ -17,7 +17,6 @@ const ENABLE = 1;
 const CANCEL = 2;
 type DowngradeRequest = Parameters<EtcdClient["maintenance"]["downgrade"]>[0];
 
-const CALL_TIMEOUT_MS = 5000;
 const POLL_MS = 200;
 
 /**
@@ -28,42 +27,43 @@ const POLL_MS = 200;
  */
 export async function prepareDowngrade(
   client: ClusterClient,
-  { version, tls, signal, timeoutMs }: DowngradeOptions,
+  { version, signal, timeoutMs }: DowngradeOptions,
 ): Promise<void> {
   const request = { action: ENABLE, version } as unknown as DowngradeRequest;
-  await untilAccepted(`prepare the data for etcd ${version}`, { signal }, () =>
-    unlessDone(
-      ask(client, ({ maintenance }, call) => maintenance.downgrade(request, call)),
-      // After an interrupted run, the cluster may already have the old version.
-      /downgrade job in progress|invalid downgrade target version/,
-    ),
-  );
-  const until = performance.now() + timeoutMs;
-  for (;;) {
-    const versions = await Promise.all(
-      client.all.map(({ endpoint }) => httpGet(endpoint, "/version", tls, CALL_TIMEOUT_MS)),
+  const isWanted = (reported = ""): boolean => reported.startsWith(`${version}.`);
+  const isPrepared = async (): Promise<boolean> => {
+    await untilAccepted(`prepare the data for etcd ${version}`, { signal }, () =>
+      unlessDone(
+        ask(client, ({ maintenance }, call) => maintenance.downgrade(request, call)),
+        // The cluster has the old version after an interrupted run, but also for some seconds after an upgrade or a
+        // canceled downgrade. So this is repeated until the members report the downgrade.
+        /downgrade job in progress|invalid downgrade target version/,
+      ),
     );
-    const formats = versions.map(({ text }) => (JSON.parse(text) as { storage?: string }).storage ?? "");
-    if (formats.every((format) => format.startsWith(`${version}.`))) return;
-    if (performance.now() > until)
-      throw new ExternalError(`not all members have prepared their data for etcd ${version}`, {
-        remedy:
-          "this needs all members: to start those that do not run, first set the previous etcd.release again",
-      });
-    await pause(POLL_MS, signal);
-    signal.throwIfAborted();
-  }
+    const answers = await Promise.all(client.all.map((member) => settle(getStatus(member))));
+    return answers.every(
+      (answer) =>
+        answer.ok &&
+        (isWanted(answer.value.version) ||
+          (isWanted(answer.value.downgradeTarget) && isWanted(answer.value.storageVersion))),
+    );
+  };
+  if (!(await pollUntil(isPrepared, { signal, timeoutMs, intervalMs: POLL_MS })))
+    throw new ExternalError(`not all members have prepared their data for etcd ${version}`, {
+      remedy:
+        "this needs all members: to start those that do not run, first set the previous etcd.release again",
+    });
 }
 
 /**
  * Ends a return to the previous minor version that was interrupted. Otherwise, etcd would keep the cluster at that
- * version after the upgrade.
+ * version, and no member with a later one could join.
  *
  * @throws {ExternalError} if etcd rejects this
  */
 export async function cancelDowngrade(client: ClusterClient, signal: AbortSignal): Promise<void> {
   const request = { action: CANCEL } as unknown as DowngradeRequest;
-  await untilAccepted("upgrade etcd", { signal }, () =>
+  await untilAccepted("cancel the downgrade", { signal }, () =>
     unlessDone(
       ask(client, ({ maintenance }, call) => maintenance.downgrade(request, call)),
       // etcd 3.4 does not know the request.

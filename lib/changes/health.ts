@@ -1,7 +1,8 @@
 import { pause } from "../client";
-import { ExternalError } from "../errors";
-import { joinAnd } from "../messages";
-import { verify, type AskOptions } from "../verification";
+import { ExternalError } from "../common/errors";
+import { joinAnd } from "../common/messages";
+import type { Progress } from "../common/print";
+import { verify, type ClusterConnection } from "../verification";
 import { NEEDS_ROOT } from "./membership";
 
 /** Checks that matter for the quorum. `member-answers`, `no-alarms` and `authentication` always run. */
@@ -13,9 +14,7 @@ const POLL_MS = 100;
 /** Members often need this long after a restart. */
 const REPORT_AFTER_MS = 5000;
 
-interface HealthOptions {
-  readonly signal: AbortSignal;
-  readonly onLine: (line: string) => void;
+export interface HealthOptions {
   readonly timeoutMs: number;
   /** Begins the error message, for example `the other members are not healthy, so etcd-1 is not changed`. */
   readonly problem: string;
@@ -31,8 +30,8 @@ interface HealthOptions {
  * @throws {ExternalError} if they are not healthy in time, or waiting cannot help
  */
 export async function untilHealthy(
-  connection: AskOptions,
-  { signal, onLine, timeoutMs, problem, isRepair = false, onUnhealthy }: HealthOptions,
+  connection: ClusterConnection,
+  { signal, onLine, timeoutMs, problem, isRepair = false, onUnhealthy }: HealthOptions & Progress,
 ): Promise<void> {
   const began = performance.now();
   let isReported = false;

@@ -1,8 +1,9 @@
 /** Changes of etcd's member list. Each request can be repeated. */
 import { ClusterClient, EndpointProblem, isAboutUser, pause, settle } from "../client";
-import { ExternalError } from "../errors";
-import { defaultCallTimeoutMs, type AskOptions, type ListedMember } from "../verification";
+import { ExternalError } from "../common/errors";
+import { defaultCallTimeoutMs, type ClusterConnection, type ListedMember } from "../verification";
 import { getStatus, listMembers } from "../verification/probes/member-status";
+import type { MembersAnswer } from "./situation";
 
 /**
  * After a restart, etcd rejects new members until its members have been connected for 5 s (`HealthInterval` in
@@ -23,37 +24,35 @@ export const decimal = (id: string): string => BigInt(`0x${id}`).toString();
 
 export interface MembershipOptions {
   readonly signal: AbortSignal;
+  /** Is called before a request is repeated. Can throw to stop waiting. */
+  readonly onWait?: () => Promise<void>;
 }
 
-export interface KnownMembers {
-  readonly leaderId: string | undefined;
-  /** Number of members that have this leader, including itself. */
-  readonly followers: number;
-  readonly listed: readonly ListedMember[];
+export interface NewMember {
+  readonly name: string;
+  readonly peerUrl: string;
 }
 
-/** The leader and the member list; undefined if no member that responds has a leader. */
+/** @returns undefined if no member that responds has a leader */
 export async function askMembers(
   endpoints: readonly string[],
-  connection: Pick<AskOptions, "tls" | "user" | "connectTo">,
-): Promise<KnownMembers | undefined> {
+  { tls, user, connectTo }: Pick<ClusterConnection, "tls" | "user" | "connectTo">,
+): Promise<MembersAnswer | undefined> {
   if (endpoints.length === 0) return undefined;
-  const client = ClusterClient.open({ ...connection, endpoints, callTimeoutMs: defaultCallTimeoutMs });
-  try {
+  const options = { endpoints, tls, user, connectTo, callTimeoutMs: defaultCallTimeoutMs };
+  return ClusterClient.with(options, async (client) => {
     const answers = await Promise.all(client.all.map((member) => settle(getStatus(member))));
     const denied = answers.find((answer) => !answer.ok && isAboutUser(answer.problem.kind));
     if (denied?.ok === false) throw new ExternalError(denied.problem.message, { remedy: NEEDS_ROOT });
-    const leaders = answers.map((answer) => (answer.ok ? answer.value.leaderId : undefined));
-    const leaderId = leaders.find((id) => id !== undefined);
-    if (leaderId === undefined) return undefined;
+    const statuses = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
     // Followers may not have applied the last change yet.
-    const leader = answers.findIndex((answer) => answer.ok && answer.value.memberId === leaderId);
-    const first = client.all[leader] ?? client.all[leaders.indexOf(leaderId)];
-    const { value } = await client.hedged(listMembers, { first });
-    return { leaderId, followers: leaders.filter((id) => id === leaderId).length, listed: value };
-  } finally {
-    client.close();
-  }
+    const best =
+      statuses.find(({ isLeader }) => isLeader) ?? statuses.find((one) => one.leaderId !== undefined);
+    if (best?.leaderId === undefined) return undefined;
+    const first = client.all[answers.findIndex((answer) => answer.ok && answer.value === best)];
+    const list = await settle(client.hedged(listMembers, { first }));
+    return list.ok ? { leaderId: best.leaderId, listed: list.value.value, statuses } : undefined;
+  });
 }
 
 /**
@@ -64,7 +63,7 @@ export async function askMembers(
  */
 export async function addLearner(
   client: ClusterClient,
-  { name, peerUrl }: { readonly name: string; readonly peerUrl: string },
+  { name, peerUrl }: NewMember,
   options: MembershipOptions,
 ): Promise<string> {
   const members = await untilAccepted(`add ${name} to the cluster`, options, async () => {
@@ -145,7 +144,7 @@ export async function ask<T>(
 /** Repeats a request until the members accept it. A learner may need long to get all data. */
 export async function untilAccepted<T>(
   purpose: string,
-  { signal }: MembershipOptions,
+  { signal, onWait }: MembershipOptions,
   request: () => Promise<T>,
 ): Promise<T> {
   const began = performance.now();
@@ -156,6 +155,7 @@ export async function untilAccepted<T>(
       if (!(error instanceof EndpointProblem)) throw error;
       const timeoutMs = isAbout(error, /in sync with leader/) ? CATCH_UP_TIMEOUT_MS : ACCEPT_TIMEOUT_MS;
       const mayHelp = !isAboutUser(error.kind) && performance.now() - began < timeoutMs;
+      if (mayHelp) await onWait?.();
       if (mayHelp && (await pause(RETRY_MS, signal))) continue;
       signal.throwIfAborted();
       throw new ExternalError(`cannot ${purpose}: ${error.message}`, {

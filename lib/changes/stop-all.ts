@@ -1,5 +1,5 @@
 import { parseEndpoints } from "../client";
-import type { AskOptions } from "../verification";
+import type { ClusterConnection } from "../verification";
 import { memberMetrics } from "../verification/probes/metrics";
 
 /** Only a member that hangs takes this long. */
@@ -12,7 +12,7 @@ const TIMEOUT_MS = 2000;
  */
 export async function findLeader(
   endpoints: readonly string[],
-  { tls, connectTo }: Pick<AskOptions, "tls" | "connectTo">,
+  { tls, connectTo }: Pick<ClusterConnection, "tls" | "connectTo">,
 ): Promise<string | undefined> {
   const answers = endpoints.map(async (url) => {
     const [endpoint] = parseEndpoints({ endpoints: [url], connectTo });

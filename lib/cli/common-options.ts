@@ -104,6 +104,8 @@ export const ALLOW_DOWNTIME_OPTION = [
   "on AWS and over SSH, restart members even if there is only one, or no quorum",
 ] as const;
 
+export const NO_LOCK_OPTION = ["--no-lock", "on AWS, do not take the lock in the cluster's bucket"] as const;
+
 export const MACHINE_OPTION = [
   "--machine <name>",
   "over SSH, the machine whose copy of the backup is used (default: the majority's)",

@@ -17,3 +17,6 @@ export const EXIT = {
 } as const;
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
+
+/** Runs the body of a command, which resolves to the exit code: one of ours, or that of a program that it ran. */
+export type Run = (body: (signal: AbortSignal) => Promise<number>) => Promise<void>;

@@ -1,5 +1,5 @@
 import { CommanderError } from "commander";
-import { ExternalError } from "../errors";
+import { ExternalError } from "../common/errors";
 import { writeStepError } from "../terraform/step-error";
 import { EXIT } from "./exit-codes";
 import { reportError, withMissingChecksums } from "./report-error";

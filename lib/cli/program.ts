@@ -1,13 +1,10 @@
 import { Command } from "commander";
-import { UsageError } from "../errors";
-import { escapeText, joinAnd } from "../messages";
-import { packageVersion } from "../package-root";
+import { UsageError } from "../common/errors";
+import { escapeText, joinAnd } from "../common/messages";
+import { packageVersion } from "../common/package-root";
 import { isStep } from "../terraform/step-error";
-import { EXIT } from "./exit-codes";
+import { EXIT, type Run } from "./exit-codes";
 import { terminalOf } from "./output/terminal";
-
-/** Runs the body of a command, which resolves to the exit code: one of ours, or that of a program that it ran. */
-export type Run = (body: (signal: AbortSignal) => Promise<number>) => Promise<void>;
 
 /** The commands in the order of `--help`. Each file declares its command and runs it. */
 const COMMANDS = [

@@ -1,8 +1,8 @@
 import { EndpointProblem, isOutOfReach } from "../client";
+import { CdktfEtcdError, DefinitionError, ExternalError, UsageError } from "../common/errors";
+import { counted, reasonOf } from "../common/messages";
+import { printNotice } from "../common/print";
 import { fillInChecksums } from "../downloads/download";
-import { CdktfEtcdError, DefinitionError, ExternalError, UsageError } from "../errors";
-import { counted, reasonOf } from "../messages";
-import { printNotice } from "../print";
 import { EXIT, type ExitCode } from "./exit-codes";
 
 /** Prints the error to stderr, with a stack trace only for bugs of this program, and returns the exit code. */

@@ -1,8 +1,8 @@
 import { parseEndpoints, type Address } from "./endpoint";
 import type { UserCredentials } from "./login";
 import { MemberClient } from "./member-client";
-import type { TlsOptions } from "./tls";
 import { EndpointProblem, type ProblemKind } from "./problem";
+import type { TlsOptions } from "./tls";
 
 export interface ClusterClientOptions {
   /** Client URLs of all members, for example `https://10.0.1.10:2379`. */
@@ -46,6 +46,19 @@ export class ClusterClient {
     return new ClusterClient(members);
   }
 
+  /** Opens a client, and closes it when `use` has settled. */
+  static async with<T>(
+    options: ClusterClientOptions,
+    use: (client: ClusterClient) => Promise<T>,
+  ): Promise<T> {
+    const client = ClusterClient.open(options);
+    try {
+      return await use(client);
+    } finally {
+      client.close();
+    }
+  }
+
   /** Members whose last call succeeded, then the others, those with the earliest failure first. */
   ranked(): readonly MemberClient[] {
     return this.shuffled.toSorted((one, other) =>
@@ -70,13 +83,13 @@ export class ClusterClient {
       let isSettled = false;
       const failures: Failure[] = [];
       let timer: NodeJS.Timeout | undefined;
-      const over = (): void => {
+      const finish = (): void => {
         isSettled = true;
         clearTimeout(timer);
         signal?.removeEventListener("abort", aborted);
       };
       const fail = (error: Error): void => {
-        over();
+        finish();
         reject(error);
       };
       const aborted = (): void => fail(signal?.reason as Error);
@@ -89,7 +102,7 @@ export class ClusterClient {
         ask(member).then(
           (value) => {
             if (isSettled) return;
-            over();
+            finish();
             resolve({ member, value });
           },
           (error: unknown) => {

@@ -1,4 +1,4 @@
-import { UsageError } from "../errors";
+import { UsageError } from "../common/errors";
 
 /** One endpoint of a member. */
 export interface Endpoint {

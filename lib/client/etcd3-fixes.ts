@@ -153,3 +153,54 @@ export function openSnapshot(etcd: Etcd3, options: { deadline: number }): Promis
   const { pool } = etcd as unknown as { pool: MaintenancePool };
   return pool.withConnection("Maintenance", ({ client, metadata }) => client.snapshot({}, metadata, options));
 }
+
+/** The fields of a member's status that etcd 3.6 has added. */
+interface NewStatusFields {
+  readonly storageVersion: string | undefined;
+  /** etcd clears it when the downgrade ends. */
+  readonly downgradeTarget: string | undefined;
+}
+
+type StatusResponse = Awaited<ReturnType<Etcd3["maintenance"]["status"]>>;
+
+interface InterceptorOptions {
+  readonly method_definition: { responseDeserialize: (message: Buffer) => object };
+}
+
+/** etcd3 has the messages of 3.5, and drops unknown fields. See `StatusResponse` in etcd's rpc.proto. */
+export function requestStatus(
+  etcd: Etcd3,
+  options: { deadline: number },
+): Promise<StatusResponse & NewStatusFields> {
+  const addFields = (call: InterceptorOptions, next: (call: InterceptorOptions) => unknown): unknown => {
+    const { responseDeserialize } = call.method_definition;
+    call.method_definition.responseDeserialize = (message) => ({
+      ...responseDeserialize(message),
+      storageVersion: fieldOf(message, 11)?.toString(),
+      downgradeTarget: fieldOf(fieldOf(message, 13), 2)?.toString(),
+    });
+    return next(call);
+  };
+  return etcd.maintenance.status({ ...options, interceptors: [addFields] } as typeof options) as ReturnType<
+    typeof requestStatus
+  >;
+}
+
+/** A text or a nested message, in a message that otherwise has only integers: https://protobuf.dev/programming-guides/encoding/ */
+function fieldOf(message: Buffer = Buffer.alloc(0), number: number): Buffer | undefined {
+  let offset = 0;
+  const readInteger = (): number => {
+    for (let [value, factor] = [0, 1]; ; factor *= 128) {
+      const byte = message[offset++] ?? 0;
+      value += (byte % 128) * factor;
+      if (byte < 128) return value;
+    }
+  };
+  while (offset < message.length) {
+    const [tag, value] = [readInteger(), readInteger()];
+    const hasLength = tag % 8 === 2;
+    if (hasLength && tag >> 3 === number) return message.subarray(offset, offset + value);
+    if (hasLength) offset += value;
+  }
+  return undefined;
+}

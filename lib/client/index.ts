@@ -1,11 +1,11 @@
 /** Clients for single members and for whole clusters. Only this folder loads etcd3. */
+export { hasPassword, isAuthEnabled, ROOT, usersWithFullAccess, type FullAccess } from "./auth";
 export { classify, timedOut } from "./classify";
 export { pause, untilAborted, withDeadline } from "./deadline";
 export { addressOf, parseEndpoints, type Address, type Endpoint } from "./endpoint";
-export { openSnapshot } from "./etcd3-fixes";
-export { ROOT, usersWithFullAccess, type FullAccess } from "./full-access";
+export { openSnapshot, requestStatus } from "./etcd3-fixes";
 export { keyValueOf, prefixRange, type KeyRange, type KeyValue } from "./key-value";
-export { hasPassword, isAuthEnabled, type UserCredentials } from "./login";
+export type { UserCredentials } from "./login";
 export { MemberClient, type CallOptions } from "./member-client";
 export { ClusterClient } from "./cluster-client";
 export { continues, positionOf, readPosition, type Position } from "./position";

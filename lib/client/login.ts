@@ -1,7 +1,6 @@
 import type { Etcd3 } from "etcd3";
 import { classify, endpointProblem } from "./classify";
-import type { MemberClient } from "./member-client";
-import { isAboutUser, settle, type EndpointProblem } from "./problem";
+import type { EndpointProblem } from "./problem";
 
 /** A user of etcd's authentication. */
 export interface UserCredentials {
@@ -92,38 +91,4 @@ export class Login {
       throw problem;
     }
   }
-}
-
-/**
- * Whether authentication is enabled. This tries to log in without a user name: the error shows the status. A request
- * for the status would go through the Raft log, where it makes members with 3.4 panic (`applierV3backend.Apply` in
- * their etcdserver/apply.go).
- *
- * @throws EndpointProblem
- */
-export async function isAuthEnabled(member: MemberClient): Promise<boolean> {
-  const noUser = { name: "", password: "" };
-  const login = await settle(
-    member.call((etcd, options) => etcd.auth.authenticate(noUser, options), { isAnonymous: true }),
-  );
-  if (login.ok || isAboutUser(login.problem.kind)) return true;
-  if (login.problem.kind === "auth-not-enabled") return false;
-  throw login.problem;
-}
-
-/**
- * Whether an existing user can log in with a password. etcd reports this only in the error of a login, and only if
- * authentication is enabled.
- *
- * @throws EndpointProblem
- */
-export async function hasPassword(member: MemberClient, name: string): Promise<boolean> {
-  const login = await settle(
-    member.call((etcd, options) => etcd.auth.authenticate({ name, password: "" }, options), {
-      isAnonymous: true,
-    }),
-  );
-  if (!login.ok && login.problem.detail.includes("no password user")) return false;
-  if (login.ok || isAboutUser(login.problem.kind)) return true;
-  throw login.problem;
 }

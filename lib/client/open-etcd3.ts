@@ -1,6 +1,6 @@
 import type { Etcd3 } from "etcd3";
 import { isIPv6 } from "node:net";
-import { lazyRequire } from "../lazy-require";
+import { lazyRequire } from "../common/lazy-require";
 import type { Endpoint } from "./endpoint";
 import { keepConnections, limitHandshakes, useTls } from "./etcd3-fixes";
 import { secureContextOf, type TlsOptions } from "./tls";

@@ -1,5 +1,5 @@
-import { CdktfEtcdError } from "../errors";
-import { oneLine } from "../messages";
+import { CdktfEtcdError } from "../common/errors";
+import { oneLine } from "../common/messages";
 
 /** Why a request failed. The kinds are part of the JSON report, so they must not be renamed. */
 export type ProblemKind =

@@ -3,7 +3,7 @@ import { createSecureContext, type SecureContext } from "node:tls";
 import type { Trust } from "../certificates/faults";
 import { summarize, tlsProblems, type PemFile } from "../certificates/files";
 import { certificateOf, certificatesIn, encodedCertificatesIn, privateKeyIn } from "../certificates/pem";
-import { UsageError } from "../errors";
+import { UsageError } from "../common/errors";
 import { defaultAuthorities } from "./default-authorities";
 
 /** TLS material for `https://` endpoints, as PEM. */
@@ -57,13 +57,13 @@ export function secureContextOf(tls: TlsOptions = NO_OPTIONS): SecureContext {
   const { ca, cert, key, peerCa } = tls;
   if ((cert === undefined) !== (key === undefined))
     throw new UsageError("tls.cert and tls.key must be used together");
-  const named = (name: string, content: Buffer | undefined): PemFile | undefined =>
+  const pemFile = (name: string, content: Buffer | undefined): PemFile | undefined =>
     content && { title: `tls.${name}`, path: `${name}.pem`, content };
   const problems = tlsProblems({
-    ca: named("ca", ca),
-    cert: named("cert", cert),
-    key: named("key", key),
-    peerCa: named("peerCa", peerCa),
+    ca: pemFile("ca", ca),
+    cert: pemFile("cert", cert),
+    key: pemFile("key", key),
+    peerCa: pemFile("peerCa", peerCa),
   });
   if (problems.length > 0) {
     const { message, remedy } = summarize(problems);

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { quote } from "../messages";
+import { quote } from "../common/messages";
 import { text, textAcceptedBy, type ValueType } from "./value-types";
 
 /** A CDKTF token: a value that is only known during the deploy. */

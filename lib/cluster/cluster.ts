@@ -1,12 +1,11 @@
-import type { AwsDefinition } from "./definition";
-import type { EtcdSettings } from "./settings";
+import type { Architecture } from "./etcd-release";
+import type { EtcdSettings } from "./settings/table";
 
 /** Where the members run: `aws` on EC2 instances, `local` as processes on this machine, `ssh` on existing ones. */
 export const TARGETS = ["aws", "local", "ssh"] as const;
 export type Target = (typeof TARGETS)[number];
-
-/** CPU architecture, as in the names of etcd's release tarballs. */
-export type Architecture = "amd64" | "arm64";
+/** If neither options, environment nor definition select a target. */
+export const DEFAULT_TARGET: Target = "local";
 
 /** A member of the cluster. */
 export interface Member {
@@ -140,22 +139,17 @@ export type Internet = (typeof INTERNET)[number];
 
 export const PLACEMENTS = ["spread", "none"] as const;
 
-/** Keys of the definition that have a value even if they are left out. */
-type Resolved<K extends keyof AwsDefinition> = {
-  readonly [P in keyof Pick<AwsDefinition, K>]-?: Exclude<AwsDefinition[P], undefined>;
-};
-
-export interface Aws extends Resolved<
-  | "region"
-  | "instanceType"
-  | "architecture"
-  | "image"
-  | "placement"
-  | "terminationProtection"
-  | "preventDestroy"
-  | "sessionManager"
-  | "tags"
-> {
+/** The key `aws` of the definition, with its defaults. */
+export interface Aws {
+  readonly region: string;
+  readonly instanceType: string;
+  readonly architecture: Architecture;
+  readonly image: Image;
+  readonly placement: (typeof PLACEMENTS)[number];
+  readonly terminationProtection: boolean;
+  readonly preventDestroy: boolean;
+  readonly sessionManager: boolean;
+  readonly tags: Readonly<Record<string, string>>;
   /** Undefined for the newest AMI of the image. */
   readonly amiId: string | undefined;
   readonly rootVolume: { readonly sizeGiB: number };

@@ -1,4 +1,4 @@
-import { DefinitionError, type Mistake } from "../errors";
+import { DefinitionError, type Mistake } from "../common/errors";
 import { TARGETS, type AwsCluster, type Cluster, type Target } from "./cluster";
 import { definitionSchema, type ClusterDefinition } from "./definition";
 import { resolve, type KnownMembers } from "./resolve";
@@ -7,9 +7,9 @@ import { mistakeAt, type Rule } from "./rules/rule";
 import {
   formatPath,
   isRecord,
+  overlaps,
   placeOf,
   schemaMistakes,
-  overlaps,
   valueAt,
   type Path,
   type PlacedMistake,

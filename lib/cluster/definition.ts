@@ -1,8 +1,9 @@
 import * as z from "zod";
-import { quote } from "../messages";
+import { quote } from "../common/messages";
 import { ETCD_SOURCES, TARGETS } from "./cluster";
 import { awsSchema } from "./definition-aws";
 import { parseRelease } from "./etcd-release";
+import { settingsSchema } from "./settings";
 import {
   absolutePath,
   baseUrl,
@@ -16,8 +17,6 @@ import {
   textAcceptedBy,
   type Immutable,
 } from "./value-types";
-import { MEMBER_COUNTS } from "./members";
-import { settingsSchema } from "./settings";
 
 export type * from "./definition-aws";
 
@@ -28,6 +27,12 @@ export type * from "./definition-aws";
  */
 
 const port = integer({ min: 1, max: 65535 });
+
+/**
+ * More members make writes slower without a benefit.
+ * https://etcd.io/docs/v3.6/faq/#what-is-maximum-cluster-size
+ */
+export const MEMBER_COUNTS: readonly number[] = [1, 3, 5, 7];
 
 export const CLUSTER_NAME = /^[a-z](?:[a-z0-9-]{0,30}[a-z0-9])?$/;
 export const MEMBER_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;

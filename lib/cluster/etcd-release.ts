@@ -1,5 +1,7 @@
-import type { Architecture } from "./cluster";
 import table from "./etcd-releases.json";
+
+/** CPU architecture, as in the names of etcd's release tarballs. */
+export type Architecture = "amd64" | "arm64";
 
 /** The parts of a release number like 3.6.14. */
 export interface Release {

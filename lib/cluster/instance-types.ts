@@ -1,4 +1,4 @@
-import type { Architecture } from "./cluster";
+import type { Architecture } from "./etcd-release";
 import table from "./instance-types.json";
 
 /** Properties of an EC2 instance type. */

@@ -1,5 +1,5 @@
 import ipaddr from "ipaddr.js";
-import { quote } from "../messages";
+import { quote } from "../common/messages";
 import type { Parsed } from "./units";
 
 /** A range of IPv4 addresses as numbers. */

@@ -1,13 +1,8 @@
-import { joinAnd } from "../messages";
+import { joinAnd } from "../common/messages";
 import { failureTolerance, type AwsCluster, type AwsSubnet } from "./cluster";
-import { contains, formatCidr, formatIpv4, parseCidr, parseIpv4, subRange, type Ipv4Range } from "./ipv4";
 import type { ParsedDefinition } from "./definition";
+import { contains, formatCidr, formatIpv4, parseCidr, parseIpv4, subRange, type Ipv4Range } from "./ipv4";
 
-/**
- * More members make writes slower without a benefit.
- * https://etcd.io/docs/v3.6/faq/#what-is-maximum-cluster-size
- */
-export const MEMBER_COUNTS: readonly number[] = [1, 3, 5, 7];
 export const DEFAULT_MEMBER_COUNT = 3;
 
 /** Larger numbers of members are refused anyway, and checking each of them would take long. */
@@ -28,7 +23,7 @@ const DEFAULT_ZONES = ["a", "b", "c"];
 
 /**
  * Regions in which new accounts do not have the zones a, b and c. Zones also differ by account, so the plan checks
- * them; see `lib/targets/aws/zone-checks.ts`.
+ * them; see `lib/constructs/zone-checks.ts`.
  * @see https://github.com/aws-cloudformation/cfn-lint/pull/1447 (`aws ec2 describe-availability-zones` in each region)
  * @see https://github.com/eksctl-io/eksctl/pull/3920 (cn-north-1)
  */
@@ -177,18 +172,14 @@ export interface MemberIndex {
 }
 
 /**
- * Members keep their ports when others are added or removed. A renamed one keeps them if it has the same place in the
- * definition.
+ * Members keep their ports when others are added or removed. A new name is a new member, with ports of its own.
  *
- * @param known the members until now, in the order of the definition
+ * @param known the members until now
  */
 export function localIndexes(names: readonly string[], known: readonly MemberIndex[]): number[] {
   const used = new Set(known.map(({ index }) => index));
-  return names.map((name, place) => {
-    const former = known[place];
-    const own =
-      known.find((one) => one.name === name) ??
-      (former === undefined || names.includes(former.name) ? undefined : former);
+  return names.map((name) => {
+    const own = known.find((one) => one.name === name);
     if (own !== undefined) return own.index;
     let free = 0;
     while (used.has(free)) free += 1;

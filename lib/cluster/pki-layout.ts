@@ -1,5 +1,5 @@
 /** Paths of the certificates that `cdktf-etcd pki` manages, relative to the project. */
-import { UsageError } from "../errors";
+import { UsageError } from "../common/errors";
 
 /** Folder of all clusters' certificates. Git ignores its files. */
 export const PKI_ROOT = "pki";

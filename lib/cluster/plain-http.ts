@@ -1,6 +1,7 @@
 /** Clusters with `tls: false`, to which everyone who can connect has full access. */
 import type { Cluster, Member } from "./cluster";
-import type { EtcdSettings } from "./settings";
+import type { EtcdSettings } from "./settings/table";
+import { TRAITS } from "./traits";
 
 /**
  * Defaults that keep web pages away from a member. Browsers can send simple requests to the HTTP gateway, and a page
@@ -25,7 +26,9 @@ export function plainHttpSettings(cluster: Cluster, { name, address }: Member): 
 /** @returns undefined for clusters with TLS */
 export function plainHttpWarning({ name, tls, target, etcd }: Cluster): string | undefined {
   if (tls !== undefined) return undefined;
-  const users = target === "local" ? "every user of this machine" : "everyone with access to port 2379";
+  const users = TRAITS[target].isOnThisMachine
+    ? "every user of this machine"
+    : "everyone with access to port 2379";
   const pages = etcd.settings.enableGrpcGateway === true ? ", and every web page that they open," : "";
   return `${name} does not use TLS: ${users}${pages} can read and write all keys. Use it only for tests, or create a cluster without tls: false`;
 }

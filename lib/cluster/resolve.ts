@@ -21,13 +21,14 @@ import {
   CLIENT_PORT,
   localIndexes,
   localPorts,
-  type MemberIndex,
   namedMembers,
   newVpcCidr,
   PEER_PORT,
   placedMembers,
+  type MemberIndex,
 } from "./members";
 import { MACHINE_TLS_FOLDER, OPERATOR, pkiLayout, type KeyPairFiles } from "./pki-layout";
+import { TRAITS } from "./traits";
 
 /** Returns the members of an existing local cluster. */
 export type KnownMembers = (clusterName: string) => readonly MemberIndex[];
@@ -189,8 +190,8 @@ function interfaceEndpoints({
   sessionManager,
 }: NonNullable<ParsedDefinition["aws"]>): string[] {
   const isPrivate = network.vpcId === undefined && (network.internet ?? "none") === "none";
-  const needed = sessionManager === true && isPrivate ? SESSION_MANAGER_SERVICES : [];
-  return [...new Set([...needed, ...(network.endpoints ?? [])])];
+  const required = sessionManager === true && isPrivate ? SESSION_MANAGER_SERVICES : [];
+  return [...new Set([...required, ...(network.endpoints ?? [])])];
 }
 
 function resolveState(
@@ -212,7 +213,7 @@ function resolveTls({ name, tls }: ParsedDefinition, target: Target): Tls | unde
   if (tls !== undefined) return { pkiFolder: undefined, ...tls };
   const layout = pkiLayout(name);
   const operator = tlsFiles(layout.clientCa, layout.client(OPERATOR));
-  if (target === "local") {
+  if (TRAITS[target].isOnThisMachine) {
     return {
       pkiFolder: layout.folder,
       client: tlsFiles(layout.clientCa, layout.server("{member}")),

@@ -1,7 +1,7 @@
+import jsonSchema from "./cluster.schema.json";
 import { distance } from "fastest-levenshtein";
 import type { z } from "zod";
-import { joinAnd, quote } from "../messages";
-import jsonSchema from "./cluster.schema.json";
+import { joinAnd, quote } from "../common/messages";
 import { definitionSchema } from "./definition";
 import { etcdNames, SETTING_KEYS } from "./settings";
 import { comparable, leftOutSetting } from "./settings/left-out";

@@ -1,4 +1,4 @@
-import { quote } from "../messages";
+import { quote } from "../common/messages";
 
 /** A parsed value, or a message and advice. */
 export type Parsed<T> =

@@ -1,5 +1,5 @@
 /** Finds a deployed cluster with a definition that has mistakes. The result must never be deployed. */
-import { CdktfEtcdError } from "../errors";
+import { CdktfEtcdError } from "../common/errors";
 import { TARGETS, type Cluster, type Target } from "./cluster";
 import { examine } from "./define";
 import { definitionSchema } from "./definition";
@@ -74,7 +74,10 @@ export function parseValidPart(text: string, sources: Sources): Cluster | undefi
     const [bucket, key, region = at("aws.region")] = STATE_KEYS.map(at);
     const isRemote = hasKey(text, "state") || wrong.includes("aws.state");
     if (isRemote && STATE_KEYS.some(isWrong)) return undefined;
-    definition["aws"] = isRemote ? { region, state: { bucket, key } } : { region: "us-east-1" };
+    // A new target fails to compile here, until it has its own branch.
+    definition[target satisfies "aws"] = isRemote
+      ? { region, state: { bucket, key } }
+      : { region: "us-east-1" };
   }
   const parsed = definitionSchema.safeParse(definition);
   const cluster = parsed.success ? resolve(parsed.data, target, "yaml") : undefined;

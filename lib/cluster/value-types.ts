@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { joinOr, quote } from "../messages";
+import { joinOr, quote } from "../common/messages";
 import { parseCidr, parseIpv4 } from "./ipv4";
 import {
   DURATION_FORM,

@@ -11,8 +11,8 @@ import {
   type Document,
   type YAMLError,
 } from "yaml";
-import type { Mistake } from "../errors";
-import { quote } from "../messages";
+import type { Mistake } from "../common/errors";
+import { quote } from "../common/messages";
 import { formatPath, type PlacedMistake } from "./schema-mistakes";
 
 /** Upper limit that catches wrong files, which would cause thousands of YAML errors. */

@@ -1,5 +1,5 @@
 import type { ClusterClient } from "../client";
-import { UsageError } from "../errors";
+import { UsageError } from "../common/errors";
 import type { Layout } from "./layouts";
 
 /** What all registrations and discoveries of a registry share. */

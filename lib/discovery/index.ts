@@ -40,4 +40,4 @@ export {
   type TlsOptions,
   type UserCredentials,
 } from "../client";
-export { CdktfEtcdError, ExternalError, UsageError } from "../errors";
+export { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";

@@ -1,4 +1,4 @@
-import { UsageError } from "../errors";
+import { UsageError } from "../common/errors";
 
 /** What a registration writes. */
 export interface Entry {

@@ -1,10 +1,10 @@
 import { ClusterClient, type Address, type TlsOptions, type UserCredentials } from "../client";
-import { allOf, UsageError } from "../errors";
+import { allOf, UsageError } from "../common/errors";
 import { defaultTiming, timingOf, type RegistryContext, type Timing } from "./context";
 import { microLayout, type Layout } from "./layouts";
 import { EntryWriter } from "./registration/entry-writer";
-import { planOf, type RegisterOptions } from "./registration/registration-options";
 import { Registration } from "./registration/registration";
+import { planOf, type RegisterOptions } from "./registration/registration-options";
 import type { Metadata } from "./service-instance";
 import type { DiscoverOptions, Selection, Snapshot } from "./watching/changes";
 import { Discovery } from "./watching/discovery";

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { open } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import { text as readText } from "node:stream/consumers";
-import { ExternalError } from "../errors";
+import { ExternalError } from "../common/errors";
 import { httpGet } from "./http-get";
 import { proxyFor } from "./proxy";
 

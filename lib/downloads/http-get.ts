@@ -1,7 +1,7 @@
 import * as http from "node:http";
 import * as https from "node:https";
 import type { Socket } from "node:net";
-import { ExternalError } from "../errors";
+import { ExternalError } from "../common/errors";
 import { proxyFor, type Proxy } from "./proxy";
 
 const MAX_REDIRECTS = 10;

@@ -1,5 +1,5 @@
 import { BlockList, isIP } from "node:net";
-import { ExternalError } from "../errors";
+import { ExternalError } from "../common/errors";
 
 /** An HTTP proxy. */
 export interface Proxy {

@@ -1,10 +1,10 @@
 import { existsSync } from "node:fs";
 import { untilAborted } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
-import { backupsDirOf, stateDirOf } from "../targets/local/cluster-record";
+import { TRAITS } from "../cluster/traits";
+import type { ConnectionOptions } from "../connection/connect";
+import { deployedOn, targetOf } from "../targets";
 import type { VerifyOptions } from "../verification";
-import { withBackupTarget } from "./backup-target";
-import type { ConnectionOptions } from "./connection/connect";
 
 /** A network share that hangs must not stop `verify`. */
 const TIMEOUT_MS = 60_000;
@@ -18,16 +18,21 @@ export function backupsToVerify(
   // A deploy may be the repair for stopped backups, and must not fail because of them.
   if (deployed === undefined || options.afterDeploy === true) return undefined;
   const { name, target } = deployed;
-  if (target === "local" && !existsSync(backupsDirOf(stateDirOf(name)))) return undefined;
   const read: VerifyOptions["backups"] = async () => {
-    const { deployedClusterOn } = await import("./deployed.js");
+    const folders = (await deployedOn(target)).folders?.(name);
+    if (folders !== undefined && !existsSync(folders.backups))
+      return { location: folders.backups, isHourly: false, warnings: [] };
+    const { deployedClusterOn } = await import("../connection/deployed.js");
     const { reportBackups } = await import("../backups/report.js");
     const cluster = await deployedClusterOn(target, options);
     if (cluster?.name !== name || cluster.etcd.backup === undefined) return undefined;
     const signal = AbortSignal.any([interruption, AbortSignal.timeout(TIMEOUT_MS)]);
-    const all = { ...options, target, deployed, signal, onLine: () => undefined };
+    const io = { signal, onLine: () => undefined, ask: () => Promise.resolve() };
+    const open = { ...io, cluster: options.cluster, target, deployed, timeoutMs: TIMEOUT_MS };
     return untilAborted(
-      withBackupTarget(cluster, all, ({ store }) => reportBackups(store, target !== "local", signal)),
+      (await targetOf(cluster)).withBackups(open, (store) =>
+        reportBackups(store, TRAITS[target].hasHourlyBackups, signal),
+      ),
       signal,
     );
   };

@@ -2,85 +2,112 @@
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Operator } from "../backups/authentication";
-import { backupName, parseBackupName, type Backup, type BackupTarget } from "../backups/backup";
+import { backupName, parseBackupName, type Backup, type BackupStore, type Restore } from "../backups/backup";
+import { checksumState } from "../backups/checksum";
 import { drill } from "../backups/drill";
-import { restore, type RestoreRequest } from "../backups/restore";
-import type { RestoreContext } from "../backups/review";
+import { restore as restoreMembers, type RestoreRequest } from "../backups/restore";
 import { formatCount, oldestFirst, parseTime, selectBackup, type Selection } from "../backups/select";
-import { checksumState, DamagedSnapshotError, withTemporaryFolder } from "../backups/snapshot-file";
-import { fetchSnapshot, sourceMembers, takeBackup } from "../backups/take";
+import { DamagedSnapshotError, withTemporaryFolder } from "../backups/snapshot-file";
+import {
+  fetchSnapshot,
+  savedMessage,
+  sourceMembers,
+  takeBackup,
+  type BackupContext,
+  type SourceMember,
+} from "../backups/take";
+import { findLeader } from "../changes/stop-all";
 import { commonNameOf } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
-import { ExternalError, UsageError } from "../errors";
-import { explainSystemError, joinAnd, quoteForShell } from "../messages";
-import { flushToDisk } from "../replace-file";
-import type { StepOptions } from "../targets/target";
-import { humanizeBytes, humanizeDuration } from "../verification/printers/text";
-import type { AwsBackupOptions } from "./aws-backups";
-import { withBackupTarget } from "./backup-target";
-import { findTools } from "./backup-tools";
-import { withMembers, type ConnectionOptions } from "./connection/connect";
-import { commandFor, loadCluster } from "./definition-file";
-import { loadDeployedCluster } from "./deployed";
-import { grantRootToOperator } from "./denied";
-import { durationMs } from "./options";
+import { TRAITS } from "../cluster/traits";
+import { ExternalError, UsageError } from "../common/errors";
+import { explainSystemError, joinAnd, quoteForShell } from "../common/messages";
+import { flushToDisk } from "../common/replace-file";
+import { clientUrls, withEndpoints, withMembers, type ConnectionOptions } from "../connection/connect";
+import { grantRootToOperator } from "../connection/denied";
+import { loadDeployedCluster } from "../connection/deployed";
+import { ensureCertificates } from "../project/certificates";
+import { commandFor, loadCluster } from "../project/definition-file";
+import type { Io } from "../project/io";
+import { targetOf } from "../targets";
+import type { Deployment, OpenOptions } from "../targets/target";
+import { humanizeDuration } from "../verification/printers/text";
+import { openOptions, type ClusterOptions } from "./options";
 
-export interface BackupOptions
-  extends
-    Pick<ConnectionOptions, "cluster" | "target" | "user" | "via" | "cert" | "key" | "callTimeout">,
-    StepOptions {
+export interface BackupOptions extends Pick<
+  ConnectionOptions,
+  "cluster" | "target" | "user" | "via" | "cert" | "key" | "callTimeout"
+> {
+  /** Name of a backup. @default - the latest one */
   readonly name?: string | undefined;
+  /** Selects the latest backup up to this time, e.g. `2026-12-25T14:05`; UTC unless it has an offset. */
   readonly at?: string | undefined;
   /** Over SSH, the machine whose copy of the backup is used. @default - those of the majority */
   readonly machine?: string | undefined;
-  /** Refuse an invalid definition, instead of using the deployed cluster. @default false */
-  readonly needsDefinition?: boolean;
 }
 
-export interface RestoreOptions extends BackupOptions, Pick<AwsBackupOptions, "confirmPlan"> {
-  /** A file, or the name of a backup. */
+export interface RestoreOptions extends BackupOptions, Pick<ClusterOptions, "lock"> {
+  /** A file, or the name of a backup. @default - the latest backup */
   readonly from?: string | undefined;
+  /** Do not continue an unfinished restore. @default false */
   readonly startOver?: boolean | undefined;
+  /** How long to wait for the restored members. @default - 10m; 2m locally */
   readonly timeout?: string | undefined;
-  readonly confirm: (clusterName: string) => Promise<void>;
 }
 
-async function withTarget<T>(
-  options: BackupOptions,
-  use: (target: BackupTarget, cluster: Cluster) => Promise<T>,
-): Promise<T> {
-  const cluster = await (options.needsDefinition === true
-    ? loadCluster(options, "local")
-    : loadDeployedCluster(options));
-  return withBackupTarget(cluster, { ...options, target: cluster.target, isWarned: true }, (target) =>
-    use(target, cluster),
-  ).catch((error: unknown) => {
-    throw explainSystemError("cannot access the backups", error);
-  });
+function backupOpenOptions({ target }: Cluster, options: BackupOptions, io: Io): OpenOptions {
+  if (options.machine !== undefined && !TRAITS[target].hasBackupsPerMachine)
+    throw new UsageError("--machine is only for the target ssh", { remedy: "omit --machine" });
+  return openOptions(options, io, TRAITS[target].restoreTimeoutMs);
 }
+
+function explainAccess(error: unknown): never {
+  throw explainSystemError("cannot access the backups", error);
+}
+
+async function withStore<T>(
+  cluster: Cluster,
+  options: BackupOptions,
+  io: Io,
+  use: (store: BackupStore) => Promise<T>,
+): Promise<T> {
+  return (await targetOf(cluster))
+    .withBackups(backupOpenOptions(cluster, options, io), use)
+    .catch(explainAccess);
+}
+
+/** Without the target, the members could be those of ETCDCTL_ENDPOINTS or of a different deployment. */
+const connectionTo = (
+  { target }: Cluster,
+  { cluster, user, via, cert, key, callTimeout }: BackupOptions,
+): ConnectionOptions => ({
+  cluster,
+  target,
+  user,
+  via,
+  cert,
+  key,
+  callTimeout,
+  isWarned: true,
+});
 
 function withContext<T>(
+  cluster: Cluster,
+  store: BackupStore,
   options: BackupOptions,
-  use: (context: Omit<RestoreContext, "confirm" | "timeoutMs">) => Promise<T>,
+  { signal, onLine }: Io,
+  use: (context: BackupContext) => Promise<T>,
 ): Promise<T> {
-  const { signal, onLine } = options;
-  return withTarget(options, (target, cluster) =>
-    withTemporaryFolder(async (folder) =>
-      use({
-        ...target,
-        cluster,
-        folder,
-        signal,
-        onLine,
-        tools: await findTools(cluster, signal),
-        // Without the target, the members could be those of ETCDCTL_ENDPOINTS or of a different deployment.
-        withClient: (work) =>
-          withMembers({ ...options, target: cluster.target, isWarned: true }, signal, work),
-        operator: () => operatorOf(cluster, options),
-        command: (words) => commandFor(words, options),
-      }),
-    ),
+  return withTemporaryFolder(async (folder) =>
+    use({
+      store,
+      folder,
+      signal,
+      onLine,
+      tools: await (await targetOf(cluster)).findTools(signal),
+      withClient: (work) => withMembers(connectionTo(cluster, options), signal, work),
+    }),
   );
 }
 
@@ -102,46 +129,71 @@ function selectionOf({ name, at }: BackupOptions): Selection {
   return { name, at: at === undefined ? undefined : parseTime(at) };
 }
 
-export function list(options: BackupOptions): Promise<{ location: string; backups: Backup[] }> {
-  return withTarget(options, async ({ store }) => ({
+/** @returns the backups, oldest first */
+export async function listBackups(
+  options: BackupOptions,
+  io: Io,
+): Promise<{ location: string; backups: Backup[] }> {
+  return withStore(await loadDeployedCluster(options), options, io, async (store) => ({
     location: store.location,
     backups: await oldestFirst(store),
   }));
 }
 
-export function take(options: BackupOptions & { readonly withoutQuorum?: boolean }): Promise<void> {
-  return withContext(options, (context) =>
-    context.withClient(async (client) => {
-      const members = await sourceMembers(client);
-      const [member] = members;
-      if (!member.hasQuorum && options.withoutQuorum !== true)
-        throw new ExternalError("no reachable member has a quorum, so the backup could be out of date", {
-          remedy: `to save the data of ${member.name} anyway, add --without-quorum`,
-        });
-      const suspects = members.filter(({ isSuspect }) => isSuspect);
-      if (suspects.length > 0)
-        options.onLine(
-          `warning: the data of ${joinAnd(suspects.map(({ name }) => name).toSorted())} may be corrupt${member.isSuspect ? ", so this is not a regular backup" : ""}; for the repair, run \`${context.command("verify")}\``,
-        );
-      // Without a majority, only the user can decide which version of the data is correct.
-      const versions = suspects.filter((one) => one === suspects.find(({ hash }) => hash === one.hash));
-      for (const source of member.isSuspect ? versions : [member]) {
-        const backup = await takeBackup(source, source.hasQuorum ? "regular" : "no-quorum", context);
-        options.onLine(
-          `saved ${backupName(backup)} (${humanizeBytes(backup.sizeBytes)}) in ${context.store.location}`,
-        );
-        if (backup.kind !== "regular")
-          options.onLine(`to restore it, run: ${context.command("restore")} --from ${backupName(backup)}`);
-      }
-    }),
+export interface TakeOptions extends BackupOptions {
+  /** If the quorum is lost, save the data of the most recent member. @default false */
+  readonly withoutQuorum?: boolean | undefined;
+}
+
+/**
+ * Takes a backup now, and checks it.
+ *
+ * @returns one backup, or one for each version of the data if the members differ without a majority
+ * @throws {ExternalError} if no member responds, or none has a quorum
+ */
+export async function backup(options: TakeOptions, io: Io): Promise<Backup[]> {
+  const cluster = await loadDeployedCluster(options);
+  return withStore(cluster, options, io, (store) =>
+    withContext(cluster, store, options, io, (context) =>
+      context.withClient(async (client) => takeFrom(await sourceMembers(client), options, context)),
+    ),
   );
 }
 
+async function takeFrom(
+  members: readonly [SourceMember, ...SourceMember[]],
+  options: TakeOptions,
+  context: BackupContext,
+): Promise<Backup[]> {
+  const [member] = members;
+  const { onLine } = context;
+  if (!member.hasQuorum && options.withoutQuorum !== true)
+    throw new ExternalError("no reachable member has a quorum, so the backup could be out of date", {
+      remedy: `to save the data of ${member.name} anyway, add --without-quorum`,
+    });
+  const suspects = members.filter(({ isSuspect }) => isSuspect);
+  if (suspects.length > 0)
+    onLine(
+      `warning: the data of ${joinAnd(suspects.map(({ name }) => name).toSorted())} may be corrupt${member.isSuspect ? ", so this is not a regular backup" : ""}; for the repair, run \`${commandFor("verify", options)}\``,
+    );
+  // Without a majority, only the user can decide which version of the data is correct.
+  const versions = suspects.filter((one) => one === suspects.find(({ hash }) => hash === one.hash));
+  const taken: Backup[] = [];
+  for (const source of member.isSuspect ? versions : [member]) {
+    const saved = await takeBackup(source, source.hasQuorum ? "regular" : "no-quorum", context);
+    onLine(savedMessage(saved, context.store));
+    if (saved.kind !== "regular")
+      onLine(`to restore it, run: ${commandFor("restore", options)} --from ${backupName(saved)}`);
+    taken.push(saved);
+  }
+  return taken;
+}
+
 /** @returns the path of the downloaded file */
-export function get(options: BackupOptions & { readonly to: string }): Promise<string> {
-  const { to, signal } = options;
+export async function getBackup(options: BackupOptions & { readonly to: string }, io: Io): Promise<string> {
+  const [{ to }, { signal }] = [options, io];
   const selection = selectionOf(options);
-  return withTarget(options, async ({ store }) => {
+  return withStore(await loadDeployedCluster(options), options, io, async (store) => {
     const backup = await selectBackup(store, selection);
     const isFolder = to.endsWith("/") || (existsSync(to) && statSync(to).isDirectory());
     const file = isFolder ? join(to, backupName(backup)) : to;
@@ -165,28 +217,57 @@ export function get(options: BackupOptions & { readonly to: string }): Promise<s
   });
 }
 
-export function runDrill(options: BackupOptions): Promise<void> {
+/** Restores a backup into a temporary etcd on this machine. */
+export async function drillBackup(options: BackupOptions, io: Io): Promise<void> {
   const selection = selectionOf(options);
-  return withContext({ ...options, needsDefinition: true }, async (context) => {
-    const backup = await selectBackup(context.store, selection);
-    const age = humanizeDuration(Math.max(0, Date.now() - Date.parse(backup.time)));
-    options.onLine(
-      `restoring ${backupName(backup)} (${age} old) into a temporary etcd ${context.tools.release}`,
-    );
-    const { revision, keys } = await drill(await fetchSnapshot(backup, context), context);
-    options.onLine(`drill passed: revision ${revision}, ${formatCount(keys, "key")}`);
-  });
+  const cluster = await loadCluster(options, "local");
+  await withStore(cluster, options, io, (store) =>
+    withContext(cluster, store, options, io, async (context) => {
+      const selected = await selectBackup(store, selection);
+      const age = humanizeDuration(Math.max(0, Date.now() - Date.parse(selected.time)));
+      io.onLine(
+        `restoring ${backupName(selected)} (${age} old) into a temporary etcd ${context.tools.release}`,
+      );
+      const { revision, keys } = await drill(await fetchSnapshot(selected, context), context);
+      io.onLine(`drill passed: revision ${revision}, ${formatCount(keys, "key")}`);
+    }),
+  );
 }
 
-export function runRestore({ from, startOver, confirm, ...options }: RestoreOptions): Promise<void> {
-  const { timeout } = options;
+/**
+ * Replaces the data of all members with a backup, or continues an interrupted restore. Nothing is deleted.
+ *
+ * @returns the record of the restore, with the name of the backup that undoes it
+ * @throws {UsageError} if the backup does not exist or does not fit, or the user does not agree
+ * @throws {ExternalError} if the cluster is locked, or a step fails
+ */
+export async function restore({ from, startOver, ...options }: RestoreOptions, io: Io): Promise<Restore> {
   const request = { ...(from === undefined ? selectionOf(options) : sourceOf(from)), startOver };
-  const givenMs = timeout === undefined ? undefined : durationMs("--timeout", timeout);
-  return withContext({ ...options, needsDefinition: true }, (context) => {
-    const { name, target } = context.cluster;
-    const timeoutMs = givenMs ?? (target === "local" ? 120_000 : 600_000);
-    return restore(request, { ...context, timeoutMs, confirm: () => confirm(name) });
-  });
+  const cluster = await loadCluster(options, "local");
+  const open = backupOpenOptions(cluster, options, io);
+  const leader = (): Promise<string | undefined> =>
+    withEndpoints(connectionTo(cluster, options), io.signal, (connection) =>
+      findLeader(clientUrls(connection), connection),
+    ).catch(() => undefined);
+  const run = async (deployment: Deployment): Promise<Restore> => {
+    const store = deployment.backups();
+    await deployment.preflight();
+    await ensureCertificates(cluster, options, io);
+    const last = await deployment.readRestore();
+    return withContext(cluster, store, options, io, (context) =>
+      restoreMembers(request, last, {
+        ...context,
+        cluster,
+        machines: deployment.restoreMachines(leader),
+        timeoutMs: open.timeoutMs,
+        operator: () => operatorOf(cluster, options),
+        command: (words) => commandFor(words, options),
+        confirm: () => io.ask("To continue, type the cluster's name:", cluster.name),
+      }),
+    );
+  };
+  // A restore stops all members in any case.
+  return (await targetOf(cluster)).open("change", { ...open, allowDowntime: true }, run).catch(explainAccess);
 }
 
 function sourceOf(from: string): RestoreRequest {

@@ -1,65 +1,86 @@
 import { existsSync } from "node:fs";
-import { AwsTarget } from "../targets/aws/target";
-import { targetOf } from "../targets/target";
-import { refuseDeletingBackups } from "./aws-backups";
-import { userOption } from "./connection/credentials";
-import type { DefinitionOptions } from "./definition-file";
-import { alsoDeployedOn, loadDeployedCluster } from "./deployed";
-import { downLocal, findLostMembers } from "./local-cluster";
-import { withTerraform, type ApplyOptions } from "./run-terraform";
+import type { Backup } from "../backups/backup";
+import { backUpFirst } from "../backups/take";
+import { ClusterClient } from "../client";
+import { TARGETS, type Cluster } from "../cluster/cluster";
+import { TRAITS } from "../cluster/traits";
+import { alsoDeployedOn, loadDeployedCluster } from "../connection/deployed";
+import { APPLY_QUESTION, type Io } from "../project/io";
+import { targetOf } from "../targets";
+import type { DeploymentTarget } from "../targets/target";
+import type { PlannedChange } from "../terraform/json-output";
+import { defaultCallTimeoutMs } from "../verification";
+import { openOptions, type ClusterOptions } from "./options";
 
-export interface DownOptions extends DefinitionOptions {
-  /** Whether to delete the data and logs of local members. */
+export interface DownOptions extends Omit<ClusterOptions, "timeout"> {
+  /** Also delete the data of the members. On AWS, it is always deleted. @default false */
   readonly deleteData?: boolean | undefined;
+  /** @default false */
   readonly deleteBackups?: boolean | undefined;
-  /** For a cluster with authentication, if the members' files were deleted: a user with the role `root`. */
-  readonly user?: string | undefined;
-  readonly verbose?: boolean | undefined;
+}
+
+export interface DownResult {
+  readonly wasDeployed: boolean;
+  /** Only with Terraform. */
+  readonly resources?: readonly PlannedChange[] | undefined;
+  /** Was taken first, because the members' files were deleted. */
+  readonly backup?: Backup | undefined;
 }
 
 /**
- * Destroys the deployed cluster.
+ * Stops or destroys the deployed cluster.
  *
- * @throws {UsageError} if the definition protects the data that is to be deleted, or the user does not confirm the plan
- * @throws {ExternalError} if Terraform is missing, fails or was interrupted
+ * @throws {UsageError} if the definition protects the data that is to be deleted, or the user does not agree
+ * @throws {ExternalError} if the cluster is locked, a machine cannot be reached, or Terraform fails
  */
-export async function down(options: DownOptions, apply: ApplyOptions): Promise<void> {
-  const { onLine } = apply;
-  const cluster = await loadDeployedCluster(options, ["local"]);
-  const { state, location } = await targetOf(cluster);
-  const hasLostMembers = cluster.target === "local" && (await findLostMembers(cluster, onLine));
-  const isDeployed = state.isRemote || existsSync(state.name) || hasLostMembers;
-  if (!isDeployed) {
-    onLine(`cluster ${cluster.name} is not deployed ${location} (no ${state.name})`);
-    for (const other of await alsoDeployedOn(cluster, options))
-      onLine(
-        `it ${other.state.isRemote ? "may be" : "is"} deployed to the target ${other.target} (${other.state.name}); to destroy it there, use --target ${other.target}`,
-      );
-  }
-  if (cluster.target === "local")
-    await downLocal(cluster, {
-      ...apply,
-      deleteData: options.deleteData === true,
-      deleteBackups: options.deleteBackups === true,
-      user: userOption(options.user),
-    });
-  else if (cluster.target === "ssh") {
-    const { downOverSsh } = await import("./ssh-cluster.js");
-    await downOverSsh(cluster, options, apply);
-  } else {
-    if (options.deleteData === true) new AwsTarget(cluster).checkProtection();
-    // Only Terraform can read a remote state. If it has no resources, `destroy` does nothing.
-    if (isDeployed)
-      await withTerraform(cluster, { ...options, ...apply }, async (terraform) => {
-        const { hasChanges, resources, summary } = await terraform.plan(["-destroy"]);
-        if (options.deleteBackups !== true)
-          await refuseDeletingBackups(cluster, await terraform.planJson(), { ...options, ...apply });
-        onLine(summary);
-        if (resources.length > 0) await apply.confirm(resources);
-        if (hasChanges) await terraform.apply();
-        new AwsTarget(cluster).remainsAfter(resources).forEach(onLine);
-      });
-  }
+export async function down(options: DownOptions, io: Io): Promise<DownResult> {
+  const { deleteData = false, deleteBackups = false } = options;
+  const { onLine, signal } = io;
+  // Where `down` asks, it may delete what the invalid part of the definition protects.
+  const cluster = await loadDeployedCluster(
+    options,
+    TARGETS.filter((one) => !TRAITS[one].asks),
+  );
+  const [target, traits] = [await targetOf(cluster), TRAITS[cluster.target]];
+  const result = await target.open(
+    "change",
+    openOptions(options, io, traits.stepTimeoutMs),
+    async (deployment) => {
+      const teardown = await deployment.teardown({ deleteData, deleteBackups });
+      const { isDeployed, notes = [], resources, summary, onlyCopy } = teardown;
+      if (!isDeployed) await reportNotDeployed(cluster, target, options, io);
+      notes.forEach((line) => onLine(line));
+      if (resources?.length) io.onResources?.(resources);
+      summary.forEach((line) => onLine(line));
+      if (traits.asks && summary.length + (resources?.length ?? 0) > 0) await io.ask(APPLY_QUESTION);
+      const backup =
+        onlyCopy &&
+        (await ClusterClient.with({ ...onlyCopy, callTimeoutMs: defaultCallTimeoutMs }, async (client) =>
+          backUpFirst(client, "regular", {
+            ...io,
+            tools: await target.findTools(signal),
+            store: deployment.backups(),
+          }),
+        ));
+      await teardown.run();
+      return { wasDeployed: isDeployed, resources, backup };
+    },
+  );
   const { pkiFolder } = cluster.tls ?? {};
   if (pkiFolder !== undefined && existsSync(pkiFolder)) onLine(`kept the certificates in ${pkiFolder}`);
+  return result;
+}
+
+async function reportNotDeployed(
+  cluster: Cluster,
+  { state }: DeploymentTarget,
+  options: DownOptions,
+  { onLine }: Io,
+): Promise<void> {
+  const reason = state.isRemote ? "" : ` (no ${state.name})`;
+  onLine(`cluster ${cluster.name} is not deployed ${TRAITS[cluster.target].location}${reason}`);
+  for (const other of await alsoDeployedOn(cluster, options))
+    onLine(
+      `it ${other.state.isRemote ? "may be" : "is"} deployed to the target ${other.target} (${other.state.name}); to destroy it there, use --target ${other.target}`,
+    );
 }

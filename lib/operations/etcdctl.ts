@@ -1,33 +1,26 @@
 /** Runs etcdctl and etcdutl for a cluster. Downloads them if they are not installed. */
 import { existsSync } from "node:fs";
+import { resolveProgram, type ResolveEtcdOptions } from "../binaries/resolve-etcd";
 import { addressOf, isAboutUser, parseEndpoints } from "../client";
-import { compareReleases, minorVersion } from "../cluster/etcd-release";
+import { compareReleases } from "../cluster/etcd-release";
 import type { ClusterOutputs } from "../cluster/outputs";
-import { ExternalError, UsageError } from "../errors";
-import { quoteForShell } from "../messages";
-import { printNotice } from "../print";
-import { resolveProgram, type ResolveEtcdOptions } from "../targets/local/binary/resolve-etcd";
-import { currentEtcd } from "../targets/local/current-etcd";
-import { stateDirOf } from "../targets/local/cluster-record";
-import { status, type AskOptions } from "../verification";
-import { parseCallTimeout } from "./connection/connect";
-import {
-  overTls,
-  resolveEndpoints,
-  splitEndpoints,
-  type EndpointOptions,
-  type ResolvedEndpoints,
-} from "./connection/endpoints";
+import { ExternalError, UsageError } from "../common/errors";
+import { quoteForShell } from "../common/messages";
+import { printNotice } from "../common/print";
+import { parseCallTimeout, tunnelsIfNeeded } from "../connection/connect";
+import { explainDenied } from "../connection/denied";
+import { deployedOutputs, loadDeployedCluster, type DeployedOptions } from "../connection/deployed";
+import type { EndpointOptions, ResolvedEndpoints } from "../connection/endpoint-options";
+import { overTls, resolveEndpoints, splitEndpoints } from "../connection/endpoints";
 import {
   etcdctlEnvironment,
   etcdctlVariables,
   requireTlsVerification,
-} from "./connection/etcdctl-environment";
-import { openSockets, type TunnelSockets } from "./connection/tunnel-sockets";
-import { tunnelsIfNeeded } from "./connection/tunnels";
-import { definitionFile } from "./definition-file";
-import { deployedOutputs, loadDeployedCluster, type DeployedOptions } from "./deployed";
-import { explainDenied } from "./denied";
+} from "../connection/etcdctl-environment";
+import { openSockets, type TunnelSockets } from "../connection/tunnel-sockets";
+import { definitionFile } from "../project/definition-file";
+import { deployedOn } from "../targets";
+import { status, type ClusterConnection } from "../verification";
 import { runCommand } from "./run-command";
 
 export interface EtcdctlOptions extends EndpointOptions {
@@ -84,8 +77,10 @@ export async function runEtcdctl(
       const timeout =
         variables["ETCDCTL_COMMAND_TIMEOUT"] ?? etcdctlVariables(process.env).commandTimeout ?? "5s";
       const callTimeoutMs = parseCallTimeout("the command timeout", timeout);
-      const { connectTo, noWay } = tunnels ?? {};
-      endpoints = [await healthyEndpoint({ endpoints, tls, signal, connectTo, noWay, callTimeoutMs })];
+      const { connectTo, tunnelFailure } = tunnels ?? {};
+      endpoints = [
+        await healthyEndpoint({ endpoints, tls, signal, connectTo, tunnelFailure, callTimeoutMs }),
+      ];
     }
     sockets = tunnels && openSockets(endpoints, tunnels);
     signal.throwIfAborted();
@@ -151,14 +146,8 @@ async function releaseOf(
     isWarned: outputs !== undefined,
   });
   const { release, sha256, downloadBaseUrl } = cluster.etcd;
-  const source = { release, sha256, downloadBaseUrl, hasDefinition: true };
-  if (cluster.target !== "local") return source;
-  const current = currentEtcd(cluster, stateDirOf(cluster.name));
-  return {
-    ...source,
-    path: cluster.local.etcdPath,
-    members: current && { release: minorVersion(current.release), etcd: current.etcd },
-  };
+  const { installedEtcd } = await deployedOn(cluster.target);
+  return { release, sha256, downloadBaseUrl, hasDefinition: true, ...installedEtcd(cluster) };
 }
 
 /** Separates flags from other arguments. Global flags with a value must have been removed. */
@@ -230,7 +219,7 @@ function localAddress(endpoint: string): string {
  *
  * @throws {ExternalError} if no member responds
  */
-async function healthyEndpoint(connection: AskOptions): Promise<string> {
+async function healthyEndpoint(connection: ClusterConnection): Promise<string> {
   const rows = await status(connection);
   const healthy = rows.find(
     ({ status: member }) =>

@@ -3,13 +3,13 @@ import {
   isAuthEnabled,
   prefixRange,
   usersWithFullAccess,
+  type ClusterClient,
   type FullAccess,
   type KeyRange,
   type MemberClient,
-  type ClusterClient,
 } from "../client";
-import { quoteForShell } from "../messages";
-import { ExternalError, UsageError } from "../errors";
+import { ExternalError, UsageError } from "../common/errors";
+import { quoteForShell } from "../common/messages";
 
 export interface Access {
   readonly canRead: boolean;

@@ -1,40 +1,31 @@
-import { parseDuration } from "../cluster/units";
-import { UsageError } from "../errors";
-import { joinAnd, joinOr } from "../messages";
+import { userOption } from "../project/credentials";
+import type { DefinitionOptions } from "../project/definition-file";
+import type { Io } from "../project/io";
+import { durationMs } from "../project/options";
+import type { OpenOptions } from "../targets/target";
 
-/** @throws {UsageError} if `text` is not one of `known` */
-export function oneOf<T extends string>(option: string, text: string, known: readonly T[]): T {
-  const found = known.find((candidate) => candidate === text);
-  if (found !== undefined) return found;
-  throw new UsageError(`${option} must be ${joinOr(known)}, got "${text}"`);
+/** Options of the commands that change a cluster. They have the same formats as on the command line. */
+export interface ClusterOptions extends DefinitionOptions {
+  /** How long to wait until members are healthy, e.g. `2m`. @default - 60s; 10m on AWS */
+  readonly timeout?: string | undefined;
+  /** For a cluster with authentication: a user with the role `root`, as `NAME` or `NAME:PASSWORD`. */
+  readonly user?: string | undefined;
+  /** If false, do not take the lock in the bucket on AWS. @default true */
+  readonly lock?: boolean | undefined;
+  /** Report the full output of Terraform. @default false */
+  readonly verbose?: boolean | undefined;
 }
 
-/** @throws {UsageError} if `text` is not a duration */
-export function durationMs(option: string, text: string): number {
-  const parsed = parseDuration(text);
-  if (parsed.ok) return parsed.value;
-  throw new UsageError(
-    `${option} ${parsed.message}`,
-    parsed.remedy === undefined ? {} : { remedy: parsed.remedy },
-  );
-}
+/** @throws {UsageError} if the option is not a duration */
+export const timeoutOf = ({ timeout }: ClusterOptions, defaultMs: number): number =>
+  timeout === undefined ? defaultMs : durationMs("--timeout", timeout);
 
-/** Splits a comma-separated list, and removes spaces and empty items. */
-export function splitList(text: string): string[] {
-  return text
-    .split(",")
-    .map((item) => item.trim())
-    .filter((item) => item !== "");
-}
-
-/** @throws {UsageError} if a member does not exist */
-export function selectMembers(
-  { members }: { readonly members: readonly { readonly name: string }[] },
-  selected: readonly string[] | "all",
-): readonly string[] {
-  const names = members.map(({ name }) => name);
-  if (selected === "all") return names;
-  const unknown = selected.filter((name) => !names.includes(name));
-  if (unknown.length === 0) return selected;
-  throw new UsageError(`no such member: ${joinAnd(unknown)}`, { remedy: `members are ${joinAnd(names)}` });
+/** @throws {UsageError} if an option is invalid */
+export function openOptions(options: ClusterOptions, io: Io, defaultTimeoutMs: number): OpenOptions {
+  return {
+    ...options,
+    ...io,
+    user: userOption(options.user),
+    timeoutMs: timeoutOf(options, defaultTimeoutMs),
+  };
 }

@@ -1,8 +1,8 @@
 import { DEFAULT_RELEASE } from "../cluster/etcd-release";
-import { DefinitionError, UsageError } from "../errors";
-import { targetOf } from "../targets/target";
-import { loadCluster, type DefinitionOptions } from "./definition-file";
-import { printNotice } from "../print";
+import { DefinitionError, UsageError } from "../common/errors";
+import { printNotice } from "../common/print";
+import { loadCluster, type DefinitionOptions } from "../project/definition-file";
+import { targetOf } from "../targets";
 
 export interface RenderOptions extends DefinitionOptions {
   /** Path or name of a file. @default - the user data on AWS, etcd.env locally */

@@ -2,8 +2,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { UsageError } from "../errors";
-import { reasonOf } from "../messages";
+import { UsageError } from "../common/errors";
+import { reasonOf } from "../common/messages";
 
 /** Signals that are forwarded to the command. */
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const;

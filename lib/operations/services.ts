@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { clientUrls, explainFailure, withEndpoints, type ConnectionOptions } from "../connection/connect";
 import {
   ServiceRegistry,
   type Change,
@@ -9,7 +10,6 @@ import {
   type ProblemKind,
   type Snapshot,
 } from "../discovery";
-import { clientUrls, explainFailure, withEndpoints, type ConnectionOptions } from "./connection/connect";
 
 /** Opens a registry of services, and closes it when `use` has settled. Closing also removes registrations. */
 export function withRegistry<T>(

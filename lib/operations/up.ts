@@ -1,66 +1,136 @@
-import type { Step } from "../changes/compare";
+/** The commands `up` and `roll`. */
+import { findTools } from "../binaries/tools";
+import { wantedReleaseIn } from "../changes/releases";
+import { votersOf } from "../changes/situation";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
-import type { ClusterOutputs } from "../cluster/outputs";
-import { counted } from "../messages";
-import { targetOf } from "../targets/target";
-import type { PlannedChange } from "../terraform/json-output";
-import { userOption } from "./connection/credentials";
-import { loadCluster, type DefinitionOptions } from "./definition-file";
-import { durationMs, selectMembers } from "./options";
-import { upLocal } from "./local-cluster";
-import type { ApplyOptions } from "./run-terraform";
+import { DEFAULT_RELEASE } from "../cluster/etcd-release";
+import { TRAITS, type Traits } from "../cluster/traits";
+import { UsageError } from "../common/errors";
+import { counted } from "../common/messages";
+import { ensureCertificates } from "../project/certificates";
+import { commandFor, loadCluster } from "../project/definition-file";
+import type { Io } from "../project/io";
+import { selectMembers } from "../project/options";
+import { STACK_TRAITS, stackOf, targetOf } from "../targets";
+import type { ChangeableCluster, Openable, OpenOptions } from "../targets/target";
+import { openOptions, timeoutOf, type ClusterOptions } from "./options";
+import { change, isEmpty, type ChangeContext, type ChangeRequest, type ChangeResult } from "./sequence";
+import { verifyDeploy, type Verification, type VerifyProgress } from "./verify";
 
-export interface UpOptions extends DefinitionOptions {
-  /** How long to wait until members are healthy, for each step and at the end. */
-  readonly timeout?: string | undefined;
-  /** For a cluster with authentication: a user with the role `root`. */
-  readonly user?: string | undefined;
-  /** Members to restart even if nothing has changed. @default - none */
-  readonly restart?: readonly string[] | "all" | undefined;
-  /** Restart members even with only one member or without a quorum. @default false */
+export interface UpOptions extends ClusterOptions {
+  /** Restart members even if there is only one, or no quorum. @default false */
   readonly allowDowntime?: boolean | undefined;
-  /** Only print what would change. */
+  /** Only report what would change. This leaves nothing behind. @default false */
   readonly dryRun?: boolean | undefined;
-  readonly verbose?: boolean | undefined;
 }
 
-/** For each step, except on AWS. */
-const DEFAULT_TIMEOUT_MS = 60_000;
-
-/** What a run has changed, or would change. */
-export interface Changes {
-  readonly steps: readonly Step[];
-  /** Only on AWS. */
-  readonly resources?: readonly PlannedChange[];
-  /** The cluster after the run, if it is known without reading Terraform's state again. */
-  readonly deployed?: ClusterOutputs;
+export interface RollOptions extends UpOptions {
+  /** Members to restart even if they are up to date. @default - none */
+  readonly members?: readonly string[] | "all" | undefined;
+  /** `[NAME=]FOLDER` of a synthesized stack with an `EtcdCluster`. @default - the cluster in the definition */
+  readonly stack?: string | undefined;
 }
 
-interface UpResult extends Changes {
-  readonly cluster: Cluster;
+export interface UpResult extends ChangeResult {
+  /** The check at the end. An unhealthy cluster is not an error, so see `isHealthy`. Undefined without `outputs`. */
+  readonly verification?: Verification | undefined;
+}
+
+export type UpIo = Io & VerifyProgress;
+
+/** For the check at the end, if no instance has to boot. */
+const VERIFY_TIMEOUT_MS = 60_000;
+
+/**
+ * Deploys the cluster, and verifies it. A second run changes nothing.
+ *
+ * @throws {DefinitionError} with all errors in the definition
+ * @throws {UsageError} if the change would harm the cluster, or the user does not agree
+ * @throws {ExternalError} if the cluster is locked or cannot be deployed
+ */
+export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
+  const cluster = await loadCluster(options, "local");
+  return deploy(await targetOf(cluster), cluster, {}, options, io);
 }
 
 /**
- * Deploys the cluster. A second run changes nothing.
+ * Like {@link up}, but restarts members, and changes no infrastructure.
  *
- * @throws {UsageError} if the user does not confirm the plan
- * @throws {ExternalError} if the cluster cannot be deployed
+ * @throws {UsageError} if a member does not exist, or other changes have to be deployed first
  */
-export async function up(options: UpOptions, apply: ApplyOptions): Promise<UpResult> {
-  const { timeout } = options;
-  const timeoutMs = timeout === undefined ? DEFAULT_TIMEOUT_MS : durationMs("--timeout", timeout);
-  const cluster = await loadCluster(options, "local");
-  const count = cluster.members.length;
-  apply.onLine(
-    `cluster ${cluster.name} ${(await targetOf(cluster)).location}: ${counted(count, "member")}, tolerates ${counted(failureTolerance(count), "failure")}`,
-  );
-  if (cluster.target === "aws") {
-    const { upOnAws } = await import("./aws-cluster.js");
-    return { cluster, ...(await upOnAws(cluster, options, apply)) };
+export async function roll({ members = [], stack, ...options }: RollOptions, io: UpIo): Promise<UpResult> {
+  const request = { restart: members, membersOnly: true };
+  if (stack !== undefined) {
+    if ((options.cluster ?? options.target) !== undefined)
+      throw new UsageError("--stack cannot be combined with --cluster or --target");
+    return deploy(await stackOf(stack), undefined, request, options, io);
   }
-  const restart = options.restart && selectMembers(cluster, options.restart);
-  const resolved = { ...options, timeoutMs, user: userOption(options.user), restart };
-  if (cluster.target === "local") return { cluster, steps: await upLocal(cluster, resolved, apply) };
-  const { upOverSsh } = await import("./ssh-cluster.js");
-  return { cluster, steps: await upOverSsh(cluster, resolved, apply) };
+  const cluster = await loadCluster(options, "local");
+  if (selectMembers(cluster, members).length === 0 && !TRAITS[cluster.target].rollFinishesDeploy)
+    throw new UsageError("name the members to restart, or use --all");
+  return deploy(await targetOf(cluster), cluster, request, options, io);
+}
+
+function headline({ name, target, members: { length } }: Cluster): string {
+  const size = `${counted(length, "member")}, tolerates ${counted(failureTolerance(length), "failure")}`;
+  return `cluster ${name} ${TRAITS[target].location}: ${size}`;
+}
+
+async function deploy(
+  target: Openable<ChangeableCluster>,
+  cluster: Cluster | undefined,
+  request: ChangeRequest,
+  options: UpOptions,
+  io: UpIo,
+): Promise<UpResult> {
+  const { dryRun = false } = options;
+  const traits = cluster === undefined ? STACK_TRAITS : TRAITS[cluster.target];
+  const open = openOptions(options, io, traits.stepTimeoutMs);
+  if (cluster !== undefined) io.onLine(headline(cluster));
+  const result = await target.open(dryRun ? "read" : "change", open, (deployment) =>
+    change(deployment, { ...request, dryRun }, changeContext(deployment, cluster, traits, open)),
+  );
+  return { ...result, verification: await verifyChanges(result, options, io) };
+}
+
+/** @param cluster undefined for a stack, whose app issues the certificates */
+export function changeContext(
+  deployment: ChangeableCluster,
+  cluster: Cluster | undefined,
+  traits: Traits,
+  options: OpenOptions,
+): ChangeContext {
+  const { signal } = options;
+  return {
+    ...options,
+    traits,
+    command: (words) => commandFor(words, options),
+    ensureCertificates: async (dryRun) =>
+      cluster ? ensureCertificates(cluster, { ...options, dryRun }, options) : [],
+    backUp: async (kind, etcd, situation) => {
+      const tools = await (cluster === undefined
+        ? findTools({ release: wantedReleaseIn(situation) ?? DEFAULT_RELEASE }, signal)
+        : (await targetOf(cluster)).findTools(signal));
+      const { backUpFirst } = await import("../backups/take.js");
+      return etcd.withClient(votersOf(situation.listed), (client) =>
+        backUpFirst(client, kind, { ...options, tools, store: deployment.backups() }),
+      );
+    },
+  };
+}
+
+/** The check at the end of a change. */
+export async function verifyChanges(
+  result: ChangeResult,
+  options: UpOptions,
+  io: UpIo,
+): Promise<Verification | undefined> {
+  const { outputs: deployed, resources = [] } = result;
+  if (deployed === undefined) return undefined;
+  const { target } = deployed;
+  const isBooting = resources.some(
+    ({ type, action }) => type === "aws_volume_attachment" && action !== "delete",
+  );
+  const timeoutMs = timeoutOf(options, isBooting ? TRAITS[target].stepTimeoutMs : VERIFY_TIMEOUT_MS);
+  return verifyDeploy({ ...options, target, deployed, timeoutMs, isUnchanged: isEmpty(result) }, io);
 }

@@ -12,8 +12,8 @@ import {
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { KeyPairFiles } from "../cluster/pki-layout";
-import { explainSystemError } from "../messages";
-import { replaceFile, STAGED, stageFile } from "../replace-file";
+import { explainSystemError } from "../common/messages";
+import { replaceFile, STAGED, stageFile } from "../common/replace-file";
 import type { PemPair } from "./make-certificate";
 
 const KEY_MODE = 0o600;

@@ -12,12 +12,12 @@ import {
   namesOf,
 } from "../certificates/facts";
 import type { FileProblem } from "../certificates/files";
-import { ExternalError } from "../errors";
+import { ExternalError } from "../common/errors";
 import {
+  contextOf,
   endsWithItsCa,
   examineAuthority,
   examineLeaf,
-  contextOf,
   modeProblems,
   type Authority,
   type Leaf,

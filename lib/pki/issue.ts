@@ -2,12 +2,13 @@ import { dirname, join } from "node:path";
 import { endOf, ENDS_SOON_MS } from "../certificates/facts";
 import { summarize, type FileProblem } from "../certificates/files";
 import { checkClientNames, rejectSharedNames, type KeyPairFiles } from "../cluster/pki-layout";
-import { ExternalError, UsageError } from "../errors";
+import { ExternalError, UsageError } from "../common/errors";
 import {
+  contextOf,
   endsWithItsCa,
   examineAuthority,
   examineLeaf,
-  contextOf,
+  modeProblems,
   reasons,
   type Authority,
   type Leaf,
@@ -15,21 +16,21 @@ import {
   type PkiOptions,
 } from "./examine";
 import {
-  restrictToOwner,
   finishAuthority,
   makePkiFolder,
   publishAuthority,
   removeAbandoned,
   replaceLeaf,
+  restrictToOwner,
 } from "./files";
 import {
   applicationPlans,
+  assertNotEmpty,
   authoritiesOf,
+  fileExists,
   hasExpired,
   isAbsent,
   planesInUse,
-  assertNotEmpty,
-  fileExists,
   type Authorities,
 } from "./inventory";
 import { createAuthority, createLeaf, type Validity } from "./make-certificate";
@@ -57,6 +58,8 @@ export interface PkiStep {
   readonly endsAt: Date;
 }
 
+export type PkiChange = Omit<PkiStep, "endsAt">;
+
 export interface PkiWriteOptions extends PkiOptions {
   /** Called after each step. */
   readonly onStep?: ((step: PkiStep) => void) | undefined;
@@ -77,6 +80,27 @@ export interface PkiWriteOptions extends PkiOptions {
 export async function ensurePki(clusters: Clusters, options: PkiWriteOptions = {}): Promise<PkiStep[]> {
   const plan = planPki(clusters);
   return issueAll(plan, { leaves: plan.leaves, replaceValid: false, authorities: true }, options);
+}
+
+/** What {@link ensurePki} would change. It writes nothing, and throws the same errors. */
+export function previewPki(clusters: Clusters, options: PkiOptions = {}): PkiChange[] {
+  const [plan, context] = [planPki(clusters), contextOf(options)];
+  const work = { leaves: plan.leaves, replaceValid: false, authorities: true };
+  const { authorities, leaves, mustCreate } = examineAll(plan, work, context, authoritiesOf);
+  const restriction = ({ plan: files }: Authority | Leaf): PkiChange[] =>
+    modeProblems(files, context).map(() => ({
+      kind: "restricted",
+      certFile: files.certFile,
+      reason: undefined,
+    }));
+  return [
+    ...Object.values(authorities).flatMap((one): PkiChange[] =>
+      mustCreate(one)
+        ? [{ kind: "created", certFile: one.plan.certFile, reason: undefined }]
+        : restriction(one),
+    ),
+    ...leaves.flatMap((leaf) => (mustIssue(leaf, work) ? changeOf(leaf, context) : restriction(leaf))),
+  ];
 }
 
 export interface IssueRequest {
@@ -179,13 +203,12 @@ interface Work {
  *
  * @throws {ExternalError} if the user has to fix something
  */
-async function issueAll(plan: PkiPlan, work: Work, options: PkiWriteOptions): Promise<PkiStep[]> {
-  const context = contextOf(options);
+function examineAll(plan: PkiPlan, work: Work, context: PkiContext, readAuthorities: typeof authoritiesOf) {
   if (!work.authorities) assertNotEmpty(plan, context);
   rejectSharedNames(work.leaves.filter((leaf) => sharesName(leaf, plan, context)).map(({ owner }) => owner));
   // Read before the CAs: another run writes both CAs before it writes the first certificate.
   const inUse = planesInUse(plan, context);
-  const authorities: Record<Plane, Authority> = finishedAuthorities(plan, context);
+  const authorities: Record<Plane, Authority> = readAuthorities(plan, context);
   const leaves = work.leaves.map((leaf) => examineLeaf(leaf, authorities[leaf.plane], context));
   const planes = PLANES.filter(
     (plane) => work.authorities || work.leaves.some((leaf) => leaf.plane === plane),
@@ -207,7 +230,12 @@ async function issueAll(plan: PkiPlan, work: Work, options: PkiWriteOptions): Pr
       ),
     ),
   ]);
+  return { authorities, leaves, planes, mustCreate };
+}
 
+async function issueAll(plan: PkiPlan, work: Work, options: PkiWriteOptions): Promise<PkiStep[]> {
+  const context = contextOf(options);
+  const { authorities, leaves, planes, mustCreate } = examineAll(plan, work, context, finishedAuthorities);
   const steps: PkiStep[] = [];
   const take = (step: PkiStep): void => {
     steps.push(step);
@@ -288,11 +316,14 @@ function mustIssue(leaf: Leaf, { replaceValid }: Work): boolean {
 }
 
 async function issue(leaf: Leaf, authority: Authority, context: PkiContext): Promise<PkiStep> {
+  return { ...changeOf(leaf, context), endsAt: await writeLeaf(leaf.plan, authority, context) };
+}
+
+function changeOf(leaf: Leaf, context: PkiContext): PkiChange {
   const { certFile, keyFile } = leaf.plan;
   const isFirst = !fileExists(certFile, context) && !fileExists(keyFile, context);
   const reason = isFirst || leaf.problems.length === 0 ? undefined : reasons(certFile, leaf.problems);
-  const endsAt = await writeLeaf(leaf.plan, authority, context);
-  return { kind: isFirst ? "created" : "reissued", certFile, reason, endsAt };
+  return { kind: isFirst ? "created" : "reissued", certFile, reason };
 }
 
 /** Keeps a valid certificate, and makes its key readable for its owner only. */

@@ -2,8 +2,8 @@ import { generateKeyPair, randomBytes, webcrypto, type KeyObject, type X509Certi
 import { isIP } from "node:net";
 import { promisify } from "node:util";
 import { CURVES } from "../certificates/facts";
-import { ExternalError } from "../errors";
-import { lazyRequire } from "../lazy-require";
+import { ExternalError } from "../common/errors";
+import { lazyRequire } from "../common/lazy-require";
 import type { LeafPlan } from "./plan";
 import { usagesOf } from "./profile";
 

@@ -1,7 +1,7 @@
 import { formatDay } from "../certificates/facts";
 import type { FileProblem } from "../certificates/files";
 import type { Cluster } from "../cluster/cluster";
-import { counted } from "../messages";
+import { counted } from "../common/messages";
 import { PKI_ADVICE } from "./advice";
 import { contextOf, examineLeaf, modeProblems, type Authority, type Leaf, type PkiOptions } from "./examine";
 import { authoritiesOf, listCertificates, planesInUse } from "./inventory";

@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR, pkiLayout, type KeyPairFiles, type PkiLayout } from "../cluster/pki-layout";
-import { UsageError } from "../errors";
+import { UsageError } from "../common/errors";
 import { PKI_ADVICE, type PkiAdvice } from "./advice";
 
 /** Connections from clients, and between members. Each has its own CA, so that a client cannot act as a member. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { endOf, isSignedBy } from "../certificates/facts";
 import { privateKeyIn } from "../certificates/pem";
 import { OPERATOR } from "../cluster/pki-layout";
-import { ExternalError, UsageError } from "../errors";
+import { ExternalError, UsageError } from "../common/errors";
 import { contextOf, examineLeaf, type PkiContext } from "./examine";
 import { replaceLeaf, replacePem } from "./files";
 import { applicationPlans, assertNotEmpty, authoritiesOf, fileExists, hasExpired } from "./inventory";

@@ -4,6 +4,7 @@ import { plainHttpSettings } from "../cluster/plain-http";
 import { settingVariables } from "../cluster/settings";
 import { quoteValue, refuseUnwritable } from "./quoting";
 import { renderTemplate } from "./template";
+import { TRAITS } from "../cluster/traits";
 
 export interface EnvFileOptions {
   /** Release of etcd, e.g. `3.6.14`. Names of settings depend on it. */
@@ -94,7 +95,7 @@ function listeners(cluster: Cluster, member: Member): Group {
 
 /** On their own machines, members also listen on loopback, where etcdctl connects by default. */
 function clientListeners(cluster: Cluster, member: Member): string[] {
-  if (cluster.target === "local") return [member.clientUrl];
+  if (TRAITS[cluster.target].isOnThisMachine) return [member.clientUrl];
   const loopback = new URL(member.clientUrl);
   loopback.hostname = "127.0.0.1";
   return [member.clientUrl, loopback.origin];

@@ -12,7 +12,7 @@ import {
 } from "../cluster/bucket";
 import type { AwsCluster } from "../cluster/cluster";
 import { tarballName, tarballUrl } from "../cluster/etcd-release";
-import { DefinitionError } from "../errors";
+import { DefinitionError } from "../common/errors";
 import { renderBackupFiles } from "./backup-files";
 import { fetchesKeys, MACHINE } from "./machine-layout";
 import { pythonText, quoteValue } from "./quoting";

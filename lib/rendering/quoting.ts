@@ -1,5 +1,5 @@
-import { DefinitionError, type Mistake } from "../errors";
-import { quote } from "../messages";
+import { DefinitionError, type Mistake } from "../common/errors";
+import { quote } from "../common/messages";
 
 /** Values without special characters need no quotes. */
 const PLAIN = /^[A-Za-z0-9_./:=,@%+-]+$/;

@@ -1,8 +1,8 @@
 import type HandlebarsModule from "handlebars";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { lazyRequire } from "../lazy-require";
-import { packageRoot } from "../package-root";
+import { lazyRequire } from "../common/lazy-require";
+import { packageRoot } from "../common/package-root";
 import { MACHINE } from "./machine-layout";
 
 export type TemplateName =

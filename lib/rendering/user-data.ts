@@ -1,5 +1,5 @@
 import { tlsFilesOf, type AwsCluster, type Cluster, type Member, type SshCluster } from "../cluster/cluster";
-import { DefinitionError } from "../errors";
+import { DefinitionError } from "../common/errors";
 import { backupFolderOf, renderBackupFiles } from "./backup-files";
 import { renderEnvFile, type EnvFileOptions } from "./env-file";
 import { fetchesKeys, MACHINE, type MachineFile } from "./machine-layout";

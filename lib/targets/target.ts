@@ -1,10 +1,30 @@
+/** What a target implements. The commands are sequences of these calls, and know nothing else about it. */
 import type { App, TerraformStack } from "cdktf";
-import type { Cluster } from "../cluster/cluster";
+import type { BackupStore, Restore, RestoreMachines } from "../backups/backup";
+import type { EtcdTools } from "../binaries/tools";
+import type { Step, StepKind } from "../changes/compare";
+import type { Machines } from "../changes/machines";
+import type { MemberUsers } from "../changes/member-users";
+import type { Situation } from "../changes/situation";
+import type { V2StoreCheck } from "../changes/v2-data";
+import type { UserCredentials } from "../client";
+import type { ClusterOutputs } from "../cluster/outputs";
+import type { DefinitionOptions } from "../project/definition-file";
+import type { Io } from "../project/io";
+import type { PlannedChange } from "../terraform/json-output";
 import type { StateLocation } from "../terraform/state";
+import type { ClusterConnection } from "../verification";
 
-export interface StepOptions {
-  readonly signal: AbortSignal;
-  readonly onLine: (line: string) => void;
+/** Where a cluster is, and its Terraform configuration. */
+export interface DeploymentTarget extends Openable {
+  readonly state: StateLocation;
+  addStack(app: App): Promise<TerraformStack>;
+  /** The configuration files of a member, the main file first. */
+  memberFiles(name: string): readonly MemberFile[];
+  /** Finds or downloads etcd and etcdutl for this machine, with the minor version that the definition asks for. */
+  findTools(signal: AbortSignal): Promise<EtcdTools>;
+  /** Opens only the backups, without a lock. `verify` calls this too, so it must be cheap. */
+  withBackups<T>(options: OpenOptions, use: (store: BackupStore) => Promise<T>): Promise<T>;
 }
 
 export interface MemberFile {
@@ -12,25 +32,126 @@ export interface MemberFile {
   readonly content: string;
 }
 
-/** Where a cluster is, and its Terraform configuration. */
-export interface DeploymentTarget {
-  /** For messages: "cluster demo …". */
-  readonly location: string;
-  readonly state: StateLocation;
-  addStack(app: App): Promise<TerraformStack>;
-  /** The configuration files of a member, the main file first. */
-  memberFiles(name: string): readonly MemberFile[];
+export interface Openable<Opened = Deployment> {
+  /**
+   * Connects to the cluster's machines until `use` has settled.
+   *
+   * @param mode `change` holds the cluster's only lock, which works without a quorum. `read` leaves nothing behind.
+   * @throws {ExternalError} if another run has the lock
+   */
+  open<T>(mode: "read" | "change", options: OpenOptions, use: (deployment: Opened) => Promise<T>): Promise<T>;
 }
 
-export async function targetOf(cluster: Cluster): Promise<DeploymentTarget> {
-  if (cluster.target === "aws") {
-    const { AwsTarget } = await import("./aws/target.js");
-    return new AwsTarget(cluster);
-  }
-  if (cluster.target === "ssh") {
-    const { SshTarget } = await import("./ssh/target.js");
-    return new SshTarget(cluster);
-  }
-  const { LocalTarget } = await import("./local/target.js");
-  return new LocalTarget(cluster);
+export interface OpenOptions extends DefinitionOptions, Io {
+  /** For a cluster with authentication: a user with the role `root`. */
+  readonly user?: UserCredentials | undefined;
+  /** How long to wait for a member. */
+  readonly timeoutMs: number;
+  /** Restart members even with only one member or without a quorum. @default false */
+  readonly allowDowntime?: boolean | undefined;
+  /** If false, go on without a lock that needs credentials of its own. @default true */
+  readonly lock?: boolean | undefined;
+  /** The machine whose copy of a backup is used. @default - those of the majority */
+  readonly machine?: string | undefined;
+  /** Print the output of Terraform. @default false */
+  readonly verbose?: boolean | undefined;
+  /** The outputs, if the caller has already read them. */
+  readonly deployed?: ClusterOutputs | undefined;
+}
+
+/** An open cluster. It may not exist yet. */
+export interface Deployment extends ChangeableCluster {
+  /** After `preflight`. @param findLeader returns the leader's endpoint, if a member responds */
+  restoreMachines(findLeader: () => Promise<string | undefined>): RestoreMachines;
+  teardown(request: TeardownRequest): Promise<Teardown>;
+}
+
+/** What `up` and `roll` need. A cluster in the user's own stack has no more than this. */
+export interface ChangeableCluster {
+  /** @throws {ExternalError} if the backups are part of the cluster, and it is not deployed */
+  backups(): BackupStore;
+  /** The latest restore. */
+  readRestore(): Promise<Restore | undefined>;
+  /**
+   * Starts the members that an interrupted restore has stopped, so that they can be surveyed.
+   * @default - this is part of the {@link Preparation}
+   */
+  cancelRestore?(restore: Restore): Promise<void>;
+  /**
+   * Checks the machines and the project's CAs, before certificates are issued. Changes nothing.
+   *
+   * @throws {UsageError | ExternalError} with all problems
+   */
+  preflight(): Promise<void>;
+  /** Observes the cluster, after {@link preflight}. Changes nothing, and can be repeated. */
+  survey(request: SurveyRequest): Promise<Survey>;
+}
+
+export interface SurveyRequest {
+  /** Members to restart even if nothing has changed. @default - none */
+  readonly restart?: readonly string[] | "all" | undefined;
+  /** For `roll`: change members, but no infrastructure. @default false */
+  readonly membersOnly?: boolean | undefined;
+  /** Whether the work will not be run. @default false */
+  readonly dryRun?: boolean | undefined;
+  /** In a dry run, the certificates that a real run would have issued by now. @default - none */
+  readonly plannedCertificates?: readonly string[] | undefined;
+}
+
+export interface Survey {
+  /** If the members cannot be reached, it is what the target expects of them. */
+  readonly situation: Situation;
+  /** Undefined if the members cannot be changed from here, or Terraform has yet to create them. */
+  readonly machines: Machines | undefined;
+  /** What to do if there are members, but no {@link machines}. */
+  readonly accessAdvice?: string | undefined;
+  /** The users that members need if authentication is enabled. @default - they need none */
+  readonly users?: MemberUsers | undefined;
+  /** @default - the members' data cannot be read */
+  readonly checkV2Store?: V2StoreCheck | undefined;
+  /** The only kind of step that this run carries out. @default - all */
+  readonly only?: StepKind | undefined;
+  /** Files on this machine from which `restore` can recover lost data, the latest first. @default - none */
+  readonly databases?: (() => readonly string[]) | undefined;
+  /**
+   * Plans what the target does besides these steps. Changes nothing.
+   *
+   * @param situation with the corrupt members, and those to restart
+   * @throws {UsageError | ExternalError} if this target cannot carry out the steps safely
+   */
+  prepare(steps: readonly Step[], situation: Situation): Promise<Preparation>;
+}
+
+/** It is shown before the question, so that the plan and a dry run list everything that will happen. */
+export interface Work {
+  /** Lines for the plan. They need the user's consent. */
+  readonly summary: readonly string[];
+  /** Lines for the plan that need no consent, e.g. about downloads. @default - none */
+  readonly notes?: readonly string[];
+  /** What Terraform changes. @default - the target does not use Terraform */
+  readonly resources?: readonly PlannedChange[];
+  run(): Promise<void>;
+}
+
+/** Its `run` comes before the steps. */
+export interface Preparation extends Work {
+  /** The line of a step in the plan. @default - its member, kind and reason */
+  describe?(step: Step): string;
+  /**
+   * Comes after the last step, e.g. to clean up former machines.
+   *
+   * @returns the cluster to verify; undefined if a deploy has to follow first
+   */
+  finish(situation: Situation): Promise<ClusterOutputs | undefined>;
+}
+
+export interface TeardownRequest {
+  readonly deleteData: boolean;
+  readonly deleteBackups: boolean;
+}
+
+export interface Teardown extends Work {
+  readonly isDeployed: boolean;
+  /** Set if running members have the only copy of their data, which `down` then saves first. */
+  readonly onlyCopy?: Pick<ClusterConnection, "tls" | "user"> & { readonly endpoints: readonly string[] };
 }

@@ -2,12 +2,12 @@ import { existsSync, readFileSync } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { AwsState } from "../cluster/cluster";
 import { CLUSTER_OUTPUT } from "../cluster/outputs";
-import { ExternalError } from "../errors";
-import { parseJson } from "../parse-json";
-import { runProgram, type ProgramResult } from "../run-program";
+import { ExternalError } from "../common/errors";
+import { isJson, parseJson } from "../common/parse-json";
+import { pollUntil } from "../common/poll";
+import { runProgram, type ProgramResult } from "../common/run-program";
 import { failureAdvice } from "./failure-advice";
 import { terraformBinary } from "./terraform-binary";
 
@@ -56,18 +56,14 @@ export function stateInFile(file: string): StateLocation {
  * @throws {ExternalError} if it cannot be read
  */
 export async function readStateFile(file: string): Promise<State | undefined> {
-  const deadline = performance.now() + WRITE_TIMEOUT_MS;
-  while (existsSync(file)) {
-    const text = readText(file);
-    try {
-      const remedy = `to restore the state before the last change, use ${file}.backup`;
-      return parseJson(text, `the Terraform state ${file}`, remedy) ?? undefined;
-    } catch (error) {
-      if (performance.now() > deadline) throw error;
-      await sleep(50);
-    }
-  }
-  return undefined;
+  let text = "";
+  const isComplete = (): boolean => {
+    text = existsSync(file) ? readText(file) : "null";
+    return isJson(text);
+  };
+  await pollUntil(isComplete, { timeoutMs: WRITE_TIMEOUT_MS, intervalMs: 50 });
+  const remedy = `to restore the state before the last change, use ${file}.backup`;
+  return parseJson(text, `the Terraform state ${file}`, remedy) ?? undefined;
 }
 
 function readText(file: string): string {

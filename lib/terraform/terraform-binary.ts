@@ -1,6 +1,6 @@
-import { ExternalError } from "../errors";
-import { joinOr } from "../messages";
-import { findOnPath } from "../run-program";
+import { ExternalError } from "../common/errors";
+import { joinOr } from "../common/messages";
+import { findOnPath } from "../common/run-program";
 
 /** @throws {ExternalError} if neither Terraform nor OpenTofu is installed */
 export function terraformBinary(): string {

@@ -4,9 +4,9 @@ import { closeSync, existsSync, openSync, readSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { StringDecoder } from "node:string_decoder";
 import { stripVTControlCharacters } from "node:util";
-import { ExternalError } from "../errors";
-import { counted, joinAnd } from "../messages";
-import { runProgram } from "../run-program";
+import { ExternalError } from "../common/errors";
+import { counted, joinAnd } from "../common/messages";
+import { runProgram } from "../common/run-program";
 import { failureAdvice } from "./failure-advice";
 import {
   parseMessage,

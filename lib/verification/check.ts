@@ -1,14 +1,14 @@
 import {
   isAboutUser,
   type Answer,
+  type Endpoint,
   type EndpointProblem,
   type MemberClient,
-  type Endpoint,
   type TlsOptions,
 } from "../client";
-import { joinAnd } from "../messages";
-import type { BackupReport, ClusterExpectation, SnapshotFolder } from "./options";
-import type { MemberFacts, ListedMember, MemberStatus, StatusAnswer } from "./probes/member-status";
+import { joinAnd } from "../common/messages";
+import type { BackupReport, ClusterExpectation } from "./options";
+import type { ListedMember, MemberFacts, MemberStatus, StatusAnswer } from "./probes/member-status";
 import type { Metrics } from "./probes/metrics";
 import type { PeerPort } from "./probes/ports";
 import type { TlsContexts, TlsHandshake } from "./probes/tls-handshake";
@@ -103,7 +103,6 @@ export interface CheckContext {
   /** Created from `tls`, for handshakes with and without the client certificate. */
   readonly tlsContexts: TlsContexts;
   readonly backups?: (() => Promise<BackupReport | undefined>) | undefined;
-  readonly snapshots: SnapshotFolder | undefined;
   /** The user for all requests; `undefined`: none, or the common name of the client certificate. */
   readonly userName: string | undefined;
   readonly signal: AbortSignal | undefined;
@@ -116,7 +115,7 @@ export interface Check {
   /** A noun phrase that fits each outcome, such as `clock skew`. */
   readonly title: string;
   /** Whether it uses `statusAgain`, which does not wait for this check. @default false */
-  readonly looksTwice?: boolean;
+  readonly usesSecondStatus?: boolean;
   /** Why the check does not apply; `undefined` if it does. */
   readonly skip?: (context: CheckContext) => string | undefined;
   /** Runs in parallel with all other checks. Rejects only because of a bug. */
@@ -181,6 +180,31 @@ export function checkEach(
         : skipped("does not respond", endpoint);
     }),
   );
+}
+
+/** A member that responds, with its metrics. */
+export interface Measured extends CheckedMember {
+  readonly memberStatus: MemberStatus;
+  readonly measured: Metrics;
+}
+
+/** Checks each member by its metrics, without waiting for the others. Members without metrics are skipped. */
+export async function checkEachByMetrics(
+  { members }: CheckContext,
+  check: (member: Measured) => readonly Finding[] | Promise<readonly Finding[]>,
+): Promise<Finding[]> {
+  const findings = await Promise.all(
+    members.map(async (member) => {
+      const { endpoint } = member;
+      // Metrics are large, so they are only requested from members that respond.
+      const status = await member.status;
+      if (!status.ok) return [skipped("does not respond", endpoint)];
+      const metrics = await member.metrics();
+      if (!metrics.ok) return [skipped(`no metrics: ${metrics.problem.message}`, endpoint)];
+      return check({ ...member, memberStatus: status.value, measured: metrics.value });
+    }),
+  );
+  return findings.flat();
 }
 
 /** Skips checks that write while the database is full, which `no-alarms` reports. */

@@ -19,11 +19,10 @@ export type { Address } from "../client";
 export type { ClusterExpectation, DefinedCluster, ExpectedMember } from "./options";
 export {
   defaultCallTimeoutMs,
-  type AskOptions,
+  type ClusterConnection,
   type BackupReport,
-  type ClusterToAsk,
-  type NoWay,
-  type SnapshotFolder,
+  type ClusterEndpoints,
+  type TunnelFailure,
 } from "./options";
 export { EndpointProblem, type ProblemKind } from "../client";
 export { formats, printers, type Format } from "./printers";

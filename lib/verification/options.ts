@@ -1,9 +1,8 @@
 import type { Address, ProblemKind, TlsOptions, UserCredentials } from "../client";
-import { UsageError } from "../errors";
-import type { SnapshotState } from "./probes/snapshot-files";
+import { UsageError } from "../common/errors";
 
 /** The cluster, as exactly one of `endpoints` and `expectation`. */
-export type ClusterToAsk =
+export type ClusterEndpoints =
   | {
       /** Endpoints of any etcd cluster, for example `http://127.0.0.1:2379`. */
       readonly endpoints: readonly string[];
@@ -16,7 +15,7 @@ export type ClusterToAsk =
     };
 
 /** Options of every request. */
-export type AskOptions = ClusterToAsk & {
+export type ClusterConnection = ClusterEndpoints & {
   /**
    * Timeout of a single call in milliseconds, at most an hour. Requests to all endpoints run in parallel, so members
    * that are down cost this time only once.
@@ -42,7 +41,7 @@ export type AskOptions = ClusterToAsk & {
    * Why an endpoint cannot be reached, if the caller knows the reason, for example a closed tunnel.
    * @default - the error of the connection
    */
-  readonly noWay?: ((endpoint: string) => NoWay | undefined) | undefined;
+  readonly tunnelFailure?: ((endpoint: string) => TunnelFailure | undefined) | undefined;
   /**
    * User for all requests, if authentication is enabled.
    * @default - none, or the common name of the client certificate
@@ -55,7 +54,7 @@ export type AskOptions = ClusterToAsk & {
 };
 
 /** Why this machine cannot reach an endpoint. */
-export interface NoWay {
+export interface TunnelFailure {
   /** One phrase. */
   readonly message: string;
   /** What to do about it. */
@@ -69,15 +68,13 @@ export interface BackupReport {
   readonly location: string;
   /** Whether the members take backups by themselves. */
   readonly isHourly: boolean;
-  readonly latest?: { readonly name: string; readonly time: Date; readonly state: SnapshotState };
+  readonly latest?: {
+    readonly name: string;
+    readonly time: Date;
+    /** `unchecked`: it is too large to verify its checksum, but is not truncated. */
+    readonly state: "whole" | "broken" | "no-checksum" | "unchecked";
+  };
   readonly warnings: readonly { readonly message: string; readonly remedy: string }[];
-}
-
-/** Where the snapshots of the cluster are, and the maximum age of the latest one. */
-export interface SnapshotFolder {
-  /** A folder, or a single snapshot. */
-  readonly folder: string;
-  readonly maxAgeMs: number;
 }
 
 /**

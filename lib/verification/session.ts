@@ -1,7 +1,7 @@
 import { setMaxListeners } from "node:events";
 import { EndpointProblem, MemberClient, parseEndpoints } from "../client";
 import { haveSameAddress } from "./addresses";
-import { callTimeoutOf, type AskOptions, type NoWay } from "./options";
+import { callTimeoutOf, type ClusterConnection, type TunnelFailure } from "./options";
 import { askStatus } from "./probes/diagnose";
 import type { ListedMember, MemberStatus, StatusAnswer } from "./probes/member-status";
 import { TlsContexts } from "./probes/tls-handshake";
@@ -23,7 +23,10 @@ export interface Session {
  *
  * @throws UsageError if the options are wrong
  */
-export async function withSession<T>(options: AskOptions, use: (session: Session) => Promise<T>): Promise<T> {
+export async function withSession<T>(
+  options: ClusterConnection,
+  use: (session: Session) => Promise<T>,
+): Promise<T> {
   const budget = new CallBudget(callTimeoutOf(options));
   // Each endpoint adds a listener, and Node warns if there are more than ten.
   if (options.signal !== undefined) setMaxListeners(0, options.signal);
@@ -62,7 +65,7 @@ export async function withSession<T>(options: AskOptions, use: (session: Session
         if (!answer.ok)
           return withCause(
             answer,
-            options.noWay?.(url) ?? notRunning(answer.problem, options.expectation?.startMembers),
+            options.tunnelFailure?.(url) ?? notRunning(answer.problem, options.expectation?.startMembers),
           );
         reports.addStatus(answer.value);
         return answer;
@@ -73,14 +76,20 @@ export async function withSession<T>(options: AskOptions, use: (session: Session
   }
 }
 
-function notRunning({ kind, message }: EndpointProblem, remedy: string | undefined): NoWay | undefined {
+function notRunning(
+  { kind, message }: EndpointProblem,
+  remedy: string | undefined,
+): TunnelFailure | undefined {
   return kind === "refused" && remedy !== undefined ? { kind, message, remedy } : undefined;
 }
 
-function withCause(answer: StatusAnswer & { ok: false }, noWay: NoWay | undefined): StatusAnswer {
-  if (noWay === undefined) return answer;
+function withCause(
+  answer: StatusAnswer & { ok: false },
+  tunnelFailure: TunnelFailure | undefined,
+): StatusAnswer {
+  if (tunnelFailure === undefined) return answer;
   const { problem } = answer;
-  const { message, remedy, kind = "unreachable" } = noWay;
+  const { message, remedy, kind = "unreachable" } = tunnelFailure;
   return {
     ...answer,
     problem: new EndpointProblem(kind, message, { remedy, detail: problem.detail, cause: problem }),

@@ -1,5 +1,5 @@
 import { pause, untilAborted, type Endpoint } from "../client";
-import type { AskOptions, ClusterExpectation } from "./options";
+import type { ClusterConnection, ClusterExpectation } from "./options";
 import type { StatusAnswer } from "./probes/member-status";
 import type { EndpointStatus } from "./report";
 import { withSession, type Session } from "./session";
@@ -10,11 +10,11 @@ import { withSession, type Session } from "./session";
  * @returns one row per endpoint, in the given order, including endpoints that did not respond
  * @throws UsageError if the options are wrong
  */
-export async function status(options: AskOptions): Promise<EndpointStatus[]> {
+export async function status(options: ClusterConnection): Promise<EndpointStatus[]> {
   return withSession(options, (session) => askRound(session, options));
 }
 
-export type WatchStatusOptions = AskOptions & {
+export type WatchStatusOptions = ClusterConnection & {
   /**
    * Pause between two rounds, in milliseconds.
    * @default 2000
@@ -42,7 +42,7 @@ export async function watchStatus(options: WatchStatusOptions): Promise<never> {
   });
 }
 
-function askRound(session: Session, { expectation, signal }: AskOptions): Promise<EndpointStatus[]> {
+function askRound(session: Session, { expectation, signal }: ClusterConnection): Promise<EndpointStatus[]> {
   const rows = session.members.map(async (member) =>
     statusRow(member.endpoint, await session.askStatus(member), expectation),
   );

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import { EndpointProblem, isAboutUser, pause, settle, type MemberClient } from "../client";
-import type { CheckedMember } from "./check";
+import { EndpointProblem, isAboutUser, pause, settle, type Endpoint, type MemberClient } from "../client";
+import type { StatusAnswer } from "./probes/member-status";
 
 /** Prefix of all keys that `verify` writes. With authentication, the user needs access to them. */
 export const verificationPrefix = "/cdktf-etcd/verify/";
@@ -20,12 +20,19 @@ export async function putKey(
   await member.call((etcd, options) => etcd.kv.put(request, options));
 }
 
+/** A member that is asked for a lease. */
+interface Grantor {
+  readonly endpoint: Endpoint;
+  readonly client: MemberClient;
+  readonly status: Promise<StatusAnswer>;
+}
+
 export interface LeaseGrant {
   readonly id: string;
   /** The granted TTL. etcd has a minimum, which depends on the election timeout. */
   readonly ttlSeconds: number;
   /** The member that granted it. */
-  readonly by: CheckedMember;
+  readonly by: Grantor;
   readonly clusterId: string;
 }
 
@@ -39,7 +46,7 @@ const hedgeMs = 150;
  * @throws EndpointProblem if no member grants one
  */
 export async function grantLease(
-  members: readonly CheckedMember[],
+  members: readonly Grantor[],
   ttlSeconds: number,
   signal: AbortSignal | undefined,
 ): Promise<LeaseGrant> {

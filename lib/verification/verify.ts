@@ -5,16 +5,16 @@ import {
   untilAborted,
   withDeadline,
   type Answer,
-  type MemberClient,
   type Endpoint,
+  type MemberClient,
 } from "../client";
-import { UsageError } from "../errors";
-import { joinAnd } from "../messages";
-import { type CheckedMember, type Check, type CheckContext, type Finding } from "./check";
+import { UsageError } from "../common/errors";
+import { joinAnd } from "../common/messages";
+import type { Check, CheckContext, CheckedMember, Finding } from "./check";
 import { allChecks } from "./checks";
 import { authentication } from "./checks/authentication";
 import { memberAnswers, noAlarms } from "./checks/member-answers";
-import type { AskOptions, BackupReport, SnapshotFolder } from "./options";
+import type { BackupReport, ClusterConnection } from "./options";
 import {
   getStatus,
   listMembers,
@@ -24,14 +24,14 @@ import {
   type StatusAnswer,
 } from "./probes/member-status";
 import { expectMember, memberMetrics } from "./probes/metrics";
-import { probePeerPort, peerUrlsOf, type PeerPort } from "./probes/ports";
+import { peerUrlsOf, probePeerPort, type PeerPort } from "./probes/ports";
 import { probeTls } from "./probes/tls-handshake";
 import type { CheckReport, EndpointStatus, Verdict, VerificationReport } from "./report";
 import { withSession, type Session } from "./session";
 import { statusRow } from "./status";
 import { grantLease, randomKeyPrefix, revokeLease, type LeaseGrant } from "./temporary-keys";
 
-export type VerifyOptions = AskOptions & {
+export type VerifyOptions = ClusterConnection & {
   /**
    * IDs of the checks to run. `member-answers` and `authentication` always run, because the others depend on them.
    * @default "all"
@@ -48,9 +48,7 @@ export type VerifyOptions = AskOptions & {
    * @default false
    */
   readonly strict?: boolean | undefined;
-  /** @default - snapshots are not checked */
-  readonly snapshots?: SnapshotFolder | undefined;
-  /** Reads the backups to check if `snapshots` is not set. @default - backups are not checked */
+  /** Reads the backups to check. @default - backups are not checked */
   readonly backups?: (() => Promise<BackupReport | undefined>) | undefined;
 };
 
@@ -80,7 +78,7 @@ export async function verifyOnce(
     const context = startRequests(session, scratch, options, () => Promise.allSettled(others));
     const ran = checks.map((check) => {
       const report = runCheck(check, context, options);
-      if (check.looksTwice !== true) others.push(report);
+      if (check.usesSecondStatus !== true) others.push(report);
       return report;
     });
     const answers = Promise.all([context.facts, Promise.all(ran)]);
@@ -119,9 +117,9 @@ export function selectChecks({ checks = "all", skip = [] }: VerifyOptions): Chec
       remedy: `Available checks: ${known.join(", ")}.`,
     });
   }
-  const needed = REQUIRED_CHECKS.filter(({ id }) => skip.includes(id)).map(({ id }) => id);
-  if (needed.length > 0) {
-    throw new UsageError(`${joinAnd(needed)} cannot be skipped`, {
+  const required = REQUIRED_CHECKS.filter(({ id }) => skip.includes(id)).map(({ id }) => id);
+  if (required.length > 0) {
+    throw new UsageError(`${joinAnd(required)} cannot be skipped`, {
       remedy: "The other checks depend on them.",
     });
   }
@@ -199,7 +197,6 @@ function startRequests(
     tls: options.tls,
     tlsContexts: session.tls,
     backups: options.backups,
-    snapshots: options.snapshots,
     userName: options.user?.name,
     signal: options.signal,
   };

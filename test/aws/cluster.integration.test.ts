@@ -1,7 +1,7 @@
 /**
  * A cluster on an emulated AWS, from the first deploy until it is destroyed, with the real cdktf, Terraform and AWS
- * provider. The tests share the cluster and run in order. test/targets tests the synthesized stack, and test/machines
- * boots the instances.
+ * provider. The tests share the cluster and run in order. test/constructs tests the synthesized stack, and
+ * test/machines boots the instances.
  */
 import { createHash } from "node:crypto";
 import { appendFile, cp, readdir, readFile, rename, rm } from "node:fs/promises";
@@ -10,6 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { MEMBER_TLS_FILES } from "../../lib/cluster/bucket";
 import { programs } from "../../lib/rendering/programs";
 import { failureAdvice } from "../../lib/terraform/failure-advice";
+import { stopAfterFailure } from "../support/stop-after-failure";
 import { testHarmfulChanges } from "./cluster/harmful-changes";
 import { ClusterLife, instanceIds, instanceOf, MEMBERS } from "./cluster/life";
 import { testMemberAccess } from "./cluster/member-access";
@@ -18,7 +19,6 @@ import { existingResources, type AwsState } from "./support/aws-state";
 import { deployPolicy, UNTESTED_ACTIONS, UNTESTED_STATEMENTS } from "./support/deploy-policy";
 import { evidenceOfPlan, plannedActions } from "./support/evidence";
 import type { Evidence } from "./support/private-keys";
-import { stopAfterFailure } from "../support/stop-after-failure";
 
 /** For tests that hang: a deploy takes minutes on a busy machine. */
 const STEP_MS = 1_800_000;
@@ -107,6 +107,21 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
 
   describe("certificates", () => {
     const pki = (name: string): string => join(life.project.folder, "pki", name);
+
+    test("up --dry-run: plans the uploads of new and renewed certificates, and writes none", async () => {
+      const renewed = pki("demo/members/etcd-0/peer.key");
+      await rename(renewed, pki("peer.key"));
+      const files = () => readdir(pki("demo"), { recursive: true });
+      const before = { files: await files(), aws: await life.readBack() };
+      const { code, output } = await life.with({ members: 5 }, () => life.cli("up", "--dry-run"));
+      expect({ files: await files(), aws: await life.readBack() }).toEqual(before);
+      await rename(pki("peer.key"), renewed);
+      expect(code, output).toBe(0);
+      expect(output).toContain("would create 4 certificates in pki/demo");
+      expect(output).toContain("would renew pki/demo/members/etcd-0/peer.crt");
+      expect(output).toContain("etcd-4: add, new member");
+      expect(output).toMatch(/Plan: \d+ to add, 2 to change/);
+    });
 
     test("plan: is empty after the deploy, and does not need private keys unless it uploads them", async () => {
       await life.define({});

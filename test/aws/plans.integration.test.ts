@@ -2,11 +2,12 @@
 import { chmod, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { failureAdvice } from "../../lib/terraform/failure-advice";
+import { existsSync } from "node:fs";
 import { defineCluster } from "../../lib/cluster/define";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
 import { pkiLayout } from "../../lib/cluster/pki-layout";
 import { ensurePki } from "../../lib/pki/issue";
+import { failureAdvice } from "../../lib/terraform/failure-advice";
 import { terraformBinary } from "../support/terraform";
 import { AwsProject } from "./support/aws-project";
 import { existingResources } from "./support/aws-state";
@@ -39,6 +40,14 @@ async function plan(...options: readonly string[]): Promise<Plan> {
 describe("plan", { timeout: STEP_MS }, () => {
   const { server, peer, clientCa } = pkiLayout("demo");
   const file = (path: string): string => join(project.folder, path);
+
+  test("up --dry-run: shows the plan in a new folder, and creates neither certificates nor resources", async () => {
+    const { code, output } = await project.run(["up", "--dry-run"]);
+    expect(code, output).toBe(0);
+    expect(output).toMatch(/would create 9 certificates in pki\/demo[^]*Plan: \d+ to add/);
+    expect(existsSync(file("pki"))).toBe(false);
+    expect(existingResources(await project.readBack())).toEqual({});
+  });
 
   test("fails if the certificates are missing", async () => {
     const { errors } = await plan();

@@ -8,7 +8,7 @@ import { patientEtcdctl } from "../support/patient-etcdctl";
 export const TEST_MS = 900_000;
 export const WAIT = { timeout: 120_000, interval: 100 };
 /** On a busy machine, a slow member must not count as a member without a quorum. */
-export const PATIENT = "--call-timeout 60s";
+export const LONG_TIMEOUT = "--call-timeout 60s";
 
 /** A local cluster, and its commands as lines of words. */
 export class BackupProject {
@@ -34,12 +34,12 @@ export class BackupProject {
   }
 
   /** @returns the name of the backup */
-  async take(options = PATIENT): Promise<string> {
+  async take(options = LONG_TIMEOUT): Promise<string> {
     return /saved (\S+)/.exec(await this.run(`backup take ${options}`))![1]!;
   }
 
   async restore(options = ""): Promise<{ output: string; undo: string; revision: number }> {
-    const output = await this.run(`restore --yes ${PATIENT} ${options}`.trim());
+    const output = await this.run(`restore --yes ${LONG_TIMEOUT} ${options}`.trim());
     const [, undo = ""] = /to undo this, run: cdktf-etcd restore (.*)/.exec(output) ?? [];
     return { output, undo, revision: Number(/revision is now (\d+)/.exec(output)?.[1]) };
   }

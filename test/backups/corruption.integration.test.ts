@@ -3,7 +3,7 @@ import { readFileSync, renameSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { raiseCorruptAlarm, replaceInDatabase } from "../support/corruption";
-import { BackupProject, PATIENT, TEST_MS } from "./backup-project";
+import { BackupProject, LONG_TIMEOUT, TEST_MS } from "./backup-project";
 
 const [GOOD, BAD] = ["original-data", "modified-data"];
 
@@ -35,7 +35,9 @@ async function setUp(members: number) {
         ) ?? expect.fail(advice);
       let output = "";
       for (const command of commands.filter(Boolean))
-        output += await project.run(command.startsWith("restore") ? `${command} --yes ${PATIENT}` : command);
+        output += await project.run(
+          command.startsWith("restore") ? `${command} --yes ${LONG_TIMEOUT}` : command,
+        );
       await project.etcdctl("put /app/b 1");
       for (let index = 0; index < members; index += 1)
         expect(await valueOn(index), "lost write").toBe(`${GOOD}\n`);
@@ -73,7 +75,9 @@ test(
     await expect.poll(() => project.cli.pids(), { timeout: 60_000 }).not.toHaveProperty("etcd-2");
     const { dataDir } = project.cli.memberFolder("etcd-2");
     renameSync(dataDir, `${dataDir}-old`);
-    expect(await follow(await project.run(`verify --checks no-alarms ${PATIENT}`, 1))).toContain("disarmed");
+    expect(await follow(await project.run(`verify --checks no-alarms ${LONG_TIMEOUT}`, 1))).toContain(
+      "disarmed",
+    );
 
     await corrupt(0);
     expect((await project.restore()).undo).toMatch(/before-restore_\S+_etcd-[12]\.db/);

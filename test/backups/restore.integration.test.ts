@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient, pause, settle } from "../../lib/client";
 import { ServiceRegistry } from "../../lib/discovery";
-import { BackupProject, PATIENT, TEST_MS, WAIT } from "./backup-project";
+import { BackupProject, LONG_TIMEOUT, TEST_MS, WAIT } from "./backup-project";
 
 /** Writes until the members stop. @returns the acknowledged keys */
 async function writeUntilStopped(project: BackupProject): Promise<string[]> {
@@ -81,10 +81,10 @@ test(
       "auth enable --user root:secret",
     ])
       await project.etcdctl(line);
-    expect(await project.run(`backup take ${PATIENT}`, 4)).toContain("role root");
-    await project.take(`--user root:secret ${PATIENT}`);
+    expect(await project.run(`backup take ${LONG_TIMEOUT}`, 4)).toContain("role root");
+    await project.take(`--user root:secret ${LONG_TIMEOUT}`);
     expect(await project.run("backup drill")).toContain("drill passed");
-    expect(await project.run(`restore --yes ${PATIENT}`, 4)).toContain("role root");
+    expect(await project.run(`restore --yes ${LONG_TIMEOUT}`, 4)).toContain("role root");
     await project.etcdctl("user grant-role operator root --user root:secret");
     await project.etcdctl(`put /app/late 1 --endpoints=${cli.endpoints(1).join()}`);
     for (const name of ["etcd-1", "etcd-2"]) {
@@ -157,13 +157,13 @@ test(
 
     await cli.write("kill", "");
     await cli.shell(
-      `echo e2e | script --quiet --command "$CLI restore --from ${good} ${PATIENT}" /dev/null`,
+      `echo e2e | script --quiet --command "$CLI restore --from ${good} ${LONG_TIMEOUT}" /dev/null`,
       { env: { TMPDIR: project.temporaryFolder } },
     );
     for (const name of ["etcd-0", "etcd-1"]) await cli.signal(name, "SIGKILL");
     expect(await project.run("up", 4)).toContain("a restore of this cluster is not finished");
     await cli.write("kill", "");
-    await cli.shell(`$CLI restore --yes --start-over ${PATIENT} || true`, {
+    await cli.shell(`$CLI restore --yes --start-over ${LONG_TIMEOUT} || true`, {
       env: { TMPDIR: project.temporaryFolder },
     });
     const { output } = await project.restore(`--from ${good}`);

@@ -6,7 +6,7 @@ import { ClusterClient } from "../../lib/client";
 import { etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
 import { patientEtcdctl } from "../support/patient-etcdctl";
 import { RawCluster } from "../support/raw-cluster";
-import { BackupProject, PATIENT, TEST_MS, WAIT } from "./backup-project";
+import { BackupProject, LONG_TIMEOUT, TEST_MS, WAIT } from "./backup-project";
 
 test(
   "restore: accepts snapshots of etcd 3.4 to 3.7 and copied databases, or names the reason",
@@ -95,10 +95,10 @@ test(
       await client.all[0]!.call(({ maintenance }, call) =>
         maintenance.alarm({ action: "Activate", memberID: "18446744073709551557", alarm }, call),
       );
-    const backup = await project.take(`--without-quorum ${PATIENT}`);
+    const backup = await project.take(`--without-quorum ${LONG_TIMEOUT}`);
 
     const env = { TMPDIR: join(cli.folder, "long".repeat(25)), ETCDCTL_API: "2" };
-    const restore = `restore --yes --from ${backup} ${PATIENT}`;
+    const restore = `restore --yes --from ${backup} ${LONG_TIMEOUT}`;
     expect(await project.run(restore, 4, env)).toContain("set TMPDIR");
     mkdirSync(env.TMPDIR);
     expect(await project.run(restore, 0, env)).toMatch(

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { ClusterClient } from "../../lib/client";
 import { etcdBinaries, type TestEtcd } from "../support/etcd";
-import { BackupProject, PATIENT, TEST_MS } from "./backup-project";
+import { BackupProject, LONG_TIMEOUT, TEST_MS } from "./backup-project";
 import { fill } from "./fill";
 
 /** Without a terminal, nobody confirms, so this is what the user reads before the question. */
 async function beforeQuestion(project: BackupProject, options: string): Promise<string> {
-  const output = await project.run(`restore ${PATIENT} ${options}`, 2);
+  const output = await project.run(`restore ${LONG_TIMEOUT} ${options}`, 2);
   expect(output).toContain("--yes");
   return output;
 }
@@ -40,7 +40,7 @@ test(
       "put /app/a 1",
       "auth enable --user root:old",
     );
-    const old = await project.take(`--user root:old ${PATIENT}`);
+    const old = await project.take(`--user root:old ${LONG_TIMEOUT}`);
     await etcdctl(
       "user add operator --no-password --user root:old",
       "user grant-role operator root --user root:old",
@@ -86,7 +86,7 @@ test(
     await project.run("up");
     for (const line of ["user add root:forgotten", "auth enable --user root:forgotten"])
       await project.etcdctl(line);
-    const old = await project.take(`--user root:forgotten ${PATIENT}`);
+    const old = await project.take(`--user root:forgotten ${LONG_TIMEOUT}`);
     await project.etcdctl("auth disable --user root:forgotten");
     await use(v36);
     await project.run("up");

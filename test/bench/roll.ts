@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { ClusterClient } from "../../lib/client";
 import { OPERATOR, pkiLayout } from "../../lib/cluster/pki-layout";
-import { runProgram } from "../../lib/run-program";
+import { runProgram } from "../../lib/common/run-program";
 import { defaultEtcd } from "../support/etcd";
 import { freePortRange } from "../support/free-ports";
 import { median, row } from "./measure";

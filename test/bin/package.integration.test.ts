@@ -1,15 +1,18 @@
 /** Installs the npm package in another project. */
-import { cp, mkdir, mkdtemp, readFile, readdir, rm, symlink, writeFile } from "node:fs/promises";
+import clusterSchema from "../../lib/cluster/cluster.schema.json";
+import { readFileSync } from "node:fs";
+import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { build } from "esbuild";
 import { extract } from "tar";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import clusterSchema from "../../lib/cluster/cluster.schema.json";
-import { runProgram, type ProgramResult } from "../../lib/run-program";
+import type { Backup } from "../../lib/backups/backup";
+import { runProgram, type ProgramResult } from "../../lib/common/run-program";
 import { definitionJsonSchema } from "../cluster/definition-docs";
 import { writeBuild } from "../support/built-package";
 import { defaultEtcd } from "../support/etcd";
+import { freePortRange } from "../support/free-ports";
 import { RawCluster } from "../support/raw-cluster";
 
 const TSC = resolve("node_modules/typescript/bin/tsc");
@@ -60,6 +63,9 @@ async function mustEnd(file: string, args: readonly string[], cwd = resolve(".")
   return result;
 }
 
+const packageOf = (file: string): string | undefined =>
+  /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(file)?.[1];
+
 const verifyArgs = (): string[] => [
   "verify",
   "--endpoints",
@@ -82,7 +88,7 @@ test("package: verify --endpoints does not load code for definitions, and does n
   const { stderr } = await mustEnd(process.execPath, ["--require", list, CLI, ...verifyArgs()], project);
   const loaded = stderr
     .split("\n")
-    .map((file) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(file)?.[1])
+    .map(packageOf)
     .filter((name) => name !== undefined);
   expect(loaded).toContain("@grpc/grpc-js");
   for (const name of ["zod", "yaml", "cdktf", "handlebars", "execa", "@grpc/proto-loader"])
@@ -121,10 +127,58 @@ test("package: all entry points share the same error classes", async () => {
   await writeFile(
     join(project, "errors.cjs"),
     `const { verify } = require("cdktf-etcd/verification");
+     const { up } = require("cdktf-etcd/operations");
      const { UsageError } = require("cdktf-etcd");
-     void verify({ endpoints: ["ftp://a"] }).catch((error) => { console.log(error instanceof UsageError); process.exit(0); });\n`,
+     void Promise.allSettled([verify({ endpoints: ["ftp://a"] }), up({ cluster: "missing.yaml" }, {})]).then((results) => {
+       console.log(results.map(({ reason }) => reason instanceof UsageError).join());
+       process.exit(0);
+     });\n`,
   );
-  expect((await mustEnd(process.execPath, ["errors.cjs"], project)).stdout).toBe("true");
+  expect((await mustEnd(process.execPath, ["errors.cjs"], project)).stdout).toBe("true,true");
+});
+
+test("package: an application can run the operations on a local cluster without loading CDKTF", async () => {
+  const folder = join(project, "operations");
+  await mkdir(folder);
+  const port = await freePortRange(2);
+  const local = { clientPort: port, peerPort: port + 1, etcdPath: (await defaultEtcd()).etcd };
+  await writeFile(join(folder, "cluster.yaml"), JSON.stringify({ name: "demo", members: 1, local }));
+  await writeFile(
+    join(folder, "main.mjs"),
+    `import { createRequire } from "node:module";
+     import { backup, backupName, defrag, down, listBackups, restore, roll, up } from "cdktf-etcd/operations";
+     const io = { signal: new AbortController().signal, onLine: () => {}, ask: async () => {} };
+     const options = { callTimeout: "60s" };
+     const results = {};
+     try {
+       results.up = await up({}, io);
+       results.taken = await backup(options, io);
+       results.listed = await listBackups(options, io);
+       results.roll = await roll({ members: "all", allowDowntime: true }, io);
+       results.defrag = await defrag(options, io);
+       results.restore = await restore({ ...options, from: backupName(results.taken[0]) }, io);
+     } finally {
+       results.down = await down({ deleteData: true, deleteBackups: true }, io);
+     }
+     const loaded = Object.keys(createRequire(import.meta.url).cache);
+     console.log(JSON.stringify({ results, loaded }, (_, value) => (typeof value === "bigint" ? String(value) : value)));
+     process.exit(0);\n`,
+  );
+  const { stdout } = await mustEnd(process.execPath, ["main.mjs"], folder);
+  const { results, loaded } = JSON.parse(stdout) as { results: { taken: [Backup] }; loaded: string[] };
+  const verification = { isHealthy: true, report: { verdict: "healthy" } };
+  expect(results).toMatchObject({
+    up: { steps: [{ kind: "create" }], verification },
+    taken: [{ kind: "regular", member: "etcd-0" }],
+    listed: { backups: results.taken },
+    roll: { steps: [{ kind: "restart" }], verification },
+    defrag: [{}],
+    restore: { phase: "done", backup: results.taken[0] },
+    down: { wasDeployed: true },
+  });
+  const packages = loaded.map(packageOf);
+  expect(packages).toContain("zod");
+  for (const name of ["cdktf", "constructs", "@cdktf/provider-aws"]) expect(packages).not.toContain(name);
 });
 
 test("package: the types contain the comments on all keys of a definition", () => {
@@ -186,9 +240,7 @@ test.each([
     'process.on("exit", () => console.log(JSON.stringify(Object.keys(require.cache))));\n',
   );
   const { stdout } = await mustEnd(process.execPath, ["--require", list, file], project);
-  const packages = (JSON.parse(stdout) as string[]).map(
-    (name) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(name)?.[1],
-  );
+  const packages = (JSON.parse(stdout) as string[]).map(packageOf);
   expect([...new Set(packages.filter((name) => name !== undefined))]).toEqual(["cdktf-etcd"]);
 });
 
@@ -259,6 +311,7 @@ test.each([
 });
 
 const TYPED = {
+  operations: /^```ts\n(.*?)^```$/ms.exec(readFileSync("docs/commands.md", "utf8"))![1]!,
   verification: `import { verify, type VerificationReport } from "cdktf-etcd/verification";
      export const report: Promise<VerificationReport> = verify({ endpoints: ["http://127.0.0.1:2379"] });\n`,
   discovery: `import { roundRobin, ServiceRegistry, type Change, type ServiceInstance } from "cdktf-etcd/discovery";

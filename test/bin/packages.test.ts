@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { create } from "tar";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
-import { runProgram } from "../../lib/run-program";
+import { runProgram } from "../../lib/common/run-program";
 import { startCaptured } from "../support/captured-program";
 
 const NOTICE = "npm packages are missing or outdated: running `npm ci --include=dev`";

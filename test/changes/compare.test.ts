@@ -1,7 +1,8 @@
 /** Every edit and every failure as a row: which steps lead to the wanted members? */
 import { expect, test } from "vitest";
-import { compare, type ActualMember, type Situation } from "../../lib/changes/compare";
-import { describe as describeStep } from "../../lib/changes/apply";
+import { compare, describe as describeStep } from "../../lib/changes/compare";
+import type { ActualMember, Situation } from "../../lib/changes/situation";
+import type { MemberStatus } from "../../lib/verification";
 
 const url = (port: number): string => `https://127.0.0.1:${port}`;
 const PORTS: Readonly<Record<string, number>> = { a: 1, b: 2, c: 3, d: 4, e: 5 };
@@ -26,6 +27,10 @@ const listed = (names: string, changes: Partial<Situation["listed"][number]> = {
     isLearner: false,
     ...changes,
   }));
+
+/** The statuses of members that follow `a`. */
+const following = (names: string): MemberStatus[] =>
+  Array.from(names, (memberId) => ({ memberId, leaderId: "a" }) as MemberStatus);
 
 const stopped = { isRunning: false };
 const lost = { isRunning: false, data: "lost" } as const;
@@ -59,14 +64,14 @@ test.each<[title: string, changes: Partial<Situation>, steps: string[]]>([
     ["a: create, new cluster", "b: create, new cluster", "c: create, new cluster"],
   ],
   [
-    "the first start was interrupted",
+    "listed members have no data, so they must not start under their IDs",
     {
       actual: [member("a"), member("b", fresh)],
       listed: listed("abc", { clientUrls: [] }),
       hasQuorum: false,
       leaderId: undefined,
     },
-    ["b: create, has not started yet", "c: create, has not started yet"],
+    ["b: replace, has no data", "c: replace, has no data"],
   ],
   [
     "a setting was changed",
@@ -165,6 +170,20 @@ test.each<[title: string, changes: Partial<Situation>, steps: string[]]>([
     ["d: add, still a learner"],
   ],
   [
+    "an interrupted run has started a learner, and the definition has a different member instead",
+    {
+      wanted: wanted("abce"),
+      actual: [...HEALTHY.actual, member("d")],
+      listed: [...listed("abc"), ...listed("d", { isLearner: true })],
+    },
+    ["d: remove, not in the definition", "e: add, new member"],
+  ],
+  [
+    "one of two members that leave runs although its files were deleted",
+    { wanted: wanted("a"), actual: [member("a"), member("b"), member("c", { data: "lost" })] },
+    ["c: remove, not in the definition", "b: remove, not in the definition"],
+  ],
+  [
     "an interrupted run has added a member, and the definition was changed back",
     { listed: [...listed("abc"), ...listed("d", { name: "", isLearner: true })] },
     ["https://127.0.0.1:4: remove, not in the definition"],
@@ -204,17 +223,14 @@ test.each<[title: string, changes: Partial<Situation>, steps: string[]]>([
     ["c: remove, not in the definition", "a: remove, not in the definition"],
   ],
   [
-    "a member was renamed",
-    { wanted: [...wanted("ab"), { name: "new", peerUrl: url(3), settings: {} }] },
-    ["new: restart (was c), new name"],
+    "a member has a new name, which makes it a new member",
+    { wanted: [...wanted("ab"), { name: "new", peerUrl: url(4), settings: {} }] },
+    ["new: add, new member", "c: remove, not in the definition"],
   ],
   [
-    "the start with the new name was interrupted",
-    {
-      wanted: [...wanted("ab"), { name: "new", peerUrl: url(3), settings: {} }],
-      actual: [member("a"), member("b"), member("new", stopped)],
-    },
-    ["new: start (was c), not running"],
+    "a member is frozen, and has a new name",
+    { wanted: wanted("abd"), statuses: following("ab") },
+    ["c: remove, not in the definition", "d: add, new member"],
   ],
   [
     "a learner and a member on another machine were added by hand",

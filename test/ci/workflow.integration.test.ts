@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { runProgram } from "../../lib/common/run-program";
 import { defaultCacheDir } from "../../lib/downloads/cache";
-import { runProgram } from "../../lib/run-program";
 import { skipWithout } from "../support/skip";
 
 const RELEASE = "1.7.12";

@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { transform } from "esbuild";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { clientFormats } from "../../lib/cli/output/client-configuration";
-import type { ClientConfiguration } from "../../lib/operations/connection/client-configuration";
+import type { ClientConfiguration } from "../../lib/connection/client-configuration";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 

@@ -66,10 +66,10 @@ interface Asked extends InProcessResult {
 }
 
 /** Members may respond slowly on a busy machine. */
-const PATIENT = ["--call-timeout", "20s"];
+const LONG_TIMEOUT = ["--call-timeout", "20s"];
 
 async function status(...options: string[]): Promise<Asked> {
-  const result = await cli("status", "--output", "json", ...PATIENT, ...options);
+  const result = await cli("status", "--output", "json", ...LONG_TIMEOUT, ...options);
   const { endpoints } = JSON.parse(result.stdout || '{ "endpoints": [] }') as {
     endpoints: { endpoint: string }[];
   };

@@ -3,15 +3,15 @@ import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterOutputs } from "../../lib/cluster/outputs";
-import { processTree } from "../support/process-tree";
 import { CliProject } from "../support/cli";
 import { defaultEtcd, etcdBinaries } from "../support/etcd";
 import { freePortRange } from "../support/free-ports";
+import { processTree } from "../support/process-tree";
 import { RawCluster } from "../support/raw-cluster";
 
 const TEST_MS = 90_000;
 /** The machine that runs the tests may be busy. */
-const PATIENT = { ETCDCTL_DIAL_TIMEOUT: "20s", ETCDCTL_COMMAND_TIMEOUT: "20s" };
+const LONG_TIMEOUTS = { ETCDCTL_DIAL_TIMEOUT: "20s", ETCDCTL_COMMAND_TIMEOUT: "20s" };
 /** Starting a process takes one or two seconds. */
 const SOON = { timeout: 30_000, interval: 50 };
 
@@ -27,7 +27,7 @@ test(
       const local = { clientPort, peerPort: await freePortRange(1) };
       const project = await CliProject.create({ members: 1, tls: false, local });
       const env = {
-        ...PATIENT,
+        ...LONG_TIMEOUTS,
         ETCDCTL_USER: "root:secret",
         ETCDCTL_CACERT: "nowhere.crt",
         ETCDCTL_DISCOVERY_SRV: "nowhere.invalid",
@@ -68,7 +68,7 @@ test.each([1, 2])(
     onTestFinished(() => cluster.stop());
     const project = await CliProject.create();
     const env = {
-      ...PATIENT,
+      ...LONG_TIMEOUTS,
       CDKTF_ETCD_OUTPUTS: JSON.stringify(outputsOf(cluster)),
       PATH: `${dirname(binaries.etcdctl)}:${process.env["PATH"]}`,
       // Many shells still set this for earlier releases.

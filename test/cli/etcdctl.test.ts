@@ -2,8 +2,8 @@
 import { mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { hostArchitecture } from "../../lib/binaries/etcd-source";
 import { EXIT } from "../../lib/cli/exit-codes";
-import { hostArchitecture } from "../../lib/targets/local/binary/etcd-source";
 import { CLI, CliProject, type CliResult, type RunOptions } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";

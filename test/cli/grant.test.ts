@@ -8,12 +8,12 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import { STACK } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { cli, inEmptyFolder, type InProcessResult } from "./in-process";
 import { stopAfterFailure } from "../support/stop-after-failure";
+import { cli, inEmptyFolder, type InProcessResult } from "./in-process";
 
 const APP = "/micro/user-srv/";
 /** The machine that runs the tests may be busy. */
-const PATIENT = ["--call-timeout", "20s"];
+const LONG_TIMEOUT = ["--call-timeout", "20s"];
 
 beforeEach(() => void inEmptyFolder());
 
@@ -47,7 +47,7 @@ describe("grant with certificates", () => {
       "--endpoints",
       cluster.endpoints.join(","),
       ...tls,
-      ...PATIENT,
+      ...LONG_TIMEOUT,
     );
   };
   const grant = (...args: string[]): Promise<InProcessResult> => as("operator", "grant", ...args);
@@ -191,7 +191,7 @@ describe("grant with passwords", () => {
   const passwordFile = join(folder, "password");
   writeFileSync(passwordFile, "it's: secret \nand more\n");
   const grant = (...args: string[]): Promise<InProcessResult> =>
-    cli("grant", ...args, "--endpoints", cluster.endpoints.join(","), ...PATIENT);
+    cli("grant", ...args, "--endpoints", cluster.endpoints.join(","), ...LONG_TIMEOUT);
 
   beforeAll(async () => {
     cluster = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });

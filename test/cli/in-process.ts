@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { onTestFinished, vi } from "vitest";
 import { runCli } from "../../lib/cli/main";
 import type { Target } from "../../lib/cluster/cluster";
-import { outputsFile, stateDirOf } from "../../lib/targets/local/cluster-record";
+import { stateDirOf } from "../../lib/project/folders";
+import { outputsFile } from "../../lib/project/local-record";
 
 export interface InProcessResult {
   readonly code: number;

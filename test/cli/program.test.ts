@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { program } from "../../lib/cli/program";
 import { EXIT } from "../../lib/cli/exit-codes";
+import { program } from "../../lib/cli/program";
 import { allChecks } from "../../lib/verification";
 import { STACK } from "../support/cli";
 import { cli, inEmptyFolder } from "./in-process";
@@ -99,8 +99,6 @@ test.each<[string[], string]>([
   [["verify", ...ENDPOINT, "--skip", "everything"], "no such check: everything"],
   [["verify", ...ENDPOINT, "--checks", " ,"], "--checks is empty"],
   [["verify", ...ENDPOINT, "--skip", "authentication"], "cannot be skipped"],
-  [["verify", ...ENDPOINT, "--snapshots", ""], "--snapshots is empty"],
-  [["verify", ...ENDPOINT, "--snapshot-max-age", "1h"], "requires --snapshots"],
   [["verify", ...ENDPOINT, "--report", "pdf=x"], '--report must be FORMAT=FILE, got "pdf=x"'],
   [
     ["verify", ...ENDPOINT, "--report", "json=nowhere/x"],

@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { parse, stringify } from "yaml";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { parseCluster } from "../../lib/cluster/define";
-import { synthesize } from "../targets/synthesized";
+import { synthesize } from "../constructs/synthesized";
 import { cli, inEmptyFolder } from "./in-process";
 
 const DEFINITION = `name: rendered

@@ -4,7 +4,7 @@ import { expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { reportError } from "../../lib/cli/report-error";
 import { EndpointProblem } from "../../lib/client";
-import { ExternalError, UsageError } from "../../lib/errors";
+import { ExternalError, UsageError } from "../../lib/common/errors";
 import { STACK } from "../support/cli";
 
 function report(error: unknown): { code: number; stderr: string } {

@@ -3,10 +3,10 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
-import { quoteForShell } from "../../lib/messages";
-import { programEntry } from "../../lib/program-entry";
 import { tarballKey } from "../../lib/cluster/bucket";
 import { defineCluster } from "../../lib/cluster/define";
+import { quoteForShell } from "../../lib/common/messages";
+import { programEntry } from "../../lib/common/program-entry";
 import { cli, inEmptyFolder } from "./in-process";
 
 interface FakeOutput {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { UsageError } from "../../lib/errors";
 import { addressOf, parseEndpoints } from "../../lib/client/endpoint";
+import { UsageError } from "../../lib/common/errors";
 
 describe("parseEndpoints", () => {
   test.each([

@@ -8,10 +8,10 @@ import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
 import { TARGETS } from "../../lib/cluster/cluster";
 import { defineCluster, parseCluster } from "../../lib/cluster/define";
-import { type ClusterDefinition, definitionSchema } from "../../lib/cluster/definition";
+import { definitionSchema, type ClusterDefinition } from "../../lib/cluster/definition";
 import { DEFAULT_RELEASE } from "../../lib/cluster/etcd-release";
 import { RULES } from "../../lib/cluster/rules";
-import { DefinitionError } from "../../lib/errors";
+import { DefinitionError } from "../../lib/common/errors";
 
 const fileOf = (topic: string) => join(__dirname, "corpus", `${topic}.txt`);
 const read = (topic: string) => readFileSync(fileOf(topic), "utf8").trimEnd();

@@ -3,7 +3,7 @@ import { stringify } from "yaml";
 import { TARGETS } from "../../lib/cluster/cluster";
 import { defineCluster, parseCluster } from "../../lib/cluster/define";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
-import { DefinitionError } from "../../lib/errors";
+import { DefinitionError } from "../../lib/common/errors";
 import { ALL_KEYS } from "../targets/definitions";
 
 const MUTATIONS = 50;

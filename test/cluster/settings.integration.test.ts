@@ -11,9 +11,9 @@ import {
   type SettingsInput,
 } from "../../lib/cluster/settings";
 import { comparable, leftOutSetting } from "../../lib/cluster/settings/left-out";
+import { runProgram } from "../../lib/common/run-program";
 import { renderEnvFile } from "../../lib/rendering/env-file";
 import { onLocal, PkiProject } from "../pki/pki-project";
-import { runProgram } from "../../lib/run-program";
 import { etcdBinaries, olderEtcd } from "../support/etcd";
 import { freePorts } from "../support/free-ports";
 import { SETTING_SAMPLES, settingSamples } from "./settings-samples";

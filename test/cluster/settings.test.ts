@@ -1,6 +1,7 @@
-import { describe, expect, test } from "vitest";
-import { SETTING_KEYS, SETTINGS, settingVariables, type EtcdSettings } from "../../lib/cluster/settings";
 import clusterSchema from "../../lib/cluster/cluster.schema.json";
+import { describe, expect, test } from "vitest";
+import { SETTING_KEYS, SETTINGS, settingVariables } from "../../lib/cluster/settings";
+import type { EtcdSettings } from "../../lib/cluster/settings/table";
 import { settingSamples } from "./settings-samples";
 
 /** Releases that added or renamed settings, and one that is newer than this package. */

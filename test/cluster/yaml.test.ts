@@ -1,7 +1,7 @@
 /** Definitions that cannot be examples in corpus/yaml.txt. */
 import { describe, expect, test } from "vitest";
 import { parseCluster } from "../../lib/cluster/define";
-import { DefinitionError } from "../../lib/errors";
+import { DefinitionError } from "../../lib/common/errors";
 
 function mistakesOf(text: string): string {
   try {

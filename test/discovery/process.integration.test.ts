@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { packageRoot } from "../../lib/package-root";
+import { packageRoot } from "../../lib/common/package-root";
 import { defaultEtcd } from "../support/etcd";
 import { DiscoveryFixture } from "./support/discovery-fixture";
 

@@ -3,15 +3,14 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { MACHINE } from "../../lib/rendering/machine-layout";
-import type { CliResult } from "../support/cli";
 import { LARGE_SNAPSHOT_BYTES } from "../backups/fill";
+import type { CliResult } from "../support/cli";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS } from "./hypervisor/machine";
 import { labProblem } from "./image/requirements";
 import { enableAuthentication } from "./lab/authentication";
 import { backupNames, expectRestored, hourlyBackup } from "./lab/backups";
-import { expectBooted } from "./lab/boot-check";
-import { Lab } from "./lab/lab";
+import { expectBooted, Lab } from "./lab/lab";
 import { WriteLoad } from "./load/write-load";
 
 const STEP_MS = 1_800_000;
@@ -51,7 +50,7 @@ async function cutPowerAt(verb: "start" | "stop"): Promise<void> {
   const killed = lab.change("restore");
   await vi.waitFor(() => shell("etcd-0", `test ! -e ${wrapper}`), WAIT);
   const { output } = await lab.change("restore");
-  await succeeds(lab.project.shell(`kill -KILL ${/is being restored by .*pid (\d+)/.exec(output)?.[1]}`));
+  await succeeds(lab.project.shell(`kill -KILL ${/is being changed by .*pid (\d+)/.exec(output)?.[1]}`));
   await killed;
   await Promise.all(lab.machines.map((machine) => machine.cutPower()));
   await lab.undoFaults();

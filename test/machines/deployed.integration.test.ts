@@ -5,17 +5,19 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { awsDriver } from "../scenarios/drivers/aws";
+import { testScenarios } from "../scenarios/scenario";
+import { sharingCluster } from "../scenarios/table";
+import { stopAfterFailure } from "../support/stop-after-failure";
 import { areAllRun, DRILLS } from "./drills";
-import { DrillRunner } from "./drills/drill-runner";
 import type { DrillRecord } from "./drills/drill";
+import { DrillRunner } from "./drills/drill-runner";
 import { drillLine, recordDrills } from "./drills/table";
 import { HANG_MS } from "./hypervisor/machine";
 import { labProblem } from "./image/requirements";
 import { expectRestored, hourlyBackup } from "./lab/backups";
-import { expectBooted } from "./lab/boot-check";
-import { Lab } from "./lab/lab";
+import { expectBooted, Lab } from "./lab/lab";
 import { WriteLoad } from "./load/write-load";
-import { stopAfterFailure } from "../support/stop-after-failure";
 
 const STEP_MS = 1_800_000;
 
@@ -112,4 +114,6 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
     expect(code, output).toBe(0);
     expect(output).toMatch(/warning: invalid.yaml is invalid[^]*saved /);
   });
+
+  testScenarios("aws", sharingCluster("aws"), () => awsDriver(lab));
 });

@@ -1,14 +1,13 @@
 /** Upgrades, and faults whose result can depend on the etcd release. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { etcdBinaries, type TestEtcd } from "../support/etcd";
+import { stopAfterFailure } from "../support/stop-after-failure";
 import { secondMemberFails, upgraded } from "./drills/changes";
 import { replacedWithAnEmptyDisk } from "./drills/disks";
 import { runDrills } from "./drills/drill-runner";
 import { powerCut } from "./drills/power";
 import { labProblem } from "./image/requirements";
-import { expectBooted } from "./lab/boot-check";
-import { Lab } from "./lab/lab";
-import { stopAfterFailure } from "../support/stop-after-failure";
+import { expectBooted, Lab } from "./lab/lab";
 
 const STEP_MS = 1_800_000;
 const FAULTS = [powerCut, replacedWithAnEmptyDisk];

@@ -105,6 +105,23 @@ describe("three members", OPTIONS, () => {
     expect(await up(lab)).toContain("etcd03: promoted");
   });
 
+  test("up: refuses a copy of another member's data, and its advice lets the member join again", async () => {
+    const archive = await lab.on(
+      "etcd01",
+      "tar -C /var/lib/etcd/data -cz member/wal 2>/dev/null | base64 -w0",
+    );
+    await lab.on(
+      "etcd02",
+      'systemctl stop etcd; cd /var/lib/etcd/data; rm -r member; echo "$@" | tr -d " " | base64 -d | tar -xz',
+      ...archive.match(/.{1,100000}/g)!,
+    );
+    const output = await refuses(lab, UP);
+    expect(output).toContain("have the same data");
+    await lab.on("etcd02", /^\W*(mv .*)/m.exec(output)![1]!);
+    expect(await up(lab)).toContain("promoted to a voting member");
+    expect(await colour(), "lost write").toBe("colour\ngreen\n");
+  });
+
   test("up: moves a member away from a machine whose disk has become read-only", async () => {
     await lab.add("spare");
     await lab.on("etcd03", "for path in /etc /var/lib; do mount --bind -o ro $path $path; done");

@@ -2,14 +2,10 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { distributionCodename, readAptSources, sourceForSuite } from "../../lib/binaries/debian/apt-sources";
+import { PrivateApt } from "../../lib/binaries/debian/private-apt";
 import { MACHINE } from "../../lib/rendering/machine-layout";
-import {
-  distributionCodename,
-  readAptSources,
-  sourceForSuite,
-} from "../../lib/targets/local/binary/debian/apt-sources";
-import { PrivateApt } from "../../lib/targets/local/binary/debian/private-apt";
-import type { ClusterRecord } from "../../lib/targets/ssh/record";
+import type { SshRecord } from "../../lib/targets/ssh/record";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { SUITE } from "./image/recipe";
 import { labProblem } from "./image/requirements";
@@ -98,8 +94,8 @@ describe("a hostile member", OPTIONS, () => {
   useMachines(true);
 
   const take = async (): Promise<string> => /saved (\S+)/.exec(await succeeds(lab, "backup", "take"))![1]!;
-  const recordOn = async (name: string): Promise<ClusterRecord> =>
-    JSON.parse(await lab.on(name, `cat ${MACHINE.recordFile}`)) as ClusterRecord;
+  const recordOn = async (name: string): Promise<SshRecord> =>
+    JSON.parse(await lab.on(name, `cat ${MACHINE.recordFile}`)) as SshRecord;
   const writeRecord = (name: string, record: object): Promise<string> =>
     lab.on(name, `mkdir -p /etc/etcd; printf %s "$1" >${MACHINE.recordFile}`, JSON.stringify(record));
   const newCheckout = (): Promise<unknown> => lab.shell("rm -rf .cdktf-etcd");

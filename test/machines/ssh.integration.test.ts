@@ -1,5 +1,9 @@
 /** The ssh target on three booted machines. The tests share one cluster and run in this order. */
+import * as faults from "./ssh/faults";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { sshDriver } from "../scenarios/drivers/ssh";
+import { testScenarios } from "../scenarios/scenario";
+import { sharingCluster } from "../scenarios/table";
 import { ENDPOINT_STATUS, parseEndpointStatus } from "../support/endpoint-status";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS } from "./hypervisor/machine";
@@ -21,7 +25,6 @@ import {
   UP,
   voters,
 } from "./ssh/expectations";
-import * as faults from "./ssh/faults";
 import { OPERATOR_ADDRESS, SshLab, THREE } from "./ssh/ssh-lab";
 
 const WAIT = { timeout: HANG_MS, interval: 200 };
@@ -180,6 +183,8 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     expect(await succeeds(lab, "verify", "--wait", TIMEOUT)).toContain("etcd03");
     await lab.define({ members: THREE });
   });
+
+  testScenarios("ssh", sharingCluster("ssh"), () => sshDriver(lab, THREE));
 
   test("down: stops the members only with confirmation, and keeps the data for the next up", async () => {
     expect(await refuses(lab, ["down"])).toContain("--yes");

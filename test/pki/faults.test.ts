@@ -3,7 +3,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { execFileSync } from "node:child_process";
 import { chmodSync, cpSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import type { ExternalError } from "../../lib/errors";
+import type { ExternalError } from "../../lib/common/errors";
 import { issueCertificates } from "../../lib/pki/issue";
 import { pkiMistakes, pkiWarnings } from "../../lib/pki/mistakes";
 import { TestAuthority } from "../support/certificates";

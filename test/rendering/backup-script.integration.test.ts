@@ -6,7 +6,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { backupName, parseBackupName } from "../../lib/backups/backup";
 import { ClusterClient } from "../../lib/client";
 import { MAX_INSPECTED_KEYS } from "../../lib/cluster/bucket";
-import { BackupProject, PATIENT } from "../backups/backup-project";
+import { BackupProject, LONG_TIMEOUT } from "../backups/backup-project";
 import { fill } from "../backups/fill";
 import { raiseCorruptAlarm, replaceInDatabase } from "../support/corruption";
 import { defaultEtcd, etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
@@ -80,7 +80,7 @@ describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
     expect(output).toContain("revision 2002, 200,001 keys");
     expect(await project.etcdctl("get a --write-out=fields")).toContain(`"Revision" : ${revision}\n`);
 
-    const verify = `verify --checks snapshot-age --output json ${PATIENT}`;
+    const verify = `verify --checks snapshot-age --output json ${LONG_TIMEOUT}`;
     expect(await project.run(verify)).toContain("checked only for truncation");
     const latest = project.pathOf((await readdir(project.pathOf(""))).toSorted().at(-1)!);
     const { size } = await stat(latest);

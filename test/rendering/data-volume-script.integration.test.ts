@@ -1,7 +1,7 @@
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { runProgram, type ProgramResult } from "../../lib/run-program";
+import { runProgram, type ProgramResult } from "../../lib/common/run-program";
 import { MACHINE } from "../../lib/rendering/machine-layout";
 import { renderDataVolumeScript } from "../../lib/rendering/programs";
 import { isRoot, PrivateMachine, sh } from "./support/private-machine";

@@ -4,16 +4,16 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { memberPrefix } from "../../lib/cluster/bucket";
 import type { AwsCluster } from "../../lib/cluster/cluster";
-import { aws } from "../targets/definitions";
 import { TestAuthority, type CertificateFiles } from "../support/certificates";
 import { defaultEtcd, type TestEtcd } from "../support/etcd";
+import { aws } from "../targets/definitions";
 import { Ec2Surroundings } from "./support/ec2-surroundings";
 import { JoiningMember } from "./support/joining-member";
 import { isRoot } from "./support/private-machine";
 
 /** The first run on a machine downloads etcd. */
 const FIRST_RUN_MS = 300_000;
-const PATIENT = { timeout: 60_000, interval: 500 };
+const LONG_POLL = { timeout: 60_000, interval: 500 };
 
 interface ListedMember {
   readonly ID: number;
@@ -123,7 +123,7 @@ async function change(
   member: JoiningMember,
 ): Promise<void> {
   const id = await idOf(asked, member);
-  await expect.poll(() => asked.etcdctl("member", action, id), PATIENT).toContain(`${action}d`);
+  await expect.poll(() => asked.etcdctl("member", action, id), LONG_POLL).toContain(`${action}d`);
 }
 
 // The drills in test/machines also replace members and disks, on several releases.
@@ -163,7 +163,7 @@ describe.skipIf(!isRoot)("etcd-join", { timeout: 180_000 }, () => {
     await third.loseVolume();
     await third.succeed(`cd /usr/local/bin; mv etcdctl real
 printf '#!/bin/sh\\n[ "$2" != add ] && exec /usr/local/bin/real "$@"' >etcdctl; chmod +x etcdctl`);
-    await expect.poll(async () => (await third.runJoin()).stderr, PATIENT).toContain("member add failed");
+    await expect.poll(async () => (await third.runJoin()).stderr, LONG_POLL).toContain("member add failed");
     await third.succeed("cd /usr/local/bin; mv real etcdctl");
     expect(await third.startUntilReady()).not.toContain("member remove");
     await expectToBeBack(first, third, idBefore);
@@ -299,7 +299,7 @@ printf '#!/bin/sh\\n[ "$2" != add ] && exec /usr/local/bin/real "$@"' >etcdctl; 
     await first.loseVolume();
     const started = first.startUntilReady();
     await expect
-      .poll(() => first.console(), PATIENT)
+      .poll(() => first.console(), LONG_POLL)
       .toContain("waiting to join: another member is still a learner");
     await change(second, "promote", third);
     await started;
@@ -311,7 +311,7 @@ printf '#!/bin/sh\\n[ "$2" != add ] && exec /usr/local/bin/real "$@"' >etcdctl; 
     await third.exited();
     await third.loseVolume();
     const joined = third.startUntilReady();
-    await expect.poll(() => third.console(), PATIENT).toContain("another member is still a learner");
+    await expect.poll(() => third.console(), LONG_POLL).toContain("another member is still a learner");
     await change(second, "promote", first);
     await joined;
   });

@@ -2,8 +2,8 @@ import { existsSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { inject } from "vitest";
+import { runProgram } from "../../lib/common/run-program";
 import { publishFolder } from "../../lib/downloads/cache";
-import { runProgram } from "../../lib/run-program";
 
 /**
  * Writes a build of the package to a new folder. The package is built only once per test run. dist/ of the checkout is

@@ -3,7 +3,7 @@
  * test, even if the test fails or is interrupted.
  */
 import type { ChildProcess } from "node:child_process";
-import { existsSync, readFileSync, readdirSync, realpathSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
@@ -11,11 +11,11 @@ import { onTestFinished } from "vitest";
 import { stringify } from "yaml";
 import type { ClusterDefinition, LocalDefinition } from "../../lib/cluster/definition";
 import { OPERATOR, pkiLayout } from "../../lib/cluster/pki-layout";
-import { isRunning, readRecords, type ProcessRecord } from "../../lib/targets/local/process/record";
+import { stateDirOf } from "../../lib/project/folders";
 import { memberFolder, type MemberFolder } from "../../lib/targets/local/process/member-folder";
-import { stateDirOf } from "../../lib/targets/local/cluster-record";
-import { defaultEtcd, type TestEtcd } from "./etcd";
+import { isRunning, readRecords, type ProcessRecord } from "../../lib/targets/local/process/record";
 import { endGroup, startCaptured, type CliResult, type RunningCli } from "./captured-program";
+import { defaultEtcd, type TestEtcd } from "./etcd";
 import { freePortRange } from "./free-ports";
 import { Reaper } from "./reaper";
 

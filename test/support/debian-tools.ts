@@ -4,13 +4,13 @@
  */
 import { access, mkdir, readdir } from "node:fs/promises";
 import { delimiter, join } from "node:path";
-import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/downloads/cache";
 import {
   distributionCodename,
   distributionSources,
   readAptSources,
-} from "../../lib/targets/local/binary/debian/apt-sources";
-import { PrivateApt } from "../../lib/targets/local/binary/debian/private-apt";
+} from "../../lib/binaries/debian/apt-sources";
+import { PrivateApt } from "../../lib/binaries/debian/private-apt";
+import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/downloads/cache";
 
 /** The command and complete environment for a tool. */
 export interface ToolCommand {

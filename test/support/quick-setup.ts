@@ -1,11 +1,11 @@
+import type { TestProject } from "vitest/node" with { "resolution-mode": "import" };
 import { existsSync } from "node:fs";
 import { mkdtemp, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import type { TestProject } from "vitest/node" with { "resolution-mode": "import" };
+import { resolveEtcd, resolveProgram } from "../../lib/binaries/resolve-etcd";
 import { compareReleases, minorVersion } from "../../lib/cluster/etcd-release";
-import { ExternalError } from "../../lib/errors";
-import { resolveEtcd, resolveProgram } from "../../lib/targets/local/binary/resolve-etcd";
+import { ExternalError } from "../../lib/common/errors";
 import { defaultEtcd, QUICK_ETCD_VARIABLE, type TestEtcd } from "./etcd";
 import { Reaper } from "./reaper";
 import { isCi } from "./skip";

@@ -1,7 +1,7 @@
 /** Quick tests run on any machine with Node and Git. If one needs more, it is skipped. In CI, that fails the run. */
 import type { TestContext } from "vitest";
 import { compareReleases } from "../../lib/cluster/etcd-release";
-import { findOnPath } from "../../lib/run-program";
+import { findOnPath } from "../../lib/common/run-program";
 import { defaultEtcd } from "./etcd";
 
 export const isCi = !["", "0", "false"].includes(process.env["CI"] ?? "");

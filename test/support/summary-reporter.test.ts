@@ -3,7 +3,7 @@ import { mkdtemp, readFile, realpath, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { runProgram } from "../../lib/run-program";
+import { runProgram } from "../../lib/common/run-program";
 import { checkWrites } from "../machines/load/write-check";
 
 const CONFIG = {

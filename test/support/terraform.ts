@@ -2,8 +2,8 @@ import { existsSync } from "node:fs";
 import { mkdtemp, readdir, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
+import { runProgram, type ProgramResult } from "../../lib/common/run-program";
 import { defaultCacheDir, publishFolder } from "../../lib/downloads/cache";
-import { runProgram, type ProgramResult } from "../../lib/run-program";
 import { Reaper } from "./reaper";
 
 /** A diagnostic of `terraform validate -json`. */

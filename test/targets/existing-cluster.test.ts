@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
-import { CdktfEtcdError } from "../../lib/errors";
+import { CdktfEtcdError } from "../../lib/common/errors";
 import { currentEtcd } from "../../lib/targets/local/current-etcd";
-import { checkForV2Data, findEtcd } from "../../lib/targets/local/find-etcd";
+import { findEtcd } from "../../lib/targets/local/find-etcd";
 import { memberFolder, type MemberFolder } from "../../lib/targets/local/process/member-folder";
 import { startTimeOf } from "../../lib/targets/local/process/process-identity";
 import { writeRecord } from "../../lib/targets/local/process/record";
@@ -106,8 +106,7 @@ describe("an existing cluster rejects", () => {
   const problem = async (definition: Partial<ClusterDefinition>): Promise<string | undefined> => {
     const cluster = local(definition);
     try {
-      const { release } = await findEtcd(cluster, { current: current(), offline: true });
-      await checkForV2Data(cluster, stateDir, { current: current()!, release, offline: true });
+      await findEtcd(cluster, { current: current(), offline: true });
       return undefined;
     } catch (error) {
       if (!(error instanceof CdktfEtcdError)) throw error;
@@ -145,16 +144,5 @@ describe("an existing cluster rejects", () => {
     expect(await problemOf("3.6.10")).toMatch(
       /cannot be upgraded to 3\.7\.4 directly: only etcd 3\.6\.11 or later .*to 3\.6\./s,
     );
-  });
-
-  test("an upgrade to 3.6 if there is v2 data", async () => {
-    all("3.5.36", "running");
-    onPath(dirname(installed("3.6.17")));
-    const etcdutl = join(folder, "etcd-3.5.36", "etcdutl");
-    writeFileSync(etcdutl, "#!/bin/sh\necho detected custom v2 content >&2\nexit 1\n", { mode: 0o755 });
-    const upgrade = { etcd: { release: "3.6.17" } };
-    expect(await problem(upgrade)).toContain('member "etcd-0": contains data of the v2 API');
-    writeFileSync(etcdutl, "#!/bin/sh\n", { mode: 0o755 });
-    expect(await problem(upgrade)).toBeUndefined();
   });
 });

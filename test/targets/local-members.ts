@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { memberFolder } from "../../lib/targets/local/process/member-folder";
 import { readRecords, type ProcessRecord } from "../../lib/targets/local/process/record";
-import { startMember, type StartOptions } from "../../lib/targets/local/process/start";
+import { startMember, type ProcessOptions } from "../../lib/targets/local/process/start";
 import { stopMember } from "../../lib/targets/local/process/stop";
 import { defaultEtcd, type TestEtcd } from "../support/etcd";
 import { freePorts } from "../support/free-ports";
@@ -14,11 +14,11 @@ export interface LocalMembers {
   readonly etcd: TestEtcd;
   /** Returns the options to start a cluster of one member, on free ports. */
   optionsFor(memberName: string, changes?: MemberChanges): Promise<TestMember>;
-  start(options: StartOptions): Promise<ProcessRecord>;
+  start(options: ProcessOptions): Promise<ProcessRecord>;
   stopAll(): Promise<void>;
 }
 
-export interface TestMember extends StartOptions {
+export interface TestMember extends ProcessOptions {
   readonly clientUrl: string;
   readonly peerUrl: string;
 }

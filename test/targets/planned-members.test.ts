@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { CLUSTER_TAG, MEMBER_TAG } from "../../lib/constructs/tags";
 import { plannedMembers, refuseOtherChanges } from "../../lib/targets/aws/planned-members";
-import { CLUSTER_TAG, MEMBER_TAG } from "../../lib/targets/aws/tags";
 import type { PlanJson, PlannedChange } from "../../lib/terraform/json-output";
 
 type ResourceChange = NonNullable<PlanJson["resource_changes"]>[number];

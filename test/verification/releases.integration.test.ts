@@ -9,8 +9,8 @@ import { listMembers } from "../../lib/verification/probes/member-status";
 import { parseExactly } from "../support/endpoint-status";
 import { etcdBinaries } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { ALLOWED_WHEN_HEALTHY } from "./fault-matrix/setup";
 import { describeFindings, matches, reportedFindings, type ReportedFinding } from "./fault-matrix/findings";
+import { ALLOWED_WHEN_HEALTHY } from "./fault-matrix/setup";
 import { writeBytes } from "./fault-matrix/support/gateway";
 import { check, failedChecks } from "./support/reports";
 
@@ -18,7 +18,7 @@ import { check, failedChecks } from "./support/reports";
 const retry = { timeout: 20_000, interval: 200 };
 
 /** Nine members share a busy machine. An election would fail requests, and `verify` would rightly report it. */
-const PATIENT = "--election-timeout=5000";
+const LONG_ELECTION_TIMEOUT = "--election-timeout=5000";
 
 const kinds = [
   { title: "etcd 3.5, mTLS", index: 0, tls: {} },
@@ -31,7 +31,9 @@ let clusters: RawCluster[] = [];
 beforeAll(async () => {
   const all = await etcdBinaries();
   clusters = await Promise.all(
-    kinds.map(({ index, tls }) => RawCluster.start({ binaries: all[index]!, tls, flags: [PATIENT] })),
+    kinds.map(({ index, tls }) =>
+      RawCluster.start({ binaries: all[index]!, tls, flags: [LONG_ELECTION_TIMEOUT] }),
+    ),
   );
 });
 afterAll(() => Promise.all(clusters.map((cluster) => cluster.stop())));

@@ -1,5 +1,5 @@
-import { Ajv } from "ajv";
 import addFormats from "ajv-formats";
+import { Ajv } from "ajv";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import {
   allChecks,
@@ -16,10 +16,10 @@ import { RawCluster } from "../support/raw-cluster";
 import { blackHole, silentListener } from "./support/listeners";
 import { check, failedChecks, failures } from "./support/reports";
 
-/** Skipped without TLS, a definition file, snapshots and AWS. */
+/** Skipped without TLS, a definition file, backups and AWS. */
 const SKIPPED = ["server-certificate", "peer-certificate", "definition", "snapshot-age", "os-image"];
 /** For members that respond: the machine that runs the tests may be busy. */
-const PATIENT = { callTimeoutMs: 20_000 };
+const LONG_TIMEOUT = { callTimeoutMs: 20_000 };
 /** If an endpoint never responds. */
 const SHORT = { callTimeoutMs: 1500, skip: ["lease-expires"] };
 
@@ -38,7 +38,7 @@ afterAll(() => cluster?.stop());
 const keysLeft = (): Promise<string> => cluster.etcdctl(["get", "", "--from-key", "--keys-only"]);
 
 test("verify: a healthy cluster passes every check, and no keys or leases remain", async () => {
-  const report = await verify({ expectation, ...PATIENT });
+  const report = await verify({ expectation, ...LONG_TIMEOUT });
   const outcomes = report.checks.map(({ id, outcome }) => [id, outcome]);
   expect(outcomes).toEqual(allChecks.map(({ id }) => [id, SKIPPED.includes(id) ? "skipped" : "passed"]));
   expect(report.verdict).toBe("healthy");
@@ -50,7 +50,7 @@ test("verify: reports a killed member, and checks the others", async () => {
   const leader = await cluster.leader();
   const killed = cluster.members.find(({ name }) => name !== leader)!;
   await killed.kill();
-  const report = await verify({ expectation, ...PATIENT });
+  const report = await verify({ expectation, ...LONG_TIMEOUT });
   expect(failedChecks(report)).toEqual(["member-answers"]);
   expect(failures(report, "member-answers")).toMatchObject([
     { member: killed.name, endpoint: killed.endpoint, reason: "connection refused" },
@@ -65,7 +65,7 @@ test("verify: reports a killed member, and checks the others", async () => {
 });
 
 test("verify: works without a definition, and `strict` turns warnings into failures", async () => {
-  const options = { ...PATIENT, checks: ["membership"] };
+  const options = { ...LONG_TIMEOUT, checks: ["membership"] };
   const all = await verify({ endpoints: cluster.endpoints, ...options });
   expect(check(all, "membership").outcome).toBe("passed");
   const [endpoint] = cluster.endpoints;
@@ -84,7 +84,7 @@ test("verify: warns about members on AWS whose operating system was installed mo
       ...others.map((member) => ({ ...member, installedAt: daysAgo(1) })),
     ];
     const report = await verify({
-      ...PATIENT,
+      ...LONG_TIMEOUT,
       expectation: { ...expectation, members },
       checks: ["os-image"],
     });
@@ -169,7 +169,7 @@ test("waitUntilHealthy: reports the state of each member until all are healthy",
 });
 
 test("waitUntilHealthy: stops if waiting cannot help, after the timeout, and when it is aborted", async () => {
-  const wait = { ...SHORT, ...PATIENT, expectation, timeoutMs: 600_000 };
+  const wait = { ...SHORT, ...LONG_TIMEOUT, expectation, timeoutMs: 600_000 };
   // Waiting cannot fix swapped endpoints.
   const [first, second] = expectation.members;
   const swapped = [

@@ -1,10 +1,11 @@
 import type { Command } from "commander";
 import { backupName } from "../../backups/backup";
 import { formatTime } from "../../backups/select";
-import { renderColumns } from "../../columns";
+import { renderColumns } from "../../common/columns";
+import { printLine, printNotice } from "../../common/print";
 import type { BackupOptions } from "../../operations/backups";
-import { oneOf } from "../../operations/options";
-import { printLine, printNotice } from "../../print";
+import type { Io } from "../../project/io";
+import { oneOf } from "../../project/options";
 import { humanizeBytes } from "../../verification/printers/text";
 import {
   addExamples,
@@ -14,8 +15,8 @@ import {
   MACHINE_OPTION,
   TARGET_OPTION,
 } from "../common-options";
-import { EXIT } from "../exit-codes";
-import type { Run } from "../program";
+import { EXIT, type Run } from "../exit-codes";
+import { terminalIo } from "../output/confirm-plan";
 
 type Operations = typeof import("../../operations/backups.js");
 
@@ -29,12 +30,9 @@ export function declare(program: Command, run: Run): void {
       .description(description)
       .option(...CLUSTER_OPTION)
       .option(...TARGET_OPTION);
-  const perform = <T>(
-    options: T,
-    work: (operations: Operations, options: T & BackupOptions) => Promise<void>,
-  ): Promise<void> =>
+  const perform = (work: (operations: Operations, io: Io) => Promise<unknown>): Promise<void> =>
     run(async (signal) => {
-      await work(await import("../../operations/backups.js"), { ...options, signal, onLine: printLine });
+      await work(await import("../../operations/backups.js"), terminalIo({}, signal));
       return EXIT.ok;
     });
 
@@ -43,31 +41,39 @@ export function declare(program: Command, run: Run): void {
     // Misspelled commands end up here, because this is the default command.
     .allowExcessArguments()
     .action((options: { output: string }, { args: [word] }: Command) =>
-      word === undefined ? perform(options, printList) : backup.error(`error: unknown command '${word}'`),
+      word === undefined
+        ? perform((operations, io) => printList(operations, options, io))
+        : backup.error(`error: unknown command '${word}'`),
     );
   addRootOptions(subcommand("take", "Take a backup now", "--target aws"))
     .option("--without-quorum", "if the quorum is lost, save the data of the most recent member")
-    .action((options: object) => perform(options, ({ take }, all) => take(all)));
+    .action((options: object) => perform((operations, io) => operations.backup(options, io)));
   subcommand("get", "Download a backup, and print its path", "--at 14:05 --to backup.db.gz")
     .argument(...NAME_ARGUMENT)
     .option(...AT_OPTION)
     .option(...MACHINE_OPTION)
     .option("--to <path>", "new file, or a folder", ".")
     .action((name: string | undefined, options: { to: string }) =>
-      perform(options, async ({ get }, all) => printLine(await get({ ...all, name, onLine: printNotice }))),
+      perform(async ({ getBackup }, io) =>
+        printLine(await getBackup({ ...options, name }, { ...io, onLine: printNotice })),
+      ),
     );
   subcommand("drill", "Test a backup by restoring it into a temporary etcd on this machine", "--target aws")
     .argument(...NAME_ARGUMENT)
     .option(...AT_OPTION)
     .option(...MACHINE_OPTION)
     .action((name: string | undefined, options: object) =>
-      perform(options, ({ runDrill }, all) => runDrill({ ...all, name })),
+      perform(({ drillBackup }, io) => drillBackup({ ...options, name }, io)),
     );
 }
 
-async function printList({ list }: Operations, options: BackupOptions & { output: string }): Promise<void> {
+async function printList(
+  { listBackups }: Operations,
+  options: BackupOptions & { output: string },
+  io: Io,
+): Promise<void> {
   const format = oneOf("--output", options.output, ["table", "json"]);
-  const { location, backups } = await list({ ...options, onLine: printNotice });
+  const { location, backups } = await listBackups(options, { ...io, onLine: printNotice });
   const named = backups.map((backup) => ({ name: backupName(backup), ...backup }));
   const rows = named.map(({ time, member, revision, sizeBytes, release, name }) => [
     formatTime(time),

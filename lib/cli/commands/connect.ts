@@ -1,6 +1,7 @@
 import type { Command } from "commander";
-import type { EndpointOptions } from "../../operations/connection/endpoints";
-import { oneOf } from "../../operations/options";
+import { printLine } from "../../common/print";
+import type { EndpointOptions } from "../../connection/endpoint-options";
+import { oneOf } from "../../project/options";
 import {
   addExamples,
   addOtherClusterOptions,
@@ -10,10 +11,8 @@ import {
   OUTPUTS_OPTION,
   TARGET_OPTION,
 } from "../common-options";
-import { EXIT, type ExitCode } from "../exit-codes";
+import { EXIT, type ExitCode, type Run } from "../exit-codes";
 import { clientFormats, type ClientFormat } from "../output/client-configuration";
-import { printLine } from "../../print";
-import type { Run } from "../program";
 
 export function declare(program: Command, run: Run): void {
   const command = program
@@ -44,7 +43,7 @@ interface ConnectOptions extends EndpointOptions {
 
 async function connect(options: ConnectOptions): Promise<ExitCode> {
   const format = oneOf("--output", options.output, Object.keys(clientFormats) as ClientFormat[]);
-  const { clientConfiguration } = await import("../../operations/connection/client-configuration.js");
+  const { clientConfiguration } = await import("../../connection/client-configuration.js");
   printLine(clientFormats[format](await clientConfiguration(options)));
   return EXIT.ok;
 }

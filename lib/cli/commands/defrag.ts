@@ -1,15 +1,8 @@
 import type { Command } from "commander";
-import { defragment } from "../../changes/defragment";
-import { withMembers, type ConnectionOptions } from "../../operations/connection/connect";
-import { durationMs } from "../../operations/options";
-import { printLine } from "../../print";
-import { addConnectionOptions } from "../common-options";
-import { EXIT } from "../exit-codes";
-import type { Run } from "../program";
-
-interface DefragOptions extends ConnectionOptions {
-  readonly timeout: string;
-}
+import type { DefragOptions } from "../../operations/defrag";
+import { addConnectionOptions, NO_LOCK_OPTION } from "../common-options";
+import { EXIT, type Run } from "../exit-codes";
+import { terminalIo } from "../output/confirm-plan";
 
 export function declare(program: Command, run: Run): void {
   const command = program
@@ -26,12 +19,11 @@ members are checked and defragmented. A load balancer leads to only one, so the 
 `,
   )
     .option("--timeout <duration>", "how long to wait before each member until all are healthy", "60s")
+    .option(...NO_LOCK_OPTION)
     .action((options: DefragOptions) =>
       run(async (signal) => {
-        const timeoutMs = durationMs("--timeout", options.timeout);
-        await withMembers(options, signal, (client, connection) =>
-          defragment(client, connection, { signal, timeoutMs, onLine: printLine }),
-        );
+        const { defrag } = await import("../../operations/defrag.js");
+        await defrag(options, terminalIo({}, signal));
         return EXIT.ok;
       }),
     );

@@ -3,15 +3,14 @@ import type { DownOptions } from "../../operations/down";
 import {
   addExamples,
   CLUSTER_OPTION,
+  NO_LOCK_OPTION,
   TARGET_OPTION,
   USER_OPTION,
   VERBOSE_OPTION,
   YES_OPTION,
 } from "../common-options";
-import { EXIT } from "../exit-codes";
-import { confirmPlan, type ConfirmOptions } from "../output/confirm-plan";
-import { printLine } from "../../print";
-import type { Run } from "../program";
+import { EXIT, type Run } from "../exit-codes";
+import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 
 export function declare(program: Command, run: Run): void {
   const command = program
@@ -22,16 +21,13 @@ export function declare(program: Command, run: Run): void {
     .option("--delete-data", "also delete the data of the members; over SSH, uninstall etcd")
     .option("--delete-backups", "also delete the backups")
     .option(...USER_OPTION)
+    .option(...NO_LOCK_OPTION)
     .option(...YES_OPTION)
     .option(...VERBOSE_OPTION)
     .action((options: DownOptions & ConfirmOptions) =>
       run(async (signal) => {
         const { down } = await import("../../operations/down.js");
-        await down(options, {
-          signal,
-          onLine: printLine,
-          confirm: (changes, steps) => confirmPlan(changes, options, signal, steps),
-        });
+        await down(options, terminalIo(options, signal));
         return EXIT.ok;
       }),
     );

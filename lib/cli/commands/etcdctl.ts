@@ -8,7 +8,7 @@ import {
   ENDPOINTS_HELP,
   TARGET_OPTION,
 } from "../common-options";
-import type { Run } from "../program";
+import type { Run } from "../exit-codes";
 
 export function declare(program: Command, run: Run): void {
   const command = program

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import type { DeployedOptions } from "../../operations/deployed";
+import type { DeployedOptions } from "../../connection/deployed";
 import { addExamples, CLUSTER_OPTION, OUTPUTS_OPTION, TARGET_OPTION } from "../common-options";
-import type { Run } from "../program";
+import type { Run } from "../exit-codes";
 
 export function declare(program: Command, run: Run): void {
   const command = program

@@ -1,10 +1,14 @@
 import { existsSync, readFileSync } from "node:fs";
 import { Option, type Command } from "commander";
-import { prefixRange, ROOT, type KeyRange, type ClusterClient } from "../../client";
+import { ensureMemberUsers } from "../../changes/member-users";
+import { prefixRange, ROOT, type ClusterClient, type KeyRange } from "../../client";
 import { pkiLayout, rejectSharedNames } from "../../cluster/pki-layout";
-import { allOf, UsageError } from "../../errors";
-import { joinAnd, oneLine, reasonOf, quoteForShell } from "../../messages";
-import { withMembers, type ConnectionOptions } from "../../operations/connection/connect";
+import { renderColumns } from "../../common/columns";
+import { allOf, UsageError } from "../../common/errors";
+import { joinAnd, oneLine, quoteForShell, reasonOf } from "../../common/messages";
+import { printLine, printWarning } from "../../common/print";
+import { withMembers, type ConnectionOptions } from "../../connection/connect";
+import { etcdctlCommand } from "../../connection/endpoints";
 import {
   changePermissions,
   listPermissions,
@@ -16,16 +20,11 @@ import {
   type Permission,
   type Role,
 } from "../../operations/grant";
-import { etcdctlCommand } from "../../operations/connection/endpoints";
-import { ensureMemberUsers } from "../../operations/member-users";
-import { oneOf } from "../../operations/options";
+import { oneOf } from "../../project/options";
+import type { ClusterConnection } from "../../verification";
 import { addConnectionOptions, repeated } from "../common-options";
-import { EXIT, type ExitCode } from "../exit-codes";
-import { renderColumns } from "../../columns";
-import { printLine, printWarning } from "../../print";
-import type { AskOptions } from "../../verification";
+import { EXIT, type ExitCode, type Run } from "../exit-codes";
 import { warnAboutDisabledAuth } from "../output/disabled-auth";
-import type { Run } from "../program";
 
 export function declare(program: Command, run: Run): void {
   const command = program
@@ -121,7 +120,7 @@ async function grant(
     format: () => oneOf("--output", options.output, ["table", "json"]),
     request: () => parseGrantRequest(name, options),
   });
-  const apply = async (client: ClusterClient, { tls }: AskOptions): Promise<ExitCode> => {
+  const apply = async (client: ClusterClient, { tls }: ClusterConnection): Promise<ExitCode> => {
     const report = await (request === undefined
       ? listPermissions(client, name, signal)
       : changePermissions(client, request, signal));

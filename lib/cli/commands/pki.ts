@@ -1,33 +1,34 @@
 import type { Command } from "commander";
 import { DAY_MS, formatDay } from "../../certificates/facts";
-import { parseDuration } from "../../cluster/units";
 import { isAuthEnabled, ROOT } from "../../client";
-import { CdktfEtcdError, ExternalError, UsageError } from "../../errors";
-import { joinAnd } from "../../messages";
-import { loadForAllTargets } from "../../operations/certificates";
-import { withMembers } from "../../operations/connection/connect";
-import { etcdctlCommand } from "../../operations/connection/endpoints";
-import { commandFor } from "../../operations/definition-file";
-import { oneOf } from "../../operations/options";
-import { ensurePki, issueCertificates, renewCertificates, type PkiStep } from "../../pki/issue";
-import { listCertificates, type ListedCertificate } from "../../pki/inventory";
-import { pkiWarnings } from "../../pki/mistakes";
+import { parseDuration } from "../../cluster/units";
+import { renderColumns } from "../../common/columns";
+import { CdktfEtcdError, ExternalError, UsageError } from "../../common/errors";
+import { joinAnd } from "../../common/messages";
+import { printLine, printWarning } from "../../common/print";
+import { withMembers } from "../../connection/connect";
+import { etcdctlCommand } from "../../connection/endpoints";
+import type { UpOptions } from "../../operations/up";
 import { reasons } from "../../pki/examine";
+import { listCertificates, type ListedCertificate } from "../../pki/inventory";
+import { ensurePki, issueCertificates, renewCertificates, type PkiStep } from "../../pki/issue";
+import { pkiWarnings } from "../../pki/mistakes";
+import { loadForAllTargets } from "../../project/certificates";
+import { commandFor } from "../../project/definition-file";
+import { oneOf } from "../../project/options";
 import {
   addExamples,
   ALLOW_DOWNTIME_OPTION,
   CLUSTER_OPTION,
+  NO_LOCK_OPTION,
   repeated,
   TARGET_OPTION,
   USER_OPTION,
   VERBOSE_OPTION,
 } from "../common-options";
-import { EXIT, type ExitCode } from "../exit-codes";
-import { renderColumns } from "../../columns";
-import { printLine, printWarning } from "../../print";
+import { EXIT, type ExitCode, type Run } from "../exit-codes";
+import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 import { warnAboutDisabledAuth } from "../output/disabled-auth";
-import type { Run } from "../program";
-import type { RotateCaOptions } from "./rotate-ca";
 
 /** Declares the commands that create, list and renew certificates. */
 export function declare(program: Command, run: Run): void {
@@ -82,9 +83,20 @@ export function declare(program: Command, run: Run): void {
     .option(...ALLOW_DOWNTIME_OPTION)
     .option("-y, --yes", "start and deploy the step without asking for confirmation")
     .option(...VERBOSE_OPTION)
-    .action((options: RotateCaOptions) =>
-      run(async (signal) => (await import("./rotate-ca.js")).rotateCa(options, signal)),
-    );
+    .option(...NO_LOCK_OPTION)
+    .action((options: UpOptions & ConfirmOptions) => run((signal) => rotateCa(options, signal)));
+}
+
+async function rotateCa(options: UpOptions & ConfirmOptions, signal: AbortSignal): Promise<ExitCode> {
+  const operation = await import("../../operations/rotate-ca.js");
+  const { printVerification, showWait } = await import("../output/verification.js");
+  const { step, verification, next } = await operation.rotateCa(options, {
+    ...terminalIo(options, signal),
+    showWait,
+  });
+  const exitCode = verification === undefined ? EXIT.ok : printVerification(verification);
+  if (next !== undefined) printLine(`step ${step} of 3 is done\nnext: ${next}`);
+  return exitCode;
 }
 
 interface PkiOptions {

@@ -1,9 +1,8 @@
 import type { Command } from "commander";
+import { printData } from "../../common/print";
 import type { RenderOptions } from "../../operations/render";
 import { addExamples, CLUSTER_OPTION, TARGET_OPTION } from "../common-options";
-import { EXIT } from "../exit-codes";
-import { printData } from "../../print";
-import type { Run } from "../program";
+import { EXIT, type Run } from "../exit-codes";
 
 export function declare(program: Command, run: Run): void {
   const command = program

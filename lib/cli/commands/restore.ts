@@ -1,17 +1,16 @@
 import { Option, type Command } from "commander";
 import type { RestoreOptions } from "../../operations/backups";
-import { printLine } from "../../print";
 import {
   addExamples,
   addRootOptions,
   AT_OPTION,
   CLUSTER_OPTION,
   MACHINE_OPTION,
+  NO_LOCK_OPTION,
   TARGET_OPTION,
 } from "../common-options";
-import { EXIT } from "../exit-codes";
-import { ask, confirmPlan, type ConfirmOptions } from "../output/confirm-plan";
-import type { Run } from "../program";
+import { EXIT, type Run } from "../exit-codes";
+import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 
 export function declare(program: Command, run: Run): void {
   const command = program
@@ -25,17 +24,12 @@ export function declare(program: Command, run: Run): void {
   addRootOptions(command)
     .option("--timeout <duration>", "how long to wait for the restored members (default: 10m; 2m locally)")
     .option("--start-over", "do not continue an unfinished restore")
+    .option(...NO_LOCK_OPTION)
     .option("-y, --yes", "restore without asking for the cluster's name")
-    .action((options: Partial<RestoreOptions> & ConfirmOptions) =>
+    .action((options: RestoreOptions & ConfirmOptions) =>
       run(async (signal) => {
-        const { runRestore } = await import("../../operations/backups.js");
-        await runRestore({
-          ...options,
-          signal,
-          onLine: printLine,
-          confirm: (name) => ask("To continue, type the cluster's name:", options, signal, name),
-          confirmPlan: (changes) => confirmPlan(changes, options, signal),
-        });
+        const { restore } = await import("../../operations/backups.js");
+        await restore(options, terminalIo(options, signal));
         return EXIT.ok;
       }),
     );

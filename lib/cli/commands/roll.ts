@@ -1,26 +1,21 @@
 import type { Command } from "commander";
-import { UsageError } from "../../errors";
-import { loadCluster } from "../../operations/definition-file";
-import { selectMembers } from "../../operations/options";
-import type { UpOptions } from "../../operations/up";
-import { printLine } from "../../print";
+import { UsageError } from "../../common/errors";
+import type { RollOptions } from "../../operations/up";
 import {
   addExamples,
   ALLOW_DOWNTIME_OPTION,
   CLUSTER_OPTION,
+  NO_LOCK_OPTION,
   TARGET_OPTION,
   USER_OPTION,
   VERBOSE_OPTION,
   YES_OPTION,
 } from "../common-options";
-import { EXIT } from "../exit-codes";
-import { confirmPlan, type ConfirmOptions } from "../output/confirm-plan";
-import type { Run } from "../program";
-import { up, verifyChanges } from "./up";
+import { EXIT, type Run } from "../exit-codes";
+import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 
-interface RollOptions extends UpOptions, ConfirmOptions {
+interface RollCommandOptions extends RollOptions, ConfirmOptions {
   readonly all?: boolean | undefined;
-  readonly stack?: string | undefined;
 }
 
 export function declare(program: Command, run: Run): void {
@@ -36,9 +31,12 @@ export function declare(program: Command, run: Run): void {
     .option(...USER_OPTION)
     .option("--dry-run", "only print what would change")
     .option(...ALLOW_DOWNTIME_OPTION)
+    .option(...NO_LOCK_OPTION)
     .option(...YES_OPTION)
     .option(...VERBOSE_OPTION)
-    .action((members: string[], options: RollOptions) => run((signal) => roll(members, options, signal)));
+    .action((members: string[], options: RollCommandOptions) =>
+      run((signal) => roll(members, options, signal)),
+    );
   addExamples(
     command,
     ["roll etcd-1", "roll --all", "roll --target aws", "roll --stack cdktf.out/stacks/platform"],
@@ -50,30 +48,16 @@ instances, and removes members that are no longer defined.
   );
 }
 
-async function roll(members: readonly string[], options: RollOptions, signal: AbortSignal): Promise<number> {
-  const { all = false, stack } = options;
+async function roll(
+  members: readonly string[],
+  options: RollCommandOptions,
+  signal: AbortSignal,
+): Promise<number> {
+  const { all = false } = options;
   if (all && members.length > 0) throw new UsageError("use either names of members or --all");
-  if (stack !== undefined && (options.cluster ?? options.target) !== undefined)
-    throw new UsageError("--stack cannot be combined with --cluster or --target");
-  const source = stack ?? (await loadCluster(options, "local"));
-  const selected = all ? "all" : members;
-  const restart = typeof source === "string" ? selected : selectMembers(source, selected);
-  if (typeof source !== "string" && source.target !== "aws") {
-    if (restart.length === 0) throw new UsageError("name the members to restart, or use --all");
-    return up({ ...options, target: source.target, restart }, signal);
-  }
-  const { rollOnAws } = await import("../../operations/aws-cluster.js");
-  const changes = await rollOnAws(
-    source,
-    { ...options, restart },
-    {
-      signal,
-      onLine: printLine,
-      confirm: (resources, steps) => confirmPlan(resources, options, signal, steps),
-    },
-  );
-  // Removed members are in Terraform's output until the next deploy, which verifies the cluster.
-  return changes.deployed === undefined
-    ? EXIT.ok
-    : verifyChanges(changes, { ...options, target: "aws" }, signal);
+  const operation = await import("../../operations/up.js");
+  const { printVerification, showWait } = await import("../output/verification.js");
+  const io = { ...terminalIo(options, signal), showWait };
+  const { verification } = await operation.roll({ ...options, members: all ? "all" : members }, io);
+  return verification === undefined ? EXIT.ok : printVerification(verification);
 }

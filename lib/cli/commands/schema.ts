@@ -1,9 +1,8 @@
-import type { Command } from "commander";
 import definitionSchema from "../../cluster/cluster.schema.json";
+import type { Command } from "commander";
+import { printLine } from "../../common/print";
 import { addExamples } from "../common-options";
-import { EXIT } from "../exit-codes";
-import { printLine } from "../../print";
-import type { Run } from "../program";
+import { EXIT, type Run } from "../exit-codes";
 
 export function declare(program: Command, run: Run): void {
   const command = program

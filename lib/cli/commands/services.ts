@@ -1,5 +1,9 @@
 import type { Command } from "commander";
 import { untilAborted } from "../../client";
+import { allOf, ExternalError, UsageError } from "../../common/errors";
+import { joinAnd, oneLine } from "../../common/messages";
+import { printLine, printNotice } from "../../common/print";
+import type { ConnectionOptions } from "../../connection/connect";
 import {
   goNamingLayout,
   microLayout,
@@ -10,14 +14,11 @@ import {
   type ServiceInstance,
   type ServiceRegistry,
 } from "../../discovery";
-import { allOf, ExternalError, UsageError } from "../../errors";
-import type { ConnectionOptions } from "../../operations/connection/connect";
-import { durationMs, oneOf } from "../../operations/options";
 import { runCommand } from "../../operations/run-command";
 import { followServices, withRegistry, type WatchRecord } from "../../operations/services";
-import { joinAnd, oneLine } from "../../messages";
+import { durationMs, oneOf } from "../../project/options";
 import { addConnectionOptions, addExamples, repeated } from "../common-options";
-import { EXIT, type ExitCode } from "../exit-codes";
+import { EXIT, type ExitCode, type Run } from "../exit-codes";
 import {
   logRegistration,
   logWithdrawal,
@@ -26,9 +27,7 @@ import {
   renderRecord,
   renderRecordJson,
 } from "../output/services";
-import { printLine, printNotice } from "../../print";
 import { terminalOf, untilOutputCloses } from "../output/terminal";
-import type { Run } from "../program";
 
 /** Declares the commands that register services in the cluster and find them there. */
 export function declare(program: Command, run: Run): void {

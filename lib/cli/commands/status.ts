@@ -1,20 +1,19 @@
 import type { Command } from "commander";
-import { UsageError } from "../../errors";
-import { withEndpoints, type ConnectionOptions } from "../../operations/connection/connect";
-import { durationMs, oneOf } from "../../operations/options";
+import { UsageError } from "../../common/errors";
+import { printLine } from "../../common/print";
+import { withEndpoints, type ConnectionOptions } from "../../connection/connect";
+import { durationMs, oneOf } from "../../project/options";
 import {
   renderStatusJson,
   renderStatusTable,
   status as readStatus,
   watchStatus,
-  type AskOptions,
+  type ClusterConnection,
   type EndpointStatus,
 } from "../../verification";
 import { addConnectionOptions } from "../common-options";
-import { EXIT, type ExitCode } from "../exit-codes";
-import { printLine } from "../../print";
+import { EXIT, type ExitCode, type Run } from "../exit-codes";
 import { LiveLines, terminalOf, untilOutputCloses } from "../output/terminal";
-import type { Run } from "../program";
 
 export function declare(program: Command, run: Run): void {
   const command = program.command("status").description("Print the status of every member");
@@ -63,7 +62,7 @@ function parseInterval(interval: string | true | undefined): number | undefined 
 
 /** @returns the rows of the last round */
 async function watch(
-  connection: AskOptions,
+  connection: ClusterConnection,
   signal: AbortSignal,
   format: StatusFormat,
   intervalMs: number,

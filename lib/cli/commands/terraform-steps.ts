@@ -1,7 +1,6 @@
 import type { Command } from "commander";
-import { EXIT } from "../exit-codes";
-import { printLine } from "../../print";
-import type { Run } from "../program";
+import { printLine } from "../../common/print";
+import { EXIT, type Run } from "../exit-codes";
 
 /** Declares the hidden command that Terraform's provisioners run. */
 export function declare(program: Command, run: Run): void {
@@ -11,7 +10,7 @@ export function declare(program: Command, run: Run): void {
     .command("fetch-tarball")
     .action(() =>
       run(async (signal) => {
-        const { fetchRequestedTarball } = await import("../../operations/fetch-tarball.js");
+        const { fetchRequestedTarball } = await import("../../binaries/fetch-tarball.js");
         await fetchRequestedTarball({ signal, onLine: printLine });
         return EXIT.ok;
       }),

@@ -1,20 +1,20 @@
 import type { Command } from "commander";
-import { UsageError } from "../../errors";
-import { oneOf } from "../../operations/options";
-import type { Changes, UpOptions } from "../../operations/up";
+import { UsageError } from "../../common/errors";
+import { printLine, printNotice } from "../../common/print";
+import type { UpOptions } from "../../operations/up";
+import { oneOf } from "../../project/options";
 import {
   addExamples,
   ALLOW_DOWNTIME_OPTION,
   CLUSTER_OPTION,
+  NO_LOCK_OPTION,
   TARGET_OPTION,
   USER_OPTION,
   VERBOSE_OPTION,
   YES_OPTION,
 } from "../common-options";
-import { EXIT } from "../exit-codes";
-import { confirmPlan, type ConfirmOptions } from "../output/confirm-plan";
-import { printLine, printNotice } from "../../print";
-import type { Run } from "../program";
+import { EXIT, type Run } from "../exit-codes";
+import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 
 export function declare(program: Command, run: Run): void {
   const command = program
@@ -30,6 +30,7 @@ export function declare(program: Command, run: Run): void {
     .option("--dry-run", "only print what would change")
     .option("-o, --output <format>", "with --dry-run: text or json", "text")
     .option(...ALLOW_DOWNTIME_OPTION)
+    .option(...NO_LOCK_OPTION)
     .option(...YES_OPTION)
     .option(...VERBOSE_OPTION)
     .action((options: UpCommandOptions) => run((signal) => up(options, signal)));
@@ -41,39 +42,22 @@ export function declare(program: Command, run: Run): void {
   ]);
 }
 
-/** For the check at the end, if no instance has to boot. */
-const TIMEOUT_WITHOUT_CHANGE = "60s";
-
 interface UpCommandOptions extends UpOptions, ConfirmOptions {
   readonly output?: string | undefined;
 }
 
-export async function up(options: UpCommandOptions, signal: AbortSignal): Promise<number> {
-  const { dryRun = false } = options;
+async function up(options: UpCommandOptions, signal: AbortSignal): Promise<number> {
   const isJson = oneOf("--output", options.output ?? "text", ["text", "json"]) === "json";
-  if (isJson && !dryRun) throw new UsageError("--output json can only be used with --dry-run");
+  if (isJson && options.dryRun !== true)
+    throw new UsageError("--output json can only be used with --dry-run");
   const operation = await import("../../operations/up.js");
-  const { cluster, ...changes } = await operation.up(options, {
-    signal,
-    onLine: isJson ? printNotice : printLine,
-    confirm: async (resources, steps) => {
-      if (!isJson) await confirmPlan(resources, options, signal, steps);
-    },
-  });
-  if (isJson) printLine(JSON.stringify({ resources: changes.resources, steps: changes.steps }, null, 2));
-  return dryRun ? EXIT.ok : verifyChanges(changes, { ...options, target: cluster.target }, signal);
-}
-
-/** The check at the end of `up` and `roll`. */
-export async function verifyChanges(
-  { resources = [], deployed }: Changes,
-  { cluster, target, user, timeout }: UpOptions,
-  signal: AbortSignal,
-): Promise<number> {
-  const isBooting = resources.some(
-    ({ type, action }) => type === "aws_volume_attachment" && action !== "delete",
-  );
-  const wait = timeout ?? (isBooting || TIMEOUT_WITHOUT_CHANGE);
-  const { verifyCluster } = await import("./verify.js");
-  return verifyCluster({ cluster, target, user, deployed, wait, afterDeploy: true }, signal);
+  const { printVerification, showWait } = await import("../output/verification.js");
+  const io = {
+    ...terminalIo(options, signal),
+    showWait,
+    ...(isJson && { onLine: printNotice, onResources: undefined }),
+  };
+  const { certificates, resources, work, steps, verification } = await operation.up(options, io);
+  if (isJson) printLine(JSON.stringify({ certificates, resources, work, steps }, null, 2));
+  return verification === undefined ? EXIT.ok : printVerification(verification);
 }

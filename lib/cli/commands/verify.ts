@@ -1,37 +1,26 @@
 import { accessSync, constants, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { Option, type Command } from "commander";
-import type { ClusterOutputs } from "../../cluster/outputs";
-import { ExternalError, UsageError } from "../../errors";
-import { reasonOf } from "../../messages";
-import { backupsToVerify } from "../../operations/backup-report";
-import { MissingCredentials } from "../../operations/connection/credentials";
-import { withEndpoints, type ConnectionOptions } from "../../operations/connection/connect";
-import { joiningNotice, withoutJoiningMembers } from "../../operations/joining-members";
-import { durationMs, oneOf, splitList } from "../../operations/options";
-import { consoleCommands, hasAccess } from "../../operations/unreachable-members";
-import { packageVersion } from "../../package-root";
-import { replaceFile } from "../../replace-file";
-import { TIMEOUT_VARIABLE } from "../../targets/deploy-variables";
+import { ExternalError, UsageError } from "../../common/errors";
+import { reasonOf } from "../../common/messages";
+import { printLine } from "../../common/print";
+import { replaceFile } from "../../common/replace-file";
+import type { ConnectionOptions } from "../../connection/connect";
+import { verifyCluster, type VerifyClusterOptions } from "../../operations/verify";
+import { durationMs, oneOf, splitList } from "../../project/options";
+import { TIMEOUT_VARIABLE } from "../../terraform/deploy-variables";
 import { isStep } from "../../terraform/step-error";
 import {
   allChecks,
   formats,
   printers,
-  verify,
-  waitUntilHealthy,
-  type AskOptions,
-  type ExpectedMember,
   type Format,
   type VerificationReport,
   type VerifyOptions,
 } from "../../verification";
 import { addConnectionOptions, repeated } from "../common-options";
-import { EXIT, type ExitCode } from "../exit-codes";
-import { printLine, printStyled } from "../../print";
-import { terminalOf } from "../output/terminal";
-import { showProgress } from "../output/wait-progress";
-import type { Run } from "../program";
+import { EXIT, type ExitCode, type Run } from "../exit-codes";
+import { printVerification, producedBy, showWait } from "../output/verification";
 
 export function declare(program: Command, run: Run): void {
   const command = program.command("verify").description("Check the health of every member");
@@ -54,11 +43,6 @@ export function declare(program: Command, run: Run): void {
     )
     .option("--skip <ids>", "comma-separated IDs of the checks to skip")
     .option("--list-checks", "print the ID and title of every check")
-    .option(
-      "--snapshots <path>",
-      "snapshot, or folder with snapshots, to check instead of the cluster's backups",
-    )
-    .option("--snapshot-max-age <duration>", "maximum age of the latest snapshot (default: 24h)")
     .option("-o, --output <format>", "table, json, junit, prometheus, github or html", "table")
     .option(
       "--report <format=file>",
@@ -70,13 +54,7 @@ export function declare(program: Command, run: Run): void {
     .addOption(
       new Option("--post-deploy", "for Terraform: implies --wait, ignores ETCDCTL_* variables").hideHelp(),
     )
-    .action((options: VerifyCommandOptions) =>
-      run(async (signal) => {
-        // `up` and `roll` verify the cluster themselves, after the last member.
-        if (options.postDeploy === true && isStep()) return EXIT.ok;
-        return verifyCluster({ ...options, afterDeploy: options.postDeploy }, signal);
-      }),
-    );
+    .action((options: VerifyCommandOptions) => run((signal) => verify(options, signal)));
 }
 
 interface VerifyCommandOptions extends ConnectionOptions {
@@ -88,146 +66,40 @@ interface VerifyCommandOptions extends ConnectionOptions {
   readonly checks?: string | undefined;
   readonly skip?: string | undefined;
   readonly listChecks?: boolean | undefined;
-  readonly snapshots?: string | undefined;
-  readonly snapshotMaxAge?: string | undefined;
   readonly output?: string | undefined;
   readonly verbose?: boolean | undefined;
   readonly report?: readonly string[] | undefined;
   readonly allowUnreachable?: boolean | undefined;
 }
 
-type CheckOptions = Pick<VerifyOptions, "checks" | "skip" | "strict" | "snapshots" | "backups">;
-
-/** A new instance boots, waits for its volume and downloads etcd. */
-const WAIT = { local: "60s", aws: "10m" } as const;
-/**
- * Until an instance responds, a booting machine and a firewall look the same. Amazon Linux 2023 boots in less than a
- * minute.
- */
-const UNREACHABLE_AFTER_MS = 90_000;
-/** For daily backups. */
-const SNAPSHOT_MAX_AGE = "24h";
-
-export async function verifyCluster(options: VerifyCommandOptions, signal: AbortSignal): Promise<ExitCode> {
+async function verify(options: VerifyCommandOptions, signal: AbortSignal): Promise<ExitCode> {
+  const { postDeploy, verbose } = options;
+  // `up` and `roll` verify the cluster themselves, after the last member.
+  if (postDeploy === true && isStep()) return EXIT.ok;
   if (options.listChecks === true) return listChecks();
   const format = oneOf("--output", options.output ?? "table", formats);
   const files = parseReportFiles(options.report ?? []);
-  const selected: CheckOptions = {
-    checks: parseChecks(options),
-    skip: splitList(options.skip ?? ""),
-    strict: options.strict,
-    snapshots: parseSnapshots(options),
-  };
-  let report: VerificationReport;
-  let outputs: ClusterOutputs | undefined;
-  let joining: readonly ExpectedMember[] = [];
-  try {
-    report = await withEndpoints(options, signal, async (all, deployed) => {
-      const connection = options.postDeploy === true ? await withoutJoiningMembers(all) : all;
-      joining = connection.expectation?.joining ?? [];
-      outputs = deployed;
-      const checks = { ...selected, backups: backupsToVerify(options, deployed, signal) };
-      const waitMs = parseWait(options, connection);
-      if (waitMs === undefined) return verify({ ...connection, ...checks });
-      const isLocalDeploy = options.afterDeploy === true && deployed?.target === "local";
-      return isLocalDeploy
-        ? whileMembersRun(connection, signal, (ended) =>
-            wait({ ...connection, signal: ended }, checks, waitMs),
-          )
-        : wait(connection, checks, waitMs);
-    });
-  } catch (error) {
-    // A machine that deploys, e.g. in CI, does not need the operator's key.
-    if (options.afterDeploy !== true || !(error instanceof MissingCredentials)) throw error;
-    printLine(`cluster not verified: ${error.message}`);
-    return EXIT.ok;
-  }
-  const isUnreachable = report.verdict === "unreachable";
-  const commands =
-    format === "table" && outputs !== undefined ? consoleCommands(outputs, report.endpoints) : [];
-  if (isUnreachable && options.afterDeploy === true && outputs !== undefined && !(await hasAccess(outputs))) {
-    printLine(notVerified(outputs.name, commands));
-    return EXIT.ok;
-  }
-  printStyled(printed(report, format, options));
-  for (const paragraph of startProblems(commands)) printLine(`\n${paragraph}`);
-  if (joining.length > 0) printLine(`\n${joiningNotice(joining)}`);
-  writeReports(files, report);
-  if (isUnreachable && options.allowUnreachable === true) return EXIT.ok;
-  return { healthy: EXIT.ok, unhealthy: EXIT.unhealthy, unreachable: EXIT.unreachable }[report.verdict];
+  const verification = await verifyCluster(
+    {
+      ...options,
+      checks: parseChecks(options),
+      skip: splitList(options.skip ?? ""),
+      waitMs: parseWait(options),
+      afterDeploy: postDeploy,
+    },
+    { signal, onLine: printLine, showWait },
+  );
+  // cdktf closes its terminal shortly after Terraform fails, which cuts off the end of the output.
+  const exitCode = printVerification(verification, { format, verbose, verdictFirst: postDeploy });
+  if (verification.report !== undefined) writeReports(files, verification.report);
+  return exitCode;
 }
 
-function notVerified(clusterName: string, commands: readonly string[]): string {
-  return [
-    `cluster ${clusterName} is not verified: its members are in a private network, which this machine cannot reach`,
-    "  To connect from here, set aws.sessionManager: true, and deploy. Or run `cdktf-etcd verify --target aws` on a machine in the VPC.",
-    "",
-    ...startProblems(commands),
-  ].join("\n");
-}
-
-/** One command per line, so that it can be copied. */
-function startProblems(commands: readonly string[]): string[] {
-  return commands.length === 0
-    ? []
-    : [["To see why a member did not start, run:", ...commands.map((command) => `  ${command}`)].join("\n")];
-}
-
-const producedBy = { name: "cdktf-etcd", version: packageVersion() } as const;
-
-async function wait(
-  connection: AskOptions,
-  checks: CheckOptions,
-  timeoutMs: number,
-): Promise<VerificationReport> {
-  const progress = showProgress(connection, timeoutMs, process.stderr);
-  try {
-    return await waitUntilHealthy({
-      ...connection,
-      ...checks,
-      timeoutMs,
-      // Session Manager does not depend on the network of this machine.
-      unreachableAfterMs: connection.connectTo === undefined ? UNREACHABLE_AFTER_MS : undefined,
-      onProgress: progress.onProgress,
-    });
-  } finally {
-    progress.end();
-  }
-}
-
-/**
- * Ends the wait after a local deploy when a member exits, because waiting would not start it again.
- *
- * @throws {ExternalError} if a member has exited
- */
-async function whileMembersRun<T>(
-  { expectation }: AskOptions,
-  signal: AbortSignal,
-  work: (signal: AbortSignal) => Promise<T>,
-): Promise<T> {
-  const { stateDirOf } = await import("../../targets/local/cluster-record.js");
-  const { watchForExit } = await import("../../targets/local/process/exit.js");
-  const names = expectation?.members.map(({ name }) => name) ?? [];
-  const end = new AbortController();
-  const result = work(AbortSignal.any([signal, end.signal]));
-  const exit = watchForExit(stateDirOf(expectation?.clusterName ?? ""), names, end.signal);
-  try {
-    return await Promise.race([result, exit.then(() => result)]);
-  } finally {
-    end.abort();
-    await result.catch(() => undefined);
-  }
-}
-
-/** @returns undefined if `verify` does not wait */
-function parseWait(
-  { wait: text, postDeploy }: VerifyCommandOptions,
-  { privateNetwork }: AskOptions,
-): number | undefined {
-  const defaultWait = WAIT[privateNetwork === true ? "aws" : "local"];
-  if (typeof text === "string") return durationMs("--wait", text);
-  if (postDeploy === true) return durationMs(TIMEOUT_VARIABLE, process.env[TIMEOUT_VARIABLE] ?? defaultWait);
-  return text === true ? durationMs("--wait", defaultWait) : undefined;
+function parseWait({ wait, postDeploy }: VerifyCommandOptions): VerifyClusterOptions["waitMs"] {
+  if (typeof wait === "string") return durationMs("--wait", wait);
+  const passed = process.env[TIMEOUT_VARIABLE];
+  if (postDeploy === true && passed !== undefined) return durationMs(TIMEOUT_VARIABLE, passed);
+  return postDeploy === true || wait === true ? "default" : undefined;
 }
 
 /**
@@ -238,14 +110,6 @@ function parseChecks({ checks }: VerifyCommandOptions): VerifyOptions["checks"] 
   const ids = splitList(checks);
   if (ids.length === 0) throw new UsageError("--checks is empty", { remedy: "To run all checks, omit it." });
   return ids;
-}
-
-function parseSnapshots({ snapshots, snapshotMaxAge }: VerifyCommandOptions): VerifyOptions["snapshots"] {
-  if (snapshots === undefined && snapshotMaxAge !== undefined)
-    throw new UsageError("--snapshot-max-age requires --snapshots");
-  if (snapshots === "") throw new UsageError("--snapshots is empty");
-  const maxAgeMs = durationMs("--snapshot-max-age", snapshotMaxAge ?? SNAPSHOT_MAX_AGE);
-  return snapshots === undefined ? undefined : { folder: snapshots, maxAgeMs };
 }
 
 interface ReportFile {
@@ -295,16 +159,6 @@ function writeReports(files: readonly ReportFile[], report: VerificationReport):
     }
   });
   if (failures.length > 0) throw new ExternalError(failures.join("\n"));
-}
-
-function printed(
-  report: VerificationReport,
-  format: Format,
-  { verbose, postDeploy }: VerifyCommandOptions,
-): string {
-  const { color, columns } = terminalOf(process.stdout);
-  // cdktf closes its terminal shortly after Terraform fails, which cuts off the end of the output.
-  return printers[format](report, { color, columns, producedBy, verbose, verdictFirst: postDeploy });
 }
 
 function listChecks(): ExitCode {

@@ -1,34 +1,27 @@
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { createColors } from "picocolors";
-import { renderColumns } from "../../columns";
-import { UsageError } from "../../errors";
-import { counted } from "../../messages";
-import { printLine, printStyled } from "../../print";
+import { renderColumns } from "../../common/columns";
+import { UsageError } from "../../common/errors";
+import { counted } from "../../common/messages";
+import { printLine, printStyled } from "../../common/print";
+import type { Io } from "../../project/io";
 import type { PlannedChange } from "../../terraform/json-output";
 import { terminalOf } from "./terminal";
 
 export interface ConfirmOptions {
   /** Apply the plan without asking. */
   readonly yes?: boolean | undefined;
-  /** The plan will not be applied. */
-  readonly dryRun?: boolean | undefined;
 }
 
-/**
- * Prints a summary of the plan and the steps for members, and asks whether to apply it.
- *
- * @throws {UsageError} if the answer is not yes, or there is no terminal to ask on
- */
-export async function confirmPlan(
-  changes: readonly PlannedChange[],
-  { yes, dryRun = false }: ConfirmOptions,
-  signal: AbortSignal,
-  steps: readonly string[] = [],
-): Promise<void> {
-  if (changes.length > 0) printStyled(renderPlan(changes, terminalOf(process.stdout).color));
-  for (const step of steps) printLine(step);
-  if (!dryRun) await ask("Apply this plan?", { yes }, signal);
+/** Prints to standard output, and asks on the terminal. */
+export function terminalIo(options: ConfirmOptions, signal: AbortSignal): Io {
+  return {
+    signal,
+    onLine: printLine,
+    onResources: (changes) => printStyled(renderPlan(changes, terminalOf(process.stdout).color)),
+    ask: (question, expected) => ask(question, options, signal, expected),
+  };
 }
 
 /**

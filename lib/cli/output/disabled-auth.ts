@@ -1,6 +1,6 @@
 import { commonNameOf, ROOT, type TlsOptions } from "../../client";
-import { quoteForShell } from "../../messages";
-import { printWarning } from "../../print";
+import { quoteForShell } from "../../common/messages";
+import { printWarning } from "../../common/print";
 
 /** @param etcdctl the command that runs etcdctl for the cluster */
 export function warnAboutDisabledAuth(tls: TlsOptions | undefined, etcdctl: string): void {

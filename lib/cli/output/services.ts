@@ -1,9 +1,9 @@
 /** Formats for services and their changes. docs/discovery.md describes the JSON. */
+import { renderColumns } from "../../common/columns";
+import { counted, oneLine, quoteForShell } from "../../common/messages";
+import { printNotice } from "../../common/print";
 import type { Registration, ServiceInstance, Snapshot, Withdrawal } from "../../discovery";
-import { counted, oneLine, quoteForShell } from "../../messages";
 import type { WatchRecord } from "../../operations/services";
-import { printNotice } from "../../print";
-import { renderColumns } from "../../columns";
 
 const INSTANCE_HEADERS = ["SERVICE", "INSTANCE", "ENDPOINT", "LEASE", "METADATA"] as const;
 

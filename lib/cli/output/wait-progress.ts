@@ -1,20 +1,19 @@
 import { createColors } from "picocolors";
-import { oneLine } from "../../messages";
-import { renderProgress, type AskOptions, type ProgressEvent } from "../../verification";
+import { oneLine } from "../../common/messages";
+import type { WaitDisplay } from "../../operations/verify";
+import { renderProgress, type ClusterConnection, type ProgressEvent } from "../../verification";
 import { LiveLines, rowsOf, terminalOf } from "./terminal";
-
-/** Shows the state of the members while `verify` waits for them. */
-interface Progress {
-  readonly onProgress: (event: ProgressEvent) => void;
-  readonly end: () => void;
-}
 
 /** https://github.com/sindresorhus/cli-spinners: `dots`, with its interval. */
 const FRAMES = ["⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "⠏"] as const;
 const FRAME_MS = 80;
 
 /** One line per member, redrawn in place on a terminal; otherwise one line per change. */
-export function showProgress(connection: AskOptions, waitMs: number, stream: NodeJS.WriteStream): Progress {
+export function showProgress(
+  connection: ClusterConnection,
+  waitMs: number,
+  stream: NodeJS.WriteStream,
+): WaitDisplay {
   const terminal = terminalOf(stream);
   if (!terminal.canRedraw) {
     const reported = new Set<string>();

@@ -1,5 +1,4 @@
-import { joinAnd } from "../../messages";
-import type { Architecture } from "../cluster";
+import { joinAnd } from "../../common/messages";
 import type { ParsedDefinition } from "../definition";
 import {
   DEFAULT_RELEASE,
@@ -7,12 +6,14 @@ import {
   pinnedSha256,
   pinningAdvice,
   releaseLine,
+  type Architecture,
 } from "../etcd-release";
 import { DEFAULT_INSTANCE_TYPE, instanceTypeProperties } from "../instance-types";
 import { CLIENT_PORT, PEER_PORT } from "../members";
 import { effectiveSettings, isKnownTo, releasesThatKnow, SETTING_KEYS } from "../settings";
 import { formatDuration } from "../units";
 import { mistakeAt, type Rule } from "./rule";
+import { TRAITS } from "../traits";
 
 const HEARTBEATS_PER_ELECTION = 5;
 
@@ -41,13 +42,14 @@ export const etcdRules: readonly Rule[] = [
     needs: ["etcd.sha256", "etcd.downloadBaseUrl", "aws.instanceType", "aws.architecture"],
     *check(definition, target) {
       const { release, sha256, downloadBaseUrl } = definition.etcd ?? {};
-      if (release === undefined || releaseLine(release) === undefined || target === "local") return;
-      const architecture = target === "ssh" ? undefined : architectureOf(definition);
+      if (release === undefined || releaseLine(release) === undefined || TRAITS[target].isOnThisMachine)
+        return;
+      const { definesArchitecture } = TRAITS[target];
+      const architecture = definesArchitecture ? architectureOf(definition) : undefined;
       const missing = (architecture === undefined ? (["amd64", "arm64"] as const) : [architecture]).filter(
         (candidate) => sha256?.[candidate] === undefined && pinnedSha256(release, candidate) === undefined,
       );
-      // Over SSH, the architectures are only known when the machines are checked.
-      if (missing.length > (target === "ssh" ? 1 : 0))
+      if (missing.length > (definesArchitecture ? 0 : 1))
         yield mistakeAt(
           "etcd.release",
           `has no known SHA-256 checksum for ${joinAnd(missing)}, got "${release}"`,
@@ -79,7 +81,7 @@ export const etcdRules: readonly Rule[] = [
     needs: ["etcd.release"],
     *check({ etcd }, target) {
       // Without a release, the local target uses the installed etcd, which is checked when a member starts.
-      const release = etcd?.release ?? (target === "local" ? undefined : DEFAULT_RELEASE);
+      const release = etcd?.release ?? (TRAITS[target].isOnThisMachine ? undefined : DEFAULT_RELEASE);
       if (release === undefined || releaseLine(release) === undefined) return;
       for (const key of SETTING_KEYS)
         if (etcd?.settings?.[key] !== undefined && !isKnownTo(key, release))
@@ -194,7 +196,7 @@ export const etcdRules: readonly Rule[] = [
   {
     id: "tls-files-visible-to-etcd",
     *check({ tls }, target) {
-      if (tls === undefined || tls === false || target === "local") return;
+      if (tls === undefined || tls === false || TRAITS[target].isOnThisMachine) return;
       for (const plane of ["client", "peer"] as const)
         for (const file of ["caFile", "certFile", "keyFile"] as const)
           if (HIDDEN_FROM_ETCD.test(tls[plane][file]))
@@ -221,7 +223,10 @@ export const etcdRules: readonly Rule[] = [
     id: "metrics-port-conflict",
     *check({ etcd, aws }, target) {
       const port = etcd?.metricsPort;
-      if ((aws !== undefined || target === "ssh") && (port === CLIENT_PORT || port === PEER_PORT))
+      if (
+        (aws !== undefined || !TRAITS[target].isOnThisMachine) &&
+        (port === CLIENT_PORT || port === PEER_PORT)
+      )
         yield mistakeAt(
           "etcd.metricsPort",
           `must not be the ${port === CLIENT_PORT ? "client" : "peer"} port of the members, got ${port}`,

@@ -1,4 +1,4 @@
-import { quote } from "../../messages";
+import { quote } from "../../common/messages";
 import { CDKTF_TOKEN } from "../aws-value-types";
 import { mistakeAt, type Rule } from "./rule";
 

@@ -1,6 +1,6 @@
-import type { ParsedDefinition } from "../definition";
+import { MEMBER_COUNTS, type ParsedDefinition } from "../definition";
 import { contains, formatIpv4, isReservedByAws, parseCidr, parseIpv4, type Ipv4Range } from "../ipv4";
-import { DEFAULT_MEMBER_COUNT, localPorts, MEMBER_COUNTS, namedMembers, placedMembers } from "../members";
+import { DEFAULT_MEMBER_COUNT, localPorts, namedMembers, placedMembers } from "../members";
 import { mistakeAt, repeated, type Rule } from "./rule";
 
 /** Keys that determine the members' addresses. An invalid address of a member is replaced by its default. */

@@ -1,9 +1,10 @@
 import type * as z from "zod";
-import { parseReleaseOrLine, RELEASE_LINES, type ReleaseLine } from "../etcd-release";
 import type { Target } from "../cluster";
+import { parseReleaseOrLine, RELEASE_LINES, type ReleaseLine } from "../etcd-release";
 import { keys, optional } from "../value-types";
-import { knows, type SettingRow, type EtcdName } from "./row";
-import { SETTINGS } from "./table";
+import { knows, type EtcdName, type SettingRow } from "./row";
+import { SETTINGS, type EtcdSettings } from "./table";
+import { TRAITS } from "../traits";
 
 export { SETTINGS };
 
@@ -16,13 +17,6 @@ export const SETTING_KEYS = Object.keys(SETTINGS) as SettingKey[];
 export function etcdNames(key: SettingKey): string[] {
   return SETTINGS[key].names.map((name) => ("gate" in name ? name.gate : name.variable));
 }
-
-/** Validated settings, in bytes and milliseconds. */
-export type EtcdSettings = {
-  readonly [K in keyof typeof SETTINGS]: (typeof SETTINGS)[K] extends SettingRow<infer V, unknown>
-    ? V
-    : never;
-};
 
 /** The settings in `cluster.yaml` or props. */
 export type SettingsInput = {
@@ -88,7 +82,7 @@ export function effectiveSettings(
 
 function ownDefaultOn(target: Target, key: SettingKey): EtcdSettings[SettingKey] | undefined {
   const { ownDefault, localDefault = ownDefault } = SETTINGS[key];
-  return target === "local" ? localDefault : ownDefault;
+  return TRAITS[target].isOnThisMachine ? localDefault : ownDefault;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { boolean, compactionRetention, duration, integer, listOf, oneOf, size, text } from "../value-types";
-import { promotedVariable, setting, variable, variableThenGate } from "./row";
+import { promotedVariable, setting, variable, variableThenGate, type SettingRow } from "./row";
 
 /**
  * The names that etcd accepts, except for RC4 and 3DES. Those of TLS 1.3, at the end, have no effect in Go.
@@ -338,4 +338,11 @@ export const SETTINGS = {
     promotedVariable("DISTRIBUTED_TRACING_SAMPLING_RATE", ["3.5.11"]),
     integer({ max: 1_000_000 }),
   ),
+};
+
+/** Validated settings, in bytes and milliseconds. */
+export type EtcdSettings = {
+  readonly [K in keyof typeof SETTINGS]: (typeof SETTINGS)[K] extends SettingRow<infer V, unknown>
+    ? V
+    : never;
 };

@@ -4,7 +4,7 @@ import type { RegistryContext } from "../context";
 import { retryDelayMs } from "../failures";
 import { canBeSplit } from "../watching/reads";
 import { WatchHub } from "../watching/watch-hub";
-import type { Entry } from "./entry";
+import type { Entry, Writer } from "./entry";
 import type { Plan } from "./registration-options";
 import { SharedLease } from "./shared-lease";
 
@@ -27,7 +27,7 @@ const UNCERTAIN: readonly string[] = ["no-quorum", "timed-out", "disconnected", 
  * members. A member that does not respond may still apply a request later. Therefore a key is only written if it has
  * not changed since it was last read.
  */
-export class EntryWriter {
+export class EntryWriter implements Writer {
   private leases: readonly SharedLease[] = [];
   private readonly due = new Set<Entry>();
   private isWriting = false;
@@ -45,12 +45,10 @@ export class EntryWriter {
     return lease;
   }
 
-  /** Reports all events of the entry's key after `revision`. @returns a function that stops this */
   follow(entry: Entry, revision: bigint): () => void {
     return this.hub.follow([{ key: entry.key }], entry, revision);
   }
 
-  /** Writes an entry soon, or deletes it if it is closed. */
   write(entry: Entry): void {
     this.due.add(entry);
     if (!this.isWriting) void this.writeAll();

@@ -2,9 +2,8 @@ import { withDeadline, type EndpointProblem, type KeyValue, type WatchEvent } fr
 import type { RegistryContext } from "../context";
 import { retryDelayMs } from "../failures";
 import type { Follower, RangeList } from "../watching/subscription";
-import type { EntryWriter } from "./entry-writer";
 import { lastingBuffer, type Content, type Plan } from "./registration-options";
-import type { SharedLease } from "./shared-lease";
+import type { LeasedEntry, SharedLease } from "./shared-lease";
 
 /** Receives events of an entry. */
 export interface EntryListener {
@@ -19,6 +18,15 @@ export interface EntryListener {
   failed(problem: EndpointProblem): void;
 }
 
+/** Connects entries to etcd. */
+export interface Writer {
+  leaseFor(plan: Plan): SharedLease;
+  /** Reports all events of the entry's key after `revision`. @returns a function that stops this */
+  follow(entry: Entry, revision: bigint): () => void;
+  /** Writes an entry soon, or deletes it if it is closed. */
+  write(entry: Entry): void;
+}
+
 /** What etcd has at a key, without the value. */
 export type Written = Pick<KeyValue, "createRevision" | "modRevision" | "leaseId">;
 
@@ -29,7 +37,7 @@ const CALM_MS = 10_000;
  * The key of one registration. Compares its state in etcd, from responses and a watch, with the registration, and
  * writes it again if they differ.
  */
-export class Entry implements Follower {
+export class Entry implements Follower, LeasedEntry {
   readonly key: Buffer;
   readonly lease: SharedLease;
   /** Number of writes without a response, which a member may still apply. */
@@ -55,7 +63,7 @@ export class Entry implements Follower {
 
   constructor(
     private readonly context: RegistryContext,
-    private readonly writer: EntryWriter,
+    private readonly writer: Writer,
     readonly plan: Plan,
     private readonly listener: EntryListener,
   ) {
@@ -150,12 +158,10 @@ export class Entry implements Follower {
     this.observe(type === "delete" ? undefined : kv, kv.modRevision);
   }
 
-  /** The lease was renewed. */
   confirm(): void {
     if (!this.isClosed && this.written !== undefined) this.listener.confirmed();
   }
 
-  /** The lease may have expired. */
   mayBeLost(reason: string): void {
     if (!this.isClosed) this.listener.lost(reason);
   }
@@ -171,7 +177,6 @@ export class Entry implements Follower {
     this.writer.write(this);
   }
 
-  /** @param isCertain whether a member has confirmed it */
   leaseRevoked(isCertain: boolean): void {
     this.endWatch?.();
     this.resolveDeletion(isCertain);

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { isIPv6 } from "node:net";
 import { constants, hostname } from "node:os";
 import type { EndpointProblem } from "../../client";
-import { UsageError } from "../../errors";
+import { UsageError } from "../../common/errors";
 import type { Entry, Layout } from "../layouts";
 import type { Metadata, ServiceInstance } from "../service-instance";
 

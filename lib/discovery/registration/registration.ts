@@ -1,6 +1,6 @@
 import { EventEmitter } from "node:events";
 import type { EndpointProblem } from "../../client";
-import { ExternalError } from "../../errors";
+import { ExternalError } from "../../common/errors";
 import type { RegistryContext } from "../context";
 import { emitSafely, needsAction } from "../failures";
 import type { Metadata, ServiceInstance } from "../service-instance";
@@ -155,7 +155,7 @@ export class Registration<M extends object = Metadata> extends EventEmitter<Regi
   }
 
   private dismiss(): void {
-    this.waiters.rejectAll(this.over());
+    this.waiters.rejectAll(this.endedError());
   }
 
   private confirmed(): void {
@@ -176,7 +176,7 @@ export class Registration<M extends object = Metadata> extends EventEmitter<Regi
     this.stopListening();
     this.instanceNow = undefined;
     this.enter("replaced", "another process has registered under the same name");
-    this.waiters.rejectAll(this.over());
+    this.waiters.rejectAll(this.endedError());
     void this.entry.close().then(this.ended);
   }
 
@@ -194,10 +194,10 @@ export class Registration<M extends object = Metadata> extends EventEmitter<Regi
   }
 
   private assertOpen(): void {
-    if (this.closing !== undefined || this.lastState === "replaced") throw this.over();
+    if (this.closing !== undefined || this.lastState === "replaced") throw this.endedError();
   }
 
-  private over(): ExternalError {
+  private endedError(): ExternalError {
     return this.lastState === "replaced"
       ? new ExternalError(`another process has registered ${this.key}`, {
           remedy: "Use another instance name, or set onReplaced to retake.",

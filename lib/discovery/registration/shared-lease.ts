@@ -2,8 +2,21 @@ import { setMaxListeners } from "node:events";
 import { EndpointProblem, pause, type MemberClient } from "../../client";
 import type { RegistryContext } from "../context";
 import { needsAction, retryDelayMs } from "../failures";
-import type { Entry } from "./entry";
 import type { Plan } from "./registration-options";
+
+/** What a lease reports to each of its entries. */
+export interface LeasedEntry {
+  readonly plan: Plan;
+  /** The lease was renewed. */
+  confirm(): void;
+  /** The lease may have expired. */
+  mayBeLost(reason: string): void;
+  leaseLost(): void;
+  leaseGranted(): void;
+  /** @param isCertain whether a member has confirmed it */
+  leaseRevoked(isCertain: boolean): void;
+  failed(problem: EndpointProblem): void;
+}
 
 interface Lease {
   readonly id: string;
@@ -30,7 +43,7 @@ const REVOKE_RETRY_MS = 100;
  */
 export class SharedLease {
   /** By key. Closed entries stay here until their keys are certainly gone. */
-  private readonly entries = new Map<string, Entry>();
+  private readonly entries = new Map<string, LeasedEntry>();
   private openEntries = 0;
   private readonly ending = new AbortController();
   private resting = new AbortController();
@@ -78,7 +91,7 @@ export class SharedLease {
     return !this.hasEnded && ttlSeconds === this.ttlSeconds && hasRoom;
   }
 
-  add(entry: Entry): void {
+  add(entry: LeasedEntry): void {
     this.entries.set(entry.plan.key, entry);
     this.openEntries += 1;
   }
@@ -99,7 +112,7 @@ export class SharedLease {
   }
 
   /** Called when the key of a closed entry is certainly gone. */
-  forget(entry: Entry): void {
+  forget(entry: LeasedEntry): void {
     this.entries.delete(entry.plan.key);
   }
 

@@ -1,15 +1,15 @@
 import { EventEmitter } from "node:events";
 import type { EndpointProblem, WatchEvent } from "../../client";
-import { ExternalError } from "../../errors";
+import { ExternalError } from "../../common/errors";
 import { emitSafely, needsAction } from "../failures";
 import type { Layout } from "../layouts";
 import type { Metadata, ServiceInstance } from "../service-instance";
 import { Waiters, type WaitOptions } from "../waiters";
 import { ChangeQueue } from "./change-queue";
 import type { Change, DiscoverOptions, InvalidEntry, Selection, Snapshot } from "./changes";
-import type { RangeList } from "./subscription";
 import { InstanceTable, type Findings } from "./instance-table";
 import { scopesOf, type Scope } from "./selection";
+import type { RangeList } from "./subscription";
 import type { WatchHub } from "./watch-hub";
 
 export interface DiscoveryEvents<M = Metadata> {

@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { prefixRange, type KeyRange } from "../../client";
-import { allOf, UsageError } from "../../errors";
+import { allOf, UsageError } from "../../common/errors";
 import type { Layout } from "../layouts";
 import type { Selection } from "./changes";
 

@@ -1,8 +1,8 @@
 import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
 import type { Construct } from "constructs";
-import { EtcdCluster } from "./etcd-cluster";
 import type { AwsCluster } from "../../cluster/cluster";
-import { CLUSTER_ID, EtcdStack } from "../etcd-stack";
+import { EtcdCluster } from "../../constructs/etcd-cluster";
+import { CLUSTER_ID, EtcdStack } from "../../constructs/etcd-stack";
 
 /** `check` blocks, `terraform_data` and `insecure_value` all need 1.5. */
 const TERRAFORM_VERSIONS = ">= 1.5.0";

@@ -1,33 +1,38 @@
 import { isDeepStrictEqual } from "node:util";
-import { describe, findCorruption, SituationChangedError, type Machines } from "../../changes/apply";
-import { compare, isCorrupt, type Situation, type Step } from "../../changes/compare";
-import type { Corruption } from "../../changes/corruption";
-import type { ChangeLock } from "../../changes/lock";
+import { compare, describe, isCorrupt, type Step } from "../../changes/compare";
+import { etcdApi, type EtcdApi } from "../../changes/etcd-api";
+import { SituationChangedError, type Machines } from "../../changes/machines";
 import { NEEDS_ROOT } from "../../changes/membership";
-import { isAboutUser, pause, settle, type ClusterClient } from "../../client";
-import { quorum } from "../../cluster/cluster";
+import { membershipOf, unaskedMember, type MembersAnswer, type Situation } from "../../changes/situation";
+import { ClusterClient, isAboutUser, pause, settle } from "../../client";
 import type { ClusterOutputs } from "../../cluster/outputs";
-import { ExternalError } from "../../errors";
+import { ExternalError } from "../../common/errors";
+import type { Progress } from "../../common/print";
 import type { Terraform } from "../../terraform/terraform";
-import { status, type AskOptions, type EndpointStatus, type ListedMember } from "../../verification";
+import {
+  defaultCallTimeoutMs,
+  status,
+  type ClusterConnection,
+  type EndpointStatus,
+  type ListedMember,
+} from "../../verification";
 import { humanizeDuration } from "../../verification/printers/text";
 import { listMembers } from "../../verification/probes/member-status";
-import type { StepOptions } from "../target";
+import { consoleCommand } from "./deployed";
 import { refuseOtherChanges, type PlannedMember, type PlannedMembers } from "./planned-members";
 
 /** The way to the deployed members. */
 export interface MemberAccess {
   readonly outputs: ClusterOutputs;
-  readonly connection: AskOptions;
-  withClient<T>(use: (client: ClusterClient) => Promise<T>): Promise<T>;
+  readonly connection: ClusterConnection;
   /** Connects to the instances that Terraform has just created. */
   reconnect(): Promise<void>;
 }
 
-interface AwsMachinesOptions extends StepOptions {
+interface AwsMachinesOptions extends Progress {
   readonly terraform: Terraform;
   readonly access: MemberAccess;
-  readonly lock: ChangeLock;
+  readonly checkLock: () => Promise<void>;
   /** Names of members whose instances are replaced even if they are up to date. */
   readonly requested: readonly string[];
   /** Replace instances even if the cluster seems to have no quorum. */
@@ -46,8 +51,8 @@ const TYPICAL_REPLACEMENT_MS = 180_000;
 
 /** The members of a cluster on AWS. To restart one, Terraform replaces its instance; address and data volume stay. */
 export class AwsMachines implements Machines {
-  corruption: Corruption | undefined;
-  /** Names of the corrupt members. A new instance moves the data of a removed member aside. */
+  readonly etcd: EtcdApi;
+  /** Names of the corrupt members. */
   private corrupt: readonly string[] = [];
   /** Names of the members whose instances this run has replaced. */
   private readonly replaced = new Set<string>();
@@ -63,56 +68,34 @@ export class AwsMachines implements Machines {
     private readonly planned: PlannedMembers,
     private readonly options: AwsMachinesOptions,
   ) {
+    this.etcd = etcdApi(() => options.access.connection, options);
     this.deployed = options.access.outputs.members;
     this.listed = this.deployed.map(({ name, peerUrl, endpoint }) => ({
-      id: name,
-      name,
-      peerUrls: [peerUrl],
+      ...unaskedMember(name, peerUrl),
       clientUrls: [endpoint],
-      isLearner: false,
     }));
   }
 
-  get connection(): AskOptions {
-    return this.options.access.connection;
+  checkLock(): Promise<void> {
+    return this.options.checkLock();
   }
 
   async observe(): Promise<Situation> {
-    const rows = (this.rows = await status(this.connection));
+    const rows = (this.rows = await status(this.options.access.connection));
     const denied = rows.find(({ problem }) => isAboutUser(problem?.kind))?.problem;
     if (denied !== undefined && rows.every((row) => row.status === undefined))
       throw new ExternalError(denied.message, { remedy: NEEDS_ROOT });
-    const leader = rows.findIndex((row) => row.status?.isLeader === true);
-    const leaderId = rows[leader]?.status?.memberId;
-    // Followers may not have applied the last change yet.
-    const list =
-      leaderId === undefined
-        ? undefined
-        : await settle(this.options.access.withClient((client) => listMembers(client.all[leader]!)));
-    if (list?.ok === true) this.listed = list.value;
-    const voters = this.listed.filter(({ isLearner }) => !isLearner);
-    const following = voters.filter(({ id }) =>
-      rows.some((row) => row.status?.memberId === id && row.status.leaderId === leaderId),
-    );
-    const hasQuorum = list?.ok === true && following.length >= quorum(voters.length);
-    return {
-      ...this.assume((name) => this.responds(name)),
-      hasQuorum,
-      leaderId: hasQuorum ? leaderId : undefined,
-    };
-  }
-
-  /** Like {@link observe}, and compares the data of the members. */
-  async examine(): Promise<Situation> {
-    const situation = await this.observe();
-    const corruption = (this.corruption = await findCorruption(situation, this));
-    this.corrupt = situation.listed.flatMap((one) => (isCorrupt(one, { corruption }) ? one.name : []));
-    return { ...situation, corruption };
+    const answer = await this.ask();
+    const situation = this.assume((name) => this.responds(name));
+    const membership = membershipOf(situation.actual, answer, this.listed);
+    this.listed = membership.listed;
+    return { ...situation, ...membership };
   }
 
   /** The situation without asking the members. */
   assume(isRunning: (name: string) => boolean = () => true): Situation {
     const { wanted, leaving, learners } = this.planned;
+    const deployed = (name: string) => this.deployed.find((one) => one.name === name);
     const machines = [
       ...wanted.map(({ name, settings, actualSettings }) => ({
         name,
@@ -120,19 +103,30 @@ export class AwsMachines implements Machines {
       })),
       ...leaving.map(({ name }) => ({
         name,
-        settings: {},
-        peerUrl: this.deployed.find((one) => one.name === name)?.peerUrl,
+        settings: deployed(name)?.aws?.settings ?? {},
+        peerUrl: deployed(name)?.peerUrl,
       })),
     ];
     return {
       wanted,
-      // A member that has lost its data rejoins by itself.
-      actual: machines.map((machine) => ({ ...machine, isRunning: isRunning(machine.name), data: "kept" })),
+      actual: machines.map(({ name, ...machine }) => ({
+        ...machine,
+        name,
+        isRunning: isRunning(name),
+        // A member that has lost its data rejoins by itself.
+        data: "kept",
+        dataRelease: this.rowOf(name)?.status?.version ?? deployed(name)?.aws?.settings?.["etcd.release"],
+      })),
       listed: this.listed,
       hasQuorum: true,
       learners,
       restart: new Set(this.options.requested.filter((name) => !this.replaced.has(name))),
     };
+  }
+
+  /** Corrupt members need a new instance, which moves the data of a removed member aside. */
+  noteCorruption(situation: Situation): void {
+    this.corrupt = situation.listed.flatMap((one) => (isCorrupt(one, situation) ? one.name : []));
   }
 
   /** The members that still need a new instance. */
@@ -182,9 +176,21 @@ export class AwsMachines implements Machines {
     });
   }
 
-  /** Terraform stops an instance when it replaces or deletes it. */
-  stop(): Promise<void> {
-    return Promise.resolve();
+  /** Asks the leader for the member list, because followers may not have applied the last change yet. */
+  private async ask(): Promise<MembersAnswer | undefined> {
+    const leader = this.rows.find((row) => row.status?.isLeader === true);
+    if (leader?.status === undefined) return undefined;
+    const { tls, user, connectTo } = this.options.access.connection;
+    const connection = {
+      endpoints: [leader.endpoint],
+      tls,
+      user,
+      connectTo,
+      callTimeoutMs: defaultCallTimeoutMs,
+    };
+    const list = await settle(ClusterClient.with(connection, ({ all }) => listMembers(all[0]!)));
+    const statuses = this.rows.flatMap((row) => row.status ?? []);
+    return list.ok ? { leaderId: leader.status.memberId, listed: list.value, statuses } : undefined;
   }
 
   /** @returns false if the instance is up to date, or cannot be replaced safely now */
@@ -197,7 +203,7 @@ export class AwsMachines implements Machines {
   }
 
   private async replace({ name, resource }: PlannedMember, step: Step): Promise<boolean> {
-    const { terraform, access, lock, onLine } = this.options;
+    const { terraform, access, onLine } = this.options;
     const isSafe = async (): Promise<boolean> => {
       const situation = await this.observe();
       if (this.canSpare(step, situation)) return true;
@@ -215,7 +221,7 @@ export class AwsMachines implements Machines {
     // Without a refresh, the plan cannot contain changes that the user has not seen.
     const { resources } = await terraform.plan([`-replace=${resource}`, "-refresh=false"]);
     refuseOtherChanges(resources, resource);
-    await lock.hold();
+    await this.checkLock();
     // A plan takes long enough for another member to fail.
     if (!(await isSafe())) return false;
     await terraform.apply();
@@ -286,10 +292,4 @@ export class AwsMachines implements Machines {
   private rowOf(name: string): EndpointStatus | undefined {
     return this.rows.find(({ member }) => member === name);
   }
-}
-
-/** The command that prints the console of a member's instance, which shows why the member did not start. */
-export function consoleCommand({ aws, members }: ClusterOutputs, memberName: string): string {
-  const instanceId = members.find(({ name }) => name === memberName)?.aws?.instanceId;
-  return `aws ec2 get-console-output --latest --output text --region ${aws?.region} --instance-id ${instanceId}`;
 }

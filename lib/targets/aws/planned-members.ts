@@ -1,11 +1,11 @@
 /** What a Terraform plan means for the members of a deployed cluster. */
-import type { WantedMember } from "../../changes/compare";
+import type { WantedMember } from "../../changes/situation";
 import { quorum } from "../../cluster/cluster";
 import type { MemberOutput } from "../../cluster/outputs";
-import { UsageError } from "../../errors";
-import { joinAnd } from "../../messages";
+import { UsageError } from "../../common/errors";
+import { joinAnd } from "../../common/messages";
+import { CLUSTER_TAG, MEMBER_TAG } from "../../constructs/tags";
 import type { PlanJson, PlannedChange, ResourceValues } from "../../terraform/json-output";
-import { CLUSTER_TAG, MEMBER_TAG } from "./tags";
 
 /** A member's instance before the plan is applied. */
 export interface DeployedInstance {

@@ -22,9 +22,9 @@ import {
   type BackupStore,
   type Restore,
 } from "../../backups/backup";
-import { parseJson } from "../../parse-json";
-import { makePrivateFolder } from "../../private-folder";
-import { flushToDisk, replaceFile } from "../../replace-file";
+import { parseJson } from "../../common/parse-json";
+import { makePrivateFolder } from "../../common/private-folder";
+import { flushToDisk, replaceFile } from "../../common/replace-file";
 
 /** The backups of a local cluster. They are taken on request, and never pruned. */
 export class LocalBackupStore implements BackupStore {

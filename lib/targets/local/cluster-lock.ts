@@ -1,8 +1,12 @@
 import { linkSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { rmdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { ExternalError } from "../../errors";
-import { makePrivateFolder } from "../../private-folder";
+import { ExternalError } from "../../common/errors";
+import { makePrivateFolder } from "../../common/private-folder";
+import { lockedBy } from "../lock";
 import { startTimeOf } from "./process/process-identity";
+
+export const LOCK_FILE = "lock";
 
 /**
  * Prevents two commands from changing the same local cluster. If a command was killed, its lock is ignored.
@@ -11,12 +15,14 @@ import { startTimeOf } from "./process/process-identity";
  */
 export async function withClusterLock<T>(stateDir: string, work: () => Promise<T>): Promise<T> {
   makePrivateFolder(resolve(stateDir));
-  const lockFile = join(resolve(stateDir), "lock");
+  const lockFile = join(resolve(stateDir), LOCK_FILE);
   takeLock(lockFile);
   try {
     return await work();
   } finally {
     rmSync(lockFile, { force: true });
+    // The command has not created a cluster.
+    await rmdir(stateDir).catch(() => undefined);
   }
 }
 
@@ -32,11 +38,8 @@ function takeLock(lockFile: string): void {
       } catch (error) {
         if (!(error instanceof Error && "code" in error && error.code === "EEXIST")) throw error;
         const holder = readHolder(lockFile);
-        if (holder !== undefined && startTimeOf(holder.pid) === holder.startTime) {
-          throw new ExternalError(`process ${holder.pid} is already changing this cluster`, {
-            remedy: "wait until it has finished, then run the same command again",
-          });
-        }
+        if (holder !== undefined && startTimeOf(holder.pid) === holder.startTime)
+          throw lockedBy(`process ${holder.pid}`);
         if (attempt === 3) throw new ExternalError(`cannot lock ${lockFile}`);
         rmSync(lockFile, { force: true });
       }

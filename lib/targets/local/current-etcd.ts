@@ -1,9 +1,11 @@
 import { statSync } from "node:fs";
+import { lastErrors } from "../../changes/log-errors";
+import { isV2Refusal } from "../../changes/v2-data";
 import type { LocalCluster } from "../../cluster/cluster";
 import { compareReleases } from "../../cluster/etcd-release";
+import { readLocalRecord } from "../../project/local-record";
 import { dataReleaseOf, hasData, memberFolder, type MemberFolder } from "./process/member-folder";
-import { readRecord } from "./process/record";
-import { exitedBecauseOfV2Data } from "./v2-data";
+import { readRecord, readRecords } from "./process/record";
 
 /** The etcd that the members of an existing cluster run, or ran last. */
 export interface CurrentEtcd {
@@ -28,7 +30,12 @@ interface LastRun {
 
 /** @returns undefined if the cluster has no data */
 export function currentEtcd(cluster: LocalCluster, stateDir: string): CurrentEtcd | undefined {
-  const runs = cluster.members.map(({ name }) => lastRunOf(memberFolder(stateDir, name)));
+  // The definition may have new names for all members.
+  const { members = [] } = readLocalRecord(stateDir) ?? {};
+  const names = members.length > 0 ? members.map(({ name }) => name) : [...readRecords(stateDir).keys()];
+  const runs = [...new Set([...names, ...cluster.members.map(({ name }) => name)])].map((name) =>
+    lastRunOf(memberFolder(stateDir, name)),
+  );
   const known = runs.filter((run) => run !== undefined).sort((a, b) => compareReleases(a.release, b.release));
   const [oldest] = known;
   if (oldest === undefined) return undefined;
@@ -46,14 +53,21 @@ export function currentEtcd(cluster: LocalCluster, stateDir: string): CurrentEtc
 /** @returns Infinity if there is no such file */
 const changedAtMs = (file = ""): number => statSync(file, { throwIfNoEntry: false })?.ctimeMs ?? Infinity;
 
-function lastRunOf(folder: MemberFolder): LastRun | undefined {
+export function lastRunOf(folder: MemberFolder): LastRun | undefined {
   const state = readRecord(folder);
   if (state.kind === "running") return { ...state.record, isRunning: true };
   if (!hasData(folder)) return undefined;
   // An upgrade failed before the data was changed.
   if (exitedBecauseOfV2Data(folder)) return { release: "3.5", etcd: undefined, isRunning: false };
-  const data = dataReleaseOf(folder);
-  const record = state.kind === "stale" ? state.record : undefined;
-  const release = data?.release ?? record?.release;
-  return release === undefined ? undefined : { release, etcd: data?.etcd ?? record?.etcd, isRunning: false };
+  // A run that was killed during the start has only recorded the process.
+  const last = state.kind === "stale" ? state.record : dataReleaseOf(folder);
+  return last && { release: last.release, etcd: last.etcd, isRunning: false };
+}
+
+/** More than the output of such a panic, and less than etcd logs when it starts. */
+const PANIC_BYTES = 8 * 1024;
+
+function exitedBecauseOfV2Data({ logFile }: MemberFolder): boolean {
+  const size = statSync(logFile, { throwIfNoEntry: false })?.size ?? 0;
+  return isV2Refusal(lastErrors(logFile, Math.max(0, size - PANIC_BYTES)));
 }

@@ -1,18 +1,15 @@
+import type { FoundEtcd } from "../../binaries/etcd-source";
+import { resolveEtcd } from "../../binaries/resolve-etcd";
+import { withEtcdutl, type EtcdTools } from "../../binaries/tools";
+import { releaseRefusal } from "../../changes/releases";
 import type { LocalCluster } from "../../cluster/cluster";
-import {
-  canDowngrade,
-  minorVersion,
-  PINNED_RELEASES,
-  releaseChangeProblem,
-} from "../../cluster/etcd-release";
+import { minorVersion } from "../../cluster/etcd-release";
 import { isKnownTo, releasesThatKnow, SETTING_KEYS } from "../../cluster/settings";
-import { UsageError } from "../../errors";
-import type { FoundEtcd } from "./binary/etcd-source";
-import { resolveEtcd } from "./binary/resolve-etcd";
-import type { CurrentEtcd } from "./current-etcd";
-import { memberFolder } from "./process/member-folder";
+import { UsageError } from "../../common/errors";
+import { printNotice } from "../../common/print";
+import { stateDirOf } from "../../project/folders";
+import { currentEtcd, type CurrentEtcd } from "./current-etcd";
 import type { PreflightMember } from "./process/preflight";
-import { checkV2Data, type V2CheckOptions } from "./v2-data";
 
 interface FindEtcdOptions {
   /** The etcd that the members run, or ran last. @default - the cluster is new */
@@ -34,6 +31,7 @@ interface FindEtcdOptions {
 export async function findEtcd(cluster: LocalCluster, options: FindEtcdOptions): Promise<FoundEtcd> {
   const { current, offline, signal, onProgress } = options;
   const { release, sha256, downloadBaseUrl } = cluster.etcd;
+  // Before the download.
   if (release !== undefined) checkReleaseChange(current, release);
   const found = await resolveEtcd({
     release,
@@ -56,14 +54,20 @@ export async function findEtcd(cluster: LocalCluster, options: FindEtcdOptions):
   return found;
 }
 
-/** @throws ExternalError if the members have data of the v2 API, and `release` does not support it */
-export async function checkForV2Data(
+/** The etcd and etcdutl that restored members would run. */
+export async function findLocalTools(
   cluster: LocalCluster,
-  stateDir: string,
-  options: Omit<V2CheckOptions, "folders">,
-): Promise<void> {
-  const folders = new Map(cluster.members.map(({ name }) => [name, memberFolder(stateDir, name)]));
-  await checkV2Data({ ...options, folders });
+  signal: AbortSignal,
+): Promise<EtcdTools & FoundEtcd> {
+  const current = currentEtcd(cluster, stateDirOf(cluster.name));
+  // A restore replaces the data, so the release that wrote it does not limit the one in the definition.
+  const isKept = [undefined, current?.release].includes(cluster.etcd.release);
+  const found = await findEtcd(cluster, {
+    current: isKept ? current : undefined,
+    signal,
+    onProgress: printNotice,
+  });
+  return withEtcdutl(found, cluster.etcd, signal);
 }
 
 /** The URLs on which the members listen. */
@@ -75,25 +79,9 @@ export function preflightMembersOf(cluster: LocalCluster): PreflightMember[] {
 }
 
 /** @throws UsageError if the members cannot change to this release next */
-export function checkReleaseChange(
-  current: Pick<CurrentEtcd, "dataRelease" | "running"> | undefined,
-  release: string,
-): void {
-  if (current === undefined) return;
-  const { dataRelease, running } = current;
-  if (canDowngrade(dataRelease, release)) {
-    if (running !== "none") return;
-    throw new UsageError(`only a running cluster can return from etcd ${dataRelease} to ${release}`, {
-      remedy: `set etcd.release to ${dataRelease}, run \`cdktf-etcd up\`, and then change the release`,
-    });
-  }
-  const problem = releaseChangeProblem(dataRelease, release);
-  const previous = PINNED_RELEASES.find((one) => canDowngrade(dataRelease, one));
-  if (previous !== undefined && canDowngrade(previous, release))
-    throw new UsageError(`the cluster cannot return from etcd ${dataRelease} to ${release} directly`, {
-      remedy: `return in steps: set etcd.release to ${previous}, run \`cdktf-etcd up\`, and then set it to ${release}`,
-    });
-  if (problem !== undefined) throw new UsageError(problem.message, { remedy: problem.remedy });
+function checkReleaseChange(current: CurrentEtcd | undefined, release: string): void {
+  const refusal = current && releaseRefusal(current.dataRelease, release, current.running !== "none");
+  if (refusal !== undefined) throw refusal;
 }
 
 /** If no release is pinned, the definition can only be checked against the etcd that was found. */

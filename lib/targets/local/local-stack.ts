@@ -3,11 +3,11 @@ import { Construct } from "constructs";
 import type { LocalCluster as ResolvedCluster } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
 import { plainHttpWarning } from "../../cluster/plain-http";
-import { cliCommand } from "../cli-command";
-import { TRIGGER_VARIABLE } from "../deploy-variables";
-import { CLUSTER_ID, EtcdStack } from "../etcd-stack";
-import { addClusterOutput } from "../post-deploy-check";
-import { TerraformData } from "../terraform-data";
+import { cliCommand } from "../../constructs/cli-command";
+import { CLUSTER_ID, EtcdStack } from "../../constructs/etcd-stack";
+import { addClusterOutput } from "../../constructs/post-deploy-check";
+import { TerraformData } from "../../constructs/terraform-data";
+import { TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
 
 /** `terraform_data` was added in 1.4. */
 const TERRAFORM_VERSIONS = ">= 1.4.0";

@@ -1,86 +1,91 @@
-import { existsSync, readFileSync } from "node:fs";
-import type { Machines, StartOptions } from "../../changes/apply";
-import type { ActualMember, Situation, Step } from "../../changes/compare";
-import { askMembers, type KnownMembers } from "../../changes/membership";
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { relative } from "node:path";
+import type { FoundEtcd } from "../../binaries/etcd-source";
+import type { Step } from "../../changes/compare";
+import { etcdApi, type Credentials, type EtcdApi } from "../../changes/etcd-api";
+import type { Machines, StartOptions } from "../../changes/machines";
+import { askMembers } from "../../changes/membership";
+import { membershipOf, unaskedMember, type ActualMember, type Situation } from "../../changes/situation";
 import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
-import type { TlsOptions, UserCredentials } from "../../client";
-import { quorum, type LocalCluster, type Member } from "../../cluster/cluster";
+import { addressOf, type UserCredentials } from "../../client";
+import type { LocalCluster, Member } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
 import { namedSettings } from "../../cluster/settings/named";
-import { renderEnvFile } from "../../rendering/env-file";
-import type { ListedMember } from "../../verification";
-import type { FoundEtcd } from "./binary/etcd-source";
+import { ExternalError } from "../../common/errors";
+import type { Progress } from "../../common/print";
+import { stateDirOf } from "../../project/folders";
 import {
-  readClusterRecord,
-  stateDirOf,
-  writeClusterRecord,
+  readLocalRecord,
+  writeLocalRecord,
   writeOutputs,
-  type ClusterRecord,
-} from "./cluster-record";
-import { parseEnvFile, readEnvFile } from "./process/env-file";
-import { dataReleaseOf, hasLog, memberFolder, renameMember, setDataAside } from "./process/member-folder";
-import { readRecord, readRecords, type RecordState } from "./process/record";
+  type LocalRecord,
+} from "../../project/local-record";
+import { keepsTrust, operatorTls, trustOf, withAbsoluteTls } from "../../project/trust";
+import { renderEnvFile } from "../../rendering/env-file";
+import { parseEnvFile, readEnvFile } from "../../rendering/parse-env-file";
+import type { ListedMember } from "../../verification";
+import { lastRunOf } from "./current-etcd";
+import {
+  databaseIn,
+  dataReleaseOf,
+  hasData,
+  hasLog,
+  logStartOf,
+  memberFolder,
+  setDataAside,
+} from "./process/member-folder";
+import { readRecord, readRecords, runningMembers } from "./process/record";
 import { startMember } from "./process/start";
 import { stopMember, type StopResult } from "./process/stop";
-import { keepsTrust, trustOf, withAbsoluteTls } from "./tls-paths";
 
-interface LocalMachinesOptions {
+interface LocalMachinesOptions extends Progress {
   /** The etcd to run. */
   readonly etcd: FoundEtcd;
   readonly user?: UserCredentials | undefined;
-  readonly signal: AbortSignal;
-  readonly onLine: (line: string) => void;
 }
 
-/** The members of a local cluster, which are processes on this machine. */
+/** The members of a local cluster, which are processes on this machine. A member is identified by its name. */
 export class LocalMachines implements Machines {
-  readonly connection: Machines["connection"];
+  readonly etcd: EtcdApi;
   /** Where this run has moved the data of members. */
   readonly oldDataDirs: string[] = [];
   private readonly stateDir: string;
+  private readonly credentials: Credentials;
 
   constructor(
     private readonly cluster: LocalCluster,
     private readonly options: LocalMachinesOptions,
   ) {
     this.stateDir = stateDirOf(cluster.name);
-    this.connection = { tls: operatorTls(cluster), user: options.user };
+    this.credentials = { tls: operatorTls(cluster), user: options.user };
+    this.etcd = etcdApi(() => this.credentials, options);
   }
 
   async observe(): Promise<Situation> {
-    const records = readRecords(this.stateDir);
-    const endpoints = [...records.values()].flatMap((state) =>
-      state.kind === "running" ? [state.record.clientUrl] : [],
-    );
-    const unknown = { leaderId: undefined, followers: 0, listed: this.savedMembers() };
-    const situation = this.situationOf(records, (await askMembers(endpoints, this.connection)) ?? unknown);
-    if (situation.hasQuorum) this.rememberMembers(situation.listed);
+    const situation = await this.look();
+    if (situation.hasQuorum) this.save(situation.listed);
     return situation;
   }
 
-  /** The situation without asking the members, with the member list that the last run has saved. */
-  recall(): Situation {
-    const records = readRecords(this.stateDir);
-    return this.situationOf(records, {
-      leaderId: "unknown",
-      followers: records.size,
-      listed: this.savedMembers(),
-    });
-  }
-
-  private situationOf(
-    records: ReadonlyMap<string, RecordState>,
-    { leaderId, followers, listed }: KnownMembers,
-  ): Situation {
-    const { cluster } = this;
-    const actual = [...records.keys()].map((name) => this.actualMember(name));
-    const running = [...records.values()].flatMap((state) =>
-      state.kind === "running" ? [state.record] : [],
+  /** Like {@link observe}, but saves nothing. */
+  async look(): Promise<Situation> {
+    const { cluster, stateDir } = this;
+    const running = runningMembers(stateDir);
+    const answer = await askMembers(
+      running.map(({ clientUrl }) => clientUrl),
+      this.credentials,
     );
-    const voters = listed.filter(({ isLearner }) => !isLearner);
-    const elsewhere = voters.filter(({ name }) => !records.has(name));
-    // After a leader has failed, the others name it until the next election.
-    const hasQuorum = leaderId !== undefined && followers + elsewhere.length >= quorum(voters.length);
+    const record = readLocalRecord(stateDir);
+    // A member's whole folder may be lost.
+    const names = [...cluster.members, ...(record?.indexes ?? [])].map(({ name }) => name);
+    const actual = [...new Set([...readRecords(stateDir).keys(), ...names])].map((name) =>
+      this.actualMember(name),
+    );
+    // etcd lists a new member without its name until the member has published it.
+    const listed = answer?.listed.map((one) => {
+      const machine = actual.find(({ peerUrl = "" }) => one.name === "" && one.peerUrls.includes(peerUrl));
+      return { ...one, name: machine?.name ?? one.name };
+    });
     return {
       wanted: cluster.members.map((member) => ({
         name: member.name,
@@ -88,9 +93,11 @@ export class LocalMachines implements Machines {
         settings: this.wantedSettings(member),
       })),
       actual,
-      listed,
-      hasQuorum,
-      leaderId: hasQuorum ? leaderId : undefined,
+      ...membershipOf(
+        actual,
+        answer && listed && { ...answer, listed },
+        this.recordedMembers(record, actual),
+      ),
       learners: cluster.learners,
       mustRestartTogether: running.some(
         // Unknown if the record was lost.
@@ -99,10 +106,24 @@ export class LocalMachines implements Machines {
     };
   }
 
-  private savedMembers(): readonly ListedMember[] {
-    const record = readClusterRecord(this.stateDir);
-    // After a restore, the members form a new cluster.
-    return record?.initialClusterToken === this.cluster.etcd.initialClusterToken ? record.members : [];
+  private recordedMembers(
+    record: LocalRecord | undefined,
+    actual: readonly ActualMember[],
+  ): readonly ListedMember[] {
+    if (record !== undefined && (record.members.length > 0 || actual.every(({ data }) => data !== "lost")))
+      return record.members;
+    // Files were deleted. So each member that has started, and each peer that it knew, may have had a vote.
+    const started = actual.filter(({ data }) => data !== "none");
+    return actual.flatMap(({ name, peerUrl = this.memberNamed(name)?.peerUrl }) =>
+      peerUrl !== undefined &&
+      started.some((one) => one.name === name || `,${one.initialCluster}`.includes(`,${name}=`))
+        ? unaskedMember(name, peerUrl)
+        : [],
+    );
+  }
+
+  private memberNamed(name: string): Member | undefined {
+    return this.cluster.members.find((one) => one.name === name);
   }
 
   private actualMember(name: string): ActualMember {
@@ -110,15 +131,21 @@ export class LocalMachines implements Machines {
     const state = readRecord(folder);
     const isRunning = state.kind === "running";
     const variables = readEnvFile(folder.envFile) ?? new Map<string, string>();
-    const release = isRunning ? state.record.release : dataReleaseOf(folder)?.release;
+    const release = lastRunOf(folder)?.release;
+    const data = hasLog(folder) ? "kept" : isRunning || existsSync(folder.dataReleaseFile) ? "lost" : "none";
+    const lastPeerUrl = isRunning ? state.record.peerUrl : variables.get("ETCD_INITIAL_ADVERTISE_PEER_URLS");
     return {
       name,
+      // A new member may have the ports of a former one.
+      peerUrl: data === "none" ? undefined : lastPeerUrl,
       isRunning,
-      data: hasLog(folder) ? "kept" : isRunning || existsSync(folder.dataReleaseFile) ? "lost" : "none",
-      settings: {
-        ...settingsOf(variables, release),
-        ...(isRunning ? ofProcess(state.record) : {}),
-      },
+      data,
+      settings: { ...settingsOf(variables, release), ...(isRunning ? ofProcess(state.record) : {}) },
+      dataRelease: release,
+      dataDir: relative("", folder.dataDir),
+      dataId: logStartOf(folder),
+      databaseBytes: statSync(databaseIn(folder.dataDir), { throwIfNoEntry: false })?.size,
+      initialCluster: variables.get("ETCD_INITIAL_CLUSTER"),
     };
   }
 
@@ -136,15 +163,17 @@ export class LocalMachines implements Machines {
   }
 
   async start(
-    { member: name, renamedFrom }: Step,
+    { member: name, kind }: Step,
     { existingCluster, withAllOthers = false }: StartOptions = {},
   ): Promise<void> {
     const { cluster, stateDir } = this;
     const { signal, onLine } = this.options;
     const onProgress = (line: string): void => onLine(`${name}: ${line}`);
-    if (renamedFrom !== undefined) renameMember(stateDir, renamedFrom, name);
     const folder = memberFolder(stateDir, name);
-    const member = cluster.members.find((one) => one.name === name);
+    // It may have voted, so it must not start without its data under the same ID.
+    if (kind !== "create" && kind !== "add" && !hasLog(folder))
+      throw new ExternalError(`${name} has just lost its data`, { remedy: "run the same command again" });
+    const member = this.memberNamed(name);
     const common = { folder, memberName: name, signal, onProgress, skipCorruptCheck: withAllOthers };
     if (member === undefined) {
       // It leaves the cluster after this start.
@@ -158,7 +187,9 @@ export class LocalMachines implements Machines {
   }
 
   async stop(memberName: string): Promise<void> {
-    const { message } = await stopMember({ folder: memberFolder(this.stateDir, memberName), memberName });
+    const folder = memberFolder(this.stateDir, memberName);
+    if (readRecord(folder).kind === "none") return;
+    const { message } = await stopMember({ folder, memberName });
     this.options.onLine(`${memberName}: ${message}`);
   }
 
@@ -169,40 +200,25 @@ export class LocalMachines implements Machines {
     this.options.onLine(`${memberName}: moved its data to ${path}`);
   }
 
-  private rememberMembers(members: readonly ListedMember[]): void {
+  /** Saves what cannot be observed while the members are stopped, and the endpoints for the other commands. */
+  save(members: readonly ListedMember[], changes: Pick<LocalRecord, "trigger"> = {}): void {
     const { cluster, stateDir } = this;
-    const { initialClusterToken } = cluster.etcd;
-    const last = readClusterRecord(stateDir) ?? { initialClusterToken, indexes: [] };
-    writeClusterRecord(stateDir, { ...last, members });
-  }
-
-  /** Saves what the next run needs, and the data for `status` and the other commands. */
-  remember(changes: Partial<ClusterRecord> = {}): void {
-    const { cluster, stateDir } = this;
-    const last = readClusterRecord(stateDir);
-    const indexes = cluster.members.map(({ name, index }) => ({ name, index }));
-    const others = last?.indexes.filter(({ name }) => !indexes.some((one) => one.name === name)) ?? [];
-    const isSameCluster = last?.initialClusterToken === cluster.etcd.initialClusterToken;
-    const record: ClusterRecord = {
-      ...last,
-      members: isSameCluster ? last.members : [],
-      initialClusterToken: cluster.etcd.initialClusterToken,
-      // Members that leave still need their ports.
-      indexes: [...indexes, ...others],
-      ...changes,
-    };
-    writeClusterRecord(stateDir, record);
-    writeOutputs(stateDir, outputsOf(cluster));
-  }
-
-  /**
-   * When all steps are done, frees the ports of former members.
-   *
-   * @param trigger that of `cdktf deploy`, if it runs this command
-   */
-  finish(trigger: string | undefined): void {
-    const indexes = this.cluster.members.map(({ name, index }) => ({ name, index }));
-    this.remember({ indexes, ...(trigger === undefined ? {} : { trigger }) });
+    const last = readLocalRecord(stateDir);
+    // Members that leave keep their ports until they have left, and their data is moved aside.
+    const leaving = (last?.indexes ?? []).filter(
+      ({ name }) =>
+        this.memberNamed(name) === undefined &&
+        (members.some((one) => [name, ""].includes(one.name)) || hasData(memberFolder(stateDir, name))),
+    );
+    const indexes = [...cluster.members, ...leaving].map(({ name, index }) => ({ name, index }));
+    writeLocalRecord(stateDir, { ...last, members, indexes, ...changes });
+    const others = members.flatMap(({ name, peerUrls: [peerUrl = ""], clientUrls: [endpoint] }) =>
+      endpoint !== undefined && leaving.some((one) => one.name === name)
+        ? { name, peerUrl, endpoint, address: addressOf(endpoint).host }
+        : [],
+    );
+    const outputs = outputsOf(cluster);
+    writeOutputs(stateDir, { ...outputs, members: [...outputs.members, ...others] });
   }
 }
 
@@ -213,9 +229,7 @@ export async function stopMembers(
 ): Promise<void> {
   const stateDir = stateDirOf(cluster.name);
   const records = [...readRecords(stateDir)].filter(([, { kind }]) => kind !== "none");
-  const running = new Map(
-    records.flatMap(([name, state]) => (state.kind === "running" ? [[state.record.clientUrl, name]] : [])),
-  );
+  const running = new Map(runningMembers(stateDir).map(({ clientUrl, member }) => [clientUrl, member]));
   const leader = await findLeader([...running.keys()], { tls: operatorTls(cluster) });
   const stop = async (memberName: string): Promise<void> =>
     onStopped(memberName, await stopMember({ folder: memberFolder(stateDir, memberName), memberName }));
@@ -258,10 +272,3 @@ const ofProcess = ({
   "etcd binary": etcd,
   "CA certificates": trust,
 });
-
-export function operatorTls({ tls }: Pick<LocalCluster, "tls">): TlsOptions | undefined {
-  if (tls === undefined) return undefined;
-  const { caFile, certFile, keyFile } = tls.operator;
-  if (![caFile, certFile, keyFile].every((file) => existsSync(file))) return undefined;
-  return { ca: readFileSync(caFile), cert: readFileSync(certFile), key: readFileSync(keyFile) };
-}

@@ -13,7 +13,7 @@ import {
 } from "../../certificates/files";
 import { certificatesIn } from "../../certificates/pem";
 import { tlsFilesOf, type LocalCluster, type TlsFiles } from "../../cluster/cluster";
-import { ExternalError } from "../../errors";
+import { ExternalError } from "../../common/errors";
 
 /**
  * Does nothing if `cdktf-etcd pki` manages the certificates.

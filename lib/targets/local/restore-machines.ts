@@ -1,33 +1,24 @@
 import { existsSync, renameSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { stopStateOf, type Restore, type RestoreMachines, type StopState } from "../../backups/backup";
-import { createDataDir, type EtcdTools, type Snapshot } from "../../backups/snapshot-file";
+import { createDataDir, restoreFlags, type Snapshot } from "../../backups/snapshot-file";
+import type { FoundEtcd } from "../../binaries/etcd-source";
+import type { EtcdTools } from "../../binaries/tools";
+import { unaskedMember } from "../../changes/situation";
 import { allDone } from "../../changes/stop-all";
-import type { UserCredentials } from "../../client";
-import { initialCluster, type LocalCluster } from "../../cluster/cluster";
-import { outputsOf } from "../../cluster/outputs";
-import { ExternalError } from "../../errors";
-import { joinAnd } from "../../messages";
-import { makePrivateFolder, protectFolder } from "../../private-folder";
-import { flushToDisk } from "../../replace-file";
-import type { StepOptions } from "../target";
-import { discardPrepared, preparedDirOf, readRestore, writeRestore } from "./backups";
-import type { FoundEtcd } from "./binary/etcd-source";
-import { withClusterLock } from "./cluster-lock";
-import { outputsFile, stateDirOf, writeOutputs } from "./cluster-record";
-import { preflightMembersOf } from "./find-etcd";
+import type { LocalCluster } from "../../cluster/cluster";
+import { ExternalError } from "../../common/errors";
+import { joinAnd } from "../../common/messages";
+import { makePrivateFolder } from "../../common/private-folder";
+import { flushToDisk } from "../../common/replace-file";
+import { stateDirOf } from "../../project/folders";
+import type { OpenOptions } from "../target";
+import { discardPrepared, preparedDirOf, writeRestore } from "./backups";
+import { findLocalTools, preflightMembersOf } from "./find-etcd";
 import { LocalMachines, stopMembers } from "./machines";
-import { checkOwnCertificates } from "./own-certificates";
-import { recordLostProcesses } from "./process/lost-processes";
-import { hasLog, logFilesOf, memberFolder, writeDataRelease } from "./process/member-folder";
+import { databaseIn, hasLog, logFilesOf, memberFolder, writeDataRelease } from "./process/member-folder";
 import { preflight } from "./process/preflight";
 import { readRecords } from "./process/record";
-
-interface LocalRestoreOptions extends StepOptions {
-  readonly user: UserCredentials | undefined;
-  readonly findTools: () => Promise<EtcdTools & FoundEtcd>;
-  readonly ensureCertificates: () => Promise<void>;
-}
 
 /** Restores local members. Their new data waits in `restoring/TOKEN/MEMBER` until it is moved into place. */
 export class LocalRestoreMachines implements RestoreMachines {
@@ -37,25 +28,10 @@ export class LocalRestoreMachines implements RestoreMachines {
 
   constructor(
     private readonly cluster: LocalCluster,
-    private readonly options: LocalRestoreOptions,
+    private readonly options: OpenOptions,
   ) {
     this.stateDir = stateDirOf(cluster.name);
     this.staging = preparedDirOf(this.stateDir);
-  }
-
-  withLock<T>(use: () => Promise<T>): Promise<T> {
-    const { stateDir } = this;
-    protectFolder(dirname(stateDir));
-    return withClusterLock(stateDir, async () => {
-      // Members that run with deleted files have the only copy of the present state, so they must be found.
-      if ((await recordLostProcesses(stateDir)).length > 0 && !existsSync(outputsFile(stateDir)))
-        writeOutputs(stateDir, outputsOf(this.cluster));
-      return use();
-    });
-  }
-
-  read(): Promise<Restore | undefined> {
-    return Promise.resolve(readRestore(this.stateDir));
   }
 
   async write(restore: Restore): Promise<void> {
@@ -66,25 +42,19 @@ export class LocalRestoreMachines implements RestoreMachines {
     await (await this.machines()).observe().catch(() => undefined);
   }
 
-  async prepare({ token, bumpRevision }: Restore, snapshot: Snapshot): Promise<void> {
+  async prepare(restore: Restore, snapshot: Snapshot): Promise<void> {
     const { cluster, stateDir, options } = this;
     discardPrepared(this.stateDir);
-    checkOwnCertificates(cluster);
     await preflight({ stateDir, members: preflightMembersOf(cluster) });
-    await options.ensureCertificates();
-    const folder = join(this.staging, token);
+    const folder = join(this.staging, restore.token);
     try {
       makePrivateFolder(folder);
-      for (const { name, peerUrl } of cluster.members) {
+      for (const member of cluster.members) {
+        const { name } = member;
         const args = [
           snapshot.file,
           `--data-dir=${join(folder, name)}`,
-          `--name=${name}`,
-          `--initial-advertise-peer-urls=${peerUrl}`,
-          `--initial-cluster=${initialCluster(cluster.members)}`,
-          `--initial-cluster-token=${token}`,
-          `--bump-revision=${bumpRevision}`,
-          "--mark-compacted",
+          ...restoreFlags(member, cluster.members, restore),
         ];
         await createDataDir(name, args, { tools: await this.tools(), signal: options.signal });
         options.onLine(`${name}: prepared the restored data`);
@@ -108,7 +78,7 @@ export class LocalRestoreMachines implements RestoreMachines {
   databases(): ReturnType<RestoreMachines["databases"]> {
     const all = [...readRecords(this.stateDir).keys()].map((member) => ({
       member,
-      file: join(memberFolder(this.stateDir, member).dataDir, "member", "snap", "db"),
+      file: databaseIn(memberFolder(this.stateDir, member).dataDir),
     }));
     return Promise.resolve(all.filter(({ file }) => existsSync(file)));
   }
@@ -132,8 +102,7 @@ export class LocalRestoreMachines implements RestoreMachines {
       renameSync(prepared(name), folder.dataDir);
       flushToDisk(folder.path);
     }
-    machines.remember({ members: [] });
-    machines.finish(undefined);
+    machines.save(cluster.members.map(({ name, peerUrl }) => unaskedMember(name, peerUrl)));
     await allDone(
       names.map((member) =>
         machines.start({ kind: "start", member, reason: "restored" }, { withAllOthers: true }),
@@ -143,7 +112,7 @@ export class LocalRestoreMachines implements RestoreMachines {
   }
 
   private tools(): Promise<EtcdTools & FoundEtcd> {
-    return (this.found ??= this.options.findTools());
+    return (this.found ??= findLocalTools(this.cluster, this.options.signal));
   }
 
   private async machines(): Promise<LocalMachines> {

@@ -1,23 +1,28 @@
 import type { App, TerraformStack } from "cdktf";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
+import type { BackupStore } from "../../backups/backup";
+import type { EtcdTools } from "../../binaries/tools";
 import { compare } from "../../changes/compare";
 import { stateFileName, type LocalCluster } from "../../cluster/cluster";
 import { DEFAULT_RELEASE } from "../../cluster/etcd-release";
-import { CdktfEtcdError } from "../../errors";
-import { protectFolder } from "../../private-folder";
+import { CdktfEtcdError } from "../../common/errors";
+import { protectFolder } from "../../common/private-folder";
+import { backupsDirOf, stateDirOf } from "../../project/folders";
+import { outputsFile, readLocalRecord, readOutputs } from "../../project/local-record";
+import { withAbsoluteTls } from "../../project/trust";
 import { renderEnvFile } from "../../rendering/env-file";
 import type { StateLocation } from "../../terraform/state";
-import type { DeploymentTarget, MemberFile } from "../target";
-import { outputsFile, readClusterRecord, readOutputs, stateDirOf } from "./cluster-record";
+import type { Deployment, DeploymentTarget, MemberFile, OpenOptions } from "../target";
+import { LocalBackupStore } from "./backups";
+import { withClusterLock } from "./cluster-lock";
 import { currentEtcd } from "./current-etcd";
-import { findEtcd } from "./find-etcd";
+import { LocalDeployment } from "./deployment";
+import { findEtcd, findLocalTools } from "./find-etcd";
 import { LocalMachines } from "./machines";
 import { memberFolder } from "./process/member-folder";
-import { withAbsoluteTls } from "./tls-paths";
 
 export class LocalTarget implements DeploymentTarget {
-  readonly location = "on this machine";
   readonly state: StateLocation;
   private readonly stateDir: string;
 
@@ -30,6 +35,25 @@ export class LocalTarget implements DeploymentTarget {
     };
   }
 
+  open<T>(
+    mode: "read" | "change",
+    options: OpenOptions,
+    use: (deployment: Deployment) => Promise<T>,
+  ): Promise<T> {
+    // The records in it name the etcd to run.
+    protectFolder(dirname(this.stateDir));
+    const run = (): Promise<T> => use(new LocalDeployment(this.cluster, options));
+    return mode === "read" ? run() : withClusterLock(this.stateDir, run);
+  }
+
+  withBackups<T>(_: OpenOptions, use: (store: BackupStore) => Promise<T>): Promise<T> {
+    return use(new LocalBackupStore(backupsDirOf(this.stateDir)));
+  }
+
+  findTools(signal: AbortSignal): Promise<EtcdTools> {
+    return findLocalTools(this.cluster, signal);
+  }
+
   async addStack(app: App): Promise<TerraformStack> {
     // The records in it name the etcd to run.
     protectFolder(dirname(this.stateDir));
@@ -40,7 +64,7 @@ export class LocalTarget implements DeploymentTarget {
   /** Stays the same if `up` has nothing to do, so that the plan is empty. */
   private async trigger(): Promise<string> {
     const { cluster, stateDir } = this;
-    const last = readClusterRecord(stateDir)?.trigger;
+    const last = readLocalRecord(stateDir)?.trigger;
     if (last !== undefined && !(await this.hasSteps())) return last;
     return existsSync(stateFileName(cluster)) ? new Date().toISOString() : "first deploy";
   }
@@ -51,7 +75,7 @@ export class LocalTarget implements DeploymentTarget {
     try {
       const etcd = await findEtcd(cluster, { current: currentEtcd(cluster, stateDir), offline: true });
       const machines = new LocalMachines(cluster, { etcd, signal, onLine: () => undefined });
-      return compare(await machines.observe()).length > 0;
+      return compare(await machines.look()).length > 0;
     } catch (error) {
       // `up` reports it.
       if (error instanceof CdktfEtcdError) return true;

@@ -7,10 +7,10 @@ import {
   type BackupStore,
 } from "../../backups/backup";
 import { quorum } from "../../cluster/cluster";
+import { ExternalError } from "../../common/errors";
+import { joinAnd, joinOr } from "../../common/messages";
+import { printNotice } from "../../common/print";
 import { sha256OfFile } from "../../downloads/tarball";
-import { ExternalError } from "../../errors";
-import { joinAnd, joinOr } from "../../messages";
-import { printNotice } from "../../print";
 import { backupFolderOf } from "../../rendering/backup-files";
 import type { Fleet } from "./fleet";
 import type { Facts, Host } from "./host";

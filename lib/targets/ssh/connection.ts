@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import type { SshLogin, SshMachine } from "../../cluster/cluster";
 import { CLIENT_PORT } from "../../cluster/members";
-import { ExternalError } from "../../errors";
-import { findOnPath } from "../../run-program";
-import type { Address, NoWay } from "../../verification";
+import { ExternalError } from "../../common/errors";
+import { findOnPath } from "../../common/run-program";
+import type { Address, TunnelFailure } from "../../verification";
 
 /** Everything else comes from the user's configuration. A connection counts as lost after 20 s without a response. */
 const MASTER_OPTIONS = [
@@ -41,7 +41,7 @@ export class SshConnection {
   private static readonly all = new Map<string, SshConnection>();
   isRoot = false;
   /** Why there is no connection. */
-  failure: NoWay | undefined;
+  failure: TunnelFailure | undefined;
   /** Local address that leads to the client port, after {@link openTunnel}. */
   tunnel: Address | undefined;
   private readonly folder = mkdtempSync(
@@ -170,7 +170,7 @@ export class SshConnection {
   }
 
   /** Why the tunnel does not lead to etcd, as far as `ssh` has reported it. */
-  get tunnelFailure(): NoWay | undefined {
+  get tunnelFailure(): TunnelFailure | undefined {
     if (this.failure !== undefined) return this.failure;
     const reason = [...this.errors.matchAll(/open failed: (.*)/g)].at(-1)?.[1] ?? "";
     if (reason.includes("prohibited"))
@@ -188,7 +188,7 @@ export class SshConnection {
     rmSync(this.folder, { recursive: true, force: true });
   }
 
-  private explain(): NoWay {
+  private explain(): TunnelFailure {
     const { command, machine } = this;
     // Only the last line is certain to come from `ssh`. The others may be the machine's banner.
     const errors = /^.*: Permission denied \(.*\)\.\s*$(?![^])/m.exec(this.errors)?.[0] ?? this.errors;

@@ -2,21 +2,21 @@ import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { runName } from "../../changes/lock";
 import type { SshCluster, SshMachine } from "../../cluster/cluster";
-import { ExternalError } from "../../errors";
-import { makePrivateFolder } from "../../private-folder";
+import { ExternalError } from "../../common/errors";
+import type { Progress } from "../../common/print";
+import { makePrivateFolder } from "../../common/private-folder";
+import { replaceFile } from "../../common/replace-file";
+import { sshRecordFile } from "../../project/folders";
 import { MACHINE } from "../../rendering/machine-layout";
-import { replaceFile } from "../../replace-file";
-import type { StepOptions } from "../target";
+import { lockedBy, runName } from "../lock";
 import { SshConnection } from "./connection";
 import { HOLD_SECONDS, Host, type Facts, type Held } from "./host";
 import { BACKUP_TIMER, installedPaths, parseInstalled, tlsSources, type Installed } from "./installation";
-import { chooseRecord, emptyRecord, parseRecord, recordSchema, type ClusterRecord } from "./record";
+import { chooseRecord, emptyRecord, parseRecord, recordSchema, type SshRecord } from "./record";
 import { sudoPassword } from "./sudo-password";
-import { localRecordFile } from "./target";
 
-interface FleetOptions extends StepOptions {
+interface FleetOptions extends Progress {
   /** For runs that do not change the members. @default false */
   readonly withoutLock?: boolean | undefined;
 }
@@ -27,7 +27,7 @@ export class Fleet {
   former: Host[] = [];
   /** Names of the members before this run. */
   previousNames: readonly string[] = [];
-  record: ClusterRecord;
+  record: SshRecord;
   /** Machines outside the definition that only one member names. No command connects to them. */
   unconfirmed: readonly SshMachine[] = [];
   private readonly locks: Held[] = [];
@@ -54,7 +54,7 @@ export class Fleet {
     const fleet = new Fleet(cluster, options);
     try {
       fleet.wanted.push(...(await fleet.connect(cluster.members)));
-      const file = localRecordFile(cluster.name);
+      const file = sshRecordFile(cluster.name);
       const local = existsSync(file) ? parseRecord(readFileSync(file, "utf8")) : undefined;
       fleet.readRecord(fleet.wanted, local);
       const isUnknown = ({ address }: SshMachine): boolean =>
@@ -112,7 +112,7 @@ export class Fleet {
     return this.facts.get(host)?.["record"] !== undefined && this.recordOn(host) === undefined;
   }
 
-  recordOn(host: Host): ClusterRecord | undefined {
+  recordOn(host: Host): SshRecord | undefined {
     return parseRecord(this.facts.get(host)?.["record"]);
   }
 
@@ -128,13 +128,13 @@ export class Fleet {
   }
 
   /** Writes the record where it differs. This makes the machines in the definition part of the cluster. */
-  async save(changes: Partial<Pick<ClusterRecord, "members" | "restore">> = {}): Promise<void> {
+  async save(changes: Partial<Pick<SshRecord, "members" | "restore">> = {}): Promise<void> {
     const machines = this.hosts.map(({ machine }) => machine);
     const record = recordSchema.parse({ ...this.record, machines, ...changes });
     if (JSON.stringify(record) !== JSON.stringify(this.record)) record.serial += 1;
     this.record = record;
     const text = JSON.stringify(record, undefined, 2);
-    const file = localRecordFile(record.name);
+    const file = sshRecordFile(record.name);
     makePrivateFolder(dirname(file));
     replaceFile(file, text);
     await Promise.all(
@@ -172,7 +172,7 @@ export class Fleet {
 
   /** Lets the next `up` create an empty cluster. */
   forget(): void {
-    rmSync(localRecordFile(this.cluster.name), { force: true });
+    rmSync(sshRecordFile(this.cluster.name), { force: true });
   }
 
   private async connect(machines: readonly SshMachine[]): Promise<Host[]> {
@@ -202,22 +202,21 @@ export class Fleet {
       host.lock = await host.hold(["lock", waitSeconds, RUN_NAME]);
       this.locks.push(host.lock);
     } catch (error) {
-      if (!(error instanceof ExternalError && error.message.includes(": locked by "))) throw error;
-      if (error.message.includes(RUN_NAME) && waitSeconds > HOLD_SECONDS)
+      if (!(error instanceof ExternalError)) throw error;
+      const [, holder] = error.message.split(": locked by ");
+      if (holder === undefined) throw error;
+      if (holder === RUN_NAME && waitSeconds > HOLD_SECONDS)
         throw new ExternalError(`${host.label}: another member has the same machine`, {
           remedy:
             "give each member a machine of its own; to change a member's address, first move it to another one",
         });
-      if (waitSeconds > HOLD_SECONDS)
-        throw new ExternalError(error.message, {
-          remedy: "wait until that run has finished, then run the same command again",
-        });
+      if (waitSeconds > HOLD_SECONDS) throw lockedBy(holder);
       this.options.onLine(`${error.message}; checking whether that run has ended`);
       await this.lock(host, HOLD_SECONDS + 5);
     }
   }
 
-  private readRecord(hosts: readonly Host[], local: ClusterRecord | undefined): void {
+  private readRecord(hosts: readonly Host[], local: SshRecord | undefined): void {
     const { name } = this.cluster;
     const found = hosts.flatMap((host) => this.recordOn(host) ?? []).filter((one) => one.name === name);
     const addresses = this.hosts.map(({ machine }) => machine.address);

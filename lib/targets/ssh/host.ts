@@ -6,9 +6,10 @@ import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import type { SshMachine } from "../../cluster/cluster";
-import { ExternalError } from "../../errors";
+import { ExternalError } from "../../common/errors";
+import { singleQuoted } from "../../common/messages";
 import { renderTemplate } from "../../rendering/template";
-import type { NoWay } from "../../verification";
+import type { TunnelFailure } from "../../verification";
 import { LOST, untilPrinted, type SshConnection } from "./connection";
 
 /** A function of `templates/scripts/ssh-machine.bash.hbs`, and its arguments. */
@@ -36,7 +37,7 @@ export interface Held {
 export class Host {
   /** If set, commands only run while it is held. */
   lock: Held | undefined;
-  private sudoFailure: NoWay | undefined;
+  private sudoFailure: TunnelFailure | undefined;
   private password: string | undefined;
 
   /** @param label the member's name, with the address if another machine has taken over that name */
@@ -51,7 +52,7 @@ export class Host {
   }
 
   /** Why commands cannot run. */
-  get failure(): NoWay | undefined {
+  get failure(): TunnelFailure | undefined {
     return this.connection.failure ?? this.sudoFailure;
   }
 
@@ -128,13 +129,12 @@ export class Host {
   private start(calls: readonly Call[]): Child {
     this.signal.throwIfAborted();
     if (this.lock?.isHeld() === false) throw this.error(SSH_FAILED, "");
-    const quote = (word: string | number): string => `'${String(word).replaceAll("'", "'\\''")}'`;
     const functions = renderTemplate("scripts/ssh-machine.bash", { holdSeconds: HOLD_SECONDS, tag: TAG });
     const child = this.shell();
     if (this.password !== undefined) delayInput(child);
     // Bash runs nothing before it has read the closing brace, and leaves the input after it to the calls.
     child.stdin.write(
-      `{\n${functions}\n${calls.map((call) => call.map(quote).join(" ")).join("\n")}\nexit\n}\n`,
+      `{\n${functions}\n${calls.map((call) => call.map(String).map(singleQuoted).join(" ")).join("\n")}\nexit\n}\n`,
     );
     return child;
   }
@@ -183,7 +183,7 @@ function delayInput(child: Child): void {
   });
 }
 
-const sshFailure = (stderr: string): NoWay =>
+const sshFailure = (stderr: string): TunnelFailure =>
   stderr.includes("Session open refused")
     ? { message: "sshd refused a session", remedy: "set MaxSessions to 10 in sshd_config" }
     : LOST;
@@ -213,3 +213,11 @@ const lastLine = (output: string): string =>
   output
     .split(/[\r\n]+/)
     .findLast((line) => line !== "" && line !== IS_ROOT && !line.startsWith("tar: Exiting")) ?? "";
+
+/** What a preflight check has found in the facts of a machine. */
+export interface Problem {
+  readonly message: string;
+  readonly remedy: string;
+  /** etcd can run despite it. @default false */
+  readonly isWarning?: boolean;
+}

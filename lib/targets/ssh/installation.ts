@@ -1,15 +1,15 @@
 /** What should be on a member's machine, and what is there. */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
-import type { ActualMember } from "../../changes/compare";
-import type { Architecture, Member, SshCluster } from "../../cluster/cluster";
-import { parseRelease } from "../../cluster/etcd-release";
+import type { ActualMember } from "../../changes/situation";
+import type { Member, SshCluster } from "../../cluster/cluster";
+import { parseRelease, type Architecture } from "../../cluster/etcd-release";
 import { pkiLayout } from "../../cluster/pki-layout";
 import { namedSettings } from "../../cluster/settings/named";
+import { trustInFiles } from "../../project/trust";
 import { MACHINE, type MachineFile } from "../../rendering/machine-layout";
+import { parseEnvFile } from "../../rendering/parse-env-file";
 import { renderSshFiles } from "../../rendering/user-data";
-import { parseEnvFile } from "../local/process/env-file";
-import { trustInFiles } from "../local/tls-paths";
 import type { Call, Facts } from "./host";
 
 const UNIT_FILE = "/etc/systemd/system/etcd.service";
@@ -19,12 +19,10 @@ export const BACKUP_TIMER = "etcd-backup.timer";
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 
 /** What is installed on a machine. */
-export interface Installed extends Pick<ActualMember, "isRunning" | "data" | "settings"> {
+export interface Installed extends Omit<ActualMember, "name" | "peerUrl"> {
   readonly variables: ReadonlyMap<string, string>;
   /** Release and checksum of the tarball. */
   readonly build: string | undefined;
-  /** The release that was last ready with the data. */
-  readonly dataRelease: string | undefined;
   readonly databaseBytes: number;
   readonly trust: string | undefined;
   readonly isEnabled: boolean;
@@ -43,6 +41,7 @@ export function parseInstalled(facts: Facts): Installed {
     env = "",
     files = "",
     logs = "0",
+    logStart = "",
     databaseBytes = "",
     started,
     release,
@@ -66,7 +65,12 @@ export function parseInstalled(facts: Facts): Installed {
     variables,
     build,
     dataRelease: parseRelease(dataRelease) && dataRelease,
+    wasReady: started !== undefined,
     databaseBytes: Number(databaseBytes),
+    dataDir: MACHINE.dataDir,
+    // After a power cut, a log can be empty or all zeros.
+    dataId: /[1-9a-f]/.test(logStart) ? logStart : undefined,
+    initialCluster: variables.get("ETCD_INITIAL_CLUSTER"),
     trust,
     checksums: files,
   };
@@ -129,6 +133,9 @@ export function installedPaths(cluster: SshCluster): string[] {
   return renderSshFiles(cluster, cluster.members[0]!).map(({ path }) => path);
 }
 
+const hasFile = ({ checksums }: Installed, path: string, content: string): boolean =>
+  checksums.split("\n").includes(`${sha256(content)}  ${path}`);
+
 /** The files of a member, as the definition asks for them. */
 export class Installation {
   constructor(
@@ -157,21 +164,34 @@ export class Installation {
     return [
       ["prepare"],
       ...(installed.build === this.build ? [] : [["install_binaries", this.build]]),
+      ...this.writeTls(installed),
       ...this.write(installed, this.files(existingCluster)),
       ...this.enable(),
     ];
   }
 
-  /** Installs what needs no restart, such as renewed certificates. Empty if nothing has changed. */
-  refresh(installed: Installed): Call[] {
-    const calls = this.write(
-      installed,
-      this.files().filter(({ path }) => path !== MACHINE.envFile),
-    );
-    if (installed.hasPreparedRestore) calls.push(["discard_restore"]);
+  /**
+   * What {@link refresh} would update.
+   *
+   * @param planned in a dry run, the certificates that a real run would have issued; their files may not exist
+   */
+  outdated(installed: Installed, planned: readonly string[] = []): "certificates" | "files" | undefined {
+    const isPlanned = tlsSources(this.cluster, this.member.name).some(([, file]) => planned.includes(file));
+    if (isPlanned || this.writeTls(installed).length > 0) return "certificates";
     const hasUnits =
       installed.isEnabled && installed.takesBackups === (this.cluster.etcd.backup !== undefined);
-    return calls.length === 0 && hasUnits ? [] : [...calls, ...this.enable()];
+    const hasFiles = this.write(installed, this.refreshedFiles()).length === 0;
+    return hasUnits && hasFiles && !installed.hasPreparedRestore ? undefined : "files";
+  }
+
+  /** Installs what needs no restart, such as renewed certificates. */
+  refresh(installed: Installed): Call[] {
+    return [
+      ...this.writeTls(installed),
+      ...this.write(installed, this.refreshedFiles()),
+      ["discard_restore"],
+      ...this.enable(),
+    ];
   }
 
   private enable(): Call[] {
@@ -186,23 +206,28 @@ export class Installation {
     ];
   }
 
-  private write({ checksums, trust }: Installed, files: readonly MachineFile[]): Call[] {
-    const differs = (path: string, content: string): boolean =>
-      !checksums.split("\n").includes(`${sha256(content)}  ${path}`);
+  private writeTls(installed: Installed): Call[] {
+    const { trust } = installed;
+    const wanted = wantedTrust(this.cluster);
+    if (wanted === undefined) return trust === undefined ? [] : [["rm", `${MACHINE.tlsFolder}/trust`]];
     const tls = tlsSources(this.cluster, this.member.name).map(
       ([name, file]) => [name, readFileSync(file, "utf8")] as const,
     );
-    const wanted = wantedTrust(this.cluster);
-    const hasNewTls = tls.some(
-      ([name, content]) => trust !== wanted || differs(`${MACHINE.tlsFolder}/${name}`, content),
+    const isSame = tls.every(([name, content]) =>
+      hasFile(installed, `${MACHINE.tlsFolder}/${name}`, content),
     );
-    return [
-      ...(hasNewTls ? [["put_tls", "trust", wanted ?? "", ...tls.flat()]] : []),
-      ...(wanted === undefined && trust !== undefined ? [["rm", `${MACHINE.tlsFolder}/trust`]] : []),
-      ...files.flatMap(({ path, mode, content }) =>
-        differs(path, content) ? [["put", path, mode, content]] : [],
-      ),
-    ];
+    return isSame && trust === wanted ? [] : [["put_tls", "trust", wanted, ...tls.flat()]];
+  }
+
+  private write(installed: Installed, files: readonly MachineFile[]): Call[] {
+    return files.flatMap(({ path, mode, content }) =>
+      hasFile(installed, path, content) ? [] : [["put", path, mode, content]],
+    );
+  }
+
+  /** etcd reads its settings only when it starts. */
+  private refreshedFiles(): MachineFile[] {
+    return this.files().filter(({ path }) => path !== MACHINE.envFile);
   }
 
   private files(existingCluster?: string): MachineFile[] {

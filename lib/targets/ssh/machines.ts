@@ -1,33 +1,25 @@
-import { DamagedDataError, type Machines, type StartOptions } from "../../changes/apply";
-import type { Situation, Step } from "../../changes/compare";
+import { downloadTarball } from "../../binaries/fetch-tarball";
+import type { Step } from "../../changes/compare";
+import { etcdApi, type Credentials, type EtcdApi } from "../../changes/etcd-api";
+import { errorsIn, exitCauseIn } from "../../changes/log-errors";
+import { DamagedDataError, type Machines, type StartOptions } from "../../changes/machines";
+import { memberUsers, type MemberUsers } from "../../changes/member-users";
 import { askMembers, CATCH_UP_TIMEOUT_MS } from "../../changes/membership";
+import { membershipOf, type Situation } from "../../changes/situation";
 import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
-import { addressOf, ClusterClient, pause, type UserCredentials } from "../../client";
-import { initialCluster, quorum, type Architecture } from "../../cluster/cluster";
+import { isV2Refusal, v2RefusalRemedy } from "../../changes/v2-data";
+import { addressOf, pause } from "../../client";
+import { tarballUrl, type Architecture } from "../../cluster/etcd-release";
 import { CLIENT_PORT, PEER_PORT } from "../../cluster/members";
-import { ExternalError } from "../../errors";
+import { ExternalError } from "../../common/errors";
+import { keepsTrust, operatorTls } from "../../project/trust";
 import { MACHINE } from "../../rendering/machine-layout";
-import { defaultCallTimeoutMs, type ListedMember } from "../../verification";
-import { operatorTls } from "../local/machines";
-import { isDamagedData } from "../local/process/exit";
-import { errorsIn } from "../local/process/log-errors";
-import { keepsTrust } from "../local/tls-paths";
-import { isV2Refusal, v2RefusalRemedy } from "../local/v2-data";
-import type { StepOptions } from "../target";
+import type { ListedMember } from "../../verification";
+import type { OpenOptions } from "../target";
 import { isDirectlyReachable } from "./connection";
 import type { Fleet } from "./fleet";
 import type { Facts, Host } from "./host";
 import { Installation, wantedTrust } from "./installation";
-
-interface SshMachinesOptions extends StepOptions {
-  /** @default - nothing is installed */
-  readonly architectures?: ReadonlyMap<Host, Architecture>;
-  /** How long to wait for a member. */
-  readonly timeoutMs: number;
-  readonly user?: UserCredentials | undefined;
-  /** Restart members even if the cluster seems to have no quorum. */
-  readonly allowDowntime?: boolean | undefined;
-}
 
 /** Exit code of `timeout`. */
 const TIMED_OUT = "124";
@@ -38,22 +30,26 @@ const JOIN_RETRY_MS = 1000;
 /** The members on machines that are reached over SSH. A member is identified by its address. */
 export class SshMachines implements Machines {
   readonly installations: ReadonlyMap<Host, Installation>;
+  readonly etcd: EtcdApi;
   /** Machines to which this run has copied etcd. */
-  readonly staged = new Set<Host>();
+  private readonly staged = new Set<Host>();
   private readonly direct = new Set<Host>();
   /** Members' machines that were reinstalled or replaced at the same address. */
   private readonly emptied: readonly Host[];
   private hasQuorum = false;
 
+  /** @param architectures those of the machines on which it may install etcd */
   constructor(
-    readonly fleet: Fleet,
-    private readonly options: SshMachinesOptions,
+    private readonly fleet: Fleet,
+    private readonly options: OpenOptions,
+    architectures: ReadonlyMap<Host, Architecture> = new Map(),
   ) {
     const { cluster, wanted } = fleet;
+    this.etcd = etcdApi(() => this.connection, options);
     this.emptied = wanted.filter((host) => !fleet.isOwn(host) && this.isRecordedMember(host));
     this.installations = new Map(
       wanted.flatMap((host, index) => {
-        const architecture = options.architectures?.get(host);
+        const architecture = architectures.get(host);
         return architecture === undefined
           ? []
           : [[host, new Installation(cluster, cluster.members[index]!, architecture)]];
@@ -61,7 +57,7 @@ export class SshMachines implements Machines {
     );
   }
 
-  get connection(): Machines["connection"] {
+  private get connection(): Credentials {
     return {
       tls: operatorTls(this.fleet.cluster),
       user: this.options.user,
@@ -81,17 +77,11 @@ export class SshMachines implements Machines {
     );
   }
 
-  async withClient<T>(use: (client: ClusterClient) => Promise<T>): Promise<T> {
-    const client = ClusterClient.open({
-      ...this.connection,
-      endpoints: this.endpoints,
-      callTimeoutMs: defaultCallTimeoutMs,
-    });
-    try {
-      return await use(client);
-    } finally {
-      client.close();
-    }
+  /** With authentication, members need users to take backups. The certificates of former members are still valid. */
+  get users(): MemberUsers | undefined {
+    const { cluster, previousNames } = this.fleet;
+    const wanted = memberUsers(cluster, cluster.tls?.operator, cluster.members);
+    return wanted && { wanted, former: previousNames.filter((name) => !wanted.includes(name)) };
   }
 
   async observe(): Promise<Situation> {
@@ -106,17 +96,21 @@ export class SshMachines implements Machines {
     const { fleet } = this;
     const running = fleet.own.filter((host) => fleet.installedOn(host).isRunning);
     await Promise.all(running.map((host) => this.findWay(host)));
-    const known = await askMembers(this.endpoints, this.connection);
+    const answer = await askMembers(this.endpoints, this.connection);
     for (const {
       label,
       connection: { tunnelFailure },
     } of running.filter((host) => !this.direct.has(host)))
       if (tunnelFailure !== undefined && tunnelFailure.kind !== "refused")
         throw new ExternalError(`${label}: ${tunnelFailure.message}`, tunnelFailure);
-    const listed = (known?.listed ?? this.recordedMembers()).map((member) => this.identify(member));
-    const voters = listed.filter(({ isLearner }) => !isLearner);
-    const elsewhere = voters.filter(({ peerUrls }) => this.hostAt(peerUrls[0]) === undefined);
-    this.hasQuorum = known !== undefined && known.followers + elsewhere.length >= quorum(voters.length);
+    const known = (answer?.listed ?? fleet.record.members).map((member) => this.identify(member));
+    const actual = fleet.hosts.map((host) => ({
+      ...fleet.installedOn(host),
+      name: host.label,
+      peerUrl: known.find(({ peerUrls }) => this.hostAt(peerUrls[0]) === host)?.peerUrls[0],
+    }));
+    const membership = membershipOf(actual, answer && { ...answer, listed: known }, known);
+    this.hasQuorum = membership.hasQuorum;
     const trust = wantedTrust(fleet.cluster);
     return {
       wanted: [...this.installations.values()].map(({ member: { name, peerUrl }, settings }) => ({
@@ -124,14 +118,9 @@ export class SshMachines implements Machines {
         peerUrl,
         settings,
       })),
-      actual: fleet.hosts.map((host) => {
-        const { isRunning, data, settings } = fleet.installedOn(host);
-        const peerUrl = listed.find(({ peerUrls }) => this.hostAt(peerUrls[0]) === host)?.peerUrls[0];
-        return { name: host.label, peerUrl, isRunning, data, settings };
-      }),
-      listed,
-      hasQuorum: this.hasQuorum,
-      leaderId: this.hasQuorum ? known?.leaderId : undefined,
+      actual,
+      ...membership,
+      listed: membership.listed.map((member) => this.identify(member)),
       learners: fleet.cluster.learners,
       mustRestartTogether:
         trust !== undefined &&
@@ -143,19 +132,6 @@ export class SshMachines implements Machines {
     if (this.direct.has(host) || host.connection.tunnel !== undefined) return;
     if (await isDirectlyReachable(host.machine)) this.direct.add(host);
     else await host.connection.openTunnel();
-  }
-
-  /** If the first deploy was interrupted, the members may have formed the cluster after that. */
-  private recordedMembers(): readonly ListedMember[] {
-    const { fleet } = this;
-    if (fleet.record.members.length > 0) return fleet.record.members;
-    const wasReady = fleet.own
-      .map((host) => fleet.installedOn(host))
-      .find(({ dataRelease }) => dataRelease !== undefined);
-    return (wasReady?.variables.get("ETCD_INITIAL_CLUSTER")?.split(",") ?? []).map((entry) => {
-      const [name = "", peerUrl = ""] = entry.split("=");
-      return { id: name, name, peerUrls: [peerUrl], clientUrls: [], isLearner: false };
-    });
   }
 
   /**
@@ -177,6 +153,34 @@ export class SshMachines implements Machines {
     );
   }
 
+  /** The machines that have yet to get the release of the definition. */
+  get unstaged(): [Host, Installation][] {
+    return [...this.installations].filter(
+      ([host, { build }]) => this.fleet.installedOn(host).build !== build && !this.staged.has(host),
+    );
+  }
+
+  /** Copies etcd to all machines that need it, before any member stops. */
+  async stageEtcd(): Promise<void> {
+    const { fleet, options, unstaged } = this;
+    const { release, downloadBaseUrl } = fleet.cluster.etcd;
+    if (unstaged.length === 0) return;
+    const files = new Map<string, string>();
+    for (const [, { architecture, sha256 }] of unstaged) {
+      const url = tarballUrl(release, architecture, downloadBaseUrl);
+      if (!files.has(sha256)) files.set(sha256, (await downloadTarball({ url, sha256 }, options)).file);
+    }
+    // From here on, `down` finds what is on the machines.
+    await fleet.save();
+    await Promise.all(
+      unstaged.map(async ([host, { sha256 }]) => {
+        options.onLine(`${host.label}: installing etcd ${release}`);
+        await host.run([["stage", sha256]], files.get(sha256));
+        this.staged.add(host);
+      }),
+    );
+  }
+
   async start(
     { member: name, kind }: Step,
     { existingCluster, withAllOthers = false }: StartOptions = {},
@@ -189,13 +193,6 @@ export class SshMachines implements Machines {
       });
     const host = fleet.hosts.find(({ label }) => label === name)!;
     const installed = fleet.installedOn(host);
-    // The members were changed after a first deploy in which they never had a quorum.
-    if (
-      kind === "create" &&
-      installed.data === "kept" &&
-      installed.variables.get("ETCD_INITIAL_CLUSTER") !== initialCluster(fleet.cluster.members)
-    )
-      await this.setDataAside(name);
     const timeoutMs = Math.max(this.options.timeoutMs, kind === "add" ? CATCH_UP_TIMEOUT_MS : 0);
     const start = [
       "start_etcd",
@@ -233,7 +230,9 @@ export class SshMachines implements Machines {
       return new ExternalError(message, { remedy: v2RefusalRemedy(dataRelease ?? "3.5") });
     const remedy = `see \`${host.connection.command} sudo journalctl -u etcd\`; fix the cause or undo the change in the definition, then run the same command again`;
     const isDamaged =
-      status !== TIMED_OUT && dataRelease === this.fleet.cluster.etcd.release && isDamagedData(errors);
+      status !== TIMED_OUT &&
+      dataRelease === this.fleet.cluster.etcd.release &&
+      exitCauseIn(errors) === "damage";
     return new (isDamaged ? DamagedDataError : ExternalError)(message, { remedy });
   }
 
@@ -251,11 +250,6 @@ export class SshMachines implements Machines {
     return stopLeaderLast(fleet.own, leader, (some) => allDone(some.map(stop)));
   }
 
-  /** {@link start} and {@link setDataAside} stop the member. */
-  stop(): Promise<void> {
-    return Promise.resolve();
-  }
-
   async setDataAside(memberName: string): Promise<void> {
     const host = this.fleet.own.find(({ label }) => label === memberName);
     if (host === undefined) return;
@@ -268,12 +262,11 @@ export class SshMachines implements Machines {
     const { fleet } = this;
     const { onLine } = this.options;
     for (const [host, installation] of this.installations) {
-      const calls = installation.refresh(fleet.installedOn(host));
-      if (calls.length === 0) continue;
-      await host.change(...calls);
-      onLine(
-        `${host.label}: updated its ${calls[0]?.[0] === "put_tls" ? "certificates" : "files"} without a restart`,
-      );
+      const installed = fleet.installedOn(host);
+      const outdated = installation.outdated(installed);
+      if (outdated === undefined) continue;
+      await host.change(...installation.refresh(installed));
+      onLine(`${host.label}: updated its ${outdated} without a restart`);
     }
     if (!this.hasQuorum) return;
     const gone = fleet.former.filter((host) => !this.isRecordedMember(host));

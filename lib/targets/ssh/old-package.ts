@@ -1,6 +1,5 @@
 import { MACHINE } from "../../rendering/machine-layout";
-import type { Facts } from "./host";
-import type { Problem } from "./preflight";
+import type { Facts, Problem } from "./host";
 
 /**
  * Purging Debian's or Ubuntu's `etcd-server` deletes the data folder and the user `etcd`, and disables `etcd.service`,

@@ -1,27 +1,20 @@
 /** Finds all problems of the machines before anything is changed. */
-import { tlsFilesOf, type Architecture, type SshCluster } from "../../cluster/cluster";
-import { checksumsUrl } from "../../cluster/etcd-release";
+import { tlsFilesOf, type SshCluster } from "../../cluster/cluster";
+import { checksumsUrl, type Architecture } from "../../cluster/etcd-release";
 import { CLIENT_PORT, PEER_PORT } from "../../cluster/members";
 import { effectiveSettings } from "../../cluster/settings";
-import { renderColumns } from "../../columns";
-import { ExternalError } from "../../errors";
-import { counted, joinAnd } from "../../messages";
+import { renderColumns } from "../../common/columns";
+import { ExternalError } from "../../common/errors";
+import { counted, joinAnd } from "../../common/messages";
 import { BACKDATED_MS } from "../../pki/profile";
+import { sshRecordFile } from "../../project/folders";
 import { backupFolderOf } from "../../rendering/backup-files";
 import { MACHINE } from "../../rendering/machine-layout";
 import { backupFolderProblems } from "./backup-folder";
 import type { Fleet } from "./fleet";
-import type { Facts, Host } from "./host";
+import type { Facts, Host, Problem } from "./host";
 import { installedPaths } from "./installation";
 import { oldPackageProblems } from "./old-package";
-import { localRecordFile } from "./target";
-
-export interface Problem {
-  readonly message: string;
-  readonly remedy: string;
-  /** etcd can run despite it. @default false */
-  readonly isWarning?: boolean;
-}
 
 export interface HostProblem extends Problem {
   readonly host: Host;
@@ -182,7 +175,7 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
   if (fleet.hasInvalidRecord(host)) {
     yield {
       message: `${MACHINE.recordFile} is invalid`,
-      remedy: `if the machine belongs to this cluster, replace the file with that of another member, or with ${localRecordFile(cluster.name)}`,
+      remedy: `if the machine belongs to this cluster, replace the file with that of another member, or with ${sshRecordFile(cluster.name)}`,
     };
     return;
   }

@@ -1,6 +1,6 @@
 /** The record on the machines. Root on one of them can write anything into it, so one copy alone proves nothing. */
-import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
+import { isDeepStrictEqual } from "node:util";
 import { parseBackupName, type Restore } from "../../backups/backup";
 import { quorum } from "../../cluster/cluster";
 import { CLUSTER_NAME, HOST_KEY, MEMBER_NAME, SSH_HOST } from "../../cluster/definition";
@@ -65,9 +65,9 @@ export const recordSchema = identitySchema.extend({
   /** The latest one. */
   restore: restoreSchema.optional(),
 });
-export type ClusterRecord = z.infer<typeof recordSchema>;
+export type SshRecord = z.infer<typeof recordSchema>;
 
-export const emptyRecord = ({ name, id }: Pick<ClusterRecord, "name" | "id">): ClusterRecord => ({
+export const emptyRecord = ({ name, id }: Pick<SshRecord, "name" | "id">): SshRecord => ({
   name,
   id,
   serial: 0,
@@ -76,7 +76,7 @@ export const emptyRecord = ({ name, id }: Pick<ClusterRecord, "name" | "id">): C
 });
 
 /** @returns an empty record if only the name and the ID are valid, so that `up` can repair it */
-export function parseRecord(text = ""): ClusterRecord | undefined {
+export function parseRecord(text = ""): SshRecord | undefined {
   try {
     const value: unknown = JSON.parse(text);
     return recordSchema.safeParse(value).data ?? emptyRecord(identitySchema.parse(value));
@@ -87,8 +87,8 @@ export function parseRecord(text = ""): ClusterRecord | undefined {
 
 export interface ChosenRecord {
   /** The record without the unconfirmed machines. */
-  readonly record: ClusterRecord;
-  readonly unconfirmed: ClusterRecord["machines"];
+  readonly record: SshRecord;
+  readonly unconfirmed: SshRecord["machines"];
 }
 
 /**
@@ -100,12 +100,12 @@ export interface ChosenRecord {
  * @param defined the addresses in the definition, and those that are already confirmed
  */
 export function chooseRecord(
-  found: readonly ClusterRecord[],
-  local: ClusterRecord | undefined,
+  found: readonly SshRecord[],
+  local: SshRecord | undefined,
   defined: readonly string[],
 ): ChosenRecord | undefined {
   // If machines belong to different clusters of this name, the known one or the one with the most machines is meant.
-  const weight = ({ id }: ClusterRecord): number =>
+  const weight = ({ id }: SshRecord): number =>
     id === local?.id ? found.length + 1 : found.filter((one) => one.id === id).length;
   const identity = found.toSorted((a, b) => weight(b) - weight(a))[0] ?? local;
   if (identity === undefined) return undefined;
@@ -113,14 +113,14 @@ export function chooseRecord(
   const records = found
     .filter(({ id, serial }) => id === identity.id && serial > 0)
     .sort((a, b) => a.serial - b.serial);
-  const hasMajority = (agrees: (record: ClusterRecord) => boolean): boolean =>
+  const hasMajority = (agrees: (record: SshRecord) => boolean): boolean =>
     records.filter(agrees).length >= Math.max(2, quorum(records.length));
-  const isConfirmed = (record: ClusterRecord): boolean =>
+  const isConfirmed = (record: SshRecord): boolean =>
     isDeepStrictEqual(record, known) || hasMajority((other) => isDeepStrictEqual(other, record));
   const record = records.findLast(isConfirmed) ?? records[0] ?? known ?? emptyRecord(identity);
   const unconfirmed: ChosenRecord["unconfirmed"] = [];
   const machines = record.machines.flatMap((machine) => {
-    const isNamed = (other: ClusterRecord): boolean =>
+    const isNamed = (other: SshRecord): boolean =>
       other.machines.some((one) => isDeepStrictEqual(one, machine));
     if (defined.includes(machine.address) || hasMajority(isNamed)) return machine;
     // The local entry is used, because a forged sshHost would lead to a different machine.

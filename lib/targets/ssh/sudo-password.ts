@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { printNotice } from "../../print";
+import { printNotice } from "../../common/print";
 
 let password: Promise<string | undefined> | undefined;
 

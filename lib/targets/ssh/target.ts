@@ -1,26 +1,18 @@
-import { readFileSync } from "node:fs";
+import type { BackupStore } from "../../backups/backup";
+import { findTools, type EtcdTools } from "../../binaries/tools";
 import type { SshCluster } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
-import { UsageError } from "../../errors";
+import { UsageError } from "../../common/errors";
+import { printNotice } from "../../common/print";
 import { renderSshFiles } from "../../rendering/user-data";
 import type { StateLocation } from "../../terraform/state";
-import { stateDirOf } from "../local/cluster-record";
-import type { DeploymentTarget, MemberFile } from "../target";
-
-/** This computer's copy of the record on the machines. */
-export const localRecordFile = (clusterName: string): string => `${stateDirOf(clusterName)}.ssh.json`;
-
-/** The machines in this computer's copy of the record, not validated; undefined if it cannot be read. */
-export function recordedMachines(clusterName: string): unknown {
-  try {
-    return (JSON.parse(readFileSync(localRecordFile(clusterName), "utf8")) as { machines: unknown }).machines;
-  } catch {
-    return undefined;
-  }
-}
+import type { Deployment, DeploymentTarget, MemberFile, OpenOptions } from "../target";
+import { SshBackupStore } from "./backups";
+import { SshDeployment } from "./deployment";
+import { Fleet } from "./fleet";
+import { unusable } from "./preflight";
 
 export class SshTarget implements DeploymentTarget {
-  readonly location = "over SSH";
   readonly state: StateLocation;
 
   constructor(private readonly cluster: SshCluster) {
@@ -30,6 +22,30 @@ export class SshTarget implements DeploymentTarget {
       isRemote: true,
       readOutput: () => Promise.resolve(outputsOf(cluster)),
     };
+  }
+
+  open<T>(
+    mode: "read" | "change",
+    options: OpenOptions,
+    use: (deployment: Deployment) => Promise<T>,
+  ): Promise<T> {
+    return Fleet.with(this.cluster, { ...options, withoutLock: mode === "read" }, (fleet) => {
+      fleet.warnings.forEach((line) => options.onLine(line));
+      return use(new SshDeployment(fleet, options));
+    });
+  }
+
+  withBackups<T>(options: OpenOptions, use: (store: BackupStore) => Promise<T>): Promise<T> {
+    return Fleet.with(this.cluster, { ...options, withoutLock: true }, (fleet) => {
+      fleet.warnings.forEach((line) => printNotice(line));
+      for (const { host, message } of unusable(fleet.hosts))
+        printNotice(`warning: cannot read the backups on ${host.label}: ${message}`);
+      return use(new SshBackupStore(fleet, options.onLine, options.machine));
+    });
+  }
+
+  findTools(signal: AbortSignal): Promise<EtcdTools> {
+    return findTools(this.cluster.etcd, signal);
   }
 
   addStack(): never {

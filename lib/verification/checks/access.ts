@@ -1,15 +1,15 @@
 import { settle } from "../../client";
-import { getVersion } from "../../etcd-version";
+import { getVersion } from "../../common/etcd-version";
 import { isLoopback, isPlainText } from "../addresses";
 import {
   failed,
-  skipIfSilent,
   passed,
+  skipIfSilent,
   skipped,
   warned,
-  type CheckedMember,
   type Check,
   type CheckContext,
+  type CheckedMember,
   type Finding,
 } from "../check";
 import type { PeerPort } from "../probes/ports";

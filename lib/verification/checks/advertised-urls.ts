@@ -1,5 +1,5 @@
 import { addressOf, type Endpoint } from "../../client";
-import { joinAnd } from "../../messages";
+import { joinAnd } from "../../common/messages";
 import { isLoopback, isUnspecified } from "../addresses";
 import {
   failed,
@@ -12,7 +12,7 @@ import {
   type Finding,
 } from "../check";
 import type { ExpectedMember } from "../options";
-import type { MemberFacts, ListedMember } from "../probes/member-status";
+import type { ListedMember, MemberFacts } from "../probes/member-status";
 
 /** A member of the member list, with the endpoint at which it responded. */
 interface Advertising {

@@ -1,6 +1,6 @@
 import { commonNameOf, isAboutUser, isAuthEnabled, prefixRange, settle, type Answer } from "../../client";
 import { parseVersion } from "../../cluster/etcd-release";
-import { joinAnd } from "../../messages";
+import { joinAnd } from "../../common/messages";
 import { isPlainText } from "../addresses";
 import { advisoriesFor } from "../advisories";
 import {
@@ -11,9 +11,9 @@ import {
   permanentFailure,
   skipped,
   warned,
-  type CheckedMember,
   type Check,
   type CheckContext,
+  type CheckedMember,
   type Finding,
 } from "../check";
 import type { StatusAnswer } from "../probes/member-status";

@@ -1,5 +1,14 @@
-import { reasonOf } from "../../messages";
-import { advisedCommand, failed, passed, skipped, warned, type CheckContext, type Finding } from "../check";
+import { reasonOf } from "../../common/messages";
+import {
+  advisedCommand,
+  failed,
+  passed,
+  skipped,
+  warned,
+  type Check,
+  type CheckContext,
+  type Finding,
+} from "../check";
 import type { BackupReport } from "../options";
 import { humanizeDuration } from "../printers/text";
 import { processAgeMs } from "../probes/metrics";
@@ -10,7 +19,14 @@ const WARN_AFTER_MS = 2 * HOUR_MS;
 const FAIL_AFTER_MS = 4 * HOUR_MS;
 
 /** Checks the backups that cdktf-etcd manages. */
-export async function checkBackups({ backups, members, expectation }: CheckContext): Promise<Finding[]> {
+export const latestBackup: Check = {
+  id: "snapshot-age",
+  title: "latest backup",
+  skip: ({ backups }) => (backups === undefined ? "backups are not checked" : undefined),
+  run: checkBackups,
+};
+
+async function checkBackups({ backups, members, expectation }: CheckContext): Promise<Finding[]> {
   let report: BackupReport | undefined;
   try {
     report = await backups?.();

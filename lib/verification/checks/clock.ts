@@ -1,15 +1,15 @@
 import { pause, settle, type Endpoint } from "../../client";
 import {
+  checkEachByMetrics,
   passed,
   skipped,
   warned,
-  type CheckedMember,
   type Check,
   type CheckContext,
+  type CheckedMember,
   type Finding,
 } from "../check";
 import { httpGet, type ClockReading } from "../probes/member-http";
-import { checkEachByMetrics } from "../probes/metrics";
 
 /** etcd's own limit for the warning "prober found high clock drift": etcdserver/api/rafthttp/probing_status.go */
 const MAX_BETWEEN_MEMBERS_MS = 1000;

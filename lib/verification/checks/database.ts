@@ -1,9 +1,10 @@
 import {
-  respondingMembers,
   checkEach,
+  checkEachByMetrics,
   failed,
   passed,
   permanentFailure,
+  respondingMembers,
   skipIfFull,
   skipped,
   warned,
@@ -13,7 +14,7 @@ import {
 } from "../check";
 import { humanizeBytes } from "../printers/text";
 import type { MemberStatus } from "../probes/member-status";
-import { ageMs, checkEachByMetrics, processAgeMs, type Metrics } from "../probes/metrics";
+import { ageMs, processAgeMs, type Metrics } from "../probes/metrics";
 
 /**
  * OpenShift's limit for a warning: etcdDatabaseQuotaLowSpace in

@@ -1,4 +1,4 @@
-import { joinAnd } from "../../messages";
+import { joinAnd } from "../../common/messages";
 import { passed, warned, type Check, type Finding } from "../check";
 import type { ClusterExpectation, DefinedCluster } from "../options";
 

@@ -1,13 +1,16 @@
-import { pause, settle } from "../../client";
-import { passed, skipped, warned, type Check, type CheckContext, type Finding } from "../check";
 import { formatTime } from "../../certificates/facts";
+import { pause, settle } from "../../client";
 import {
   checkEachByMetrics,
-  memberMetrics,
-  type Histogram,
+  passed,
+  skipped,
+  warned,
+  type Check,
+  type CheckContext,
+  type Finding,
   type Measured,
-  type Metrics,
-} from "../probes/metrics";
+} from "../check";
+import { memberMetrics, type Histogram, type Metrics } from "../probes/metrics";
 
 /** etcd's recommended 99th percentiles: https://etcd.io/docs/v3.5/faq/#performance */
 const writes = [

@@ -9,7 +9,7 @@ import {
   type FullAccess,
   type MemberClient,
 } from "../../client";
-import { joinAnd, quoteForShell } from "../../messages";
+import { joinAnd, quoteForShell } from "../../common/messages";
 import {
   advisedCommand,
   passed,

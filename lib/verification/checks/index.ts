@@ -2,7 +2,8 @@ import type { Check } from "../check";
 import { clientAccess, peerAccess } from "./access";
 import { advertisedUrls } from "./advertised-urls";
 import { authentication } from "./authentication";
-import { serverCertificate, peerCertificate } from "./certificates";
+import { latestBackup } from "./backups";
+import { peerCertificate, serverCertificate } from "./certificates";
 import { clock } from "./clock";
 import { compaction, databaseSize, fragmentation } from "./database";
 import { definition } from "./definition";
@@ -17,7 +18,6 @@ import { raftLag } from "./raft-lag";
 import { knownReleases, release } from "./releases";
 import { roundTrip } from "./round-trip";
 import { sameData } from "./same-data";
-import { snapshotAge } from "./snapshot-age";
 import { watchSees } from "./watch-sees";
 import { writeRead } from "./write-read";
 
@@ -53,5 +53,5 @@ export const allChecks: readonly Check[] = [
   writeRead,
   watchSees,
   leaseExpires,
-  snapshotAge,
+  latestBackup,
 ];

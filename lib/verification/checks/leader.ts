@@ -1,17 +1,17 @@
 import type { Endpoint } from "../../client";
-import { joinAnd } from "../../messages";
+import { joinAnd } from "../../common/messages";
 import {
-  respondingMembers,
   areInDifferentClusters,
   describeGroups,
   differentClusters,
   failed,
   groupLabels,
   passed,
+  respondingMembers,
   skipped,
   warned,
-  type CheckedMember,
   type Check,
+  type CheckedMember,
   type Finding,
 } from "../check";
 import type { MemberFacts, MemberStatus } from "../probes/member-status";
@@ -104,7 +104,7 @@ export interface Watched {
 export const stableLeader: Check = {
   id: "stable-leader",
   title: "leader stability",
-  looksTwice: true,
+  usesSecondStatus: true,
   run: async ({ members }) => {
     const [watched, often] = await Promise.all([
       Promise.all(members.map(watch)),

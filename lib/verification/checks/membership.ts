@@ -1,8 +1,7 @@
 import type { Endpoint } from "../../client";
-import { counted, joinAnd } from "../../messages";
+import { counted, joinAnd } from "../../common/messages";
 import { haveSameAddress } from "../addresses";
 import {
-  respondingMembers,
   areInDifferentClusters,
   describeGroups,
   differentClusters,
@@ -10,13 +9,14 @@ import {
   groupLabels,
   passed,
   permanentFailure,
+  respondingMembers,
   skipped,
   warned,
   type Check,
   type Finding,
 } from "../check";
 import type { ExpectedMember } from "../options";
-import type { MemberFacts, ListedMember, MemberStatus } from "../probes/member-status";
+import type { ListedMember, MemberFacts, MemberStatus } from "../probes/member-status";
 
 export const membership: Check = {
   id: "membership",

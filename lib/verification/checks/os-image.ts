@@ -1,4 +1,4 @@
-import { joinAnd } from "../../messages";
+import { joinAnd } from "../../common/messages";
 import { passed, warned, type Check } from "../check";
 
 const DAY_MS = 24 * 60 * 60 * 1000;

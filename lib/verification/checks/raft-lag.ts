@@ -3,9 +3,9 @@ import {
   checkEach,
   passed,
   skipped,
-  type CheckedMember,
   type Check,
   type CheckContext,
+  type CheckedMember,
   type Finding,
 } from "../check";
 import { getStatus, type MemberStatus } from "../probes/member-status";
@@ -37,7 +37,7 @@ interface Milestone {
 export const raftLag: Check = {
   id: "raft-lag",
   title: "replication lag",
-  looksTwice: true,
+  usesSecondStatus: true,
   run: async (context) => {
     const until = performance.now() + Math.max(context.callTimeoutMs, 1000);
     const milestones: Milestone[] = [];

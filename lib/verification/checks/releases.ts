@@ -12,23 +12,24 @@ import {
   releasesBetween,
   type ReportedVersion,
 } from "../../cluster/etcd-release";
-import { joinAnd } from "../../messages";
+import { joinAnd } from "../../common/messages";
 import { isLoopback } from "../addresses";
 import { advisoriesFor, type Applying } from "../advisories";
 import {
-  respondingMembers,
   areInDifferentClusters,
   differentClusters,
   failed,
   groupLabels,
   passed,
   permanentFailure,
+  respondingMembers,
   skipped,
   warned,
   type Check,
   type CheckContext,
   type Finding,
 } from "../check";
+import type { MemberStatus } from "../probes/member-status";
 
 export const release: Check = {
   id: "release",
@@ -92,9 +93,30 @@ export const knownReleases: Check = {
       isPinned: context.expectation?.release !== undefined,
       isOverNetworkTls: speaksTlsOverNetwork(context),
     });
-    return [...findings, ...unknown];
+    const downgrade = unfinishedDowngrade(members, context);
+    if (downgrade === undefined) return [...findings, ...unknown];
+    return [downgrade, ...findings.filter(({ outcome }) => outcome !== "passed"), ...unknown];
   },
 };
+
+/** etcd ends a downgrade by itself only when all members run the older version. */
+function unfinishedDowngrade(
+  members: readonly { readonly status: MemberStatus }[],
+  { expectation }: CheckContext,
+): Finding | undefined {
+  const [target] = members.flatMap(({ status: { version, downgradeTarget = "" } }) => {
+    const line = parseRelease(downgradeTarget) && minorVersion(downgradeTarget);
+    return line === undefined || version.startsWith(`${line}.`) ? [] : line;
+  });
+  if (target === undefined) return undefined;
+  const up = expectation?.command?.("up");
+  return failed(
+    `a downgrade to etcd ${target} is not finished, so no member with a later version can join`,
+    up === undefined
+      ? `Restart the members with etcd ${target}, one at a time, or run \`etcdctl downgrade cancel\`.`
+      : `Run \`${up}\`. It finishes the downgrade if etcd.release is a ${target} release, and otherwise cancels it.`,
+  );
+}
 
 /** Checks a set of releases, without any request. */
 export function checkReleases(

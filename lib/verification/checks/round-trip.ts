@@ -1,6 +1,15 @@
-import { passed, skipped, warned, type Check, type CheckContext, type Finding } from "../check";
+import {
+  checkEachByMetrics,
+  passed,
+  skipped,
+  warned,
+  type Check,
+  type CheckContext,
+  type Finding,
+  type Measured,
+} from "../check";
 import type { ListedMember } from "../probes/member-status";
-import { checkEachByMetrics, processAgeMs, type Histogram, type Measured } from "../probes/metrics";
+import { processAgeMs, type Histogram } from "../probes/metrics";
 
 const METRIC = "etcd_network_peer_round_trip_time_seconds";
 

@@ -1,14 +1,14 @@
 import { settle, withDeadline, type CallOptions, type Endpoint } from "../../client";
-import { joinAnd } from "../../messages";
+import { joinAnd } from "../../common/messages";
 import {
   advisedCommand,
   describeGroups,
   groupLabels,
   passed,
   skipped,
-  type CheckedMember,
   type Check,
   type CheckContext,
+  type CheckedMember,
   type Finding,
 } from "../check";
 import { humanizeBytes } from "../printers/text";

@@ -1,14 +1,14 @@
 import { prefixRange, settle, type MemberClient } from "../../client";
-import { joinAnd } from "../../messages";
+import { joinAnd } from "../../common/messages";
 import {
   failed,
   passed,
-  skipped,
   requestFailure,
   skipIfFull,
-  type CheckedMember,
+  skipped,
   type Check,
   type CheckContext,
+  type CheckedMember,
   type Finding,
 } from "../check";
 import { putKey } from "../temporary-keys";

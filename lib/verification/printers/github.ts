@@ -1,4 +1,4 @@
-import { oneLine } from "../../messages";
+import { oneLine } from "../../common/messages";
 import type { VerificationReport } from "../report";
 import { countsOf, groupResults, verdictOf } from "./summary";
 

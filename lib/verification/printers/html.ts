@@ -1,10 +1,10 @@
-import { oneLine } from "../../messages";
 import { createHash } from "node:crypto";
+import { oneLine } from "../../common/messages";
 import type { Outcome } from "../check";
 import type { CheckReport, EndpointStatus, PrinterOptions, ProducedBy, VerificationReport } from "../report";
 import { htmlStyle } from "./html-style";
 import { renderJson } from "./json";
-import { groupResults, groupSkipped, roleOf, verdictOf, subjectOf, type ResultGroup } from "./summary";
+import { groupResults, groupSkipped, roleOf, subjectOf, verdictOf, type ResultGroup } from "./summary";
 import { escapeMarkup, humanizeBytes } from "./text";
 
 /**

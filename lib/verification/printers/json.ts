@@ -1,4 +1,4 @@
-import { escapeText } from "../../messages";
+import { escapeText } from "../../common/messages";
 import type { EndpointStatus, PrinterOptions, VerificationReport } from "../report";
 import type { StatusJson, VerificationJson } from "./report-schema";
 

@@ -1,7 +1,7 @@
-import { oneLine } from "../../messages";
+import { oneLine } from "../../common/messages";
 import type { Outcome } from "../check";
 import type { CheckReport, CheckResult, PrinterOptions, VerificationReport } from "../report";
-import { verdictOf, subjectOf, worstOutcome } from "./summary";
+import { subjectOf, verdictOf, worstOutcome } from "./summary";
 import { escapeMarkup } from "./text";
 
 /** One check of one member. A test case has one outcome, but may have several results. */

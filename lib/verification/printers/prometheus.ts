@@ -1,4 +1,4 @@
-import { oneLine } from "../../messages";
+import { oneLine } from "../../common/messages";
 import type { Outcome } from "../check";
 import type { PrinterOptions, VerificationReport } from "../report";
 import { worstOutcome } from "./summary";

@@ -1,5 +1,5 @@
-import { oneLine } from "../../messages";
-import { renderColumns } from "../../columns";
+import { renderColumns } from "../../common/columns";
+import { oneLine } from "../../common/messages";
 import type { EndpointStatus, PrinterOptions } from "../report";
 import { roleOf } from "./summary";
 import { humanizeBytes, wrap } from "./text";

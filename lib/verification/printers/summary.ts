@@ -1,5 +1,5 @@
-import { counted, joinAnd } from "../../messages";
-import { type Outcome } from "../check";
+import { counted, joinAnd } from "../../common/messages";
+import type { Outcome } from "../check";
 import type { MemberStatus } from "../probes/member-status";
 import type { CheckResult, VerificationReport } from "../report";
 

@@ -1,5 +1,5 @@
 import { createColors } from "picocolors";
-import { counted, oneLine } from "../../messages";
+import { counted, oneLine } from "../../common/messages";
 import type { Outcome } from "../check";
 import type { CheckReport, PrinterOptions, VerificationReport } from "../report";
 import type { ProgressEvent } from "../wait-until-healthy";

@@ -1,11 +1,12 @@
 import {
   EndpointProblem,
   isAboutUser,
+  requestStatus,
   settle,
   type Answer,
   type CallOptions,
-  type MemberClient,
   type Endpoint,
+  type MemberClient,
 } from "../../client";
 
 /** The status of a member. IDs are hexadecimal, as etcdctl prints them. */
@@ -17,6 +18,10 @@ export interface MemberStatus {
   readonly isLeader: boolean;
   readonly isLearner: boolean;
   readonly version: string;
+  /** The version whose format its data has, e.g. `3.5.0`. `undefined` before etcd 3.6. */
+  readonly storageVersion?: string | undefined;
+  /** The version to which a downgrade is enabled, e.g. `3.5.0`. Members do not report it before etcd 3.6. */
+  readonly downgradeTarget?: string | undefined;
   readonly dbSizeBytes: number;
   /** `undefined` before etcd 3.4. */
   readonly dbSizeInUseBytes: number | undefined;
@@ -67,9 +72,7 @@ export const hasShortStatus = ({ version }: Pick<MemberStatus, "version">): bool
 
 /** @throws EndpointProblem */
 export async function getStatus(member: MemberClient): Promise<MemberStatus> {
-  const reply = await callWithoutUser((call) =>
-    member.call((etcd, options) => etcd.maintenance.status(options), call),
-  ).catch((error: unknown) => {
+  const reply = await callWithoutUser((call) => member.call(requestStatus, call)).catch((error: unknown) => {
     if (!(error instanceof EndpointProblem) || error.kind !== "permission-denied") throw error;
     throw new EndpointProblem(
       error.kind,
@@ -88,6 +91,8 @@ export async function getStatus(member: MemberClient): Promise<MemberStatus> {
     isLeader: reply.leader === reply.header.member_id,
     isLearner: reply.isLearner,
     version: reply.version,
+    storageVersion: reply.storageVersion,
+    downgradeTarget: reply.downgradeTarget,
     dbSizeBytes: Number(reply.dbSize),
     dbSizeInUseBytes: hasShortStatus(reply) ? undefined : Number(reply.dbSizeInUse),
     raftTerm: BigInt(reply.raftTerm),

@@ -1,7 +1,5 @@
 import { EndpointProblem, type Endpoint, type TlsOptions } from "../../client";
-import { skipped, type CheckedMember, type CheckContext, type Finding } from "../check";
 import { httpGet, type ClockReading } from "./member-http";
-import type { MemberStatus } from "./member-status";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -202,29 +200,4 @@ export function ageMs({ clock }: Metrics, atSeconds: number | undefined): number
   if (atSeconds === undefined) return undefined;
   const nowMs = clock === undefined ? Date.now() : performance.now() + clock.earliestMs;
   return Math.max(0, nowMs - atSeconds * 1000);
-}
-
-/** A member that responds, with its metrics. */
-export interface Measured extends CheckedMember {
-  readonly memberStatus: MemberStatus;
-  readonly measured: Metrics;
-}
-
-/** Checks each member by its metrics, without waiting for the others. Members without metrics are skipped. */
-export async function checkEachByMetrics(
-  { members }: CheckContext,
-  check: (member: Measured) => readonly Finding[] | Promise<readonly Finding[]>,
-): Promise<Finding[]> {
-  const findings = await Promise.all(
-    members.map(async (member) => {
-      const { endpoint } = member;
-      // Metrics are large, so they are only requested from members that respond.
-      const status = await member.status;
-      if (!status.ok) return [skipped("does not respond", endpoint)];
-      const metrics = await member.metrics();
-      if (!metrics.ok) return [skipped(`no metrics: ${metrics.problem.message}`, endpoint)];
-      return check({ ...member, memberStatus: status.value, measured: metrics.value });
-    }),
-  );
-  return findings.flat();
 }

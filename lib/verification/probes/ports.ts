@@ -1,10 +1,10 @@
 import type { SecureContext } from "node:tls";
-import { addressOf, pause, type Answer, type Endpoint, type TlsOptions } from "../../client";
-import { getVersion, type VersionReply } from "../../etcd-version";
-import { isLoopback, isUnspecified } from "../addresses";
-import type { ClusterExpectation } from "../options";
 import { isSignedByAny } from "../../certificates/facts";
 import { certificatesIn } from "../../certificates/pem";
+import { addressOf, pause, type Answer, type Endpoint, type TlsOptions } from "../../client";
+import { getVersion, type VersionReply } from "../../common/etcd-version";
+import { isLoopback, isUnspecified } from "../addresses";
+import type { ClusterExpectation } from "../options";
 import type { ListedMember, StatusAnswer } from "./member-status";
 import { probeTls, type TlsContexts, type TlsHandshake } from "./tls-handshake";
 

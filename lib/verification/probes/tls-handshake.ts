@@ -8,7 +8,7 @@ import {
   type TLSSocket,
 } from "node:tls";
 import { secureContextOf, type Address, type TlsOptions } from "../../client";
-import { watchForRejection } from "../../etcd-version";
+import { watchForRejection } from "../../common/etcd-version";
 
 /** The result of a TLS handshake, in which any certificate of the server is accepted. */
 export interface TlsHandshake {

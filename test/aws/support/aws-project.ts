@@ -1,8 +1,8 @@
 import { existsSync, readdirSync } from "node:fs";
 import { mkdir, symlink } from "node:fs/promises";
 import { join, relative } from "node:path";
-import { TIMEOUT_VARIABLE } from "../../../lib/targets/deploy-variables";
-import { APP, CDKTF, CLI, CliProject, type CliResult } from "../../support/cli";
+import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
+import { APP, CDKTF, CLI, CliProject, type CliResult, type RunningCli } from "../../support/cli";
 import { Terraform } from "../../support/terraform";
 import { readBack, type AwsState } from "./aws-state";
 import { Emulator } from "./emulator";
@@ -130,6 +130,11 @@ export class AwsProject {
   }
 
   private runProgram(words: readonly string[], env: NodeJS.ProcessEnv): Promise<CliResult> {
+    return this.start(words, env).result;
+  }
+
+  /** Starts a program with access to the emulator, in its own process group. */
+  start(words: readonly string[], env: NodeJS.ProcessEnv): RunningCli {
     const command = this.namespace.command(words, this.folder);
     // Only the variables that differ from this process's environment.
     const names = new Set([...Object.keys(process.env), ...Object.keys(this.terraform.env)]);
@@ -139,7 +144,7 @@ export class AwsProject {
     return this.project.startProgram(command, {
       env: { ...Object.fromEntries(changes), ...env },
       timeoutMs: 1_800_000,
-    }).result;
+    });
   }
 }
 

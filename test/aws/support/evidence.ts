@@ -1,7 +1,7 @@
 import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { runProgram } from "../../../lib/run-program";
+import { runProgram } from "../../../lib/common/run-program";
 import type { Terraform } from "../../support/terraform";
 import type { AwsState } from "./aws-state";
 import type { Evidence } from "./private-keys";

@@ -1,4 +1,4 @@
-import { runProgram } from "../../../lib/run-program";
+import { runProgram } from "../../../lib/common/run-program";
 import type { NetworkNamespace } from "./network-namespace";
 
 /**

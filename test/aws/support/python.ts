@@ -1,8 +1,8 @@
 /** Finds a Python with the emulator's packages, or creates a virtual environment in the test cache. */
 import { access } from "node:fs/promises";
 import { join } from "node:path";
+import { runProgram } from "../../../lib/common/run-program";
 import { defaultCacheDir, publishFolder } from "../../../lib/downloads/cache";
-import { runProgram } from "../../../lib/run-program";
 
 /** The release that `emulator/` patches. */
 const MOTO_RELEASE = "5.2.1";

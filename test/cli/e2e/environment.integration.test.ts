@@ -58,13 +58,15 @@ test(
     expect(moved).toContain(`project folder ${project.folder}/old → ${project.folder}/new`);
     expect(moved, "lost write").toContain("/kept\nyes\n");
 
-    const down = await run("cd new && rm -r .cdktf-etcd/e2e/members && $CLI down");
-    const [, snapshot = ""] = /saved a snapshot: (\S+)/.exec(down) ?? [];
+    const down = await run("cd new && rm -r .cdktf-etcd/e2e/members && $CLI down --delete-backups");
+    const [, backup = ""] = /^saved (\S+)/m.exec(down) ?? [];
     const { code, stderr } = await project.shell("cd new && $CLI up");
     expect(code).toBe(4);
     expect(stderr).toContain("the data of etcd-0, etcd-1 and etcd-2 is missing");
-    expect(stderr).toContain(`restore a snapshot, for example ${snapshot}`);
-    await run(`cd new && $CLI down --delete-data && $CLI etcdutl snapshot status ${snapshot}`);
+    expect(stderr).toContain(`run \`cdktf-etcd restore --from ${backup}\``);
+    const restored = await run(`cd new && $CLI restore --yes --from ${backup} && $CLI etcdctl get /kept`);
+    expect(restored, "lost write").toContain("/kept\nyes\n");
+    await run("cd new && $CLI down --delete-data");
   },
   2 * TEST_MS,
 );

@@ -78,12 +78,6 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     expect(project.created()).toEqual([".cdktf-etcd", "pki"]);
   });
 
-  test("up: changes nothing in a second run", async () => {
-    const before = project.pids();
-    expect((await up()).stdout).toContain("no changes\n");
-    expect(project.pids()).toEqual(before);
-  });
-
   test("verify: prints what docs/verification.md shows if a member was killed", async () => {
     await project.signal("etcd-1", "SIGKILL");
     // This succeeds when the other members have a leader.

@@ -9,8 +9,8 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { delimiter, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { hostArchitecture } from "../../../lib/targets/local/binary/etcd-source";
-import { runProgram } from "../../../lib/run-program";
+import { hostArchitecture } from "../../../lib/binaries/etcd-source";
+import { runProgram } from "../../../lib/common/run-program";
 import { CliProject } from "../../support/cli";
 
 /** Only for the code of this package, because CDKTF and esbuild load native binaries for the platform. */

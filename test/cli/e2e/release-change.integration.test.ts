@@ -57,7 +57,7 @@ describe("a member on etcd 3.5 with data of the v2 API", { timeout: STEP_MS }, (
       expect(output).not.toMatch(STACK);
       // Terraform wraps lines and adds a frame.
       expect(stripVTControlCharacters(output).replaceAll(/[\s│╷╵]+/g, " ")).toMatch(
-        /member "etcd-0": contains data of the v2 API, which etcd 3\.6\.\d+ does not support/,
+        /found data of the v2 API, which etcd 3\.6\.\d+ does not support, on etcd-0/,
       );
       expect(project.pids()).toEqual(before);
     };
@@ -67,7 +67,7 @@ describe("a member on etcd 3.5 with data of the v2 API", { timeout: STEP_MS }, (
 
   test("can be downgraded again if etcdutl was not available to check the data", async () => {
     const failed = await project.run(["up"], pathWith(dirname(etcd36!.etcd)));
-    expect(failed.output).toMatch(/saved a snapshot: \S+\.db/);
+    expect(failed.output).toMatch(/saved before-upgrade_\S+\.db\.gz/);
     expect(failed.code, failed.output).not.toBe(0);
     expect(failed.output).toContain("cannot check for data of the v2 API");
     expect(failed.output).toContain(`set etcd.release to "${etcd35!.release}" again`);

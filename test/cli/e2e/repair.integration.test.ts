@@ -121,12 +121,12 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     await expectKept("etcd-0");
   });
 
-  test("up: saves a snapshot and replaces all members if their files were deleted", async () => {
+  test("up: takes a backup and replaces all members if their files were deleted", async () => {
     rmSync(project.stateDir, { recursive: true });
     expect((await run("up", "--dry-run")).stdout).toContain("etcd-1: replace, has lost its data");
     const { stdout } = await up();
-    const [, snapshot = ""] = /saved a snapshot: (\S+)/.exec(stdout) ?? [];
-    const { code, output } = await run("etcdutl", "snapshot", "status", snapshot);
+    const [, backup = ""] = /^saved (\S+)/m.exec(stdout) ?? [];
+    const { code, output } = await run("backup", "drill", backup);
     expect(code, output).toBe(0);
     for (const member of ["etcd-0", "etcd-1", "etcd-2"]) await expectKept(member);
   });

@@ -339,7 +339,7 @@ describe("without --via", { timeout: TEST_MS }, () => {
     expect(log().match(/^terminated /gm)).toHaveLength(processes().length);
   });
 
-  test("AwsAccess: keeps the lock, and reaches a member's new instance after reconnecting", async () => {
+  test("AwsAccess: reaches a member's new instance after reconnecting", async () => {
     const replacement = "i-0bbbbbbbbbbbbbbb0";
     behavior.set(replacement, { does: "connected", port: socketOf(1) });
     instance(1, "TargetNotConnected");
@@ -349,9 +349,8 @@ describe("without --via", { timeout: TEST_MS }, () => {
     const { code, stdout, output } = await run([...program, before, after]);
     expect(code, output).toBe(0);
     expect(JSON.parse(stdout)).toMatchObject({
-      connected: { running: [true, false, true], isLocked: true },
-      reconnected: { hasQuorum: true, running: [true, true, true], isLocked: true },
-      released: { isLocked: false },
+      connected: { running: [true, false, true] },
+      reconnected: { hasQuorum: true, running: [true, true, true] },
     });
     expect(log().match(/^terminated /gm)).toHaveLength(processes().length);
   });

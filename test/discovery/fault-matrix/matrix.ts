@@ -1,10 +1,11 @@
 import { afterAll, beforeAll, describe, test } from "vitest";
 import { etcdBinaries } from "../../support/etcd";
 import { filterProblem } from "../../verification/fault-matrix/support/packet-filter";
-import { Testbed, type Transport } from "./testbed";
-import { isPageWritten, writeMeasurements } from "./record";
+import { writeMeasurements } from "./record";
 import type { Measurement } from "./scenario";
 import { scenarios } from "./scenarios";
+import { Testbed, type Transport } from "./testbed";
+import { isPageWritten } from "./time-limits";
 
 export interface Matrix {
   readonly title: string;

@@ -1,9 +1,5 @@
-import { expect } from "vitest";
 import { writeTable } from "../../verification/fault-matrix/record";
 import type { Measurement } from "./scenario";
-
-/** Set by `npm run discovery-faults`. */
-export const isPageWritten = process.env["WRITE_DISCOVERY_FAULTS"] !== undefined;
 
 const columns = {
   "end known after": "knownMs",
@@ -13,11 +9,6 @@ const columns = {
   "largest lag": "lagMs",
   "stale for": "staleMs",
 } as const;
-
-/** Checks a time limit, but only for the page in docs, because other tests slow down normal runs. */
-export function expectWithin(limitMs: number, tookMs: number, what: string): void {
-  if (isPageWritten) expect(tookMs, what).toBeLessThanOrEqual(limitMs);
-}
 
 /** Writes the measured times to docs/discovery-faults.md. */
 export async function writeMeasurements(

@@ -2,7 +2,6 @@ import { expect, vi } from "vitest";
 import type { UserCredentials } from "../../../lib/client";
 import type { Selection } from "../../../lib/discovery";
 import { checkChanges, keysAt, overlapMs, type ChangeCheck, type Period } from "./check-changes";
-import { expectWithin } from "./record";
 import {
   changesOf,
   coveredBy,
@@ -17,6 +16,7 @@ import type { ClientProcess } from "./support/client-process";
 import { now } from "./support/protocol";
 import type { KeyEvent } from "./support/recorder";
 import { prefix, type Testbed } from "./testbed";
+import { expectWithin } from "./time-limits";
 
 /** The minimum of a registration. */
 export const ttlSeconds = 5;

@@ -3,6 +3,7 @@ import { expect, vi } from "vitest";
 import type { CliResult } from "../../support/cli";
 import type { TestEtcd } from "../../support/etcd";
 import { HANG_MS } from "../hypervisor/machine";
+import { lockHolder } from "../lab/bucket-objects";
 import type { Lab } from "../lab/lab";
 import type { Drill } from "./drill";
 
@@ -47,7 +48,7 @@ export const oneReplaced: Drill = {
   async run({ lab, leader, causeFault, note }) {
     const name = await leader();
     const roll = causeFault(() => lab.change("roll", name));
-    await vi.waitUntil(() => etcdctl(lab, name, "get /cdktf-etcd/lock"), WAIT);
+    await vi.waitUntil(() => lockHolder(lab), WAIT);
     const second = await lab.project.run(["up", "--yes"]);
     expect(second.output).toMatch(/error: the cluster is being changed by .* on \S+ \(pid \d+, since /);
     const output = await succeeds(roll);
@@ -60,12 +61,11 @@ export const oneReplaced: Drill = {
 export const settingChanged: Drill = {
   title: "a setting is changed; `up` is killed during the first replacement, and run again",
   isChange: true,
-  async run({ lab, leader, causeFault }) {
-    const last = await leader();
+  async run({ lab, causeFault }) {
     await lab.define({ settings: { snapshotCount: 20_000 } });
     const killed = causeFault(() => lab.change("up"));
     const first = await firstReplaced(lab, killed);
-    const lock = await etcdctl(lab, last, "get /cdktf-etcd/lock");
+    const lock = (await lockHolder(lab)) ?? "";
     await succeeds(lab.project.shell(`kill -KILL ${/pid (\d+)/.exec(lock)?.[1]}`));
     expect((await killed).output).toMatch(
       /: replace its instance, snapshotCount default → 20000 \(leader, last\)/,
@@ -153,7 +153,7 @@ export const upgraded = (etcd: TestEtcd): Drill => ({
   async run({ lab, causeFault }) {
     await lab.define({ etcd });
     const output = await causeFault(() => succeeds(lab.change("up")));
-    expect(output).toContain("saving a snapshot");
+    expect(output).toContain("saved before-upgrade_");
     for (const machine of lab.machines)
       expect(await machine.run(["etcd", "--version"])).toContain(etcd.release);
   },

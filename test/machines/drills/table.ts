@@ -1,6 +1,6 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { packageRoot } from "../../../lib/package-root";
+import { packageRoot } from "../../../lib/common/package-root";
 import type { DrillRecord } from "./drill";
 
 const PAGE = join(packageRoot(), "docs", "reliability.md");

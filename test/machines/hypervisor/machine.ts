@@ -2,7 +2,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { runProgram, type ProgramResult } from "../../../lib/run-program";
+import { runProgram, type ProgramResult } from "../../../lib/common/run-program";
 import { firstLine, unref } from "../../aws/support/background-program";
 import type { DataVolume } from "./data-volume";
 import type { MachineHost } from "./machine-host";

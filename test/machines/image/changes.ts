@@ -1,6 +1,6 @@
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { runProgram } from "../../../lib/run-program";
+import { runProgram } from "../../../lib/common/run-program";
 import { writeMachineFile } from "./write-file";
 
 /** A difference between Debian's packages and the image of the test machines. */

@@ -1,7 +1,7 @@
 import { accessSync, constants, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
+import { runProgram, type ProgramResult } from "../../../lib/common/run-program";
 import { defaultCacheDir } from "../../../lib/downloads/cache";
-import { runProgram, type ProgramResult } from "../../../lib/run-program";
 import { withFileLock } from "./file-lock";
 
 /** Debian packages that the lab needs on this machine, with the programs that it uses. */

@@ -2,15 +2,15 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, rename, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { defaultCacheDir } from "../../../lib/downloads/cache";
 import {
   distributionCodename,
   formatSources,
   readAptSources,
   sourceForSuite,
-} from "../../../lib/targets/local/binary/debian/apt-sources";
-import { runProgram } from "../../../lib/run-program";
-import { packageRoot } from "../../../lib/package-root";
+} from "../../../lib/binaries/debian/apt-sources";
+import { packageRoot } from "../../../lib/common/package-root";
+import { runProgram } from "../../../lib/common/run-program";
+import { defaultCacheDir } from "../../../lib/downloads/cache";
 import { CHANGES, type ImageChange } from "./changes";
 import { withFileLock } from "./file-lock";
 import { MMDEBSTRAP_OPTIONS, SUITE } from "./recipe";

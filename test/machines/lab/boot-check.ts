@@ -1,5 +1,4 @@
-import { HANG_MS, type Machine } from "../hypervisor/machine";
-import type { Lab } from "./lab";
+import type { Machine } from "../hypervisor/machine";
 
 /** Units that the user data starts. */
 const UNITS = [
@@ -13,23 +12,6 @@ const UNITS = [
 
 /** Log messages of this project's programs and of etcd that indicate a problem. */
 const ERROR = /FAILED|REFUSED|"level":"(?:error|fatal|panic)"/;
-
-/**
- * Waits until cloud-init is done on all machines, and checks that no unit has failed, is degraded
- * or was restarted, that no packet was dropped, and that `verify` succeeds.
- *
- * @throws Error with all problems and their causes
- */
-export async function expectBooted(lab: Lab): Promise<void> {
-  const wait = ["cloud-init", "status", "--wait"];
-  await Promise.all(lab.machines.map((machine) => machine.exec(wait)));
-  const { failures } = await lab.verify("--wait", `${HANG_MS / 1000}s`);
-  const problems = [
-    ...(await lab.problems()),
-    ...failures.map(({ member, check, reason }) => `verify: ${member ?? "cluster"}: ${check}: ${reason}`),
-  ];
-  if (problems.length > 0) throw new Error(`problems after the boot:\n${problems.join("\n")}`);
-}
 
 /** Current problems of a machine. */
 export async function bootProblems(machine: Machine): Promise<string[]> {

@@ -1,5 +1,5 @@
 /** Access to the cluster's bucket as administrator. */
-import { bucketName } from "../../../lib/cluster/bucket";
+import { bucketName, RESTORE_KEYS } from "../../../lib/cluster/bucket";
 import { ACCOUNT_ID } from "../../aws/support/emulator";
 import type { Lab } from "./lab";
 
@@ -16,6 +16,13 @@ export async function overwriteObjects(
   return lab.registerRepair(async () => {
     for (const version of written) await s3(lab, "delete_object", version);
   });
+}
+
+/** The run that has the cluster's lock. */
+export async function lockHolder(lab: Lab): Promise<string | undefined> {
+  // The object does not exist before the first change.
+  const found = await s3(lab, "get_object", { Key: RESTORE_KEYS.lock }).catch(() => undefined);
+  return found && (JSON.parse(String(found["Body"])) as { holder?: string }).holder;
 }
 
 async function s3(

@@ -3,12 +3,12 @@ import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
-import { TIMEOUT_VARIABLE } from "../../../lib/targets/deploy-variables";
 import { quorum, type AwsCluster } from "../../../lib/cluster/cluster";
 import { defineCluster } from "../../../lib/cluster/define";
 import type { ClusterDefinition } from "../../../lib/cluster/definition";
-import type { SettingsInput } from "../../../lib/cluster/settings";
 import { OPERATOR, pkiLayout } from "../../../lib/cluster/pki-layout";
+import type { SettingsInput } from "../../../lib/cluster/settings";
+import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
 import type { VerificationJson } from "../../../lib/verification/printers/json";
 import { AwsProject, DEPLOY_OPTIONS, PARALLEL } from "../../aws/support/aws-project";
 import { readBack, type AwsInstance, type AwsState } from "../../aws/support/aws-state";
@@ -21,11 +21,11 @@ import { MachineHost } from "../hypervisor/machine-host";
 import { rootFileSystem } from "../image/root-file-system";
 import { trustCa } from "../image/trust-ca";
 import { overrideUnits } from "../image/unit-overrides";
+import type { TlsFiles } from "../load/etcd-connection";
 import type { Refusal } from "../network/packet-filter";
 import { VpcNetwork } from "../network/vpc-network";
 import { Ec2Services } from "../services/ec2-services";
 import { bootProblems } from "./boot-check";
-import type { TlsFiles } from "../load/etcd-connection";
 import { labDefinition, REGION } from "./lab-definition";
 
 /** Interval for detecting changes in the emulator during a deploy. */
@@ -372,4 +372,21 @@ function memberOf({ id, tags }: AwsInstance): string {
   const member = tags["etcd-member"];
   if (member === undefined) throw new Error(`${id} has no tag etcd-member`);
   return member;
+}
+
+/**
+ * Waits until cloud-init is done on all machines, and checks that no unit has failed, is degraded
+ * or was restarted, that no packet was dropped, and that `verify` succeeds.
+ *
+ * @throws Error with all problems and their causes
+ */
+export async function expectBooted(lab: Lab): Promise<void> {
+  const wait = ["cloud-init", "status", "--wait"];
+  await Promise.all(lab.machines.map((machine) => machine.exec(wait)));
+  const { failures } = await lab.verify("--wait", `${HANG_MS / 1000}s`);
+  const problems = [
+    ...(await lab.problems()),
+    ...failures.map(({ member, check, reason }) => `verify: ${member ?? "cluster"}: ${check}: ${reason}`),
+  ];
+  if (problems.length > 0) throw new Error(`problems after the boot:\n${problems.join("\n")}`);
 }

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { Etcd3 } from "etcd3";
-import { lazyRequire } from "../../../lib/lazy-require";
+import { lazyRequire } from "../../../lib/common/lazy-require";
 
 /** Absolute paths. */
 export interface TlsFiles {

@@ -2,7 +2,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { packageRoot } from "../../../lib/package-root";
+import { packageRoot } from "../../../lib/common/package-root";
 import { unref } from "../../aws/support/background-program";
 
 // Not __dirname, which is the loader's cache in a bundled program.
@@ -35,6 +35,11 @@ export class JsonProgram<Line> {
 
   get isRunning(): boolean {
     return this.child.exitCode === null && this.child.signalCode === null;
+  }
+
+  /** Writes a line of JSON to the program's standard input. */
+  send(value: unknown): void {
+    if (this.isRunning) this.child.stdin?.write(`${JSON.stringify(value)}\n`);
   }
 
   async stop(): Promise<void> {

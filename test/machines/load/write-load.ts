@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { runProgram } from "../../../lib/run-program";
+import { runProgram } from "../../../lib/common/run-program";
 import type { TlsFiles } from "./etcd-connection";
 import { JsonProgram, programWords, type Wrap } from "./json-program";
 import type { Reading, ReadOptions } from "./read-program";
@@ -24,7 +24,7 @@ export interface WriteLoadOptions {
 export class WriteLoad {
   private readonly writer: JsonProgram<WriteRecord>;
   private readonly wrap: Wrap;
-  private readonly options: WriteOptions;
+  private options: WriteOptions;
 
   constructor({ endpoints, tls, wrap = (words) => words }: WriteLoadOptions) {
     this.wrap = wrap;
@@ -35,6 +35,13 @@ export class WriteLoad {
   /** In the order of their acknowledgments. */
   get acknowledged(): AcknowledgedWrite[] {
     return this.writer.lines.filter((record) => "revision" in record);
+  }
+
+  /** Writes to these members from now on, and checks them. */
+  setEndpoints(endpoints: readonly string[]): void {
+    if (endpoints.join() === this.options.endpoints.join()) return;
+    this.options = { ...this.options, endpoints };
+    this.writer.send(endpoints);
   }
 
   /** Waits for acknowledgments of `count` writes that were sent after this time. Returns the time of the last one. */
@@ -58,11 +65,10 @@ export class WriteLoad {
 
   /**
    * Reads all written keys from every member, and checks them.
+   * @param acknowledged the writes that must exist. Later ones may not be part of the read.
    * @throws Error if no linearizable read succeeds in time
    */
-  async check(): Promise<WriteCheck> {
-    // Later writes may not be part of the read.
-    const { acknowledged } = this;
+  async check(acknowledged: readonly AcknowledgedWrite[] = this.acknowledged): Promise<WriteCheck> {
     const options: ReadOptions = { ...this.options, timeoutMs: TIMEOUT_MS };
     const [file, ...args] = programWords(this.wrap, "load/read-program.ts", options);
     const { failure, stdout, stderr } = await runProgram(file, args, { timeoutMs: 3 * TIMEOUT_MS });

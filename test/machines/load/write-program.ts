@@ -1,8 +1,10 @@
 /**
  * Writes new keys at a steady rate, and prints the outcome of each write as a line of JSON ({@link WriteRecord}). Takes
- * {@link WriteOptions} as JSON in the first argument. Exits at the end of its standard input.
+ * {@link WriteOptions} as JSON in the first argument. Each line of its standard input is a new list of endpoints, as
+ * JSON. Exits at the end of its standard input.
  */
 import { randomBytes } from "node:crypto";
+import { createInterface } from "node:readline";
 import type { Etcd3 } from "etcd3";
 import { connect, type TlsFiles } from "./etcd-connection";
 import { Rotation } from "./rotation";
@@ -38,7 +40,7 @@ const WRITES_PER_SECOND = 10;
 const VALUE_BYTES = 50;
 
 const { endpoints, tls, prefix } = JSON.parse(process.argv[2] ?? "") as WriteOptions;
-const rotation = new Rotation(endpoints);
+let currentRotation = new Rotation(endpoints);
 const connections = new Map<string, Etcd3>();
 let count = 0;
 
@@ -50,11 +52,14 @@ function connectionTo(endpoint: string): Etcd3 {
 
 async function write(): Promise<void> {
   const sentMs = Date.now();
+  const rotation = currentRotation;
   const endpoint = rotation.next(sentMs);
-  const connection = connectionTo(endpoint);
   const key = `${prefix}${String(++count).padStart(8, "0")}`;
   const value = randomBytes(VALUE_BYTES).toString("hex");
+  let connection: Etcd3 | undefined;
   try {
+    // This fails while a command has replaced only one of the certificate and its key.
+    connection = connectionTo(endpoint);
     const { header } = await connection.kv.put({ key: Buffer.from(key), value: Buffer.from(value) });
     rotation.succeeded(endpoint, sentMs);
     print({ endpoint, sentMs, atMs: Date.now(), key, value, revision: Number(header.revision) });
@@ -72,5 +77,7 @@ function print(record: WriteRecord): void {
 
 // Node warns about TLS connections to IP addresses (DEP0123), which members have.
 process.noDeprecation = true;
-process.stdin.resume().on("end", () => process.exit());
+createInterface({ input: process.stdin })
+  .on("line", (line) => (currentRotation = new Rotation(JSON.parse(line) as string[])))
+  .on("close", () => process.exit());
 setInterval(() => void write(), 1000 / WRITES_PER_SECOND);

@@ -5,7 +5,7 @@ import { delimiter, dirname, join } from "node:path";
 import { stringify } from "yaml";
 import { OPERATOR, pkiLayout } from "../../../lib/cluster/pki-layout";
 import type { SettingsInput } from "../../../lib/cluster/settings";
-import { packageRoot } from "../../../lib/package-root";
+import { packageRoot } from "../../../lib/common/package-root";
 import { NetworkNamespace } from "../../aws/support/network-namespace";
 import { releaseMirror, type ReleaseMirror } from "../../aws/support/release-mirror";
 import { startCaptured, type CliResult, type RunningCli } from "../../support/captured-program";

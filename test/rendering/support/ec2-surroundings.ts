@@ -9,7 +9,7 @@ import {
   tarballKey,
 } from "../../../lib/cluster/bucket";
 import type { AwsCluster, AwsMember } from "../../../lib/cluster/cluster";
-import { runProgram } from "../../../lib/run-program";
+import { runProgram } from "../../../lib/common/run-program";
 import { programs } from "../../../lib/rendering/programs";
 import { renderMemberFiles } from "../../../lib/rendering/user-data";
 import { readBack } from "../../aws/support/aws-state";

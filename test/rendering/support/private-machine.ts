@@ -12,7 +12,7 @@ import {
 } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { runProgram, type ProgramResult } from "../../../lib/run-program";
+import { runProgram, type ProgramResult } from "../../../lib/common/run-program";
 import type { NetworkNamespace } from "../../aws/support/network-namespace";
 
 /** Mounts and device nodes require root. */

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { chmod, copyFile, mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { runProgram } from "../../../lib/run-program";
+import { runProgram } from "../../../lib/common/run-program";
 import type { TestEtcd } from "../../support/etcd";
 
 /** Creates a tarball like etcd's release for amd64 in the folder, with `program` instead of etcd. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseEnvFile } from "../../../lib/targets/local/process/env-file";
+import { parseEnvFile } from "../../../lib/rendering/parse-env-file";
 
 test("parseEnvFile: parses files like systemd", () => {
   const text = [

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { reasonIn } from "../../../lib/targets/local/process/log-errors";
+import { reasonIn } from "../../../lib/changes/log-errors";
 
 // Lines from the logs of etcd 3.4.23 and 3.5.16.
 test.each([

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:net";
 import { basename, dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { ExternalError } from "../../../lib/errors";
+import { ExternalError } from "../../../lib/common/errors";
 import { preflight } from "../../../lib/targets/local/process/preflight";
 import { freePorts } from "../../support/free-ports";
 import { localMembers, type LocalMembers } from "../local-members";

@@ -3,10 +3,10 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { ExternalError } from "../../../lib/errors";
+import { ExternalError } from "../../../lib/common/errors";
 import { isRunning, readRecord } from "../../../lib/targets/local/process/record";
+import type { ProcessOptions } from "../../../lib/targets/local/process/start";
 import { stopMember } from "../../../lib/targets/local/process/stop";
-import type { StartOptions } from "../../../lib/targets/local/process/start";
 import { TestAuthority } from "../../support/certificates";
 import { freePorts } from "../../support/free-ports";
 import { localMembers, type LocalMembers, type TestMember } from "../local-members";
@@ -34,7 +34,7 @@ async function failureOf(promise: Promise<unknown>): Promise<ExternalError> {
   return error as ExternalError;
 }
 
-function expectRemoved({ folder }: StartOptions): void {
+function expectRemoved({ folder }: ProcessOptions): void {
   expect(existsSync(folder.recordFile)).toBe(false);
   expect(existsSync(folder.dataDir)).toBe(false);
   expect(existsSync(folder.dataReleaseFile)).toBe(false);

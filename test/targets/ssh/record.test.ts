@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { chooseRecord, parseRecord, type ClusterRecord } from "../../../lib/targets/ssh/record";
+import { chooseRecord, parseRecord, type SshRecord } from "../../../lib/targets/ssh/record";
 
 const address = (number: number): string => `192.0.2.${number}`;
 const ID = randomUUID();
@@ -13,7 +13,7 @@ const RESTORE = {
   phase: "switching",
 };
 
-function record(serial: number, numbers: readonly number[], changes: object = {}): ClusterRecord {
+function record(serial: number, numbers: readonly number[], changes: object = {}): SshRecord {
   const machines = numbers.map((number) => ({ name: `etcd${number}`, address: address(number) }));
   return parseRecord(JSON.stringify({ name: "prod", id: ID, serial, machines, members: [], ...changes }))!;
 }
@@ -24,7 +24,7 @@ const GROWN = record(6, [1, 2, 3, 4]);
 const OLD = record(4, [1, 2, 3, 4]);
 
 describe("record", () => {
-  test.each<[string, ClusterRecord[], ClusterRecord | undefined, number[], ClusterRecord]>([
+  test.each<[string, SshRecord[], SshRecord | undefined, number[], SshRecord]>([
     ["outvotes a high serial", [FORGED, THREE, THREE], undefined, [1, 2, 3], THREE],
     ["outvotes a low serial", [record(1, [9]), THREE, THREE], undefined, [1, 2, 3], THREE],
     ["outvotes a different ID", [{ ...FORGED, id: randomUUID() }, THREE, THREE], undefined, [1], THREE],

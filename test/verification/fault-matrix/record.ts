@@ -1,8 +1,8 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { packageRoot } from "../../../lib/package-root";
-import type { Transport } from "./setup";
+import { packageRoot } from "../../../lib/common/package-root";
 import type { ReportedFinding } from "./findings";
+import type { Transport } from "./setup";
 
 /** Whether to update docs/verification-faults.md, for `npm run faults`. */
 export const isPageWritten = process.env["WRITE_FAULTS"] !== undefined;

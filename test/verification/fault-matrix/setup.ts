@@ -18,8 +18,13 @@ import {
   type RawClusterOptions,
   type RawMember,
 } from "../../support/raw-cluster";
-import type { ExpectedFinding, VerifyOverrides } from "./fault";
-import { describeFindings, matches, reportedFindings } from "./findings";
+import {
+  describeFindings,
+  matches,
+  reportedFindings,
+  type ExpectedFinding,
+  type VerifyOverrides,
+} from "./findings";
 import { groupOf } from "./support/packet-filter";
 
 export type Transport = "plain text" | "mTLS";

@@ -1,5 +1,5 @@
-import type { ClientConfiguration } from "../../../operations/connection/client-configuration";
-import { PASSWORD_VARIABLE } from "../../../operations/connection/etcdctl-environment";
+import type { ClientConfiguration } from "../../../connection/client-configuration";
+import { PASSWORD_VARIABLE } from "../../../connection/etcdctl-environment";
 
 /**
  * Code for etcd's Go client. By default, it has no timeouts, and without pings it stays connected to a member that

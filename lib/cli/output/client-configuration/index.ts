@@ -1,5 +1,6 @@
-import type { ClientConfiguration } from "../../../operations/connection/client-configuration";
-import { etcdctlEnvironment } from "../../../operations/connection/etcdctl-environment";
+import { singleQuoted } from "../../../common/messages";
+import type { ClientConfiguration } from "../../../connection/client-configuration";
+import { etcdctlEnvironment } from "../../../connection/etcdctl-environment";
 import { go } from "./go";
 import { python } from "./python";
 import { typescript } from "./typescript";
@@ -13,10 +14,8 @@ export type ClientFormat = keyof typeof clientFormats;
 
 /** For `eval "$(cdktf-etcd connect)"`. */
 function shell(configuration: ClientConfiguration): string {
-  // Inside single quotes, a shell only interprets the closing quote.
-  const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
   return Object.entries(etcdctlEnvironment(configuration))
-    .map(([name, value]) => (value === undefined ? `unset ${name}` : `export ${name}=${quoted(value)}`))
+    .map(([name, value]) => (value === undefined ? `unset ${name}` : `export ${name}=${singleQuoted(value)}`))
     .join("\n");
 }
 

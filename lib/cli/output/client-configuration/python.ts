@@ -1,6 +1,6 @@
 import { addressOf } from "../../../client";
-import type { ClientConfiguration } from "../../../operations/connection/client-configuration";
-import { PASSWORD_VARIABLE } from "../../../operations/connection/etcdctl-environment";
+import type { ClientConfiguration } from "../../../connection/client-configuration";
+import { PASSWORD_VARIABLE } from "../../../connection/etcdctl-environment";
 
 /**
  * etcd has no official client for Python. PyPI's `etcd3` (last release 2020) cannot be imported together with protobuf

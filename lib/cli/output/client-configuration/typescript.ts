@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { addressOf } from "../../../client";
-import type { ClientConfiguration } from "../../../operations/connection/client-configuration";
-import { PASSWORD_VARIABLE } from "../../../operations/connection/etcdctl-environment";
+import type { ClientConfiguration } from "../../../connection/client-configuration";
+import { PASSWORD_VARIABLE } from "../../../connection/etcdctl-environment";
 
 export function typescript({ endpoints, tls, user }: ClientConfiguration): string {
   const hosts = endpoints.map((endpoint) => `    ${JSON.stringify(endpoint)},`).join("\n");

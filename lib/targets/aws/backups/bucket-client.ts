@@ -4,9 +4,9 @@ import { createReadStream, createWriteStream, statSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
+import { ExternalError } from "../../../common/errors";
+import { lazyRequire } from "../../../common/lazy-require";
 import { proxyFor } from "../../../downloads/proxy";
-import { ExternalError } from "../../../errors";
-import { lazyRequire } from "../../../lazy-require";
 
 export interface ObjectVersion {
   readonly key: string;
@@ -25,11 +25,7 @@ export class BucketClient {
   private readonly name: string;
   private readonly options: { abortSignal?: AbortSignal };
 
-  constructor(
-    readonly address: BucketAddress,
-    signal?: AbortSignal,
-  ) {
-    const { bucket, region } = address;
+  constructor({ bucket, region }: BucketAddress, signal?: AbortSignal) {
     // The warning is about future versions of the SDK.
     process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
     const { S3 } = lazyRequire("@aws-sdk/client-s3") as typeof Sdk;

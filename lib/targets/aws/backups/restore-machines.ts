@@ -4,23 +4,23 @@ import { join } from "node:path";
 import { stopStateOf, type Restore, type RestoreMachines, type StopState } from "../../../backups/backup";
 import { compress, type Snapshot } from "../../../backups/snapshot-file";
 import { stopLeaderLast } from "../../../changes/stop-all";
-import { pause } from "../../../client";
 import { replyKeys, RESTORE_KEYS, RESTORE_POLL_SECONDS } from "../../../cluster/bucket";
 import { initialCluster } from "../../../cluster/cluster";
 import type { ClusterOutputs } from "../../../cluster/outputs";
-import { ExternalError } from "../../../errors";
-import { joinAnd } from "../../../messages";
+import { ExternalError } from "../../../common/errors";
+import { joinAnd } from "../../../common/messages";
+import { pollUntil } from "../../../common/poll";
+import type { Progress } from "../../../common/print";
 import { MACHINE } from "../../../rendering/machine-layout";
 import { humanizeDuration } from "../../../verification/printers/text";
-import type { StepOptions } from "../../target";
-import { consoleCommand } from "../machines";
-import type { BucketClient } from "./bucket-client";
-import { BucketLock } from "./bucket-lock";
+import { consoleCommand } from "../deployed";
+import { BucketClient } from "./bucket-client";
 import { objectOf } from "./bucket-store";
 
-interface AwsRestoreOptions extends StepOptions {
+interface AwsRestoreOptions extends Progress {
   /** How long to wait for a step. */
   readonly timeoutMs: number;
+  readonly checkLock: () => Promise<void>;
   /** Creates the instances and volumes that no longer exist. */
   readonly recreateLost?: () => Promise<ClusterOutputs>;
   /** Finds the endpoint of the leader. */
@@ -57,40 +57,31 @@ const PING_TIMEOUT_MS = (RESTORE_POLL_SECONDS + 15) * 1000;
 
 /** Restores the deployed members in place. Their machines read each step from the bucket, and reply there. */
 export class AwsRestoreMachines implements RestoreMachines {
-  private readonly lock: BucketLock;
+  private readonly bucket: BucketClient;
   private haveResponded = false;
   /** The stopped members, ordered by revision. */
   private newestFirst: readonly { readonly name: string; readonly restore: Restore }[] = [];
 
   constructor(
-    private readonly bucket: BucketClient,
     private outputs: ClusterOutputs,
     private readonly options: AwsRestoreOptions,
   ) {
-    this.lock = new BucketLock(bucket.address, options);
+    this.bucket = new BucketClient(outputs.aws!, options.signal);
   }
 
   get members(): ClusterOutputs["members"] {
     return this.outputs.members;
   }
 
-  withLock<T>(use: () => Promise<T>): Promise<T> {
-    return this.lock.with(use);
-  }
-
-  async read(): Promise<Restore | undefined> {
-    return (await this.bucket.readJson(RESTORE_KEYS.record))?.value as Restore | undefined;
-  }
-
   async write(restore: Restore): Promise<void> {
-    await this.lock.check();
+    await this.options.checkLock();
     if (restore.phase === "done") await this.deleteCopiesAnd(RESTORE_KEYS.request);
     await this.bucket.writeJson(RESTORE_KEYS.record, restore);
   }
 
   async prepare(restore: Restore, snapshot: Snapshot): Promise<void> {
     await this.ensureMachines(restore);
-    await this.lock.check();
+    await this.options.checkLock();
     // Members cannot read the backups, which contain keys that have been deleted since.
     if (snapshot.isDefragmented === true)
       await this.bucket.upload(await compress(snapshot, this.options.signal), RESTORE_KEYS.backup);
@@ -136,7 +127,7 @@ export class AwsRestoreMachines implements RestoreMachines {
   /** Starts the members with the data that they had. No member may have switched to the new data. */
   async cancel(restore: Restore): Promise<void> {
     const { silent } = await this.collect(await this.send("cancel", restore), PING_TIMEOUT_MS);
-    await this.lock.check();
+    await this.options.checkLock();
     // Machines that are down need the request when they come back. The next `up` checks them again.
     if (silent.length > 0) return;
     await this.bucket.delete(RESTORE_KEYS.request);
@@ -145,9 +136,10 @@ export class AwsRestoreMachines implements RestoreMachines {
 
   private async discardPrepared(restore: Restore): Promise<void> {
     // Canceling also starts members, which an unfinished restore may have stopped.
-    if (((await this.read())?.phase ?? "done") !== "done") return;
+    const last = (await this.bucket.readJson(RESTORE_KEYS.record))?.value as Restore | undefined;
+    if (last !== undefined && last.phase !== "done") return;
     await this.collect(await this.send("cancel", restore), PING_TIMEOUT_MS);
-    await this.lock.check();
+    await this.options.checkLock();
     await this.deleteCopiesAnd(RESTORE_KEYS.request);
   }
 
@@ -185,7 +177,7 @@ export class AwsRestoreMachines implements RestoreMachines {
       members: members.map(({ name }) => name),
       ...details,
     };
-    await this.lock.check();
+    await this.options.checkLock();
     await this.bucket.writeJson(RESTORE_KEYS.request, request);
     return request;
   }
@@ -214,9 +206,7 @@ export class AwsRestoreMachines implements RestoreMachines {
     const { signal, onLine } = this.options;
     const replies = new Map<string, Reply>();
     const silent = (): string[] => members.filter((name) => !replies.has(name));
-    for (const until = performance.now() + timeoutMs; silent().length > 0 && performance.now() < until;) {
-      await pause(POLL_MS, signal);
-      signal.throwIfAborted();
+    const haveAllReplied = async (): Promise<boolean> => {
       for (const name of silent()) {
         const reply = (await this.bucket.readJson(replyKeys({ name }).reply))?.value as Reply | undefined;
         if (reply?.id !== id) continue;
@@ -225,7 +215,9 @@ export class AwsRestoreMachines implements RestoreMachines {
         replies.set(name, reply);
         onLine(`${name}: ${STEPS[step]}`);
       }
-    }
+      return silent().length === 0;
+    };
+    await pollUntil(haveAllReplied, { signal, timeoutMs, intervalMs: POLL_MS });
     return { replies, silent: silent() };
   }
 }

@@ -1,8 +1,8 @@
-import { ExternalError } from "../../../errors";
-import type { NoWay } from "../../../verification";
+import { ExternalError } from "../../../common/errors";
+import type { TunnelFailure } from "../../../verification";
 
 /** Why a tunnel through AWS Session Manager cannot be opened or was closed. */
-export interface SsmFailure extends NoWay {
+export interface SsmFailure extends TunnelFailure {
   /** The problem affects all members, e.g. missing credentials. */
   readonly affectsAllMembers: boolean;
 }

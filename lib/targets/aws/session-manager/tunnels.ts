@@ -1,12 +1,12 @@
 import { once } from "node:events";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Address, NoWay } from "../../../verification";
+import type { Address, TunnelFailure } from "../../../verification";
 import { asError, type SsmFailure } from "./failure";
 import { SsmTunnel, type TunnelRoute } from "./tunnel";
 
 /** The instance of a member. */
-export interface MemberInstance {
+export interface TunnelDestination {
   readonly endpoint: string;
   readonly instanceId: string;
 }
@@ -39,12 +39,12 @@ export class SsmTunnels {
   }
 
   /**
-   * Opens all tunnels at the same time. If one fails, {@link noWay} returns the reason.
+   * Opens all tunnels at the same time. If one fails, {@link tunnelFailure} returns the reason.
    *
    * @throws {ExternalError} for problems that affect all members, e.g. missing credentials
    */
   static async open(
-    members: readonly MemberInstance[],
+    members: readonly TunnelDestination[],
     { region, signal, deadlineMs = DEADLINE_MS }: OpenTunnelsOptions,
   ): Promise<SsmTunnels> {
     const ports = await freePorts(members.length);
@@ -69,7 +69,8 @@ export class SsmTunnels {
   };
 
   /** Why the tunnel to an endpoint cannot be used; undefined while it is open. */
-  readonly noWay = (endpoint: string): NoWay | undefined => this.lines.get(endpoint)?.tunnel?.failure;
+  readonly tunnelFailure = (endpoint: string): TunnelFailure | undefined =>
+    this.lines.get(endpoint)?.tunnel?.failure;
 
   /** Closes all tunnels, and waits until their processes have exited. */
   async close(): Promise<void> {

@@ -1,57 +1,27 @@
 /** What to report when the etcd of a local member has exited. */
 import { relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { DamagedDataError } from "../../../changes/apply";
+import { exitCauseIn, lastErrors, type ExitCause } from "../../../changes/log-errors";
+import { DamagedDataError } from "../../../changes/machines";
+import { isV2Refusal, v2RefusalRemedy } from "../../../changes/v2-data";
 import { compareReleases, minorVersion } from "../../../cluster/etcd-release";
-import { ExternalError } from "../../../errors";
-import { isV2Refusal, v2RefusalRemedy } from "../v2-data";
-import { lastErrors } from "./log-errors";
+import { ExternalError } from "../../../common/errors";
 import { dataReleaseOf, memberFolder, OWNER_REMEDY, type MemberFolder } from "./member-folder";
 import { readRecord, type ProcessRecord } from "./record";
 
-interface Advice {
-  /** Matched against etcd's last errors. */
-  readonly pattern: RegExp;
-  readonly remedy: (folder: MemberFolder) => string;
-}
-
-/**
- * The first match applies. Advice never deletes data: a member gets it from the others when its folder was moved away.
- */
-const ADVICE: readonly Advice[] = [
-  {
-    pattern: /no space left on device/i,
-    remedy: () => "free some disk space, then run the same command again; the data is kept",
-  },
-  { pattern: /permission denied|operation not permitted/i, remedy: () => OWNER_REMEDY },
-  {
-    pattern: /address already in use/i,
-    remedy: () =>
-      "stop the program that uses the port, or set other ports with local.clientPort and local.peerPort in the definition",
-  },
-  {
-    pattern: /permanently removed from the cluster|member has been removed|member was removed/i,
-    remedy: (folder) =>
-      `the member was removed with \`etcdctl member remove\`. To add it again, ${moveAway(folder, "removed")}`,
-  },
-  {
-    pattern: /verify(ing)? flags|invalid value|invalid flag|token provider|auth token|invalid auth options/i,
-    remedy: () => "correct this setting in the definition, then run the same command again",
-  },
-];
-
-const DAMAGED: Advice = {
-  // etcd panics for many kinds of damage, with messages such as "cannot use none as id".
-  pattern:
-    /crc mismatch|corrupt|data inconsistency|invalid database|recover v3 backend|snapshot file|failed to open WAL|panic:|fatal error:/i,
-  remedy: (folder) =>
+/** Advice never deletes data: a member gets it from the others when its folder was moved away. */
+const ADVICE: Readonly<Record<ExitCause, (folder: MemberFolder) => string>> = {
+  "full disk": () => "free some disk space, then run the same command again; the data is kept",
+  permissions: () => OWNER_REMEDY,
+  "port in use": () =>
+    "stop the program that uses the port, or set other ports with local.clientPort and local.peerPort in the definition",
+  removed: (folder) =>
+    `the member was removed with \`etcdctl member remove\`. To add it again, ${moveAway(folder, "removed")}`,
+  setting: () => "correct this setting in the definition, then run the same command again",
+  damage: (folder) =>
     `its data is probably damaged. If the other members are healthy, ${moveAway(folder, "damaged")}\n` +
     "Otherwise restore a snapshot: see docs/lost-quorum.md of cdktf-etcd",
 };
-
-/** Whether etcd's last errors have no other explanation than damaged data. */
-export const isDamagedData = (errors: readonly string[]): boolean =>
-  [...ADVICE, DAMAGED].find(({ pattern }) => errors.some((line) => pattern.test(line))) === DAMAGED;
 
 function moveAway({ dataDir }: MemberFolder, suffix: string): string {
   const path = relative("", dataDir);
@@ -105,24 +75,14 @@ export function exitError(
   const errors = lastErrors(folder.logFile, logOffset);
   const log = `see ${relative("", folder.logFile)}`;
   const previous = upgradedFrom(folder, release);
-  const upgradeFailed: Advice = {
-    pattern: /^/,
-    remedy: () =>
-      `etcd ${release} cannot start with the data of etcd ${previous}. The data is kept: to return to the old release, ` +
-      `set etcd.release to ${previous} and run cdktf-etcd up`,
-  };
-  const advice = [...ADVICE, previous === undefined ? DAMAGED : upgradeFailed].find(({ pattern }) =>
-    errors.some((line) => pattern.test(line)),
-  );
-  const ErrorOfExit = advice === DAMAGED ? DamagedDataError : ExternalError;
-  return new ErrorOfExit(
-    `member "${memberName}": etcd exited ${how}${errors.map((line) => `\n    ${line}`).join("")}`,
-    {
-      remedy: isV2Refusal(errors)
-        ? v2RefusalRemedy(dataReleaseOf(folder)?.release ?? "3.5")
-        : advice === undefined
-          ? log
-          : `${advice.remedy(folder)}\n${log}`,
-    },
-  );
+  const message = `member "${memberName}": etcd exited ${how}${errors.map((line) => `\n    ${line}`).join("")}`;
+  if (isV2Refusal(errors))
+    return new ExternalError(message, { remedy: v2RefusalRemedy(dataReleaseOf(folder)?.release ?? "3.5") });
+  const cause = exitCauseIn(errors);
+  if (previous !== undefined && errors.length > 0 && (cause ?? "damage") === "damage")
+    return new ExternalError(message, {
+      remedy: `etcd ${release} cannot start with the data of etcd ${previous}. The data is kept: to return to the old release, set etcd.release to ${previous} and run cdktf-etcd up\n${log}`,
+    });
+  const remedy = cause === undefined ? log : `${ADVICE[cause](folder)}\n${log}`;
+  return new (cause === "damage" ? DamagedDataError : ExternalError)(message, { remedy });
 }

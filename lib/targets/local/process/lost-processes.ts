@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
-import { makePrivateFolder } from "../../../private-folder";
-import { readRelease } from "../binary/etcd-source";
+import { readRelease } from "../../../binaries/etcd-source";
+import { makePrivateFolder } from "../../../common/private-folder";
 import { hasLog, memberFolder, writeDataRelease } from "./member-folder";
 import { startTimeOf } from "./process-identity";
 import { readRecord, readRecords, writeRecord } from "./record";

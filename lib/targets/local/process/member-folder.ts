@@ -6,12 +6,14 @@ import {
   readFileSync,
   readSync,
   renameSync,
+  rmSync,
+  statSync,
   writeFileSync,
 } from "node:fs";
 import { basename, join, relative, resolve } from "node:path";
 import { parseRelease } from "../../../cluster/etcd-release";
-import { ExternalError } from "../../../errors";
-import { reasonOf } from "../../../messages";
+import { ExternalError } from "../../../common/errors";
+import { reasonOf } from "../../../common/messages";
 
 /** Files of a local member. */
 export interface MemberFolder {
@@ -107,7 +109,7 @@ export function logStartOf(folder: MemberFolder): string | undefined {
 }
 
 /** For names of files and folders. */
-export const timestamp = (): string => new Date().toISOString().slice(0, 19).replaceAll(":", "-");
+const timestamp = (): string => new Date().toISOString().slice(0, 19).replaceAll(":", "-");
 
 /**
  * Moves data away that etcd cannot start with.
@@ -120,18 +122,8 @@ export function setDataAside(folder: MemberFolder): string | undefined {
   let path = first;
   for (let count = 2; existsSync(path); count += 1) path = `${first}-${count}`;
   renameSync(folder.dataDir, path);
+  rmSync(folder.dataReleaseFile, { force: true });
   return relative("", path);
-}
-
-/** Gives the folder of a stopped member its new name, unless an interrupted run has done that. */
-export function renameMember(stateDir: string, from: string, to: string): void {
-  const [old, renamed] = [from, to].map((name) => memberFolder(stateDir, name)) as [
-    MemberFolder,
-    MemberFolder,
-  ];
-  if (!existsSync(old.path)) return;
-  if (existsSync(renamed.path)) renameSync(renamed.path, `${renamed.path}-${timestamp()}`);
-  renameSync(old.path, renamed.path);
 }
 
 /**
@@ -141,9 +133,15 @@ export function renameMember(stateDir: string, from: string, to: string): void {
 export function databasesOf(folder: MemberFolder): string[] {
   return namesIn(folder.path)
     .filter((name) => name.startsWith(basename(folder.dataDir)))
-    .map((name) => join(folder.path, name, "member", "snap", "db"))
-    .filter((file) => existsSync(file));
+    .map((name) => databaseIn(join(folder.path, name)))
+    .filter((file) => existsSync(file) && !isBlank(file));
 }
+
+/** A start that fails turns an empty file into a small database, which does not even list the members. */
+const isBlank = (database: string): boolean =>
+  statSync(database).size < 2 ** 20 && !readFileSync(database).includes("peerURLs");
+
+export const databaseIn = (dataDir: string): string => join(dataDir, "member", "snap", "db");
 
 /** @throws ExternalError if the data belongs to another user, so that it does not look like missing data */
 function namesIn(path: string): string[] {

@@ -1,6 +1,6 @@
 /** Records of the members' processes. */
 import { readdirSync, readFileSync, rmSync } from "node:fs";
-import { replaceFile } from "../../../replace-file";
+import { replaceFile } from "../../../common/replace-file";
 import { memberFolder, membersFolder, type MemberFolder } from "./member-folder";
 import { startTimeOf } from "./process-identity";
 
@@ -61,6 +61,12 @@ export function readRecords(stateDir: string): Map<string, RecordState> {
     names = [];
   }
   return new Map(names.map((name) => [name, readRecord(memberFolder(stateDir, name))]));
+}
+
+export function runningMembers(stateDir: string): ProcessRecord[] {
+  return [...readRecords(stateDir).values()].flatMap((state) =>
+    state.kind === "running" ? state.record : [],
+  );
 }
 
 /** Whether the recorded process is still running. */

@@ -1,21 +1,33 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, closeSync, openSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import {
+  accessSync,
+  chmodSync,
+  closeSync,
+  constants,
+  existsSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { lastErrors } from "../../../changes/log-errors";
 import { secureContextOf } from "../../../client";
-import { ExternalError } from "../../../errors";
-import { getVersion, type VersionOptions } from "../../../etcd-version";
-import { explainSystemError } from "../../../messages";
-import { makePrivateFolder } from "../../../private-folder";
+import { ExternalError } from "../../../common/errors";
+import { getVersion, type VersionOptions } from "../../../common/etcd-version";
+import { explainSystemError } from "../../../common/messages";
+import { pollUntil } from "../../../common/poll";
+import { makePrivateFolder } from "../../../common/private-folder";
 import { MACHINE } from "../../../rendering/machine-layout";
-import { parseEnvFile } from "./env-file";
+import { parseEnvFile } from "../../../rendering/parse-env-file";
 import { exitError, upgradedFrom } from "./exit";
-import { lastErrors } from "./log-errors";
-import { hasData, type MemberFolder, writeDataRelease } from "./member-folder";
+import { hasData, writeDataRelease, type MemberFolder } from "./member-folder";
 import { startTimeOf } from "./process-identity";
-import { isRunning, type ProcessRecord, readRecord, removeRecord, writeRecord } from "./record";
-import { stopProcess, removeData } from "./stop";
+import { isRunning, readRecord, removeRecord, writeRecord, type ProcessRecord } from "./record";
+import { removeData, stopProcess } from "./stop";
 
 const READY_TIMEOUT_MS = 30_000;
 const POLL_MS = 50;
@@ -25,7 +37,7 @@ const VERSION_TIMEOUT_MS = 1000;
 const REPLAY_MS = 2_000;
 const LOG_KEPT_BYTES = 10 * 1024 * 1024;
 
-export interface StartOptions {
+export interface ProcessOptions {
   readonly folder: MemberFolder;
   readonly memberName: string;
   /** Path of the binary. */
@@ -50,7 +62,7 @@ export interface StartOptions {
  *
  * @throws ExternalError if it does not start. Only the log is kept.
  */
-export async function startMember(options: StartOptions): Promise<ProcessRecord> {
+export async function startMember(options: ProcessOptions): Promise<ProcessRecord> {
   const { folder, memberName, onProgress } = options;
   const state = readRecord(folder);
   if (state.kind === "running") return state.record;
@@ -66,23 +78,18 @@ export async function startMember(options: StartOptions): Promise<ProcessRecord>
   }
 }
 
-async function startProcess(options: StartOptions): Promise<ProcessRecord> {
-  const { folder, memberName } = options;
+async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
+  const { folder } = options;
   const hadData = hasData(folder);
+  const lastEnv = hadData && existsSync(folder.envFile) ? readFileSync(folder.envFile) : undefined;
   const environment = writeEnvironment(options);
   const logOffset = prepareLog(folder.logFile);
   const child = launch(options, environment);
   try {
-    // Without waiting, the process is recorded before the next member starts, in case this command is killed.
-    if (child.pid === undefined)
-      await once(child, "spawn").catch((error: unknown) => {
-        const code = error instanceof Error && "code" in error ? String(error.code) : String(error);
-        throw new ExternalError(`member "${memberName}": cannot start ${options.etcd} (${code})`, {
-          cause: error,
-        });
-      });
+    if (child.pid === undefined) await once(child, "spawn");
     const record = recordOf(options, environment, child.pid!, logOffset);
     writeRecord(folder, record);
+    child.stdin?.on("error", () => undefined).end("\n");
     await waitUntilServing(record, child, options);
     if (upgradedFrom(folder, options.release) !== undefined) {
       // If the new version does not support an entry of the log, etcd exits only after it has responded to its peers.
@@ -94,13 +101,21 @@ async function startProcess(options: StartOptions): Promise<ProcessRecord> {
   } catch (error) {
     await endChild(child);
     removeRecord(folder);
-    if (!hadData) removeData(folder);
+    // Until it was interrupted, it may have accepted writes.
+    if (!hadData && options.signal?.aborted !== true) removeData(folder);
+    // If the member is taken out of the definition next, it needs settings that work until it has left.
+    if (lastEnv !== undefined) writeFileSync(folder.envFile, lastEnv);
     throw error;
   }
 }
 
 /** Writes the file and reads it back, so that etcd gets the same variables as on a server. */
-function writeEnvironment({ folder, env, memberName, skipCorruptCheck }: StartOptions): Map<string, string> {
+function writeEnvironment({
+  folder,
+  env,
+  memberName,
+  skipCorruptCheck,
+}: ProcessOptions): Map<string, string> {
   writeFileSync(folder.envFile, env, { mode: 0o600 });
   chmodSync(folder.envFile, 0o600);
   const text = readFileSync(folder.envFile, "utf8");
@@ -124,14 +139,22 @@ function prepareLog(logFile: string): number {
   return 0;
 }
 
-function launch(options: StartOptions, environment: Map<string, string>): ChildProcess {
-  const { folder, etcd } = options;
+/** The shell becomes etcd when it gets a line, so a run that is killed cannot leave a process without a record. */
+function launch(options: ProcessOptions, environment: Map<string, string>): ChildProcess {
+  const { folder, etcd, memberName } = options;
+  try {
+    accessSync(etcd, constants.X_OK);
+    if (!statSync(etcd).isFile()) throw new Error("not a file");
+  } catch (cause) {
+    const { code = "EACCES" } = cause as NodeJS.ErrnoException;
+    throw new ExternalError(`member "${memberName}": cannot start ${etcd} (${code})`, { cause });
+  }
   const log = openSync(folder.logFile, "a");
   try {
-    return spawn(etcd, [], {
+    return spawn("/bin/sh", ["-c", 'read -r _ && unset PWD SHLVL _ && exec "$0" </dev/null', etcd], {
       cwd: folder.path,
       detached: true,
-      stdio: ["ignore", log, log],
+      stdio: ["pipe", log, log],
       // Other variables are not inherited, because ETCD_* variables of the shell would change the settings.
       env: {
         PATH: process.env["PATH"],
@@ -146,7 +169,7 @@ function launch(options: StartOptions, environment: Map<string, string>): ChildP
 }
 
 function recordOf(
-  { memberName, etcd, release, trust }: StartOptions,
+  { memberName, etcd, release, trust }: ProcessOptions,
   environment: ReadonlyMap<string, string>,
   pid: number,
   logOffset: number,
@@ -169,23 +192,21 @@ function recordOf(
 async function waitUntilServing(
   record: ProcessRecord,
   child: ChildProcess | undefined,
-  options: StartOptions,
+  options: ProcessOptions,
 ): Promise<void> {
   const { memberName, folder, signal } = options;
   const timeoutMs = options.readyTimeoutMs ?? READY_TIMEOUT_MS;
-  const deadline = Date.now() + timeoutMs;
   const connection = peerConnection(record.peerUrl, options);
-  for (;;) {
+  const isServing = async (): Promise<boolean> => {
     if (signal?.aborted) throw new ExternalError(`member "${memberName}": start interrupted`);
     if (!isRunning(record)) throw exitError(memberName, folder, { ...record, how: await endingOf(child) });
-    if (await servesPeers(record.peerUrl, connection)) return;
-    if (Date.now() >= deadline) {
-      throw new ExternalError(
-        `member "${memberName}": etcd does not respond on ${record.peerUrl} after ${timeoutMs / 1000} s${reasons()}`,
-        { remedy: `see ${relative("", folder.logFile)}` },
-      );
-    }
-    await sleep(POLL_MS, undefined, signal === undefined ? {} : { signal }).catch(() => undefined);
+    return servesPeers(record.peerUrl, connection);
+  };
+  if (!(await pollUntil(isServing, { timeoutMs, intervalMs: POLL_MS }))) {
+    throw new ExternalError(
+      `member "${memberName}": etcd does not respond on ${record.peerUrl} after ${timeoutMs / 1000} s${reasons()}`,
+      { remedy: `see ${relative("", folder.logFile)}` },
+    );
   }
 
   function reasons(): string {
@@ -211,7 +232,7 @@ async function endChild(child: ChildProcess): Promise<void> {
  * Connects like another member, because etcd rejects others before it has opened its data. The certificate must be
  * valid for the address from which a member connects.
  */
-function peerConnection(peerUrl: string, { env, folder }: StartOptions): VersionOptions {
+function peerConnection(peerUrl: string, { env, folder }: ProcessOptions): VersionOptions {
   const variables = parseEnvFile(env, folder.envFile);
   const [ca, cert, key] = ["TRUSTED_CA_FILE", "CERT_FILE", "KEY_FILE"].map((name) => {
     const file = variables.get(`ETCD_PEER_${name}`);

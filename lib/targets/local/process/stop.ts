@@ -1,9 +1,9 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { lstat } from "node:fs/promises";
 import { join, relative } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { ExternalError } from "../../../errors";
-import type { MemberFolder } from "./member-folder";
+import { ExternalError } from "../../../common/errors";
+import { pollUntil } from "../../../common/poll";
+import { hasData, writeDataRelease, type MemberFolder } from "./member-folder";
 import { isRunning, readRecord, removeRecord, type ProcessRecord } from "./record";
 
 /**
@@ -39,6 +39,8 @@ export interface StopOptions {
 export async function stopMember(options: StopOptions): Promise<StopResult> {
   const { folder, memberName } = options;
   const state = readRecord(folder);
+  // A run that was killed during the start has only recorded the process.
+  if ("record" in state && hasData(folder)) writeDataRelease(folder, state.record);
   switch (state.kind) {
     case "unknown":
       throw new ExternalError(`member "${memberName}": ${state.problem}, so its process is unknown`, {
@@ -93,12 +95,7 @@ async function hasExited(
   record: Pick<ProcessRecord, "pid" | "startTime">,
   timeoutMs: number,
 ): Promise<boolean> {
-  const deadline = Date.now() + timeoutMs;
-  while (isRunning(record)) {
-    if (Date.now() >= deadline) return false;
-    await sleep(POLL_MS);
-  }
-  return true;
+  return pollUntil(() => !isRunning(record), { timeoutMs, intervalMs: POLL_MS });
 }
 
 function notRunning(message: string, data: StopResult["data"]): StopResult {

@@ -1,10 +1,10 @@
 import { expect } from "vitest";
-import { reasonOf } from "../reports";
 import type { Period } from "../check-changes";
-import { expectWithin } from "../record";
-import { waitForLeaseExpiry, Workload } from "../workload";
+import { reasonOf } from "../reports";
 import type { Scenario } from "../scenario";
 import { now } from "../support/protocol";
+import { expectWithin } from "../time-limits";
+import { waitForLeaseExpiry, Workload } from "../workload";
 
 /** Two checks and the timeout of a call (`staleAfterMs`), plus 1 s. */
 const staleWithinMs = 4000;

@@ -1,9 +1,9 @@
 import { expect } from "vitest";
 import type { RemoteRegistration } from "../reports";
-import { expectWithin } from "../record";
-import { expectReportedInTime, Workload, ttlSeconds } from "../workload";
 import type { Measurement, Scenario } from "../scenario";
 import { now } from "../support/protocol";
+import { expectWithin } from "../time-limits";
+import { expectReportedInTime, ttlSeconds, Workload } from "../workload";
 
 /** All faults of registrations in a healthy cluster. They run at the same time, because each takes a whole TTL. */
 export const registrations: Scenario = {

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import { packageRoot } from "../../../../lib/package-root";
+import { packageRoot } from "../../../../lib/common/package-root";
 import type { Command, Report } from "./protocol";
 
 /** Time limit for each report. The machine may be busy. */

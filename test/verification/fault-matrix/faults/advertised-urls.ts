@@ -1,4 +1,5 @@
-import type { ExpectedFinding, Fault, InjectedFault } from "../fault";
+import type { Fault } from "../fault";
+import type { ExpectedFinding, InjectedFault } from "../findings";
 import type { FaultSetup } from "../setup";
 
 /** Starts a cluster in which some members advertise other URLs. */

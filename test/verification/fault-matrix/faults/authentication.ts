@@ -1,4 +1,5 @@
-import type { Fault, InjectedFault } from "../fault";
+import type { Fault } from "../fault";
+import type { InjectedFault } from "../findings";
 import type { FaultSetup } from "../setup";
 
 const root = { name: "root", password: "root-password" };

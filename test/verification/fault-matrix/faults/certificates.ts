@@ -4,7 +4,8 @@ import type { ProblemKind, TlsOptions } from "../../../../lib/verification";
 import { foreignCertificate } from "../../../../lib/verification/probes/tls-handshake";
 import { TestAuthority, type CertificateFiles, type IssueOptions } from "../../../support/certificates";
 import type { RawCluster } from "../../../support/raw-cluster";
-import type { ExpectedFinding, Fault, InjectedFault } from "../fault";
+import type { Fault } from "../fault";
+import type { ExpectedFinding, InjectedFault } from "../findings";
 import type { FaultSetup } from "../setup";
 
 const DAY_MS = 24 * 60 * 60 * 1000;

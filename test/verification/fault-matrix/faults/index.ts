@@ -1,23 +1,21 @@
 import type { Fault } from "../fault";
 import { advertisedUrlFaults } from "./advertised-urls";
-import { clockFaults } from "./clocks";
-import { dataFaults } from "./data";
-import { leaderFaults } from "./leaders";
-import { releaseFaults } from "./releases";
 import { alarmFaults } from "./alarms";
 import { authenticationFaults } from "./authentication";
 import { certificateFaults } from "./certificates";
+import { clockFaults } from "./clocks";
+import { dataFaults } from "./data";
 import { definitionFaults } from "./definition";
 import { endpointsOnlyFaults } from "./endpoints-only";
+import { leaderFaults } from "./leaders";
 import { membershipFaults } from "./membership";
 import { networkFaults } from "./network";
 import { processFaults } from "./processes";
-import { snapshotFaults } from "./snapshots";
+import { releaseFaults } from "./releases";
 
 /** All faults by family. */
 export const families: Readonly<Record<string, readonly Fault[]>> = {
   definition: definitionFaults,
-  snapshots: snapshotFaults,
   processes: processFaults,
   network: networkFaults,
   certificates: certificateFaults,

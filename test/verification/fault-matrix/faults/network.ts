@@ -1,7 +1,8 @@
 import { freePorts } from "../../../support/free-ports";
 import type { RawMember } from "../../../support/raw-cluster";
 import { blackHole, gateway, silentListener, type Listener } from "../../support/listeners";
-import type { ExpectedFinding, Fault, InjectedFault } from "../fault";
+import type { Fault } from "../fault";
+import type { ExpectedFinding, InjectedFault } from "../findings";
 import type { FaultSetup } from "../setup";
 import { cutOffFromPeers } from "../support/packet-filter";
 import { noQuorum } from "./processes";

@@ -1,5 +1,6 @@
 import type { RawMember } from "../../../support/raw-cluster";
-import type { ExpectedFinding, Fault } from "../fault";
+import type { Fault } from "../fault";
+import type { ExpectedFinding } from "../findings";
 import type { FaultSetup } from "../setup";
 
 /** The setup restarts members that are killed or frozen. */

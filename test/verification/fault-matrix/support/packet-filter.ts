@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { vi } from "vitest";
-import { runProgram } from "../../../../lib/run-program";
+import { runProgram } from "../../../../lib/common/run-program";
 
 /** Debian does not assign group IDs from 65000 to 65533. */
 const firstGroup = 65_000;

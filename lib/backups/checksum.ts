@@ -1,0 +1,96 @@
+/** Recognizes snapshots of etcd, which may be compressed with gzip, and verifies their checksum. */
+import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { open, stat } from "node:fs/promises";
+import { pipeline } from "node:stream";
+import { constants, createGunzip, gunzipSync } from "node:zlib";
+
+/** Enough to recognize the content. */
+const FIRST_BYTES = 4096;
+
+/**
+ * `etcdctl snapshot save` appends the sha256 of the database, whose size is a multiple of 512:
+ * etcdutl/snapshot/v3_snapshot.go.
+ */
+const CHECKSUM_BYTES = 32;
+const SECTOR_BYTES = 512;
+/**
+ * Position in the first meta page, after the 16 bytes of its page header: `magic` in bbolt's internal/common/types.go.
+ */
+const MAGIC = 0xed0cdaed;
+const MAGIC_AT = 16;
+
+export const isDatabase = (start: Buffer): boolean =>
+  start.length >= MAGIC_AT + 4 && start.readUInt32LE(MAGIC_AT) === MAGIC;
+
+/** A gzip file ends with the size of its content: `ISIZE` in https://www.rfc-editor.org/rfc/rfc1952#section-2.3.1 */
+export const GZIP_SIZE_BYTES = 4;
+/** bbolt uses the system's page size, which is a multiple of this. */
+const PAGE_BYTES = 4096;
+
+/** Whether a compressed snapshot can end with these bytes. About one in 4096 truncated files passes by chance. */
+export const isEndOfSnapshot = (end: Buffer): boolean =>
+  end.length === GZIP_SIZE_BYTES && end.readUInt32LE() % PAGE_BYTES === CHECKSUM_BYTES;
+
+/** `no-checksum`: a copy of a database file, which cannot be verified. */
+type ChecksumState = "whole" | "broken" | "no-checksum";
+
+export async function checksumState(path: string, signal: AbortSignal): Promise<ChecksumState> {
+  try {
+    if (!isDatabase(await startOf(path))) return "broken";
+    const isCompressed = isGzip(await firstBytes(path));
+    const rest = (await stat(path)).size % SECTOR_BYTES;
+    if (!isCompressed && rest !== CHECKSUM_BYTES) return rest === 0 ? "no-checksum" : "broken";
+    return await verifyChecksum(path, isCompressed, signal);
+  } catch (error) {
+    signal.throwIfAborted();
+    if (isDamagedGzip(error)) return "broken";
+    throw error;
+  }
+}
+
+async function verifyChecksum(
+  path: string,
+  isCompressed: boolean,
+  signal: AbortSignal,
+): Promise<ChecksumState> {
+  const file = createReadStream(path, { highWaterMark: 2 ** 20, signal });
+  // The iteration below reports errors of both streams.
+  const content = isCompressed ? pipeline(file, createGunzip(), () => undefined) : file;
+  const hash = createHash("sha256");
+  let size = 0;
+  /** The last bytes so far, which may be the checksum. */
+  let last = Buffer.alloc(0);
+  for await (const chunk of content as AsyncIterable<Buffer>) {
+    const bytes = Buffer.concat([last, chunk]);
+    const end = Math.max(0, bytes.length - CHECKSUM_BYTES);
+    hash.update(bytes.subarray(0, end));
+    last = bytes.subarray(end);
+    size += chunk.length;
+  }
+  if (size % SECTOR_BYTES === 0) return "no-checksum";
+  return hash.digest().equals(last) ? "whole" : "broken";
+}
+
+/** The first bytes of the database. */
+async function startOf(path: string): Promise<Buffer> {
+  const start = await firstBytes(path);
+  return isGzip(start) ? gunzipSync(start, { finishFlush: constants.Z_SYNC_FLUSH }) : start;
+}
+
+export async function firstBytes(path: string): Promise<Buffer> {
+  const file = await open(path);
+  try {
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(FIRST_BYTES), 0, FIRST_BYTES, 0);
+    return buffer.subarray(0, bytesRead);
+  } finally {
+    await file.close();
+  }
+}
+
+/** https://www.rfc-editor.org/rfc/rfc1952#page-5 */
+export const isGzip = (start: Buffer): boolean => start[0] === 0x1f && start[1] === 0x8b;
+
+/** Whether zlib reported the error: https://nodejs.org/api/zlib.html#zlib-constants */
+export const isDamagedGzip = (error: unknown): boolean =>
+  (error as NodeJS.ErrnoException).code?.startsWith("Z_") === true;

@@ -1,0 +1,146 @@
+import { readdir, readFile } from "node:fs/promises";
+import { join } from "node:path";
+
+/** A deb822 stanza of sources.list(5). Maps field names in lower case to values, which can have several lines. */
+export type AptSource = ReadonlyMap<string, string>;
+
+// Options of the one-line format whose deb822 field has another name: sources.list(5).
+const DEB822_FIELD: Readonly<Record<string, string>> = {
+  arch: "architectures",
+  lang: "languages",
+  target: "targets",
+};
+
+/** Reads the enabled sources of binary packages on this machine, in both formats. */
+export async function readAptSources(aptFolder = "/etc/apt"): Promise<AptSource[]> {
+  const parts = join(aptFolder, "sources.list.d");
+  const names = (await readdir(parts).catch(() => [])).sort();
+  const files = [join(aptFolder, "sources.list"), ...names.map((name) => join(parts, name))];
+  const sources: AptSource[] = [];
+  for (const file of files) {
+    const text = await readFile(file, "utf8").catch(() => "");
+    if (file.endsWith(".sources")) sources.push(...parseDeb822(text));
+    else if (file.endsWith(".list")) sources.push(...parseOneLine(text));
+  }
+  return sources;
+}
+
+/** @internal exported for tests */
+export function parseDeb822(text: string): AptSource[] {
+  const stanzas = [new Map<string, string>()];
+  let field = "";
+  for (const line of text.split("\n")) {
+    const stanza = stanzas.at(-1)!;
+    if (line.startsWith("#")) continue;
+    if (line.trim() === "") stanzas.push(new Map<string, string>());
+    else if (/^\s/.test(line)) stanza.set(field, `${stanza.get(field) ?? ""}\n${line}`);
+    else {
+      const colon = line.indexOf(":");
+      field = line.slice(0, colon).toLowerCase();
+      stanza.set(field, line.slice(colon + 1).trim());
+    }
+  }
+  return stanzas.filter(
+    (stanza) => wordsOf(stanza, "types").includes("deb") && stanza.get("enabled") !== "no",
+  );
+}
+
+/** @internal exported for tests */
+export function parseOneLine(text: string): AptSource[] {
+  const sources: AptSource[] = [];
+  for (const line of text.split("\n")) {
+    const match = /^\s*deb\s+(?:\[([^\]]*)\]\s+)?(\S+)\s+(\S+)\s*([^#]*)/.exec(line);
+    if (match === null) continue;
+    const [, options = "", uri = "", suite = "", components = ""] = match;
+    const source = new Map([
+      ["types", "deb"],
+      ["uris", uri],
+      ["suites", suite],
+      ["components", components.trim()],
+    ]);
+    for (const option of options.split(/\s+/).filter((word) => word !== "")) {
+      const [name = "", value = ""] = option.split("=", 2);
+      source.set(DEB822_FIELD[name.toLowerCase()] ?? name.toLowerCase(), value.replaceAll(",", " "));
+    }
+    sources.push(source);
+  }
+  return sources;
+}
+
+/** Returns the sources of the distribution. Third-party repositories do not have etcd, and may be slow. */
+export function distributionSources(sources: readonly AptSource[], codename: string): AptSource[] {
+  const generic = /^(old)*stable|^testing|^unstable|^sid|^devel/;
+  return sources.filter((source) =>
+    wordsOf(source, "suites").some(
+      (suite) => suite === codename || suite.startsWith(`${codename}-`) || generic.test(suite),
+    ),
+  );
+}
+
+/** A suite of the distribution, and its sources. */
+export interface Suite {
+  readonly name: string;
+  readonly sources: readonly AptSource[];
+}
+
+/** Aliases of newer suites, newest first, and the components that contain etcd. */
+const LATER_SUITES: Readonly<Record<string, { suites: readonly string[]; components: string }>> = {
+  debian: { suites: ["unstable", "testing", "stable"], components: "main" },
+  ubuntu: { suites: ["devel"], components: "main universe" },
+};
+
+/**
+ * Returns the suites that can have etcd, newest first, and that of this machine last. apt verifies all of them with the
+ * keys of this machine, so a suite that is signed with another key fails.
+ */
+export async function distributionSuites(): Promise<Suite[]> {
+  const [all, codename, id] = await Promise.all([readAptSources(), distributionCodename(), osRelease("ID")]);
+  const { suites, components } = LATER_SUITES[id] ?? { suites: [], components: "" };
+  const later = suites.flatMap((name): Suite[] => {
+    const source = sourceForSuite(all, codename, name, components);
+    return source === undefined ? [] : [{ name, sources: [source] }];
+  });
+  const own = distributionSources(all, codename);
+  return own.length === 0 ? later : [...later, { name: codename, sources: own }];
+}
+
+/** Returns a source for another suite, with the mirror and key of this machine's main archive. */
+export function sourceForSuite(
+  sources: readonly AptSource[],
+  codename: string,
+  suite: string,
+  components = "main",
+): AptSource | undefined {
+  const main = distributionSources(sources, codename).find(
+    (source) =>
+      wordsOf(source, "components").includes("main") &&
+      wordsOf(source, "suites").some((name) => !name.includes("-")),
+  );
+  return main && new Map([...main, ["suites", suite], ["components", components]]);
+}
+
+/** Downloads only package lists, without translations, desktop metadata and file lists. */
+export function formatSources(sources: readonly AptSource[]): string {
+  return sources
+    .map((source) =>
+      [...new Map([...source, ["types", "deb"], ["targets", "Packages"]])]
+        .map(([field, value]) => `${field}: ${value}\n`)
+        .join(""),
+    )
+    .join("\n");
+}
+
+/** `VERSION_CODENAME` of os-release(5), e.g. `bookworm`. */
+export function distributionCodename(): Promise<string> {
+  return osRelease("VERSION_CODENAME");
+}
+
+/** Returns a field of os-release(5), or an empty string. */
+async function osRelease(field: string): Promise<string> {
+  const text = await readFile("/etc/os-release", "utf8").catch(() => "");
+  return new RegExp(`^${field}="?([^"\\n]*)"?$`, "m").exec(text)?.[1] ?? "";
+}
+
+function wordsOf(source: AptSource, field: string): string[] {
+  return (source.get(field) ?? "").split(/\s+/).filter((word) => word !== "");
+}

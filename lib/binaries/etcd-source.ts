@@ -1,0 +1,132 @@
+import { open } from "node:fs/promises";
+import {
+  compareReleases,
+  minorVersion,
+  OLDEST_SUPPORTED_RELEASE,
+  parseRelease,
+  type Architecture,
+} from "../cluster/etcd-release";
+import { runProgram } from "../common/run-program";
+
+/** Where an etcd binary came from. */
+export type EtcdOrigin = "given" | "members" | "path" | "cache" | "release" | "package";
+
+/** Programs in etcd's releases. Debian and Ubuntu do not package etcdutl. */
+export type EtcdProgram = "etcd" | "etcdctl" | "etcdutl";
+
+/** The etcd to find, and where to download it. */
+export interface EtcdSearch {
+  /** Must be in the same folder as etcd. */
+  readonly program: EtcdProgram;
+  /** A release, or a minor version (`3.6`). @default - any supported release */
+  readonly release: string | undefined;
+  /** Path of the binary that the members run, or ran last. */
+  readonly memberEtcd: string | undefined;
+  /** Its release, if known. */
+  readonly memberRelease: string | undefined;
+  /** SHA-256 of the release's tarball, from the definition. */
+  readonly sha256: Readonly<Partial<Record<Architecture, string>>>;
+  readonly downloadBaseUrl: string;
+  readonly cacheDir: string;
+  /** Undefined if etcd has no releases for this machine. */
+  readonly architecture: Architecture | undefined;
+  readonly signal: AbortSignal | undefined;
+  /** Prints a progress message. */
+  readonly onProgress: (line: string) => void;
+}
+
+/** A binary that runs on this machine and has the right release. */
+export interface FoundEtcd {
+  /** Absolute path. */
+  readonly etcd: string;
+  readonly release: string;
+  readonly origin: EtcdOrigin;
+  /** Release and source, for the user. */
+  readonly detail: string;
+}
+
+/** The result of one source. `misses` explains why binaries were not used. */
+export type SourceAnswer =
+  | { readonly found: FoundEtcd; readonly misses: readonly string[] }
+  | { readonly found?: undefined; readonly misses: readonly string[] };
+
+export type EtcdSource = (search: EtcdSearch) => Promise<SourceAnswer>;
+
+/** Why a release does not match `wanted`; undefined if it does. */
+export function releaseMismatch(release: string, wanted: string | undefined): string | undefined {
+  if (wanted !== undefined) {
+    const offered = parseRelease(wanted) === undefined ? minorVersion(release) : release;
+    return offered === wanted ? undefined : `is etcd ${release}, not ${wanted}`;
+  }
+  return compareReleases(release, OLDEST_SUPPORTED_RELEASE) < 0
+    ? `is etcd ${release}, older than ${OLDEST_SUPPORTED_RELEASE}`
+    : undefined;
+}
+
+/** The architecture in etcd's file names; undefined if etcd has no releases for it. */
+export function hostArchitecture(arch: string = process.arch): Architecture | undefined {
+  if (arch === "x64") return "amd64";
+  return arch === "arm64" ? "arm64" : undefined;
+}
+
+/** The release of a binary, or why it cannot be used. */
+export type ReleaseAnswer =
+  | { readonly release: string; readonly problem?: undefined }
+  | { readonly release?: undefined; readonly problem: string };
+
+// On a busy machine, loading the binary (25 MB) can take a second.
+const VERSION_TIMEOUT_MS = 20_000;
+
+/** Runs `etcd --version` or `etcdctl version`, which also proves that the binary works on this machine. */
+export async function readRelease(
+  file: string,
+  signal?: AbortSignal,
+  program: EtcdProgram = "etcd",
+): Promise<ReleaseAnswer> {
+  const formatProblem = await checkFormat(file);
+  if (formatProblem !== undefined) return { problem: formatProblem };
+  const result = await runProgram(file, [program === "etcd" ? "--version" : "version"], {
+    // Without the caller's ETCD_* variables: etcd fails if one is invalid.
+    // On arm64, etcd 3.4 requires ETCD_UNSUPPORTED_ARCH. Others ignore it.
+    env: { PATH: process.env["PATH"], HOME: process.env["HOME"], ETCD_UNSUPPORTED_ARCH: "arm64" },
+    timeoutMs: VERSION_TIMEOUT_MS,
+    signal,
+  });
+  const release = /^etcd(?:ctl|utl)? version: (\S+)$/im.exec(result.stdout)?.[1];
+  if (release !== undefined && parseRelease(release) !== undefined) return { release };
+  if (release !== undefined) return { problem: `is etcd "${release}", which is not a final release` };
+  if (result.failure !== undefined) return { problem: `does not run on this machine: ${result.failure}` };
+  return { problem: `is not etcd: "--version" does not print "etcd Version: ..."` };
+}
+
+// e_machine of elf(5) for what Node calls process.arch.
+const ELF_MACHINES: Readonly<Record<string, number>> = { x64: 62, arm64: 183 };
+
+/**
+ * Returns a problem if Linux cannot execute the file. execvp(3), which Node uses, would run such a file as a shell
+ * script, e.g. an incomplete download.
+ */
+async function checkFormat(file: string): Promise<string | undefined> {
+  if (process.platform !== "linux") return undefined;
+  const header = await readHeader(file);
+  if (header === undefined || header.toString("latin1", 0, 2) === "#!") return undefined;
+  if (header.toString("latin1", 0, 4) !== "\x7fELF") return "is not an executable";
+  const machine = ELF_MACHINES[process.arch];
+  const same = machine === undefined || header.readUInt16LE(18) === machine;
+  return same ? undefined : `is not built for ${process.arch}`;
+}
+
+/** @returns undefined if the file cannot be read. Running it then reports the reason. */
+async function readHeader(file: string): Promise<Buffer | undefined> {
+  const handle = await open(file, "r").catch(() => undefined);
+  if (handle === undefined) return undefined;
+  try {
+    const header = Buffer.alloc(20);
+    await handle.read(header, 0, header.length, 0);
+    return header;
+  } catch {
+    return undefined;
+  } finally {
+    await handle.close();
+  }
+}

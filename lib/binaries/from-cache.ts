@@ -1,0 +1,109 @@
+import { createHash } from "node:crypto";
+import { access, readdir, rm } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { compareReleases, parseRelease, pinnedSha256 } from "../cluster/etcd-release";
+import { protectFolder } from "../common/private-folder";
+import {
+  readRelease,
+  releaseMismatch,
+  type EtcdSearch,
+  type FoundEtcd,
+  type SourceAnswer,
+} from "./etcd-source";
+
+/** Sources of cached binaries. */
+const CACHED_ORIGINS = {
+  release: "release",
+  package: "distribution package",
+} as const;
+type CachedOrigin = keyof typeof CACHED_ORIGINS;
+
+/** The checksum that the tarball of a release must have on Linux; undefined if it is unknown. */
+export function expectedSha256(search: EtcdSearch, release: string): string | undefined {
+  const { architecture, sha256 } = search;
+  if (architecture === undefined) return undefined;
+  return (
+    (release === search.release ? sha256[architecture] : undefined) ?? pinnedSha256(release, architecture)
+  );
+}
+
+/**
+ * Folder with the cached programs. That of a release contains the checksum, so that a definition with its own checksum
+ * cannot provide the programs of other projects. On macOS, the mirror provides the checksum.
+ */
+export function cacheEntry(search: EtcdSearch, origin: CachedOrigin, release: string): string {
+  const { cacheDir, architecture, downloadBaseUrl } = search;
+  const checksum =
+    process.platform === "linux"
+      ? expectedSha256(search, release)
+      : createHash("sha256").update(downloadBaseUrl).digest("hex");
+  return join(cacheDir, origin, release, `${architecture}${origin === "release" ? `-${checksum}` : ""}`);
+}
+
+/** Whether a program in the cache is from a tarball with a different checksum from the expected one. */
+export function hasDifferentChecksum(program: string, search: EtcdSearch): boolean {
+  const folder = dirname(program);
+  const release = basename(dirname(folder));
+  return (
+    dirname(dirname(folder)) === join(search.cacheDir, "release") &&
+    expectedSha256(search, release) !== undefined &&
+    folder !== cacheEntry(search, "release", release)
+  );
+}
+
+/** Returns the newest matching etcd in the cache. Deletes damaged ones. */
+export async function fromCache(search: EtcdSearch): Promise<SourceAnswer> {
+  const { cacheDir, architecture } = search;
+  const misses: string[] = [];
+  if (architecture === undefined) return { misses };
+  for (const { origin, release } of await entriesOf(cacheDir)) {
+    const folder = cacheEntry(search, origin, release);
+    const etcd = join(folder, "etcd");
+    if (!(await exists(join(folder, search.program)))) continue;
+    const problem =
+      releaseMismatch(release, search.release) ?? (await deleteIfDamaged(etcd, release, search));
+    if (problem === undefined) return { found: foundIn(folder, origin, release), misses };
+    misses.push(`cache: ${etcd} ${problem}`);
+  }
+  return { misses: misses.length > 0 ? misses : [`cache: ${cacheDir} is empty`] };
+}
+
+async function deleteIfDamaged(
+  etcd: string,
+  release: string,
+  search: EtcdSearch,
+): Promise<string | undefined> {
+  const answer = await readRelease(etcd, search.signal);
+  if (answer.release === release) return undefined;
+  await rm(join(etcd, ".."), { recursive: true, force: true });
+  return `${answer.problem ?? `is etcd ${answer.release}, not ${release}`}; deleted`;
+}
+
+function foundIn(folder: string, origin: CachedOrigin, release: string): FoundEtcd {
+  const etcd = join(folder, "etcd");
+  return {
+    etcd,
+    release,
+    origin: "cache",
+    detail: `etcd ${release} from the cache (${CACHED_ORIGINS[origin]}): ${etcd}`,
+  };
+}
+
+async function entriesOf(cacheDir: string): Promise<{ origin: CachedOrigin; release: string }[]> {
+  const origins = Object.keys(CACHED_ORIGINS) as CachedOrigin[];
+  const lists = await Promise.all(
+    origins.map(async (origin) => {
+      protectFolder(join(cacheDir, origin));
+      const names = await readdir(join(cacheDir, origin)).catch(() => []);
+      return names.filter((name) => parseRelease(name) !== undefined).map((release) => ({ origin, release }));
+    }),
+  );
+  return lists.flat().sort((a, b) => compareReleases(b.release, a.release));
+}
+
+function exists(file: string): Promise<boolean> {
+  return access(file).then(
+    () => true,
+    () => false,
+  );
+}

@@ -1,0 +1,44 @@
+/** The programs with which backups are checked and restored on this machine. */
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { compareReleases, minorVersion } from "../cluster/etcd-release";
+import { printNotice } from "../common/print";
+import type { FoundEtcd } from "./etcd-source";
+import { resolveEtcd, resolveProgram, type ResolveEtcdOptions } from "./resolve-etcd";
+
+/** The programs of the cluster's etcd release, on this machine. */
+export interface EtcdTools {
+  readonly etcd: string;
+  /** Before 3.6, this may be etcdctl. */
+  readonly etcdutl: string;
+  readonly release: string;
+}
+
+type Source = Pick<ResolveEtcdOptions, "release" | "sha256" | "downloadBaseUrl">;
+
+/** For members on other machines: any installed etcd of their minor version, or else a download of their release. */
+export async function findTools(
+  source: Source & { readonly release: string },
+  signal: AbortSignal,
+): Promise<EtcdTools> {
+  const { release, sha256, downloadBaseUrl } = source;
+  const members = { release: minorVersion(release), etcd: undefined };
+  const found = await resolveEtcd({ members, offline: true, signal }).catch(() =>
+    resolveEtcd({ release, sha256, downloadBaseUrl, signal, onProgress: printNotice }),
+  );
+  return withEtcdutl(found, source, signal);
+}
+
+/** Finds or downloads the etcdutl that belongs to an etcd. */
+export async function withEtcdutl(
+  found: FoundEtcd,
+  { release, sha256, downloadBaseUrl }: Source,
+  signal: AbortSignal,
+): Promise<EtcdTools & FoundEtcd> {
+  const members = { release: minorVersion(found.release), etcd: found.etcd };
+  // Packages of distributions have no etcdutl. Before 3.6, etcdctl has the same snapshot commands.
+  const useEtcdctl =
+    compareReleases(found.release, "3.6.0") < 0 && !existsSync(join(dirname(found.etcd), "etcdutl"));
+  const options = { release, sha256, downloadBaseUrl, members, signal, onProgress: printNotice };
+  return { ...found, etcdutl: (await resolveProgram(useEtcdctl ? "etcdctl" : "etcdutl", options)).file };
+}

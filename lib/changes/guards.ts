@@ -1,0 +1,164 @@
+/** Refuses changes that would lose data or the quorum, on every target, before anything is changed. */
+import { quorum } from "../cluster/cluster";
+import { canDowngrade } from "../cluster/etcd-release";
+import { formatSize, parseSize } from "../cluster/units";
+import { ExternalError, UsageError, type CdktfEtcdError } from "../common/errors";
+import { joinAnd } from "../common/messages";
+import { describe, isWanted, restartCostsQuorum, type Step } from "./compare";
+import { LostDataError } from "./machines";
+import { dataReleaseIn, dataReleasesIn, releaseRefusal, wantedReleaseIn } from "./releases";
+import { votersOf, type ActualMember, type Situation } from "./situation";
+
+export interface GuardContext {
+  readonly situation: Situation;
+  readonly steps: readonly Step[];
+  readonly allowDowntime: boolean;
+}
+
+type Guard = (context: GuardContext) => CdktfEtcdError | undefined;
+
+const GUARDS: readonly Guard[] = [
+  otherScheme,
+  unsupportedRelease,
+  unannouncedPorts,
+  smallQuota,
+  copiedData,
+  lostData,
+  joinDuringDowngrade,
+  downtime,
+];
+
+/**
+ * @throws {UsageError} if the definition asks for such a change
+ * @throws {ExternalError} if data is missing
+ */
+export function checkGuards(context: GuardContext): void {
+  for (const guard of GUARDS) {
+    const refusal = guard(context);
+    if (refusal !== undefined) throw refusal;
+  }
+}
+
+/** The members could not connect to each other during the change. */
+function otherScheme({ situation: { wanted, listed } }: GuardContext): UsageError | undefined {
+  const schemes = (urls: readonly string[]): Set<string> => new Set(urls.map((url) => new URL(url).protocol));
+  const old = schemes(listed.flatMap(({ peerUrls }) => peerUrls));
+  const isSame = [...schemes(wanted.map(({ peerUrl }) => peerUrl))].every((scheme) => old.has(scheme));
+  if (old.size === 0 || isSame) return undefined;
+  const hasTls = old.has("https:");
+  return new UsageError(
+    `the cluster was created ${hasTls ? "with" : "without"} TLS, which cannot be changed`,
+    {
+      remedy: `${hasTls ? "remove tls: false" : "set tls: false"}, or stop the clients and run \`cdktf-etcd backup take\`, then \`cdktf-etcd restore\``,
+    },
+  );
+}
+
+function unsupportedRelease({ situation }: GuardContext): UsageError | undefined {
+  const [from, to] = [dataReleaseIn(situation), wantedReleaseIn(situation)];
+  return from === undefined || to === undefined ? undefined : releaseRefusal(from, to, situation.hasQuorum);
+}
+
+/** No member could start: `allowedVersionRange` in etcd's server/etcdserver/cluster_util.go. */
+function joinDuringDowngrade({ situation, steps }: GuardContext): UsageError | undefined {
+  const [releases, to] = [dataReleasesIn(situation), wantedReleaseIn(situation)];
+  const isEnabled = situation.statuses?.some(({ downgradeTarget }) => downgradeTarget) === true;
+  const from = releases.at(isEnabled ? -1 : 0);
+  const joining = steps.find(({ kind }) => kind === "add" || kind === "replace");
+  if (joining === undefined || from === undefined || to === undefined || !canDowngrade(from, to))
+    return undefined;
+  return new UsageError(`${joining.member} cannot join during a downgrade from etcd ${from} to ${to}`, {
+    remedy: `set etcd.release to ${from}, run \`cdktf-etcd up\`, and then change the release`,
+  });
+}
+
+/** Without a quorum, members cannot announce new ports, and would look for each other on the old ones. */
+function unannouncedPorts({ situation }: GuardContext): UsageError | undefined {
+  const { wanted, listed, hasQuorum, mustRestartTogether } = situation;
+  const voters = votersOf(listed);
+  const moved = voters.filter((one) =>
+    wanted.some(({ name, peerUrl }) => name === one.name && !one.peerUrls.includes(peerUrl)),
+  );
+  const canAnnounce = hasQuorum && mustRestartTogether !== true;
+  if (canAnnounce || voters.length <= 1 || voters.length - moved.length >= quorum(voters.length))
+    return undefined;
+  return new UsageError(
+    "the members' address and peer ports can only be changed while the cluster is running, and not together with its CAs",
+    { remedy: "undo this change, run `cdktf-etcd up`, and then change them" },
+  );
+}
+
+const QUOTA = "etcd.settings.quotaBackendBytes";
+/** `DefaultQuotaBytes` in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/quota.go. */
+const DEFAULT_QUOTA_BYTES = 2 * 2 ** 30;
+/** The file of a database can be larger than its pages by this much: `AllocSize` in https://github.com/etcd-io/bbolt. */
+const PREALLOCATED_BYTES = 16 * 2 ** 20;
+
+/**
+ * etcd would reject all writes. It compares the size of all pages, including free ones. A database that has filled its
+ * present quota is not a reason to refuse other changes.
+ */
+function smallQuota({
+  situation: { wanted, actual, listed, statuses },
+}: GuardContext): UsageError | undefined {
+  const text = wanted[0]?.settings[QUOTA];
+  const parsed = parseSize(text ?? "0");
+  const quotaBytes = (parsed.ok ? parsed.value : Infinity) || DEFAULT_QUOTA_BYTES;
+  const tooLarge = listed.find(({ id, name }) => {
+    const machine = actual.find((one) => one.name === name);
+    const sizeBytes =
+      statuses?.find(({ memberId }) => memberId === id)?.dbSizeBytes ??
+      (machine?.databaseBytes ?? 0) - PREALLOCATED_BYTES;
+    return machine !== undefined && machine.settings[QUOTA] !== text && sizeBytes >= quotaBytes;
+  });
+  if (tooLarge === undefined) return undefined;
+  return new UsageError(
+    `${QUOTA} is ${formatSize(quotaBytes)}${text === undefined ? " by default" : ""}, but the database of ${tooLarge.name} is larger: etcd would reject all writes`,
+    { remedy: "set a higher quota, or delete keys, compact the history, and run `cdktf-etcd defrag`" },
+  );
+}
+
+/** Two members with the same ID would damage each other's data. */
+function copiedData({ situation }: GuardContext): ExternalError | undefined {
+  const members = situation.actual
+    .filter(({ name, dataId }) => dataId !== undefined && isWanted(name, situation))
+    .sort((one, other) => Number(other.isRunning) - Number(one.isRunning));
+  for (const { name, dataId, dataDir } of members) {
+    const owner = members.find((one) => one.dataId === dataId)?.name;
+    if (owner !== name)
+      return new ExternalError(`${owner} and ${name} have the same data: one is a copy of the other`, {
+        remedy: `members cannot share data. If ${name} has the copy, move it away and run the same command again; ${name} then gets the data from the others:\n  mv ${dataDir} ${dataDir}-copy`,
+      });
+  }
+  return undefined;
+}
+
+/** Without this check, the members would start again as a new, empty cluster. */
+function lostData({ situation: { listed, actual, hasQuorum } }: GuardContext): ExternalError | undefined {
+  const voters = votersOf(listed);
+  // Members that run with deleted files can be replaced one after another.
+  if (hasQuorum && voters.length > 1) return undefined;
+  const lost = actual.filter(({ name, data }) => data !== "kept" && voters.some((one) => one.name === name));
+  if (lost.length === 0 || voters.length - lost.length >= quorum(voters.length)) return undefined;
+  const names = (members: readonly ActualMember[]): string =>
+    joinAnd(members.map(({ name }) => name).toSorted());
+  const running = lost.filter(({ isRunning }) => isRunning);
+  return new LostDataError(
+    `the data of ${names(lost)} is missing or not reachable, and the cluster has no quorum without it; nothing was changed`,
+    {
+      remedy:
+        running.length > 0
+          ? `${names(running)} still ${running.length === 1 ? "runs" : "run"} with the deleted files: before you stop anything, save the data with \`cdktf-etcd backup take\``
+          : `check that the machines are running, and that the disk for ${lost[0]?.dataDir ?? "the data"} is mounted`,
+    },
+  );
+}
+
+function downtime({ situation, steps, allowDowntime }: GuardContext): UsageError | undefined {
+  const restarted = steps.find(({ kind }) => kind === "restart");
+  if (allowDowntime || restarted === undefined || !restartCostsQuorum(situation)) return undefined;
+  return downtimeError(`${describe(restarted)}; nothing was changed`);
+}
+
+export const downtimeError = (message: string): UsageError =>
+  new UsageError(message, { remedy: "to accept this, run the same command with --allow-downtime" });

@@ -1,0 +1,102 @@
+import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+
+const TAIL_BYTES = 256 * 1024;
+const MAX_LINES = 5;
+const MAX_LINE_LENGTH = 400;
+
+/** Returns the errors in etcd's log after `offset`, or else its last lines. */
+export function lastErrors(logFile: string, offset = 0): string[] {
+  return errorsIn(readTail(logFile, offset));
+}
+
+export function errorsIn(log: string): string[] {
+  const lines = log.split("\n").filter((line) => line.trim() !== "");
+  const reasons = lines.map(reasonIn).filter((reason) => reason !== undefined);
+  const chosen =
+    reasons.length > 0 ? [...new Set(reasons)] : lines.map((line) => messageIn(parseEntry(line)) ?? line);
+  return chosen
+    .slice(-MAX_LINES)
+    .map((line) => (line.length > MAX_LINE_LENGTH ? `${line.slice(0, MAX_LINE_LENGTH)}...` : line));
+}
+
+/** The first match applies. */
+const CAUSES = {
+  "full disk": /no space left on device/i,
+  permissions: /permission denied|operation not permitted/i,
+  "port in use": /address already in use/i,
+  removed: /permanently removed from the cluster|member has been removed|member was removed/i,
+  setting: /verify(ing)? flags|invalid value|invalid flag|token provider|auth token|invalid auth options/i,
+  // etcd panics for many kinds of damage, with messages such as "cannot use none as id".
+  damage:
+    /crc mismatch|corrupt|data inconsistency|invalid database|recover v3 backend|snapshot file|failed to open WAL|panic:|fatal error:/i,
+};
+
+export type ExitCause = keyof typeof CAUSES;
+
+/** Why etcd has exited, according to its last errors. */
+export const exitCauseIn = (errors: readonly string[]): ExitCause | undefined =>
+  (Object.keys(CAUSES) as ExitCause[]).find((cause) => errors.some((line) => CAUSES[cause].test(line)));
+
+function readTail(file: string, offset: number): string {
+  let descriptor: number;
+  try {
+    descriptor = openSync(file, "r");
+  } catch {
+    return "";
+  }
+  try {
+    const { size } = fstatSync(descriptor);
+    const from = Math.max(offset, size - TAIL_BYTES);
+    if (size <= from) return "";
+    const buffer = Buffer.alloc(size - from);
+    return buffer.toString("utf8", 0, readSync(descriptor, buffer, 0, buffer.length, from));
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** @internal exported for tests */
+export function reasonIn(line: string): string | undefined {
+  const entry = parseEntry(line);
+  if (entry === undefined) return reasonInPlainText(line);
+  const { level, msg, error } = entry;
+  // Wrong settings are logged as a warning that carries an error ("failed to verify flags"). So are connections that
+  // were closed early, like those that check whether the member responds.
+  const isError =
+    ["error", "dpanic", "panic", "fatal"].includes(String(level)) ||
+    (level === "warn" && error !== undefined && !String(msg).startsWith("rejected connection"));
+  return isError ? messageIn(entry) : undefined;
+}
+
+function messageIn(entry: Record<string, unknown> | undefined): string | undefined {
+  if (entry === undefined) return undefined;
+  const { msg, error } = entry;
+  return error === undefined
+    ? String(msg)
+    : `${String(msg)}: ${typeof error === "string" ? error : JSON.stringify(error)}`;
+}
+
+function reasonInPlainText(line: string): string | undefined {
+  // etcd 3.4's default format: "2026-11-22 07:17:14.331872 E | etcdmain: error verifying flags, ...".
+  const classic = /^\d{4}-\d\d-\d\d [\d:.]+ ([A-Z]) \| (.*)$/.exec(line);
+  if (classic !== null) return "EC".includes(classic[1]!) ? classic[2] : undefined;
+  return /^(panic|fatal error|error|\S*etcd):/i.test(line) ? line : undefined;
+}
+
+/** Parses a line in one of the formats of `etcd.settings.logFormat`. */
+function parseEntry(line: string): Record<string, unknown> | undefined {
+  const [, level, rest] = /^\S+\t([a-z]+)\t(.+)$/.exec(line) ?? [];
+  if (rest === undefined) return parseJson(line);
+  const [msg, fields] = rest.split("\t").slice(-2);
+  const { error } = parseJson(fields ?? "") ?? {};
+  return { level, ...(fields?.startsWith("{") ? { msg, error } : { msg: fields ?? msg }) };
+}
+
+function parseJson(line: string): Record<string, unknown> | undefined {
+  try {
+    const value: unknown = JSON.parse(line);
+    return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : undefined;
+  } catch {
+    return undefined;
+  }
+}

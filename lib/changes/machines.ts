@@ -1,0 +1,41 @@
+import { ExternalError } from "../common/errors";
+import type { Step } from "./compare";
+import type { EtcdApi } from "./etcd-api";
+import type { Situation } from "./situation";
+
+export interface StartOptions {
+  /** `ETCD_INITIAL_CLUSTER` for a new member of an existing cluster. */
+  readonly existingCluster?: string;
+  /**
+   * Whether all members start together. Then this start skips the initial corruption check, which would wait 7 s for
+   * each peer, and compare nothing. The caller compares the data afterwards.
+   * @default false
+   */
+  readonly withAllOthers?: boolean;
+}
+
+/** The machines of a cluster's members. */
+export interface Machines {
+  readonly etcd: EtcdApi;
+  /** Looks at the machines and asks the members. With a quorum, it saves their list for times without one. */
+  observe(): Promise<Situation>;
+  /** Starts a member, with its data if it has any. Resolves when etcd responds to the other members. */
+  start(step: Step, options?: StartOptions): Promise<void>;
+  /** Does nothing if it is not running. @default - {@link start} and {@link setDataAside} stop it */
+  stop?(memberName: string): Promise<void>;
+  /** Moves the data of a member away, which it cannot use any more. @default - its machine does this */
+  setDataAside?(memberName: string): Promise<void> | void;
+  /** Waits until a new member has added itself as a learner. @default - the member is added, then started */
+  untilJoined?(step: Step): Promise<void>;
+  /** Throws if this run has lost the cluster's lock, e.g. while a laptop slept. @default - it cannot be lost */
+  checkLock?(): Promise<void>;
+}
+
+/** The cluster cannot run without data that is missing or damaged. `up` adds the latest backup to the remedy. */
+export class LostDataError extends ExternalError {}
+
+/** A member cannot start, because its data is damaged. */
+export class DamagedDataError extends ExternalError {}
+
+/** A step has not been carried out, because another one has to come first: e.g. a member has stopped meanwhile. */
+export class SituationChangedError extends Error {}

@@ -1,0 +1,101 @@
+/**
+ * Members on AWS add themselves to the cluster, for which etcd requires the role root. They log in with their server
+ * certificate, whose common name is the member's name if `cdktf-etcd pki` has issued it.
+ */
+import { hasPassword, isAuthEnabled, ROOT, type ClusterClient, type MemberClient } from "../client";
+import type { Cluster, TlsFiles } from "../cluster/cluster";
+import { pkiLayout } from "../cluster/pki-layout";
+import { TRAITS } from "../cluster/traits";
+import { ExternalError } from "../common/errors";
+import type { Progress } from "../common/print";
+import { untilAccepted } from "./membership";
+
+/** Members need users to take backups, and on AWS to join. Their names are known if `pki` issued the certificates. */
+export function memberUsers(
+  { name, target }: Pick<Cluster, "name" | "target">,
+  tls: TlsFiles | undefined,
+  members: readonly { readonly name: string }[],
+): string[] | undefined {
+  if (!TRAITS[target].hasMemberUsers || tls?.caFile !== pkiLayout(name).clientCa.certFile) return undefined;
+  return [...new Set(members.map((member) => member.name))];
+}
+
+/** Names of users. */
+export interface MemberUsers {
+  readonly wanted: readonly string[];
+  /** Those of members that have left. */
+  readonly former: readonly string[];
+}
+
+/**
+ * Does nothing without authentication.
+ *
+ * @throws {ExternalError} if an application's user has the name of a member, or the members reject a request
+ */
+export async function updateUsers(
+  client: ClusterClient,
+  { wanted, former }: MemberUsers,
+  { signal, onLine }: Progress,
+): Promise<void> {
+  const granted = await untilAccepted("update the users of the members", { signal }, async () => {
+    if (former.length > 0) await deleteMemberUsers(client, former, signal);
+    return ensureMemberUsers(client, wanted, signal);
+  });
+  for (const name of granted ?? [])
+    onLine(`${name}: created its user with the role root, which it needs to join and to take backups`);
+}
+
+/**
+ * Creates the missing users of these members. Only for clusters whose certificates `cdktf-etcd pki` manages.
+ *
+ * @returns the users that got the role root, or undefined if authentication is not enabled
+ * @throws {ExternalError} if an application's user has the name of a member
+ * @throws EndpointProblem
+ */
+export async function ensureMemberUsers(
+  client: ClusterClient,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<string[] | undefined> {
+  const { member, value: users } = await client.hedged(listUsers, { signal });
+  if (users === undefined) return undefined;
+  const granted: string[] = [];
+  for (const name of new Set(names)) {
+    signal.throwIfAborted();
+    if (!users.includes(name))
+      await member.call(({ auth }, call) => auth.userAdd({ name, options: { no_password: true } }, call));
+    const { roles } = await member.call(({ auth }, call) => auth.userGet({ name }, call));
+    if (roles.some((role) => role !== ROOT) || (await hasPassword(member, name)))
+      throw new ExternalError(
+        `the user ${name} has the name of a member, but has a password or other roles`,
+        {
+          remedy: `rename the member, or delete the user with \`etcdctl user delete ${name}\``,
+        },
+      );
+    if (roles.includes(ROOT)) continue;
+    await member.call(({ auth }, call) => auth.userGrantRole({ user: name, role: ROOT }, call));
+    granted.push(name);
+  }
+  return granted;
+}
+
+/**
+ * Deletes the users of removed members, whose certificates are still valid.
+ *
+ * @throws EndpointProblem
+ */
+async function deleteMemberUsers(
+  client: ClusterClient,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { member, value: users = [] } = await client.hedged(listUsers, { signal });
+  for (const name of names.filter((one) => users.includes(one)))
+    if (!(await hasPassword(member, name)))
+      await member.call(({ auth }, call) => auth.userDelete({ name }, call));
+}
+
+async function listUsers(member: MemberClient): Promise<string[] | undefined> {
+  if (!(await isAuthEnabled(member))) return undefined;
+  return (await member.call(({ auth }, call) => auth.userList(call))).users;
+}

@@ -1,0 +1,91 @@
+/** Changes from one minor version of etcd to another. */
+import {
+  canDowngrade,
+  compareReleases,
+  minorVersion,
+  PINNED_RELEASES,
+  releaseChangeProblem,
+} from "../cluster/etcd-release";
+import { UsageError } from "../common/errors";
+import type { Progress } from "../common/print";
+import type { EtcdApi } from "./etcd-api";
+import { isAway, type Situation } from "./situation";
+
+/** The oldest release among the members determines the format of the data. Undefined for a new cluster. */
+export const dataReleaseIn = (situation: Situation): string | undefined => dataReleasesIn(situation)[0];
+
+/** The oldest first. */
+export function dataReleasesIn({ actual, listed }: Situation): string[] {
+  return actual
+    .filter(({ name, data }) => data === "kept" && listed.some((one) => one.name === name))
+    .flatMap(({ dataRelease }) => dataRelease ?? [])
+    .sort(compareReleases);
+}
+
+export const wantedReleaseIn = ({ wanted }: Situation): string | undefined =>
+  wanted[0]?.settings["etcd.release"];
+
+/** @returns why members with data of `dataRelease` cannot change to `release` next */
+export function releaseRefusal(
+  dataRelease: string,
+  release: string,
+  isRunning: boolean,
+): UsageError | undefined {
+  if (canDowngrade(dataRelease, release))
+    return isRunning
+      ? undefined
+      : new UsageError(`only a running cluster can return from etcd ${dataRelease} to ${release}`, {
+          remedy: `set etcd.release to ${dataRelease}, run \`cdktf-etcd up\`, and then change the release`,
+        });
+  const previous = PINNED_RELEASES.find((one) => canDowngrade(dataRelease, one));
+  if (previous !== undefined && canDowngrade(previous, release))
+    return new UsageError(`the cluster cannot return from etcd ${dataRelease} to ${release} directly`, {
+      remedy: `return in steps: set etcd.release to ${previous}, run \`cdktf-etcd up\`, and then set it to ${release}`,
+    });
+  const problem = releaseChangeProblem(dataRelease, release);
+  return problem && new UsageError(problem.message, { remedy: problem.remedy });
+}
+
+/** What the cluster needs before its members get the wanted release. */
+export interface ReleaseChange {
+  /** Lines for the plan. */
+  readonly summary: readonly string[];
+  /** Whether the members change to another minor version, which a backup must be able to undo. */
+  readonly needsBackup: boolean;
+  run(etcd: EtcdApi, options: Progress & { readonly timeoutMs: number }): Promise<void>;
+}
+
+/** The minor version of a downgrade that is enabled, although the definition no longer asks for it. */
+export function abandonedDowngradeIn(situation: Situation): string | undefined {
+  const target = situation.statuses?.find(({ downgradeTarget }) => downgradeTarget)?.downgradeTarget;
+  const wanted = wantedReleaseIn(situation);
+  if (target === undefined || wanted === undefined || !situation.hasQuorum) return undefined;
+  return minorVersion(target) === minorVersion(wanted) ? undefined : minorVersion(target);
+}
+
+/** @returns undefined if there is nothing to do, or the members have no quorum */
+export function planReleaseChange(situation: Situation): ReleaseChange | undefined {
+  const [from, to] = [dataReleaseIn(situation), wantedReleaseIn(situation)];
+  if (from === undefined || to === undefined || !situation.hasQuorum) return undefined;
+  const version = minorVersion(to);
+  const direction = compareReleases(version, minorVersion(from));
+  // An interrupted downgrade may have stopped a member. etcd itself changes the format only while all members respond.
+  const members = situation.listed.filter(({ name }) => !isAway(name, situation));
+  if (direction < 0)
+    return {
+      summary: [`prepare the data for etcd ${version}`],
+      needsBackup: true,
+      run: (etcd, { onLine, timeoutMs }) => {
+        onLine(`preparing the data for etcd ${version}`);
+        return etcd.prepareDowngrade(members, version, timeoutMs);
+      },
+    };
+  const abandoned = abandonedDowngradeIn(situation);
+  if (direction === 0 && abandoned === undefined) return undefined;
+  return {
+    summary: abandoned === undefined ? [] : [`cancel the unfinished downgrade to etcd ${abandoned}`],
+    needsBackup: direction > 0,
+    // Members on 3.5 do not report a downgrade, so each upgrade cancels it.
+    run: (etcd) => etcd.cancelDowngrade(members),
+  };
+}

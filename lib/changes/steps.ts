@@ -1,0 +1,207 @@
+/** How each kind of step is carried out. A run can be killed between any two calls. */
+import { failureTolerance, initialCluster, quorum } from "../cluster/cluster";
+import { ExternalError } from "../common/errors";
+import { pollUntil } from "../common/poll";
+import type { Progress } from "../common/print";
+import type { ListedMember } from "../verification";
+import { isCorrupt, isWanted, type Step } from "./compare";
+import { SEE_VERIFY } from "./health";
+import {
+  LostDataError,
+  SituationChangedError,
+  type DamagedDataError,
+  type Machines,
+  type StartOptions,
+} from "./machines";
+import { isAway, votersOf, type Situation } from "./situation";
+
+interface WaitOptions {
+  readonly signal: AbortSignal;
+  readonly timeoutMs: number;
+}
+
+interface StepContext extends Progress, WaitOptions, Pick<StartOptions, "withAllOthers"> {
+  readonly situation: Situation;
+  readonly machines: Machines;
+}
+
+const POLL_MS = 100;
+
+export const noQuorum = (): ExternalError =>
+  new ExternalError("the members have no quorum, so they cannot be changed", {
+    remedy: "see `cdktf-etcd verify`",
+  });
+
+/** @returns false if it timed out */
+export function untilObserved(
+  machines: Machines,
+  { signal, timeoutMs }: WaitOptions,
+  isReached: (situation: Situation) => boolean,
+): Promise<boolean> {
+  return pollUntil(async () => isReached(await machines.observe()), {
+    signal,
+    timeoutMs,
+    intervalMs: POLL_MS,
+  });
+}
+
+export function carryOut(step: Step, context: StepContext): Promise<void> {
+  return { create, start, restart, add, remove, replace: remove, disarm }[step.kind](step, context);
+}
+
+async function create(step: Step, { situation, machines }: StepContext): Promise<void> {
+  // The members were changed after a first deploy in which they never had a quorum.
+  const machine = situation.actual.find(({ name }) => name === step.member);
+  if (machine?.data === "kept" && machine.initialCluster !== initialCluster(situation.wanted))
+    await stopAndSetAside(step.member, machines);
+  await machines.start(step);
+}
+
+async function start(
+  step: Step,
+  { situation, machines, withAllOthers = false, signal, onLine }: StepContext,
+): Promise<void> {
+  await machines.start(step, { withAllOthers }).catch((error: unknown) => {
+    // A member that leaves is only started in case the others need it.
+    if (!(error instanceof ExternalError) || signal.aborted || isWanted(step.member, situation)) throw error;
+    onLine(error.message);
+  });
+}
+
+/**
+ * Moves the data of a member that cannot start aside, so that the next comparison lets it join the others again.
+ *
+ * @throws {LostDataError} if the others cannot form a quorum
+ */
+export async function setDamagedDataAside(
+  name: string,
+  error: DamagedDataError,
+  context: StepContext,
+): Promise<void> {
+  const { machines, onLine } = context;
+  const { listed, actual } = await machines.observe();
+  const others = votersOf(othersThan(name, listed));
+  const needed = quorum(votersOf(listed).length);
+  if (others.length < needed) throw new LostDataError(error.message, { cause: error });
+  // If it was the leader, the others may still be electing a new one.
+  const canElect = actual.filter(({ isRunning }) => isRunning).length >= needed;
+  if (!canElect || !(await untilObserved(machines, context, ({ hasQuorum }) => hasQuorum))) throw error;
+  // etcd's initial corruption check also fails on a sound member, if a different one is corrupt.
+  const { differ, majority } = await machines.etcd.compareData(
+    othersThan(name, (await machines.observe()).listed),
+  );
+  if (differ && majority.length === 0)
+    throw new ExternalError(`${name} cannot start, and the others have different data`, {
+      remedy: SEE_VERIFY,
+    });
+  onLine(error.message);
+  await machines.setDataAside?.(name);
+}
+
+async function restart(step: Step, context: StepContext): Promise<void> {
+  const { situation, machines, withAllOthers = false } = context;
+  const { member: name } = step;
+  if (situation.mustRestartTogether !== true) {
+    refuseUnstartedVoter(situation, name);
+    await untilOthersHealthy(name, context);
+    // The ports in the definition were changed.
+    const [own, peerUrl] = [entryOf(name, situation), peerUrlOf(name, situation)];
+    if (own !== undefined && !own.peerUrls.includes(peerUrl))
+      await machines.etcd.updatePeerUrl(situation.listed, own, peerUrl);
+  }
+  await machines.stop?.(name);
+  await machines.start(step, { withAllOthers });
+}
+
+async function add(step: Step, context: StepContext): Promise<void> {
+  const { situation, machines, onLine } = context;
+  const { member: name } = step;
+  const [peerUrl, others] = [peerUrlOf(name, situation), othersThan(name, situation.listed)];
+  if (machines.untilJoined !== undefined) await machines.untilJoined(step);
+  else if (!situation.listed.some((one) => one.name === name)) {
+    await untilOthersHealthy(name, context);
+    // A learner gets entries before it publishes its name. Without them, it would panic under the same ID.
+    const earlier = entryOf(peerUrl, situation);
+    if (earlier?.isLearner === true && earlier.name === "") await machines.etcd.remove(others, earlier);
+    await stopAndSetAside(name, machines);
+    await machines.start(step, {
+      existingCluster: await machines.etcd.addLearner(others, { name, peerUrl }),
+    });
+  }
+  const own = (await machines.observe()).listed.find(({ peerUrls }) => peerUrls.includes(peerUrl));
+  if (own?.isLearner !== true) return;
+  await machines.etcd.promote(others, { ...own, name }, async () => {
+    if (isAway(name, await machines.observe())) throw new SituationChangedError();
+  });
+  onLine(`${name}: promoted to a voting member`);
+}
+
+async function remove({ member: name }: Step, context: StepContext): Promise<void> {
+  const { situation, machines, onLine } = context;
+  const own = entryOf(name, situation);
+  if (own !== undefined) {
+    // While it still runs, its vote counts for its own removal.
+    if (!isAway(name, situation)) await untilOthersHealthy(name, context);
+    await machines.etcd.remove(othersThan(name, situation.listed), own);
+    onLine(`${name}: removed from the member list`);
+    await machines.stop?.(name);
+    // As long as the saved member list has it, a start without a quorum would miss its data.
+    const isSaved = ({ hasQuorum, listed }: Situation): boolean =>
+      hasQuorum && !listed.some(({ id }) => id === own.id);
+    if (!(await untilObserved(machines, context, isSaved))) throw noQuorum();
+  }
+  await stopAndSetAside(name, machines);
+}
+
+async function disarm(_: Step, { situation, machines, onLine }: StepContext): Promise<void> {
+  await machines.etcd.disarm(situation.listed, situation.corruption?.alarms ?? []);
+  onLine("disarmed the alarm CORRUPT");
+}
+
+async function stopAndSetAside(name: string, machines: Machines): Promise<void> {
+  await machines.stop?.(name);
+  await machines.setDataAside?.(name);
+}
+
+/** A member that has never started has no name, so its steps have its peer URL. */
+const entryOf = (name: string, { listed }: Situation): ListedMember | undefined =>
+  listed.find((one) => one.name === name || one.peerUrls.includes(name));
+
+const peerUrlOf = (name: string, { wanted }: Situation): string =>
+  wanted.find((one) => one.name === name)?.peerUrl ?? "";
+
+const othersThan = (name: string, listed: readonly ListedMember[]): ListedMember[] =>
+  listed.filter((one) => one.name !== name);
+
+/** A member that was added by hand counts for the quorum at once, but has no client URL to check until it starts. */
+function refuseUnstartedVoter({ listed }: Situation, memberName: string): void {
+  const voters = votersOf(listed);
+  const unstarted = voters.filter(({ name }) => name === "");
+  const [first] = unstarted;
+  if (first === undefined || unstarted.length < failureTolerance(voters.length)) return;
+  throw new ExternalError(
+    `${memberName} is not restarted, because the cluster would lose its quorum: the member at ${first.peerUrls.join()} has never started`,
+    { remedy: `start that member, or remove it with \`etcdctl member remove ${first.id}\`` },
+  );
+}
+
+/** So that two members are never away at once. */
+async function untilOthersHealthy(
+  name: string,
+  { situation, machines, timeoutMs }: StepContext,
+): Promise<void> {
+  const others = votersOf(othersThan(name, situation.listed)).filter(
+    (one) => one.clientUrls.length > 0 && !isCorrupt(one, situation),
+  );
+  if (others.length === 0) return;
+  await machines.etcd.untilHealthy(others, {
+    timeoutMs,
+    problem: `the other members are not healthy, so ${name} is not changed`,
+    isRepair: situation.corruption !== undefined,
+    onUnhealthy: async () => {
+      const stopped = (await machines.observe()).actual.filter(({ isRunning }) => !isRunning);
+      if (situation.actual.some((one) => one.isRunning && stopped.some((now) => now.name === one.name)))
+        throw new SituationChangedError();
+    },
+  });
+}

@@ -1,0 +1,38 @@
+import { joinAnd } from "../../common/messages";
+import { packageVersion } from "../../common/package-root";
+import { printLine, printStyled } from "../../common/print";
+import type { Verification, WaitDisplay } from "../../operations/verify";
+import { printers, type ClusterConnection, type Format, type PrinterOptions } from "../../verification";
+import { EXIT, type ExitCode } from "../exit-codes";
+import { terminalOf } from "./terminal";
+import { showProgress } from "./wait-progress";
+
+export const producedBy = { name: "cdktf-etcd", version: packageVersion() } as const;
+
+export const showWait = (connection: ClusterConnection, timeoutMs: number): WaitDisplay =>
+  showProgress(connection, timeoutMs, process.stderr);
+
+interface PrintOptions extends Pick<PrinterOptions, "verbose" | "verdictFirst"> {
+  /** @default "table" */
+  readonly format?: Format | undefined;
+}
+
+export function printVerification(
+  { isHealthy, report, notVerified, joining, consoleCommands }: Verification,
+  { format = "table", verbose, verdictFirst }: PrintOptions = {},
+): ExitCode {
+  const { color, columns } = terminalOf(process.stdout);
+  if (notVerified !== undefined) printLine(notVerified);
+  if (report !== undefined)
+    printStyled(printers[format](report, { color, columns, producedBy, verbose, verdictFirst }));
+  // One command per line, so that it can be copied.
+  if (format === "table" && consoleCommands.length > 0)
+    printLine(["\nTo see why a member did not start, run:", ...consoleCommands].join("\n  "));
+  if (joining.length > 0)
+    printLine(
+      `\nstill joining, and not verified: ${joinAnd(joining.map(({ name }) => name))}\n` +
+        "  To finish, run `cdktf-etcd roll --target aws`; for your own stack, with --stack FOLDER instead.",
+    );
+  if (isHealthy) return EXIT.ok;
+  return report?.verdict === "unreachable" ? EXIT.unreachable : EXIT.unhealthy;
+}

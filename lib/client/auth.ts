@@ -1,0 +1,100 @@
+import type { MemberClient } from "./member-client";
+import { isAboutUser, settle } from "./problem";
+
+/** Users with this role have all permissions: `isOpPermitted` in etcd's auth/store.go. */
+export const ROOT = "root";
+
+/**
+ * Whether authentication is enabled. This tries to log in without a user name: the error shows the status. A request
+ * for the status would go through the Raft log, where it makes members with 3.4 panic (`applierV3backend.Apply` in
+ * their etcdserver/apply.go).
+ *
+ * @throws EndpointProblem
+ */
+export async function isAuthEnabled(member: MemberClient): Promise<boolean> {
+  const noUser = { name: "", password: "" };
+  const login = await settle(
+    member.call((etcd, options) => etcd.auth.authenticate(noUser, options), { isAnonymous: true }),
+  );
+  if (login.ok || isAboutUser(login.problem.kind)) return true;
+  if (login.problem.kind === "auth-not-enabled") return false;
+  throw login.problem;
+}
+
+/**
+ * Whether an existing user can log in with a password. etcd reports this only in the error of a login, and only if
+ * authentication is enabled.
+ *
+ * @throws EndpointProblem
+ */
+export async function hasPassword(member: MemberClient, name: string): Promise<boolean> {
+  const login = await settle(
+    member.call((etcd, options) => etcd.auth.authenticate({ name, password: "" }, options), {
+      isAnonymous: true,
+    }),
+  );
+  if (!login.ok && login.problem.detail.includes("no password user")) return false;
+  if (login.ok || isAboutUser(login.problem.kind)) return true;
+  throw login.problem;
+}
+
+export interface FullAccess {
+  readonly user: string;
+  /** The role `root`, or those that can write all keys, each by itself or together. */
+  readonly roles: readonly string[];
+}
+
+/**
+ * Returns the users who can change all keys. This needs the role `root`.
+ *
+ * @throws EndpointProblem
+ */
+export async function usersWithFullAccess(
+  member: MemberClient,
+  users: readonly string[],
+): Promise<readonly FullAccess[]> {
+  const granted = await Promise.all(
+    users.map(async (name) => {
+      const { roles } = await member.call((etcd, options) => etcd.auth.userGet({ name }, options));
+      return { user: name, roles };
+    }),
+  );
+  const names = [...new Set(granted.flatMap(({ roles }) => roles))].filter((role) => role !== ROOT);
+  const ranges = new Map(
+    await Promise.all(names.map(async (role) => [role, await writableRanges(member, role)] as const)),
+  );
+  const isFull = (roles: readonly string[]): boolean =>
+    roles.includes(ROOT) || coverAllKeys(roles.flatMap((role) => ranges.get(role) ?? []));
+  return granted
+    .filter(({ roles }) => isFull(roles))
+    .map(({ user, roles }) => {
+      const single = [ROOT, ...roles].find((role) => roles.includes(role) && isFull([role]));
+      const writing = roles.filter((role) => (ranges.get(role) ?? []).length > 0);
+      return { user, roles: single === undefined ? writing : [single] };
+    });
+}
+
+interface WritableRange {
+  readonly key: Buffer;
+  /** A zero byte: no end. Empty: only the key. */
+  readonly range_end: Buffer;
+}
+
+async function writableRanges(member: MemberClient, role: string): Promise<readonly WritableRange[]> {
+  const { perm } = await member.call((etcd, options) => etcd.auth.roleGet({ role }, options));
+  return perm.filter(({ permType }) => permType !== "Read");
+}
+
+/**
+ * etcd adds up all permissions of a user, so several ranges can cover all keys. Keys that do not start with a printable
+ * ASCII character hardly exist, so they do not count.
+ */
+function coverAllKeys(ranges: readonly WritableRange[]): boolean {
+  let end: Buffer = Buffer.from("!");
+  for (const { key, range_end } of ranges.toSorted((a, b) => a.key.compare(b.key))) {
+    if (key.compare(end) > 0) return false;
+    if (range_end.equals(Buffer.of(0))) return true;
+    if (range_end.compare(end) > 0) end = range_end;
+  }
+  return end.compare(Buffer.from("~")) > 0;
+}

@@ -1,0 +1,110 @@
+/** The intended differences between the targets. Everything else is the same for all of them. */
+import type { Target } from "./cluster";
+
+export interface Traits {
+  /** For messages: "cluster demo …". */
+  readonly location: string;
+  /** Whether the members are processes on this machine, with loopback addresses and the etcd that is installed. */
+  readonly isOnThisMachine: boolean;
+  /** Whether the definition decides the CPU architecture. If not, it is known only when the machines are checked. */
+  readonly definesArchitecture: boolean;
+  /** Whether this machine may be unable to reach healthy members, so that they are "unreachable", not "unhealthy". */
+  readonly hasPrivateNetwork: boolean;
+  /** The value of `--via` that forces the target's tunnels; undefined without tunnels. */
+  readonly via: string | undefined;
+  /** Whether a deploy records its members and release. If not, commands take them from the definition. */
+  readonly recordsOutputs: boolean;
+  /** Whether the members take backups by themselves. */
+  readonly hasHourlyBackups: boolean;
+  /** Whether the members send requests themselves, for which they need users if authentication is enabled. */
+  readonly hasMemberUsers: boolean;
+  /** Default of `--timeout` for each step of `up` and `roll`. */
+  readonly stepTimeoutMs: number;
+  /** Default of `--timeout` for `restore`. */
+  readonly restoreTimeoutMs: number;
+  /** Whether commands ask before they change the cluster, and an outage needs `--allow-downtime`. */
+  readonly asks: boolean;
+  /** Whether the start of a stopped or a first member is harmless, so that it needs no question. */
+  readonly startsWithoutAsking: boolean;
+  /** Whether `cdktf deploy` leaves steps out, which `roll` then carries out without names of members. */
+  readonly rollFinishesDeploy: boolean;
+  /** Whether each machine has its own backups, between which `--machine` chooses. */
+  readonly hasBackupsPerMachine: boolean;
+  /** Whether the CAs, which all targets share, must be rotated on another target if the cluster is deployed there. */
+  readonly defersCaRotation: boolean;
+  /** Whether a deploy works without the private keys, e.g. in CI, because the members' copies stay in the bucket. */
+  readonly deploysWithoutKeys: boolean;
+  /** Whether the CAs need a backup, because the members outlive the project's folder. */
+  readonly needsCaBackup: boolean;
+}
+
+export const TRAITS: Readonly<Record<Target, Traits>> = {
+  local: {
+    location: "on this machine",
+    isOnThisMachine: true,
+    definesArchitecture: false,
+    hasPrivateNetwork: false,
+    via: undefined,
+    recordsOutputs: true,
+    // Nothing but etcd keeps running after `up`.
+    hasHourlyBackups: false,
+    hasMemberUsers: false,
+    stepTimeoutMs: 60_000,
+    restoreTimeoutMs: 120_000,
+    // Local clusters are for development, and `cdktf deploy` runs `up` without a terminal.
+    asks: false,
+    startsWithoutAsking: true,
+    rollFinishesDeploy: false,
+    hasBackupsPerMachine: false,
+    defersCaRotation: true,
+    deploysWithoutKeys: false,
+    needsCaBackup: false,
+  },
+  ssh: {
+    location: "over SSH",
+    isOnThisMachine: false,
+    definesArchitecture: false,
+    // Every machine that deploys has SSH access, and so it has tunnels.
+    hasPrivateNetwork: false,
+    via: "ssh",
+    // The definition has all addresses, so commands work in any checkout.
+    recordsOutputs: false,
+    hasHourlyBackups: true,
+    // Members take backups.
+    hasMemberUsers: true,
+    stepTimeoutMs: 60_000,
+    restoreTimeoutMs: 600_000,
+    asks: true,
+    startsWithoutAsking: true,
+    rollFinishesDeploy: false,
+    hasBackupsPerMachine: true,
+    defersCaRotation: false,
+    deploysWithoutKeys: false,
+    needsCaBackup: true,
+  },
+  aws: {
+    location: "on AWS",
+    isOnThisMachine: false,
+    // It follows from the instance type.
+    definesArchitecture: true,
+    // A deploy needs only the AWS API, and Session Manager is optional.
+    hasPrivateNetwork: true,
+    via: "ssm",
+    recordsOutputs: true,
+    hasHourlyBackups: true,
+    // Members take backups, and new members add themselves.
+    hasMemberUsers: true,
+    // A new instance boots, waits for its volume and downloads etcd.
+    stepTimeoutMs: 600_000,
+    restoreTimeoutMs: 600_000,
+    asks: true,
+    // A member may get a new instance for its start.
+    startsWithoutAsking: false,
+    // Terraform would replace all instances at the same time.
+    rollFinishesDeploy: true,
+    hasBackupsPerMachine: false,
+    defersCaRotation: false,
+    deploysWithoutKeys: true,
+    needsCaBackup: true,
+  },
+};

@@ -1,0 +1,95 @@
+/**
+ * The errors of this package. The CLI prints only their message and remedy. Any other error is a bug, and is printed
+ * with its stack trace.
+ */
+
+/** Base class of all errors that are not bugs. */
+export abstract class CdktfEtcdError extends Error {
+  /** For programs. It does not change between versions. */
+  abstract readonly code: string;
+  /** How to fix the problem. */
+  readonly remedy: string | undefined;
+
+  constructor(message: string, options: { remedy?: string | undefined; cause?: unknown } = {}) {
+    super(message, options.cause === undefined ? undefined : { cause: options.cause });
+    this.name = new.target.name;
+    this.remedy = options.remedy;
+  }
+}
+
+/** An error in a cluster definition. */
+export interface Mistake {
+  /** Path of the key, e.g. `etcd.settings.heartbeatInterval`; empty for the whole file. */
+  readonly path: string;
+  /** The problem, the value and what is allowed, without a final period. */
+  readonly message: string;
+  /** How to fix it. */
+  readonly remedy?: string | undefined;
+  /** File of the definition; undefined for props of a construct. */
+  readonly file?: string | undefined;
+  /** 1-based. */
+  readonly line?: number | undefined;
+  /** 1-based. */
+  readonly column?: number | undefined;
+}
+
+/** An invalid cluster definition, with all errors in it. */
+export class DefinitionError extends CdktfEtcdError {
+  readonly code = "ERR_DEFINITION";
+  readonly mistakes: readonly Mistake[];
+
+  constructor(mistakes: readonly Mistake[]) {
+    super(formatMistakes(mistakes));
+    this.mistakes = mistakes;
+  }
+}
+
+/** Invalid arguments or options. */
+export class UsageError extends CdktfEtcdError {
+  readonly code = "ERR_USAGE";
+}
+
+/**
+ * Parses several options, and reports all errors at once.
+ *
+ * @throws {UsageError} with the messages of all invalid options
+ */
+export function allOf<T extends object>(parsers: { readonly [K in keyof T]: () => T[K] }): T {
+  const errors: UsageError[] = [];
+  const values = Object.entries<() => unknown>(parsers).map(([name, parse]) => {
+    try {
+      return [name, parse()];
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      errors.push(error);
+      return [name, undefined];
+    }
+  });
+  const [only] = errors;
+  if (only === undefined) return Object.fromEntries(values) as T;
+  if (errors.length === 1) throw only;
+  const remedies = new Set(errors.flatMap(({ remedy }) => remedy ?? []));
+  throw new UsageError(
+    errors.map(({ message }) => message).join("\n"),
+    remedies.size === 0 ? {} : { remedy: [...remedies].join("\n") },
+  );
+}
+
+/** A failure outside of this program, e.g. of a download, a process, a port or a disk. */
+export class ExternalError extends CdktfEtcdError {
+  readonly code = "ERR_EXTERNAL";
+}
+
+/** One line per error. It starts with `file:line:column`, so that editors and CI systems can link to it. */
+export function formatMistakes(mistakes: readonly Mistake[]): string {
+  return mistakes
+    .map((mistake) => {
+      const place = [mistake.file, mistake.line, mistake.column]
+        .filter((part) => part !== undefined)
+        .join(":");
+      const head = [place, mistake.path].filter((part) => part !== "").join(" ");
+      const remedy = mistake.remedy === undefined ? "" : `\n    ${mistake.remedy.replaceAll("\n", "\n    ")}`;
+      return `${head === "" ? "" : `${head}: `}${mistake.message}${remedy}`;
+    })
+    .join("\n");
+}

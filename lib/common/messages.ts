@@ -1,0 +1,94 @@
+/** Parts of messages. */
+import { getSystemErrorMap, stripVTControlCharacters } from "node:util";
+import { CdktfEtcdError, ExternalError } from "./errors";
+
+/** `a`, `a and b`, `a, b and c` */
+export function joinAnd(words: readonly string[]): string {
+  return new Intl.ListFormat("en-GB", { type: "conjunction" }).format(words);
+}
+
+/** `a`, `a or b`, `a, b or c` */
+export function joinOr(words: readonly string[]): string {
+  return new Intl.ListFormat("en-GB", { type: "disjunction" }).format(words);
+}
+
+/** `1 member`, `2 members` */
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** The description of a system error, e.g. `permission denied`; the message of other errors. */
+export function reasonOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const { errno = 0, code } = error as NodeJS.ErrnoException;
+  if (code === "EISDIR") return "it is a folder";
+  return getSystemErrorMap().get(errno)?.[1] ?? error.message;
+}
+
+/** Converts system errors to an error for the user. Other errors are bugs, and returned unchanged. */
+export function explainSystemError(what: string, error: unknown): unknown {
+  if (error instanceof CdktfEtcdError || !(error instanceof Error) || !("syscall" in error)) return error;
+  // rename and link have two paths; the second one is the new file.
+  const { path: first, dest } = error as NodeJS.ErrnoException & { dest?: string };
+  const path = dest ?? first;
+  return new ExternalError(
+    `${what}: ${String(error.syscall)}${path === undefined ? "" : ` ${path}`}: ${reasonOf(error)}`,
+    { cause: error },
+  );
+}
+
+const MAX_QUOTE_LENGTH = 80;
+
+/** A token of CDKTF, also as part of a text. */
+const REFERENCE = /[$#]\{TfToken\[/;
+
+/** Formats a value for `got …` in messages, and shortens long ones. */
+export function quote(value: unknown): string {
+  if (value === undefined) return "nothing";
+  if (value === null) return "nothing (the key has no value)";
+  if (Array.isArray(value))
+    return value.length === 0 ? "an empty list" : `a list with ${counted(value.length, "item")}`;
+  if (typeof value === "object") return "a mapping";
+  if (typeof value === "string" && REFERENCE.test(value))
+    return "a reference, whose value is only known during the deploy";
+  // eslint-disable-next-line @typescript-eslint/no-base-to-string -- no object comes this far
+  const shown = typeof value === "string" ? escapeText(JSON.stringify(value)) : String(value);
+  return shown.length > MAX_QUOTE_LENGTH ? `${shown.slice(0, MAX_QUOTE_LENGTH - 1)}…` : shown;
+}
+
+/**
+ * - Characters that terminals interpret: escape sequences start with U+001B or U+009B, others reverse the text
+ *   (https://trojansource.codes).
+ * - Commands that CI systems run if they are in the output: `::add-path::…` in GitHub Actions, `##vso[…]` in Azure
+ *   Pipelines.
+ */
+const UNSAFE_TEXT = /(?![\n\t])[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]|(?<=^[^\S\n]*):(?=:.*::)|#(?=#\w*\[)/gmu;
+
+/** Makes text that may come from other programs safe for terminals and logs. The meaning of JSON does not change. */
+export function escapeText(text: string): string {
+  return text.replace(
+    UNSAFE_TEXT,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}
+
+/** Like {@link escapeText}, but for a part of a line: removes escape sequences and line feeds. */
+export function oneLine(text: string): string {
+  const line = stripVTControlCharacters(text).replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]+/gu, " ");
+  return escapeText(line.trim());
+}
+
+/**
+ * Quotes a word of a command that a message suggests. Texts that are escaped when they are printed get the form `$'…'`
+ * of bash and zsh, so that the command has the original text.
+ */
+export function quoteForShell(text: string): string {
+  if (/^[\w./~+:@-]+$/.test(text)) return text;
+  const escape = (part: string): string => escapeText(part).replaceAll("\n", "\\n").replaceAll("\t", "\\t");
+  return escape(text) === text ? singleQuoted(text) : `$'${escape(text.replace(/[\\']/g, "\\$&"))}'`;
+}
+
+/** Quotes a word for a script in any POSIX shell. Inside single quotes, a shell only interprets the closing quote. */
+export function singleQuoted(word: string): string {
+  return `'${word.replaceAll("'", "'\\''")}'`;
+}

@@ -1,0 +1,20 @@
+import { ExternalError } from "./errors";
+
+/** @throws {ExternalError} if `text` is not JSON */
+export function parseJson(text: string, origin: string, remedy: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    // The parser's error quotes the text, which may be a secret.
+    throw new ExternalError(`${origin} is not JSON${text.trim() === "" ? ": it is empty" : ""}`, { remedy });
+  }
+}
+
+export function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,27 @@
+import { setTimeout as sleep } from "node:timers/promises";
+
+interface PollOptions {
+  readonly timeoutMs: number;
+  /** Pause between two attempts. */
+  readonly intervalMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Checks a condition until it holds. It is checked at least once, and once more at the deadline.
+ *
+ * @returns false if it timed out
+ * @throws the signal's reason
+ */
+export async function pollUntil(
+  condition: (waitedMs: number) => boolean | Promise<boolean>,
+  { timeoutMs, intervalMs, signal }: PollOptions,
+): Promise<boolean> {
+  const began = performance.now();
+  while (!(await condition(performance.now() - began))) {
+    if (performance.now() - began >= timeoutMs) return false;
+    await sleep(intervalMs, undefined, signal && { signal }).catch(() => undefined);
+    signal?.throwIfAborted();
+  }
+  return true;
+}

@@ -1,0 +1,67 @@
+import { resolve } from "node:path";
+import { parseEndpoints } from "../client";
+import { pkiLayout } from "../cluster/pki-layout";
+import { UsageError } from "../common/errors";
+import type { EndpointOptions } from "./endpoint-options";
+import { resolveEndpoints } from "./endpoints";
+import { etcdctlVariables, PASSWORD_VARIABLE } from "./etcdctl-environment";
+
+/** Endpoints and credentials for an application or etcdctl. */
+export interface ClientConfiguration {
+  /** @default - unknown, because the endpoints were given */
+  readonly clusterName?: string | undefined;
+  /** Client URLs of all members. */
+  readonly endpoints: readonly string[];
+  /** Absolute paths of PEM files. @default - plain HTTP */
+  readonly tls?: {
+    readonly caFile: string;
+    /** @default - no client certificate */
+    readonly certFile?: string | undefined;
+    readonly keyFile?: string | undefined;
+    /** A DNS name that the certificates of all members contain. @default - unknown */
+    readonly commonName?: string;
+  };
+  /** User who logs in with a password, which is not part of this. @default - the user of the certificate */
+  readonly user?: string;
+}
+
+/**
+ * Does not connect to the cluster, so it also works while the cluster is down or not reachable.
+ *
+ * @throws {UsageError} for invalid options or certificates
+ * @throws {ExternalError} if nothing is deployed, or a certificate is missing
+ */
+export async function clientConfiguration({
+  user,
+  ...options
+}: EndpointOptions): Promise<ClientConfiguration> {
+  if (user === "" || user?.includes(":") === true)
+    throw new UsageError(
+      `--user must be a user name${user === "" ? "" : " without a password"}, got "${user.replace(/:.*/s, ":…")}"`,
+      { remedy: `clients read the password from ${PASSWORD_VARIABLE}` },
+    );
+  const variables = etcdctlVariables(process.env);
+  const isGiven = (options.endpoints ?? options.discoverySrv) !== undefined;
+  // Otherwise, the variables may be for another cluster: an earlier `connect` has set them.
+  const { cluster, tls } = await resolveEndpoints(options, isGiven ? variables : etcdctlVariables({}));
+  const endpoints = parseEndpoints(cluster).map(({ url }) => url);
+  const clusterName = cluster.expectation?.clusterName;
+  const configuration = { clusterName, endpoints, ...(user === undefined ? {} : { user }) };
+  if (!endpoints.some((endpoint) => endpoint.startsWith("https:"))) return configuration;
+  if (tls?.caFile === undefined)
+    throw new UsageError("--cacert is required for endpoints with https://", {
+      remedy:
+        "use the CA certificate of the members; for a public CA, use the file of the system, for example /etc/ssl/certs/ca-certificates.crt",
+    });
+  const isOurs = clusterName !== undefined && tls.caFile === pkiLayout(clusterName).clientCa.certFile;
+  return {
+    ...configuration,
+    tls: {
+      caFile: resolve(tls.caFile),
+      certFile: tls.certFile && resolve(tls.certFile),
+      keyFile: tls.keyFile && resolve(tls.keyFile),
+      // All member certificates of cdktf-etcd contain this name, see lib/pki/plan.ts.
+      ...(isOurs ? { commonName: "localhost" } : {}),
+    },
+  };
+}

@@ -1,0 +1,142 @@
+/** Endpoints of a deployed or defined cluster, and what `verify` expects of its members. */
+import { existsSync, readFileSync } from "node:fs";
+import { memberUsers } from "../changes/member-users";
+import { DEFAULT_TARGET, type Cluster, type TlsFiles } from "../cluster/cluster";
+import { DEFAULT_RELEASE } from "../cluster/etcd-release";
+import { pkiLayout } from "../cluster/pki-layout";
+import { effectiveSettings } from "../cluster/settings";
+import { TRAITS } from "../cluster/traits";
+import { clientFiles, readTlsFiles } from "../project/credentials";
+import { clusterOn, commandFor, definitionFile, loadCluster } from "../project/definition-file";
+import { deployedOn } from "../targets";
+import type { ClusterExpectation, TlsOptions } from "../verification";
+import { deployedOutputs } from "./deployed";
+import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
+
+type ClusterEndpoints = Omit<ResolvedEndpoints, "user">;
+
+/** The members in the definition, whether they are deployed or not. */
+export async function fromDefinition(options: EndpointOptions): Promise<ClusterEndpoints> {
+  const cluster = await loadCluster(options, DEFAULT_TARGET);
+  const { name, target, learners, etcd, tls } = cluster;
+  const clientTls = readClusterTls(options, name, tls?.operator);
+  return {
+    cluster: {
+      expectation: {
+        clusterName: name,
+        certificateRemedies: certificateRemedies(options, cluster, clientTls),
+        members: membersOf(cluster),
+        release: etcd.release,
+        learners,
+        memberUsers: memberUsers(cluster, tls?.operator, cluster.members),
+        ...raftTiming(cluster),
+      },
+    },
+    tls: clientTls,
+    privateNetwork: TRAITS[target].hasPrivateNetwork,
+    notice: `using the members in ${definitionFile(options)}, ${TRAITS[target].location}`,
+  };
+}
+
+/** The deployed members. If the definition is valid and for the same cluster, it is included for comparison. */
+export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpoints> {
+  const outputs = await deployedOutputs(options);
+  const { name, target, members, learners, release } = outputs;
+  const tls = readClusterTls(options, name, outputs.tls);
+  const cluster = await clusterOn(target, options);
+  const defined = cluster?.name === name ? cluster : undefined;
+  const { settings } = await deployedOn(target);
+  const command = (words: string): string =>
+    commandFor(words, target === DEFAULT_TARGET ? options : { ...options, target });
+  return {
+    cluster: {
+      expectation: {
+        clusterName: name,
+        members: members.map((member) => ({
+          ...expectedMember(member.name, member.endpoint, member.peerUrl),
+          settings: settings?.running(outputs, member),
+          installedAt: member.aws?.installedAt,
+        })),
+        release,
+        learners,
+        command,
+        certificateRemedies: defined && certificateRemedies(options, defined, tls),
+        memberUsers: memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]),
+        ...(TRAITS[target].startsWithoutAsking && {
+          startMembers: `Run \`${command("up")}\`, which starts stopped members.`,
+        }),
+        ...(defined && raftTiming(defined)),
+        ...(defined &&
+          settings && {
+            defined: {
+              source: definitionFile(options),
+              members: defined.members.map((member) => ({
+                ...expectedMember(member.name, member.clientUrl, member.peerUrl),
+                settings: settings.defined(outputs, defined, member),
+              })),
+              release: defined.etcd.release,
+              learners: defined.learners,
+            },
+          }),
+      },
+    },
+    tls,
+    privateNetwork: TRAITS[target].hasPrivateNetwork,
+    outputs,
+  };
+}
+
+/** The commands that replace certificates, if `pki` has issued them. */
+function certificateRemedies(
+  { cluster }: EndpointOptions,
+  { target, tls }: Cluster,
+  client: TlsOptions | undefined,
+): ClusterExpectation["certificateRemedies"] {
+  if (tls?.pkiFolder === undefined) return undefined;
+  const onTarget = (words: string): string => `\`${commandFor(words, { cluster, target })}\``;
+  const renew = (words: string): string => `\`${commandFor(words, { cluster })}\``;
+  const install = {
+    local: ". Members use the new certificates without a restart.",
+    ssh: `, then ${onTarget("up")}.`,
+    aws: `, then ${onTarget("up")}. Members fetch the new certificates within two hours, or immediately with \`systemctl start etcd-sync\`.`,
+  }[target];
+  return {
+    expired: `Run ${renew("pki renew")}${install}`,
+    "not-yet-valid": `Check the clock of this machine. If it is correct, run ${renew("pki renew --all")}${install}`,
+    "outdated-ca": `Check the clock of this machine. If the CA has expired, run ${onTarget("pki rotate-ca --allow-downtime")}.`,
+    client:
+      client?.certFile?.startsWith(`${tls.pkiFolder}/`) === true ? `Run ${renew("pki renew")}.` : undefined,
+  };
+}
+
+/** The certificates to connect with. Includes the CA for peers if we have it. */
+function readClusterTls(
+  options: EndpointOptions,
+  clusterName: string,
+  own: TlsFiles | undefined,
+): TlsOptions | undefined {
+  const { caFile, certFile, keyFile } = clientFiles(options, clusterName, own) ?? {};
+  const tls = readTlsFiles(options, { files: { cacert: caFile, cert: certFile, key: keyFile } });
+  const { clientCa, peerCa } = pkiLayout(clusterName);
+  const hasPeerCa = own?.caFile === clientCa.certFile && existsSync(peerCa.certFile);
+  return tls && hasPeerCa ? { ...tls, peerCa: readFileSync(peerCa.certFile) } : tls;
+}
+
+function membersOf({ members }: Cluster): ClusterExpectation["members"] {
+  return members.map(({ name, clientUrl, peerUrl }) => expectedMember(name, clientUrl, peerUrl));
+}
+
+function expectedMember(
+  name: string,
+  endpoint: string,
+  peerUrl: string,
+): ClusterExpectation["members"][number] {
+  return { name, endpoint, peerUrls: [peerUrl], clientUrls: [endpoint] };
+}
+
+function raftTiming({
+  etcd,
+}: Cluster): Pick<ClusterExpectation, "heartbeatIntervalMs" | "electionTimeoutMs"> {
+  const settings = effectiveSettings(etcd.settings, etcd.release ?? DEFAULT_RELEASE);
+  return { heartbeatIntervalMs: settings.heartbeatInterval, electionTimeoutMs: settings.electionTimeout };
+}

@@ -1,0 +1,166 @@
+import { ClusterClient, EndpointProblem } from "../client";
+import { TARGETS } from "../cluster/cluster";
+import type { ClusterOutputs } from "../cluster/outputs";
+import { TRAITS } from "../cluster/traits";
+import { UsageError } from "../common/errors";
+import { printNotice } from "../common/print";
+import { parseUser } from "../project/credentials";
+import { durationMs } from "../project/options";
+import { deployedOn } from "../targets";
+import type { Tunnels } from "../targets/deployed";
+import { defaultCallTimeoutMs, status, type ClusterConnection } from "../verification";
+import { explainDenied } from "./denied";
+import type { EndpointOptions } from "./endpoint-options";
+import { resolveEndpoints } from "./endpoints";
+import { etcdctlVariables } from "./etcdctl-environment";
+
+/** Options of all commands that connect to a cluster. */
+export interface ConnectionOptions extends EndpointOptions {
+  readonly callTimeout?: string | undefined;
+  /**
+   * The check at the end of a deploy. Ignores the user's ETCDCTL_* variables, because they may be for another cluster
+   * than the one that `up` deploys.
+   */
+  readonly afterDeploy?: boolean | undefined;
+}
+
+/** Upper bound that catches typos. Node's timers fire immediately if the time is too long. */
+const MAX_CALL_TIMEOUT_MS = 60 * 60 * 1000;
+
+/**
+ * Resolves endpoints and credentials. With `--via`, or if the members can only be reached through AWS Session Manager,
+ * opens tunnels and closes them when `use` has settled.
+ *
+ * @param use gets the Terraform outputs if the endpoints are from a deployed cluster
+ * @throws {UsageError} for invalid or conflicting options
+ * @throws {ExternalError} if nothing is deployed, its certificates cannot be read, or the tunnels cannot be opened
+ */
+export async function withEndpoints<T>(
+  options: ConnectionOptions,
+  signal: AbortSignal,
+  use: (connection: ClusterConnection, outputs: ClusterOutputs | undefined) => Promise<T>,
+): Promise<T> {
+  const variables = etcdctlVariables(
+    options.afterDeploy === true ? { ETCDCTL_PASSWORD: process.env["ETCDCTL_PASSWORD"] } : process.env,
+  );
+  const callTimeoutMs =
+    parseCallTimeout("--call-timeout", options.callTimeout) ??
+    parseCallTimeout("ETCDCTL_COMMAND_TIMEOUT", variables.commandTimeout);
+  const resolved = await resolveEndpoints(options, variables);
+  if (resolved.notice !== undefined) printNotice(resolved.notice);
+  const { cluster, tls, privateNetwork, outputs } = resolved;
+  const user = resolved.user && parseUser(resolved.user, variables.password);
+  const connection: ClusterConnection = { ...cluster, tls, user, privateNetwork, callTimeoutMs, signal };
+  const tunnels = await tunnelsIfNeeded(options.via, outputs, connection, signal);
+  if (tunnels === undefined) return use(connection, outputs);
+  try {
+    return await use(
+      { ...connection, connectTo: tunnels.connectTo, tunnelFailure: tunnels.tunnelFailure },
+      outputs,
+    );
+  } finally {
+    await tunnels.close();
+  }
+}
+
+/**
+ * Opens tunnels if `--via` asks for them, or if the target has them and no member can be reached directly. The caller
+ * must close them.
+ */
+export async function tunnelsIfNeeded(
+  via: string | undefined,
+  outputs: ClusterOutputs | undefined,
+  connection: ClusterConnection,
+  signal: AbortSignal,
+): Promise<Tunnels | undefined> {
+  const owner = via === undefined ? undefined : TARGETS.find((target) => TRAITS[target].via === via);
+  if (owner !== undefined && owner !== outputs?.target)
+    throw new UsageError(`--via ${via} is only for clusters ${TRAITS[owner].location}`, {
+      remedy: `omit --via, or use --target ${owner}`,
+    });
+  if (outputs === undefined) return undefined;
+  const { route } = await deployedOn(outputs.target);
+  return route?.(outputs, { isForced: via !== undefined, connection, signal });
+}
+
+/** Connects to all members, for requests that any of them can serve, and disconnects when `use` has settled. */
+export function withMembers<T>(
+  options: ConnectionOptions,
+  signal: AbortSignal,
+  use: (
+    client: ClusterClient,
+    connection: ClusterConnection,
+    outputs: ClusterOutputs | undefined,
+  ) => Promise<T>,
+): Promise<T> {
+  return withEndpoints(options, signal, async (connection, outputs) => {
+    const { tls, user, connectTo, callTimeoutMs = defaultCallTimeoutMs } = connection;
+    const endpoints = clientUrls(connection);
+    return ClusterClient.with({ endpoints, tls, user, connectTo, callTimeoutMs }, async (client) => {
+      try {
+        return await use(client, connection, outputs);
+      } catch (error) {
+        throw await explainFailure(error, connection, options);
+      }
+    });
+  });
+}
+
+/** For a denied request, a rejected certificate, a wrong port or stopped local members, adds the details. */
+export async function explainFailure(
+  error: unknown,
+  connection: ClusterConnection,
+  options: ConnectionOptions,
+): Promise<unknown> {
+  const { tls, user, expectation } = connection;
+  // A tunnel that leads nowhere closes connections, like a member without TLS.
+  if (error instanceof EndpointProblem && error.kind === "speaks-plain-text") {
+    const [tunnelFailure] = clientUrls(connection).flatMap((url) => connection.tunnelFailure?.(url) ?? []);
+    if (tunnelFailure !== undefined)
+      return new EndpointProblem(tunnelFailure.kind ?? "unreachable", tunnelFailure.message, {
+        remedy: tunnelFailure.remedy,
+        detail: error.detail,
+        cause: error,
+      });
+  }
+  if (error instanceof EndpointProblem && error.kind === "refused" && expectation?.startMembers !== undefined)
+    return new EndpointProblem(error.kind, error.message, {
+      remedy: expectation.startMembers,
+      detail: error.detail,
+      cause: error,
+    });
+  // Without `user`, the problem is that the certificate's user does not exist.
+  const isDenied = (kind: string): boolean =>
+    kind === "permission-denied" || (kind === "wrong-password" && user === undefined);
+  if (!(error instanceof EndpointProblem) || !isDenied(error.kind)) return withDiagnosis(error, connection);
+  const { message, remedy } = explainDenied(options, { tls, user: user?.name });
+  return new EndpointProblem(error.kind, message, { remedy, detail: error.detail, cause: error });
+}
+
+/** Kinds of problems whose cause a client can only guess. */
+const GUESSED = /certificate|^(?:tls|not-etcd|speaks-tls|speaks-plain-text|disconnected)$/;
+
+/** Returns the error of `status`, which probes the endpoint, and names a rejected certificate and its CA. */
+async function withDiagnosis(error: unknown, connection: ClusterConnection): Promise<unknown> {
+  if (!(error instanceof EndpointProblem) || !GUESSED.test(error.kind)) return error;
+  const rows = await status(connection);
+  const row =
+    rows.find(({ problem }) => problem?.kind.includes("certificate") === true) ??
+    rows.find(({ problem }) => GUESSED.test(problem?.kind ?? ""));
+  if (row?.problem === undefined) return error;
+  const { kind, message, remedy = "", detail } = row.problem;
+  const subject = rows.length > 1 ? `${row.endpoint}: ` : "";
+  return new EndpointProblem(kind, `${subject}${message}`, { remedy, detail, cause: error });
+}
+
+export function clientUrls(connection: ClusterConnection): readonly string[] {
+  return connection.endpoints ?? connection.expectation.members.map(({ endpoint }) => endpoint);
+}
+
+/** @throws {UsageError} if `text` is not a duration, or longer than an hour */
+export function parseCallTimeout(origin: string, text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const ms = durationMs(origin, text);
+  if (ms > 0 && ms <= MAX_CALL_TIMEOUT_MS) return ms;
+  throw new UsageError(`${origin} must be greater than 0 and at most 1h, got "${text}"`);
+}

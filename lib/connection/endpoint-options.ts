@@ -1,0 +1,32 @@
+import type { ClusterOutputs } from "../cluster/outputs";
+import type { ClientCertificateOptions, GivenUser } from "../project/credentials";
+import type { ClusterEndpoints, TlsOptions } from "../verification";
+import type { DeployedOptions } from "./deployed";
+
+/** Sources of the endpoints, if they are not given as an option. */
+export const SOURCES = ["deployed", "definition"] as const;
+
+/** Options that select endpoints and credentials. */
+export interface EndpointOptions extends DeployedOptions, ClientCertificateOptions {
+  readonly endpoints?: string | undefined;
+  readonly discoverySrv?: string | undefined;
+  readonly discoverySrvName?: string | undefined;
+  /** One of {@link SOURCES}. */
+  readonly from?: string | undefined;
+  /** `ssm` or `ssh`: connect through AWS Session Manager or SSH. */
+  readonly via?: string | undefined;
+  /** `name` or `name:password`. */
+  readonly user?: string | undefined;
+}
+
+export interface ResolvedEndpoints {
+  readonly cluster: ClusterEndpoints;
+  readonly tls: TlsOptions | undefined;
+  readonly user: GivenUser | undefined;
+  /** The members are in a private network on AWS, which may not be reachable from this machine. */
+  readonly privateNetwork: boolean;
+  /** Terraform outputs of the deployed cluster. @default - the endpoints have another source */
+  readonly outputs?: ClusterOutputs;
+  /** Message that names the endpoints, if they come from a variable, DNS or the definition. */
+  readonly notice?: string | undefined;
+}

@@ -1,0 +1,220 @@
+import { isIPv6 } from "node:net";
+import { TARGETS } from "../cluster/cluster";
+import { TRAITS } from "../cluster/traits";
+import { UsageError } from "../common/errors";
+import { joinAnd, quoteForShell } from "../common/messages";
+import { printNotice } from "../common/print";
+import { readTlsFiles, type GivenUser } from "../project/credentials";
+import { definitionFile } from "../project/definition-file";
+import { oneOf } from "../project/options";
+import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
+import { discoverEndpoints } from "./dns-discovery";
+import { SOURCES, type EndpointOptions, type ResolvedEndpoints } from "./endpoint-options";
+import type { EtcdctlVariables } from "./etcdctl-environment";
+
+/**
+ * Takes the endpoints from the options, else from etcdctl's environment variables, else from the deployed cluster.
+ *
+ * Certificates from etcdctl's variables are not used for a deployed or defined cluster, which has its own.
+ *
+ * @throws {UsageError} for invalid or conflicting options
+ * @throws {ExternalError} if nothing is deployed, or a file or DNS record is missing
+ */
+export async function resolveEndpoints(
+  options: EndpointOptions,
+  variables: EtcdctlVariables,
+): Promise<ResolvedEndpoints> {
+  checkConflicts(options);
+  const { endpoints, discoverySrv } = options;
+  if (endpoints !== undefined) return fromList(splitEndpoints(endpoints), undefined, options, variables);
+  if (discoverySrv !== undefined) return fromDns(discoverySrv, "--discovery-srv", options, variables);
+  if (!selectsCluster(options)) {
+    // etcdctl also prefers discovery.
+    if (variables.discoverySrv !== undefined)
+      return fromDns(variables.discoverySrv, "ETCDCTL_DISCOVERY_SRV", options, variables);
+    if (variables.endpoints !== undefined) {
+      const list = splitEndpoints(variables.endpoints);
+      return fromList(list, `using ETCDCTL_ENDPOINTS: ${summary(list)}`, options, variables);
+    }
+  }
+  // Imported only if needed, because loading zod takes as long as the requests to three members.
+  const { fromDefinition, fromDeploy } = await import("./cluster-endpoints.js");
+  const resolved = await (options.from === "definition" ? fromDefinition : fromDeploy)(options);
+  const hasTls = resolved.tls !== undefined;
+  reportIgnored(options, variables, hasTls);
+  return { ...resolved, user: userOf(options, hasTls ? { ...variables, user: undefined } : variables) };
+}
+
+function userOf({ user }: EndpointOptions, variables: EtcdctlVariables): GivenUser | undefined {
+  if (user !== undefined) return { text: user, origin: "--user" };
+  return variables.user === undefined ? undefined : { text: variables.user, origin: "ETCDCTL_USER" };
+}
+
+/**
+ * Splits a list of endpoints. Besides commas, accepts what people copy from elsewhere: spaces, semicolons, lists in
+ * JSON and YAML, and `NAME=URL` as in etcd's `--initial-cluster`.
+ */
+export function splitEndpoints(text: string): string[] {
+  if (text.includes("@"))
+    throw new UsageError("endpoints must not contain a user name or password", {
+      remedy: "use --user NAME, and ETCDCTL_PASSWORD for the password",
+    });
+  return text
+    .split(/[\s,;"'“”‘’]+/)
+    .map((item) =>
+      item
+        .replace(/^[\w.-]+=/, "")
+        // Keeps the brackets of IPv6 addresses.
+        .replace(/\[([^[\]]*)\]|[[\]]/g, (brackets, inner: string | undefined = "") =>
+          isIPv6(inner) ? brackets : inner,
+        ),
+    )
+    .filter((item) => item !== "" && item !== "-");
+}
+
+const VIA = TARGETS.flatMap((target) => TRAITS[target].via ?? []);
+
+/** @throws {UsageError} if the options select several sources of endpoints, or an unknown one */
+function checkConflicts(options: EndpointOptions): void {
+  const { endpoints, discoverySrv, discoverySrvName, outputs, from, via, client } = options;
+  if (via !== undefined) oneOf("--via", via, VIA);
+  if (from !== undefined) oneOf("--from", from, SOURCES);
+  const given = [
+    ...(endpoints === undefined ? [] : ["--endpoints"]),
+    ...(discoverySrv === undefined ? [] : ["--discovery-srv"]),
+    ...(outputs === undefined ? [] : ["--outputs"]),
+    ...(from === undefined ? [] : ["--from"]),
+  ];
+  if (given.length > 1)
+    throw new UsageError(`${joinAnd(given)} cannot be combined`, { remedy: "use only one of them" });
+  if (via !== undefined && given.length > 0 && outputs === undefined && from !== "deployed")
+    throw new UsageError(`--via can only be used for the deployed cluster, not with ${given.join(", ")}`);
+  if (client !== undefined && (endpoints ?? discoverySrv) !== undefined)
+    throw new UsageError("--client cannot be used with --endpoints or --discovery-srv", {
+      remedy: "use --cert and --key instead",
+    });
+  if (discoverySrvName !== undefined && discoverySrv === undefined)
+    throw new UsageError("--discovery-srv-name requires --discovery-srv");
+}
+
+/** Whether our own options or variables select a cluster. They take precedence over etcdctl's variables. */
+function selectsCluster({ cluster, target, outputs, from, via, client }: EndpointOptions): boolean {
+  const variables = ["CLUSTER", "TARGET", OUTPUTS_VARIABLE].map((name) => process.env[name]);
+  return (
+    outputs !== undefined ||
+    [cluster, target, from, via, client, ...variables].some((value) => value !== undefined && value !== "")
+  );
+}
+
+/**
+ * Names the cluster, and the variables of etcdctl that are not used for it. Prints nothing if an option selects the
+ * cluster.
+ *
+ * @param hasTls whether the cluster uses TLS. Otherwise, it has no certificate that names the user, so `ETCDCTL_USER`
+ * is used.
+ */
+function reportIgnored(options: EndpointOptions, variables: EtcdctlVariables, hasTls: boolean): void {
+  const { cluster, target, outputs, from, via, client } = options;
+  if ([cluster, target, outputs, from, via, client].some((value) => value !== undefined)) return;
+  const given: Readonly<Record<string, unknown>> = { ...options };
+  const ignored = IGNORED_VARIABLES.filter(
+    ([name]) => variables[name] !== undefined && given[name] === undefined && (hasTls || name !== "user"),
+  ).map(([, variable]) => variable);
+  if (ignored.length === 0) return;
+  const selecting = ["CLUSTER", "TARGET"].filter((name) => (process.env[name] ?? "") !== "");
+  const reason =
+    selecting.length === 0
+      ? ""
+      : `, because ${joinAnd(selecting)} ${selecting.length === 1 ? "is" : "are"} set`;
+  printNotice(`using the cluster in ${definitionFile(options)}${reason}; ignoring ${joinAnd(ignored)}`);
+}
+
+/** Those that select another cluster or user. */
+const IGNORED_VARIABLES = [
+  ["discoverySrv", "ETCDCTL_DISCOVERY_SRV"],
+  ["endpoints", "ETCDCTL_ENDPOINTS"],
+  ["cacert", "ETCDCTL_CACERT"],
+  ["cert", "ETCDCTL_CERT"],
+  ["key", "ETCDCTL_KEY"],
+  ["user", "ETCDCTL_USER"],
+  ["token", "ETCDCTL_AUTH_JWT_TOKEN"],
+] as const;
+
+const CLUSTER_OPTIONS = [
+  "cluster",
+  "target",
+  "from",
+  "outputs",
+  "via",
+  "client",
+  "cacert",
+  "cert",
+  "key",
+] as const;
+
+/**
+ * The command that runs etcdctl for the same cluster, for advice in messages. Without the options, it can reach another
+ * cluster.
+ */
+export function etcdctlCommand(options: EndpointOptions): string {
+  const { discoverySrv, discoverySrvName, endpoints, ...others } = options;
+  const flags = {
+    endpoints: endpoints && splitEndpoints(endpoints).join(","),
+    "discovery-srv": discoverySrv,
+    "discovery-srv-name": discoverySrvName,
+    ...Object.fromEntries(CLUSTER_OPTIONS.map((name) => [name, others[name]])),
+  };
+  const words = Object.entries(flags).flatMap(([name, value]) =>
+    value === undefined ? [] : [`--${name}`, quoteForShell(value)],
+  );
+  return ["cdktf-etcd etcdctl", ...words].join(" ");
+}
+
+async function fromDns(
+  domain: string,
+  origin: string,
+  options: EndpointOptions,
+  variables: EtcdctlVariables,
+): Promise<ResolvedEndpoints> {
+  const serviceName = options.discoverySrvName ?? variables.discoverySrvName;
+  const endpoints = await discoverEndpoints({ domain, serviceName });
+  const ignored =
+    variables.endpoints === undefined || origin.startsWith("--") ? "" : "; ignoring ETCDCTL_ENDPOINTS";
+  return fromList(endpoints, `using ${summary(endpoints)} from ${origin}${ignored}`, options, variables);
+}
+
+function fromList(
+  endpoints: readonly string[],
+  notice: string | undefined,
+  options: EndpointOptions,
+  variables: EtcdctlVariables,
+): ResolvedEndpoints {
+  const tls = readTlsFiles(options, {
+    files: variables,
+    originOf: (kind) => `ETCDCTL_${kind.toUpperCase()}`,
+  });
+  return {
+    cluster: { endpoints: tls === undefined && !variables.requiresTls ? endpoints : endpoints.map(overTls) },
+    tls,
+    user: userOf(options, variables),
+    privateNetwork: false,
+    notice,
+  };
+}
+
+/**
+ * Like etcdctl, uses TLS for endpoints without a scheme if there are certificates or ETCDCTL_INSECURE_TRANSPORT is
+ * false.
+ *
+ * @see `credentialsForEndpoint` in https://github.com/etcd-io/etcd/blob/v3.5.16/client/v3/client.go
+ */
+export const overTls = (endpoint: string): string =>
+  // Other texts without a host are not changed, so that errors contain what the user wrote.
+  /:\/\/|^https?[:/]|^\d+$/.test(endpoint) ? endpoint : `https://${endpoint}`;
+
+/** Lists the first few endpoints. */
+function summary(endpoints: readonly string[]): string {
+  const SHOWN = 5;
+  const more = endpoints.length - SHOWN;
+  return more > 0 ? `${endpoints.slice(0, SHOWN).join(", ")} and ${more} more` : endpoints.join(", ");
+}

@@ -1,0 +1,85 @@
+import type { TlsOptions } from "../client";
+import { UsageError } from "../common/errors";
+
+/** etcdctl and the clients that `connect` generates read the password from this variable. */
+export const PASSWORD_VARIABLE = "ETCDCTL_PASSWORD";
+
+/** Values that Go's `strconv.ParseBool` accepts, which etcdctl uses. */
+const TRUE = ["1", "t", "T", "TRUE", "true", "True"];
+const FALSE = ["0", "f", "F", "FALSE", "false", "False"];
+
+export type EtcdctlVariables = ReturnType<typeof etcdctlVariables>;
+
+/**
+ * Reads etcdctl's environment variables. Ignores empty ones, and those that do not apply here.
+ *
+ * @throws {UsageError} if they turn off the verification of certificates
+ * @see https://github.com/etcd-io/etcd/blob/main/etcdctl/README.md#configuration-flags
+ */
+export function etcdctlVariables(env: NodeJS.ProcessEnv) {
+  const verbatim = (name: string): string | undefined => env[`ETCDCTL_${name}`] || undefined;
+  const variable = (name: string): string | undefined => verbatim(name)?.trim() || undefined;
+  requireTlsVerification("ETCDCTL_INSECURE_SKIP_TLS_VERIFY", variable("INSECURE_SKIP_TLS_VERIFY"));
+  return {
+    endpoints: variable("ENDPOINTS"),
+    discoverySrv: variable("DISCOVERY_SRV"),
+    discoverySrvName: variable("DISCOVERY_SRV_NAME"),
+    cacert: variable("CACERT"),
+    cert: variable("CERT"),
+    key: variable("KEY"),
+    // Not trimmed, because a password can start or end with spaces.
+    user: verbatim("USER"),
+    password: verbatim("PASSWORD"),
+    /** A duration in Go's format. */
+    commandTimeout: variable("COMMAND_TIMEOUT"),
+    token: variable("AUTH_JWT_TOKEN"),
+    /** Use TLS even without certificates. */
+    requiresTls: FALSE.includes(variable("INSECURE_TRANSPORT") ?? ""),
+  };
+}
+
+/**
+ * Commands that send data to etcd have to know that it is the cluster's.
+ *
+ * @param origin the variable or flag with this value
+ * @throws {UsageError} if the value is true
+ */
+export function requireTlsVerification(origin: string, value: string | undefined): void {
+  if (!TRUE.includes(value ?? "")) return;
+  throw new UsageError(`${origin} is not supported: certificates are always verified`, {
+    remedy: `${origin.startsWith("--") ? "omit" : "unset"} it; for a cluster that was deployed elsewhere, set its CA certificate with --cacert or ETCDCTL_CACERT`,
+  });
+}
+
+interface EtcdctlConnection {
+  readonly endpoints: readonly string[];
+  readonly tls?: Pick<TlsOptions, "caFile" | "certFile" | "keyFile"> | undefined;
+  readonly user?: string | undefined;
+}
+
+/**
+ * The variables that configure etcdctl for a cluster. The password is not included, see {@link PASSWORD_VARIABLE}.
+ *
+ * @returns `undefined` for variables that must be unset, because they may be for another cluster
+ * @see https://etcd.io/docs/v3.5/dev-guide/interacting_v3/
+ */
+export function etcdctlEnvironment({
+  endpoints,
+  tls,
+  user,
+}: EtcdctlConnection): Readonly<Record<string, string | undefined>> {
+  return {
+    // Only etcdctl 3.3 and older need it; 3.6 and later print a warning for it on every call.
+    ETCDCTL_API: undefined,
+    ETCDCTL_ENDPOINTS: endpoints.join(","),
+    // Would take precedence over the endpoints.
+    ETCDCTL_DISCOVERY_SRV: undefined,
+    ETCDCTL_CACERT: tls?.caFile,
+    ETCDCTL_CERT: tls?.certFile,
+    ETCDCTL_KEY: tls?.keyFile,
+    ETCDCTL_USER: user,
+    // Would take precedence over the certificate and the user.
+    ETCDCTL_AUTH_JWT_TOKEN: undefined,
+    ETCDCTL_INSECURE_SKIP_TLS_VERIFY: undefined,
+  };
+}

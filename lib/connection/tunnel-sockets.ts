@@ -1,0 +1,68 @@
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { connect, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { pipeline } from "node:stream";
+import { addressOf } from "../client";
+import { ExternalError } from "../common/errors";
+import { printWarning } from "../common/print";
+import type { Tunnels } from "../targets/deployed";
+
+/** macOS has the shortest limit. */
+const MAX_SOCKET_PATH_BYTES = 103;
+
+/** Unix sockets that lead to the members. */
+export interface TunnelSockets {
+  /** Their URLs, for etcdctl. */
+  readonly endpoints: readonly string[];
+  readonly close: () => void;
+}
+
+/**
+ * Makes open tunnels usable for etcdctl, which expects the host of the URL in a member's certificate, and has no flag
+ * for another name. But for a Unix socket, it expects the name of the file: `translateEndpoint` in
+ * https://github.com/etcd-io/etcd/blob/v3.6.17/client/v3/internal/endpoint/endpoint.go
+ *
+ * @throws {ExternalError} if no tunnel is open
+ */
+export function openSockets(endpoints: readonly string[], tunnels: Tunnels): TunnelSockets {
+  const problems = endpoints.flatMap((endpoint) => {
+    const problem = tunnels.tunnelFailure(endpoint);
+    return problem === undefined ? [] : [{ endpoint, ...problem }];
+  });
+  const [first] = problems;
+  if (first !== undefined && problems.length === endpoints.length)
+    throw new ExternalError(`${first.endpoint}: ${first.message}`, { remedy: first.remedy });
+  for (const { endpoint, message, remedy } of problems)
+    printWarning({ message: `${endpoint}: ${message}`, remedy });
+  const open = endpoints.filter((endpoint) => tunnels.tunnelFailure(endpoint) === undefined);
+  const fileOf = (folder: string, endpoint: string): string =>
+    join(folder, String(open.indexOf(endpoint)), addressOf(endpoint).host);
+  // Node truncates longer paths without an error: unix(7).
+  const tooLong = open
+    .map((endpoint) => fileOf(join(tmpdir(), "etcd-XXXXXX"), endpoint))
+    .find((file) => Buffer.byteLength(file) > MAX_SOCKET_PATH_BYTES);
+  if (tooLong !== undefined)
+    throw new ExternalError(`the path of a socket is too long: ${tooLong}`, {
+      remedy: "set TMPDIR to a shorter path",
+    });
+  const folder = mkdtempSync(join(tmpdir(), "etcd-"));
+  const sockets = open.map((endpoint) => {
+    const file = fileOf(folder, endpoint);
+    mkdirSync(dirname(file));
+    const server = createServer((near) => {
+      const far = connect(tunnels.connectTo(endpoint)!);
+      // Each direction closes both connections if it fails.
+      pipeline(near, far, () => undefined);
+      pipeline(far, near, () => undefined);
+    }).listen(file);
+    return { server, url: `${endpoint.startsWith("https:") ? "unixs" : "unix"}://${file}` };
+  });
+  return {
+    endpoints: sockets.map(({ url }) => url),
+    close: () => {
+      for (const { server } of sockets) server.close();
+      rmSync(folder, { recursive: true, force: true });
+    },
+  };
+}

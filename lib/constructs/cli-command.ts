@@ -1,0 +1,59 @@
+import { App, TerraformStack } from "cdktf";
+import type { Construct } from "constructs";
+import { join, relative, resolve } from "node:path";
+import { singleQuoted } from "../common/messages";
+import { programEntry } from "../common/program-entry";
+import { literal } from "./hcl-string";
+
+/** A local-exec provisioner. */
+interface CliCommand {
+  readonly type: "local-exec";
+  readonly command: string;
+  readonly workingDir: string;
+  readonly environment?: Readonly<Record<string, string>>;
+}
+
+const PLAIN_WORD = /^[A-Za-z0-9@%+=:,./_-]+$/;
+
+/**
+ * Returns a provisioner that runs this package's CLI. All paths are relative, so that the synthesized JSON is the same
+ * in every checkout.
+ *
+ * The command is plain text. It must not refer to values in Terraform's state: everyone who can change the state could
+ * run shell commands.
+ *
+ * @param args arguments without spaces or quotes
+ * @param input values for the command, by environment variable. They are written as JSON. @default {}
+ */
+export function cliCommand(
+  scope: Construct,
+  args: readonly string[],
+  input: Readonly<Record<string, unknown>> = {},
+): CliCommand {
+  const entry = programEntry("cdktf-etcd").map((path) => relative(process.cwd(), path));
+  const words = ["node", ...entry, ...args].map((word) =>
+    PLAIN_WORD.test(word) ? word : singleQuoted(word),
+  );
+  const variables = Object.entries(input).map(([name, value]) => [name, literal(JSON.stringify(value))]);
+  return {
+    type: "local-exec",
+    command: literal(words.join(" ")),
+    workingDir: projectFolder(scope),
+    ...(variables.length === 0
+      ? {}
+      : { environment: Object.fromEntries(variables) as Record<string, string> }),
+  };
+}
+
+/** Relative path from the stack's folder to the project's folder, escaped for Terraform. */
+export function projectFolder(scope: Construct): string {
+  return literal(unescapedProjectFolder(scope));
+}
+
+/** For the configuration of a backend, in which Terraform does not evaluate expressions. */
+export function unescapedProjectFolder(scope: Construct): string {
+  const stack = TerraformStack.of(scope);
+  const app = stack.node.root;
+  const outdir = App.isApp(app) ? app.outdir : "cdktf.out";
+  return relative(join(resolve(outdir), "stacks", stack.node.id), process.cwd());
+}

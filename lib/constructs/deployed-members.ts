@@ -1,0 +1,302 @@
+import { DataAwsInstance } from "@cdktf/provider-aws/lib/data-aws-instance";
+import { DataAwsInstances } from "@cdktf/provider-aws/lib/data-aws-instances";
+import { DataAwsNetworkInterfaces } from "@cdktf/provider-aws/lib/data-aws-network-interfaces";
+import { DataAwsPartition } from "@cdktf/provider-aws/lib/data-aws-partition";
+import type { Instance } from "@cdktf/provider-aws/lib/instance";
+import {
+  TerraformIterator,
+  TerraformLocal,
+  TerraformStack,
+  type Postcondition,
+  type Precondition,
+} from "cdktf";
+import { Construct } from "constructs";
+import { RELEASE_PREFIX } from "../cluster/bucket";
+import type { AwsCluster, Member } from "../cluster/cluster";
+import {
+  LINE_SUPPORT,
+  parseReleaseOrLine,
+  RELEASE_LINES,
+  releaseChangeProblem,
+} from "../cluster/etcd-release";
+import { memberAddresses } from "../cluster/members";
+import { MACHINE } from "../rendering/machine-layout";
+import { REMOVES_MEMBERS_VARIABLE } from "../terraform/deploy-variables";
+import { hclString } from "./hcl-string";
+import { rollCommand } from "./instance-settings";
+import { CAS_TAG, CLUSTER_TAG, MEMBER_TAG, REPLACES_TAG } from "./tags";
+import { TerraformData } from "./terraform-data";
+
+/** All states except `shutting-down` and `terminated`, which replaced instances have. */
+const EXISTING = ["pending", "running", "stopping", "stopped"];
+
+/**
+ * The members' instances as EC2 reports them at the start of each plan, including those of members that were removed
+ * from the definition. With them, a plan fails before it harms the cluster.
+ *
+ * `terraform destroy` reports failed conditions as warnings.
+ */
+export class DeployedMembers extends Construct {
+  /** Terraform address of the instances, a map. */
+  private readonly instances: string;
+  private readonly names: string;
+  /** Command without the ID of the instance. */
+  private readonly disableProtection: string;
+
+  constructor(
+    scope: Construct,
+    id: string,
+    private readonly cluster: AwsCluster,
+  ) {
+    super(scope, id);
+    this.disableProtection = `aws ec2 modify-instance-attribute --region ${cluster.aws.region} --no-disable-api-termination --instance-id`;
+    this.names = JSON.stringify(cluster.members.map(({ name }) => name));
+    const found = new DataAwsInstances(this, "instances", {
+      instanceTags: { [CLUSTER_TAG]: cluster.name },
+      filter: [{ name: "tag-key", values: [MEMBER_TAG] }],
+      instanceStateNames: EXISTING,
+    });
+    const each = TerraformIterator.fromList(found.ids);
+    const instances = new DataAwsInstance(this, "instance", {
+      forEach: each,
+      instanceId: each.value as string,
+      fetchUserData: true,
+      lifecycle: {
+        postcondition: [
+          ...this.isDefinedOrRemoved(),
+          this.keepsZone(),
+          this.keepsTls(),
+          this.keepsVolumeSize(),
+        ],
+      },
+    });
+    this.instances = `data.aws_instance.${instances.friendlyUniqueId}`;
+    // Conditions need a block. This one sends no request, and does not depend on resources whose plan may fail.
+    new DataAwsPartition(this, "members", {
+      lifecycle: {
+        precondition: [this.keepsAddresses(), this.keepsMembersWithoutInstance(), this.canChangeRelease()],
+      },
+    });
+    // An override, because all clusters of a stack share it.
+    TerraformStack.of(this).addOverride(`variable.${REMOVES_MEMBERS_VARIABLE}`, {
+      default: false,
+      description: "Only for cdktf-etcd, which removes members from etcd before Terraform deletes them",
+    });
+  }
+
+  /**
+   * Terraform ignores `prevent_destroy` once a resource is gone from the configuration, so a shorter list of members
+   * would delete running members with their data. `roll` confirms that a member has left by detaching its volume.
+   * @see https://developer.hashicorp.com/terraform/language/meta-arguments/lifecycle#prevent_destroy
+   */
+  private isDefinedOrRemoved(): Postcondition[] {
+    const volumes = `\${join("", [for device in self.ebs_block_device : " \${device.volume_id}"])}`;
+    const isDefined = `contains(${this.names}, self.tags["${MEMBER_TAG}"])`;
+    const subject = `Member \${self.tags["${MEMBER_TAG}"]} is no longer in the definition, but its instance \${self.id}`;
+    return [
+      {
+        condition: `\${${isDefined} || var.${REMOVES_MEMBERS_VARIABLE} || !contains(self.ebs_block_device[*].device_name, "${MACHINE.deviceName}")}`,
+        errorMessage: [
+          `${subject} is \${self.instance_state}. This deploy would delete the instance and its data volume${volumes}.`,
+          "To keep the member, add it to the definition again. To remove it, run this first:",
+          // Terraform does not wrap lines that start with a space, so the command can be copied.
+          `  ${rollCommand(this)}`,
+        ].join("\n\n"),
+      },
+      {
+        condition: `\${${isDefined} || !self.disable_api_termination}`,
+        errorMessage: `${subject} has termination protection. To turn that off, run:\n\n  ${this.disableProtection} \${self.id}`,
+      },
+    ];
+  }
+
+  /** A member whose instance was terminated still has a vote. Its network interface shows that it exists. */
+  private keepsMembersWithoutInstance(): Precondition {
+    const find = (id: string, name: string, values: string[]): string => {
+      const filter = [
+        { name: `tag:${CLUSTER_TAG}`, values: [this.cluster.name] },
+        { name, values },
+      ];
+      return `data.aws_network_interfaces.${new DataAwsNetworkInterfaces(this, id, { filter }).friendlyUniqueId}.ids`;
+    };
+    const all = find("interfaces", "tag-key", [MEMBER_TAG]);
+    const defined = find(
+      "defined_interfaces",
+      `tag:${MEMBER_TAG}`,
+      this.cluster.members.map(({ name }) => name),
+    );
+    const undefinedInstances = `[for instance in ${this.instances} : instance.id if !contains(${this.names}, instance.tags["${MEMBER_TAG}"])]`;
+    return {
+      condition: `\${var.${REMOVES_MEMBERS_VARIABLE} || length(${all}) - length(${defined}) <= length(${undefinedInstances})}`,
+      errorMessage: `A member without an instance is no longer in the definition. This deploy would delete its data volume.\n\nTo keep the member, add it to the definition again. To remove it, run this first:\n\n  ${rollCommand(this)}`,
+    };
+  }
+
+  /**
+   * Default addresses depend on the position in the list. A member cannot move to another address, and a new one cannot
+   * have that of a member that still exists.
+   */
+  private keepsAddresses(): Precondition {
+    const { cluster } = this;
+    const local = (id: string, expression: string): string =>
+      `local.${new TerraformLocal(this, id, `\${${expression}}`).friendlyUniqueId}`;
+    const used = local(
+      "addresses",
+      `merge([for instance in ${this.instances} : { (instance.tags["${MEMBER_TAG}"]) = instance.private_ip }]...)`,
+    );
+    const defined = JSON.stringify(cluster.members.map(({ address }) => address));
+    const possible = cluster.members.map(({ name, address, subnet }, index) => {
+      const free = `[for address in compact([for host in range(8) : try(cidrhost("${memberAddresses(cluster, subnet).range}", host), "")]) : address if !contains(concat(values(${used}), ${defined}), address)]`;
+      const place = cluster.members
+        .slice(0, index)
+        .filter((other) => other.subnet.cidr === subnet.cidr).length;
+      return `lookup(${used}, "${name}", contains(values(${used}), "${address}") ? try(${free}[${place}], "A FREE ADDRESS") : "${address}")`;
+    });
+    const addresses = local("possible_addresses", `[${possible.join(", ")}]`);
+    return {
+      condition: `\${join(",", ${addresses}) == join(",", ${defined})}`,
+      errorMessage: [
+        "Members cannot change their addresses, and a new or renamed member needs an unused one. If you changed the network, undo that. Otherwise, set the addresses in the definition:\n",
+        "  members:",
+        ...cluster.members.map(
+          ({ name }, index) => `    - { name: ${name}, address: \${${addresses}[${index}]} }`,
+        ),
+      ].join("\n"),
+    };
+  }
+
+  /** A data volume cannot move to another availability zone. */
+  private keepsZone(): Postcondition {
+    const zones = this.cluster.members.map(
+      ({ address, subnet }) => `"${address}" = ${hclString(subnet.availabilityZone)}`,
+    );
+    return {
+      condition: `\${lookup({${zones.join(", ")}}, self.private_ip, self.availability_zone) == self.availability_zone}`,
+      errorMessage: `aws.network.subnets: member \${self.tags["${MEMBER_TAG}"]} has its data in \${self.availability_zone}, and cannot move to another availability zone. Add a subnet with a new member instead.`,
+    };
+  }
+
+  /** A member that is replaced with or without TLS, unlike the others, could not connect to them. */
+  private keepsTls(): Postcondition {
+    const { tls, name } = this.cluster;
+    const scheme = tls === undefined ? "http" : "https";
+    const deployed = `regex("ETCD_INITIAL_ADVERTISE_PEER_URLS=(https?)://", base64decode(self.user_data_base64))[0]`;
+    return {
+      condition: `\${try(${deployed}, "${scheme}") == "${scheme}"}`,
+      errorMessage: `tls: member \${self.tags["${MEMBER_TAG}"]} was deployed ${tls === undefined ? "with" : "without"} TLS, which cannot be changed in a running cluster.\n\n${tls === undefined ? "Remove tls: false" : "Set tls: false"} to keep cluster ${name}, or deploy a cluster with another name, and copy the keys.`,
+    };
+  }
+
+  /** EBS volumes can only grow. Otherwise, the deploy would fail in the middle. */
+  private keepsVolumeSize(): Postcondition {
+    const { sizeGiB } = this.cluster.aws.dataVolume;
+    const size = `max(0, [for device in self.ebs_block_device : device.volume_size if device.device_name == "${MACHINE.deviceName}"]...)`;
+    return {
+      condition: `\${${size} <= ${sizeGiB}}`,
+      errorMessage: `aws.dataVolume.size: member \${self.tags["${MEMBER_TAG}"]} has a data volume of \${${size}}GiB, which cannot shrink to ${sizeGiB}GiB.`,
+    };
+  }
+
+  /** Fails a plan that changes the etcd release in a way that etcd does not support. */
+  private canChangeRelease(): Precondition {
+    // User data contains the name of the tarball that was installed when the instance was created.
+    const releases = new TerraformLocal(
+      this,
+      "releases",
+      `\${flatten([for instance in ${this.instances} : try(regex("etcd-v([0-9.]+)-linux-", base64decode(instance.user_data_base64)), []) if contains(${this.names}, instance.tags["${MEMBER_TAG}"])])}`,
+    );
+    const next = this.cluster.etcd.release;
+    // The oldest release is relevant, because the cluster version is that of the oldest member.
+    const problems = RELEASE_LINES.flatMap((line) => {
+      const { leaveFrom } = LINE_SUPPORT[line];
+      const patch = `tonumber(split(".", release)[2])`;
+      // Terraform knows the members' releases, this program does not: it checks one release of each kind.
+      const kinds =
+        leaveFrom === undefined
+          ? [{ release: `${line}.0`, condition: "true" }]
+          : [
+              { release: `${line}.0`, condition: `${patch} < ${parseReleaseOrLine(leaveFrom).patch}` },
+              { release: leaveFrom, condition: `${patch} >= ${parseReleaseOrLine(leaveFrom).patch}` },
+            ];
+      return kinds.map(({ release, condition }) => {
+        const problem = releaseChangeProblem(release, next);
+        const text =
+          problem === undefined ? "" : `etcd.release: ${problem.message}.\n\nTo fix this, ${problem.remedy}.`;
+        return `[for release in local.${releases.friendlyUniqueId} : ${JSON.stringify(text.replaceAll(release, `\${release}`))} if startswith(release, "${line}.") && ${condition}]`;
+      });
+    });
+    const { fqn } = new TerraformLocal(
+      this,
+      "release_problem",
+      `\${compact(slice(concat(${problems.join(", ")}, [""]), 0, 1))}`,
+    );
+    return { condition: `\${length(${fqn}) == 0}`, errorMessage: `\${join("", ${fqn})}` };
+  }
+
+  /** Returns a Terraform expression for the keys of the release tarballs that the members install when they start. */
+  tarballKeys(): string {
+    const key = `regex("etcd-bucket get (${RELEASE_PREFIX}[^ ]+)", base64decode(instance.user_data_base64))`;
+    return `flatten([for instance in ${this.instances} : try(${key}, [])])`;
+  }
+
+  /** Returns a Terraform expression for the digests of the CAs that the members trust. */
+  casDigests(): string {
+    return `compact([for instance in ${this.instances} : lookup(instance.tags, "${CAS_TAG}", "")])`;
+  }
+
+  /**
+   * Returns a Terraform expression for the ID of a member's present instance, for {@link REPLACES_TAG}.
+   *
+   * Terraform ignores changes of that tag. Its planned value is therefore only the ID of an existing instance if the
+   * plan replaces this instance. There is no other way for a condition to detect this.
+   */
+  instanceIdOf({ name }: Member): string {
+    return `try([for instance in ${this.instances} : instance.id if instance.tags["${MEMBER_TAG}"] == "${name}"][0], "none")`;
+  }
+
+  /**
+   * Fails a plan that creates a network interface for a member that has an instance. If the construct's path changes,
+   * all resources get new addresses, and Terraform deletes the old ones in spite of `prevent_destroy`.
+   */
+  keepsInterface({ name }: Member): Postcondition {
+    return {
+      condition: `\${!contains([for instance in ${this.instances} : instance.id], lookup(self.tags, "${REPLACES_TAG}", ""))}`,
+      errorMessage: `Member ${name} already has an instance, but this deploy would create the member again, and could delete its data. Undo the change of its network, or of the ID or scope of the EtcdCluster. If the cluster was deployed with a different Terraform state, use that state, or a different name.`,
+    };
+  }
+
+  /** Fails a plan that stops several members at once, because of `-replace` or a change of their network or disks. */
+  preventParallelReplacements(instances: readonly Instance[]): void {
+    const ids = instances.map(
+      ({ friendlyUniqueId }) => `lookup(aws_instance.${friendlyUniqueId}.tags, "${REPLACES_TAG}", "")`,
+    );
+    // Instances without a data volume are left from an interrupted deploy.
+    const names = `sort([for instance in ${this.instances} : instance.tags["${MEMBER_TAG}"] if instance.instance_state == "running" && length(instance.ebs_block_device) > 0 && contains([${ids.join(", ")}], instance.id)])`;
+    const precondition = {
+      condition: `\${length(${names}) <= 1}`,
+      errorMessage: `This deploy would replace the instances of \${join(", ", ${names})} at the same time. The network and the encryption of a running cluster cannot be changed. To replace instances one at a time, run:\n\n  ${rollCommand(this)} --all`,
+    };
+    new TerraformData(this, "one_at_a_time", {
+      triggersReplace: {},
+      lifecycle: { precondition: [precondition] },
+    });
+  }
+
+  /**
+   * Keeps Terraform from replacing an instance that EC2 refuses to terminate: it would stop the member and detach its
+   * volume first. AWS provider 5 turns termination protection off by itself, 6.8 and later do not.
+   * @see https://github.com/hashicorp/terraform-provider-aws/pull/43722
+   */
+  preventReplacementIfProtected(instance: Instance, { name }: Member): void {
+    const ids = `[for instance in ${this.instances} : instance.id if instance.disable_api_termination && instance.tags["${MEMBER_TAG}"] == "${name}"]`;
+    instance.lifecycle = {
+      ...instance.lifecycle,
+      postcondition: [
+        {
+          condition: `\${!contains(${ids}, lookup(self.tags, "${REPLACES_TAG}", ""))}`,
+          errorMessage: `The instance of member ${name} cannot be replaced while it has termination protection in EC2. To turn that off, deploy without replacing it, or run:\n\n  ${this.disableProtection} \${join(" ", ${ids})}`,
+        },
+      ],
+    };
+  }
+}

@@ -1,0 +1,270 @@
+import { Annotations, TerraformStack, type ITerraformDependable, type TerraformProvider } from "cdktf";
+import { Construct } from "constructs";
+import type { AwsCluster } from "../cluster/cluster";
+import { defineCluster } from "../cluster/define";
+import type { AwsDefinition, ClusterDefinition } from "../cluster/definition";
+import { zoneWarning } from "../cluster/members";
+import { outputsOf, type ClusterOutputs } from "../cluster/outputs";
+import { plainHttpWarning } from "../cluster/plain-http";
+import { DefinitionError } from "../common/errors";
+import { pkiWarnings } from "../pki/mistakes";
+import { Account } from "./account";
+import { Storage } from "./bucket";
+import { programObjects, tarballObjects } from "./bucket-objects";
+import { addCertificateCheck } from "./certificate-check";
+import { ClientCertificate } from "./client-certificate";
+import { checkDefaultTags } from "./default-tags";
+import { DeployedMembers } from "./deployed-members";
+import { DnsRecords } from "./dns-records";
+import { fixedSettings } from "./fixed-settings";
+import { InterfaceEndpoints } from "./interface-endpoints";
+import { amiId, MemberInstance, placementGroup, type MemberInstanceProps } from "./member-instance";
+import { instancesOnly } from "./member-role";
+import { ExistingNetwork, type Network } from "./network";
+import { NewNetwork } from "./new-network";
+import { addClusterOutput, PostDeployCheck } from "./post-deploy-check";
+import { useProvider } from "./provider";
+import { AWS_PROVIDER_VERSIONS } from "./provider-versions";
+import { SecurityGroup } from "./security-group";
+import { VpcRestriction } from "./vpc-restriction";
+import { ZoneChecks } from "./zone-checks";
+
+interface DeployProps {
+  /**
+   * Check the cluster's health at the end of `cdktf deploy`. An unhealthy cluster fails the deploy. A cluster in a
+   * network that this machine has no access to does not.
+   *
+   * The check needs this package on the machine that runs Terraform: disable it for HCP Terraform.
+   * @default true
+   */
+  readonly postDeployCheck?: boolean | undefined;
+  /**
+   * The `AwsProvider` for all resources of the cluster. Set it if the stack has clusters in several regions or
+   * accounts. Its region must be `aws.region`.
+   * @default - the stack's `AwsProvider` without an alias
+   */
+  readonly provider?: TerraformProvider | undefined;
+}
+
+/** Props of {@link EtcdCluster}. They have the same structure as `cluster.yaml`. */
+export interface EtcdClusterProps
+  extends DeployProps, Pick<ClusterDefinition, "name" | "members" | "etcd" | "tls" | "learners"> {
+  /**
+   * Region, instance type, network, client access, volumes, bucket, names, tags. The stack configures the backend for
+   * the state.
+   */
+  readonly aws: Omit<AwsDefinition, "state">;
+}
+
+/** Alternative props with a validated cluster, e.g. from a file. */
+export interface ValidatedClusterProps extends DeployProps {
+  readonly cluster: AwsCluster;
+}
+
+/**
+ * An etcd cluster on EC2. Each member has an instance, a fixed private address, an encrypted data volume and a role.
+ * Members get their certificates, keys and etcd from a private bucket.
+ *
+ * The stack needs an `AwsProvider`, and Terraform 1.5 or newer, or OpenTofu. Unless `tls` is set, create the
+ * certificates with `ensurePki` in the folder of the app before you deploy.
+ *
+ * The defaults create these billed resources: three m7g.large instances with 8 GiB root volumes and 20 GiB data
+ * volumes, a KMS key and an S3 bucket. `network.internet: nat` adds a NAT gateway with a public address, and `public` a
+ * public address per member. `sessionManager` in a VPC without internet access adds two interface endpoints per zone.
+ * https://calculator.aws
+ *
+ * @throws {DefinitionError} with all errors in the props
+ */
+export class EtcdCluster extends Construct {
+  /** The validated definition, with the addresses of all members. */
+  readonly cluster: AwsCluster;
+  /** Client URLs, in the order of the members. */
+  readonly endpoints: readonly string[];
+  /** ID of the members' security group. You can add rules to it. */
+  readonly securityGroupId: string;
+  /** ID of the members' VPC. */
+  readonly vpcId: string;
+  /** IDs of the members' subnets. You can add other resources to them. */
+  readonly subnetIds: readonly string[];
+  /**
+   * IDs of the subnets' route tables, e.g. for a route to a peered VPC. In an existing VPC, those in the definition.
+   */
+  readonly routeTableIds: readonly string[];
+  /** Name of the cluster's bucket. */
+  readonly bucketName: string;
+  /** The members' instances and roles, by member name. */
+  readonly instances: ReadonlyMap<string, MemberInstance>;
+  /** The Terraform outputs that `cdktf-etcd verify` reads. */
+  readonly outputs: ClusterOutputs;
+  private readonly storage: Storage;
+  private readonly provider: TerraformProvider | undefined;
+
+  constructor(scope: Construct, id: string, props: EtcdClusterProps | ValidatedClusterProps) {
+    super(scope, id);
+    const cluster = validated(props);
+    this.cluster = cluster;
+    this.endpoints = cluster.members.map(({ clientUrl }) => clientUrl);
+    this.addTlsWarnings();
+    useProvider(this, cluster.aws.region, props.provider);
+    this.provider = props.provider;
+    this.node.addValidation({ validate: () => this.nameConflicts() });
+
+    // An override, because each `AwsProvider` in the stack sets the version, too.
+    TerraformStack.of(this).addOverride("terraform.required_providers.aws.version", AWS_PROVIDER_VERSIONS);
+    checkDefaultTags(this, "default_tags", cluster);
+    const deployed = new DeployedMembers(this, "deployed", cluster);
+    const account = new Account(this, "account", cluster.aws.region);
+    const storage = new Storage(this, "storage", cluster, account);
+    this.storage = storage;
+    const network = this.addNetwork(storage, account);
+    const securityGroup = new SecurityGroup(this, "security_group", cluster, network);
+    this.vpcId = network.vpcId;
+    this.subnetIds = network.sharedSubnetIds;
+    this.routeTableIds = network.routeTableIds;
+    this.securityGroupId = securityGroup.id;
+    this.bucketName = storage.bucketName;
+
+    const endpoints = this.addEndpoints(network, securityGroup);
+    const placement = placementGroup(this, cluster);
+    const programs = programObjects(this, storage);
+    this.instances = this.addMembers({
+      deployed,
+      network,
+      restriction: new VpcRestriction(this, "vpc_restriction", cluster, { network, storage }),
+      securityGroup,
+      storage,
+      trust: instancesOnly(this, "trust", account),
+      amiId: amiId(this, cluster),
+      placementGroupName: cluster.aws.placement === "spread" ? placement.name : undefined,
+      dependsOn: [
+        ...programs,
+        fixedSettings(this, cluster, programs),
+        tarballObjects(this, cluster, { storage, deployedKeys: deployed.tarballKeys() }),
+        // Without them, the agent of Session Manager would wait longer after each attempt.
+        ...endpoints,
+        ...securityGroup.outbound,
+      ],
+    });
+    deployed.preventParallelReplacements([...this.instances.values()].map(({ instance }) => instance));
+    addCertificateCheck(this, cluster, { members: this.instances, deployedCas: deployed.casDigests() });
+    const { dns, sessionManager, region } = cluster.aws;
+    if (dns !== undefined) new DnsRecords(this, "dns", { cluster, dns, vpcId: network.vpcId });
+
+    this.outputs = outputsOf(cluster, {
+      region,
+      vpcId: network.vpcId,
+      subnetIds: cluster.aws.network.subnets.map((subnet) => network.subnetId(subnet)),
+      routeTableIds: this.routeTableIds,
+      securityGroupId: securityGroup.id,
+      bucket: storage.bucketName,
+      sessionManager,
+      clientCidrs: cluster.aws.clientAccess.cidrs,
+      members: new Map([...this.instances].map(([name, { outputs }]) => [name, outputs])),
+    });
+    if (props.postDeployCheck ?? true) this.addPostDeployCheck();
+    addClusterOutput(this, this.outputs);
+  }
+
+  /**
+   * Uploads the certificate and key of an application to the cluster's bucket, and allows the application's role to
+   * read them. `issueCertificates` creates them.
+   *
+   * @param roleName name of a role in the cluster's AWS account
+   * @returns S3 URL of a folder with `ca.crt`, `client.crt` and `client.key`
+   */
+  addClientCertificate(clientName: string, roleName: string): string {
+    const { cluster, storage } = this;
+    return new ClientCertificate(this, `client_${clientName}`, { cluster, storage, clientName, roleName })
+      .url;
+  }
+
+  /**
+   * Names of buckets, keys and roles consist of the cluster's name and region, so the deploy of a second one would fail
+   * halfway.
+   */
+  private nameConflicts(): string[] {
+    const { name, aws } = this.cluster;
+    const hasSameName = (other: unknown): boolean =>
+      other instanceof EtcdCluster &&
+      other !== this &&
+      other.cluster.name === name &&
+      other.cluster.aws.region === aws.region &&
+      other.provider === this.provider;
+    if (!TerraformStack.of(this).node.findAll().some(hasSameName)) return [];
+    return [`the stack has another cluster with the name ${name} in ${aws.region}. Use a different name`];
+  }
+
+  private addTlsWarnings(): void {
+    const { cluster } = this;
+    for (const { message, remedy } of pkiWarnings(cluster))
+      Annotations.of(this).addWarning(`${message}: ${remedy}`);
+    for (const warning of [plainHttpWarning(cluster), zoneWarning(cluster)])
+      if (warning !== undefined) Annotations.of(this).addWarning(warning);
+  }
+
+  private addNetwork(storage: Storage, account: Account): Network {
+    const { vpcId, cidr } = this.cluster.aws.network;
+    const zoneChecks = new ZoneChecks(this, "zone_checks", this.cluster);
+    if (vpcId !== undefined) return new ExistingNetwork(this, "network", this.cluster, { vpcId, zoneChecks });
+    if (cidr === undefined) throw new TypeError("a new network has a CIDR");
+    return new NewNetwork(this, "network", this.cluster, { storage, account, cidr, zoneChecks });
+  }
+
+  private addEndpoints(network: Network, members: SecurityGroup): readonly ITerraformDependable[] {
+    const { cluster } = this;
+    const { endpoints } = cluster.aws.network;
+    if (!(network instanceof NewNetwork) || endpoints.length === 0) return [];
+    return new InterfaceEndpoints(this, "endpoints", { cluster, network, members, services: endpoints })
+      .endpoints;
+  }
+
+  private addMembers(
+    shared: Omit<MemberInstanceProps, "cluster" | "member">,
+  ): ReadonlyMap<string, MemberInstance> {
+    // Members have their own scope, because their names could conflict with other constructs.
+    const scope = new Construct(this, "members");
+    const { cluster } = this;
+    return new Map(
+      cluster.members.map((member) => [
+        member.name,
+        new MemberInstance(scope, member.name, { cluster, member, ...shared }),
+      ]),
+    );
+  }
+
+  private addPostDeployCheck(): void {
+    const members = [...this.instances];
+    new PostDeployCheck(this, "verify", {
+      outputs: {
+        ...this.outputs,
+        // Only the IDs: the settings are several lines, and Terraform reports outdated members itself.
+        members: this.outputs.members.map(({ aws, ...member }) =>
+          aws === undefined
+            ? member
+            : {
+                ...member,
+                aws: { ...aws, settings: undefined, definedSettings: undefined, installedAt: undefined },
+              },
+        ),
+      },
+      triggers: Object.fromEntries(members.map(([name, { instance }]) => [name, instance.id])),
+      dependsOn: members.map(([, { attachment }]) => attachment),
+    });
+  }
+}
+
+function validated(props: EtcdClusterProps | ValidatedClusterProps): AwsCluster {
+  if ("cluster" in props) return props.cluster;
+  const { postDeployCheck: _, provider: __, ...definition } = props;
+  const cluster = defineCluster({ ...definition, target: "aws" });
+  if (cluster.aws.state !== undefined) {
+    throw new DefinitionError([
+      {
+        path: "aws.state",
+        message: "is not supported by the construct: the state belongs to the stack",
+        remedy: "add a backend to the stack: new S3Backend(this, { bucket, key, region, encrypt: true })",
+      },
+    ]);
+  }
+  return cluster;
+}

@@ -1,0 +1,121 @@
+import type { Instance } from "@cdktf/provider-aws/lib/instance";
+import { TerraformElement, TerraformLocal, TerraformStack } from "cdktf";
+import type { Construct } from "constructs";
+import { createHash } from "node:crypto";
+import { USER_DATA } from "../changes/compare";
+import type { AwsCluster, AwsMember } from "../cluster/cluster";
+import { namedSettings } from "../cluster/settings/named";
+import { envVariables } from "../rendering/env-file";
+import { renderUserData } from "../rendering/user-data";
+import { casDigest } from "./certificate-check";
+import { EtcdStack } from "./etcd-stack";
+import { literal } from "./hcl-string";
+import { CAS_TAG, REPLACES_TAG } from "./tags";
+import { TerraformData } from "./terraform-data";
+
+interface InstanceSettingsProps {
+  readonly cluster: AwsCluster;
+  readonly member: AwsMember;
+  readonly instance: Instance;
+  /** Terraform expression for the user data of a new instance. */
+  readonly userData: string;
+}
+
+/** Attributes whose changes Terraform ignores, because it would stop or replace all members at the same time. */
+export const IGNORED_CHANGES = [
+  "ami",
+  "user_data",
+  "instance_type",
+  "placement_group",
+  ...[CAS_TAG, REPLACES_TAG].map((tag) => `tags["${tag}"]`),
+];
+
+/**
+ * The settings that a member only gets with a new instance, by their keys in the definition, and a Terraform `check`
+ * that warns if its instance has different ones.
+ *
+ * AMIs are only compared if the definition has one. The default is the latest AMI, which changes every few days.
+ *
+ * @see https://developer.hashicorp.com/terraform/language/block/check
+ */
+export class InstanceSettings extends TerraformElement {
+  /** Terraform expression for the settings of the instance. */
+  readonly actual: string;
+  /** Terraform expression for the settings of a new instance. */
+  readonly defined: string;
+  private readonly memberName: string;
+
+  constructor(scope: Construct, id: string, { cluster, member, instance, userData }: InstanceSettingsProps) {
+    super(scope, id);
+    this.memberName = member.name;
+    const { instanceType, amiId, image, placement } = cluster.aws;
+    const local = (name: string, value: unknown): string =>
+      `local.${new TerraformLocal(this, name, value).friendlyUniqueId}`;
+    this.defined = local("defined", {
+      ...settingsInUserData(cluster, member),
+      "aws.instanceType": instanceType,
+      "aws.placement": placement,
+      ...(amiId === undefined ? { "aws.image": image } : { "aws.amiId": amiId }),
+      "CA certificates": `\${${casDigest(this, cluster)}}`,
+    });
+
+    // User data has no room for this record.
+    const record = new TerraformData(this, "at_launch", {
+      triggersReplace: { instance: instance.id },
+      lifecycle: { ignoreChanges: ["input"] },
+    });
+    record.addOverride("input", `\${jsonencode({ settings = ${this.defined}, sha1 = sha1(${userData}) })}`);
+    const recorded = `jsondecode(terraform_data.${record.friendlyUniqueId}.input)`;
+    const own = `aws_instance.${instance.friendlyUniqueId}`;
+    // After an interrupted deploy, the record can be newer than the instance. Version 5 of the provider stores the
+    // SHA-1 of user data in the state, version 6 the text.
+    const isOfInstance = `contains([${own}.user_data, sha1(${own}.user_data)], ${recorded}.sha1)`;
+    const observed = local("observed", {
+      [USER_DATA]: `\${${isOfInstance} ? ${recorded}.settings["${USER_DATA}"] : "unknown"}`,
+      "aws.instanceType": `\${${own}.instance_type}`,
+      ...(amiId === undefined ? {} : { "aws.amiId": `\${${own}.ami}` }),
+      "CA certificates": `\${lookup(${own}.tags, "${CAS_TAG}", "unknown")}`,
+    });
+    // Pinning the AMI that the instance already has is not a change.
+    const ignored = amiId === undefined ? "" : ` if key != "aws.image"`;
+    this.actual = local(
+      "actual",
+      `\${merge({for key, value in ${recorded}.settings : key => value${ignored}}, ${observed})}`,
+    );
+  }
+
+  override toTerraform(): object {
+    const { actual, defined, memberName } = this;
+    const [before, after] = [actual, defined].map((settings) => `lookup(${settings}, key, "default")`);
+    const changed = `[for key in keys(merge(${actual}, ${defined})) : key if ${before} != ${after}]`;
+    const texts = `[for key in ${changed} : format("%s %s → %s", trimprefix(key, "etcd.settings."), ${before}, ${after}) if key != "${USER_DATA}"]`;
+    const assertion = {
+      condition: `\${length(${changed}) == 0}`,
+      // Terraform does not wrap lines that start with a space, so the command can be copied.
+      error_message: `Member ${memberName} is outdated: \${coalesce(join(", ", ${texts}), "its user data has changed")}. To replace the outdated instances one at a time, run after this deploy:\n\n  ${rollCommand(this)}`,
+    };
+    return { check: { [this.friendlyUniqueId]: { assert: [assertion] } } };
+  }
+}
+
+function settingsInUserData(cluster: AwsCluster, member: AwsMember): Record<string, string> {
+  const { release, initialClusterToken, source } = cluster.etcd;
+  // The list of members has no effect on a member that has joined its cluster.
+  const userData = renderUserData({ ...cluster, members: [member] }, member);
+  const settings = {
+    ...namedSettings(envVariables(cluster, member, { release, dataDir: "" })),
+    "etcd.release": release,
+    "etcd.source": source,
+    "etcd.initialClusterToken": initialClusterToken,
+    [USER_DATA]: createHash("sha256").update(userData).digest("hex").slice(0, 8),
+  };
+  return Object.fromEntries(Object.entries(settings).map(([key, value]) => [key, literal(value)]));
+}
+
+/** The command that changes the members of a cluster in this scope. */
+export function rollCommand(scope: Construct): string {
+  const stack = TerraformStack.of(scope);
+  return stack instanceof EtcdStack
+    ? "cdktf-etcd roll --target aws"
+    : `npx cdktf-etcd roll --stack cdktf.out/stacks/${stack.node.id}`;
+}

@@ -1,0 +1,66 @@
+import {
+  Aspects,
+  TerraformDataSource,
+  TerraformProvider,
+  TerraformResource,
+  TerraformStack,
+  Token,
+} from "cdktf";
+import type { Construct } from "constructs";
+import { DefinitionError } from "../common/errors";
+
+/**
+ * Makes the AWS resources and data sources in a scope use a provider, including those that are added later. Synthesis
+ * fails if the provider is for another region. If its region is only known during the plan, {@link ZoneChecks} checks
+ * it.
+ *
+ * @param provider undefined for the default provider of the stack
+ * @throws {DefinitionError} if it is not an AWS provider of the stack
+ */
+export function useProvider(scope: Construct, region: string, provider: TerraformProvider | undefined): void {
+  const stack = TerraformStack.of(scope);
+  if (provider !== undefined) {
+    checkProvider(provider, stack);
+    Aspects.of(scope).add({
+      visit: (node) => {
+        if (TerraformResource.isTerraformResource(node) || TerraformDataSource.isTerraformDataSource(node))
+          if (node.terraformResourceType.startsWith("aws_")) node.provider ??= provider;
+      },
+    });
+  }
+  // During synthesis, because the default provider can be created after the cluster.
+  scope.node.addValidation({
+    validate: () => {
+      const used = provider ?? stack.allProviders().find((each) => isAws(each) && each.alias === undefined);
+      const actual = used === undefined ? undefined : regionOf(used);
+      if (actual === undefined || actual === region) return [];
+      return [
+        provider === undefined
+          ? `aws.region is ${region}, but the stack's default AwsProvider is for ${actual}. For a cluster in ${region}, create an AwsProvider with this region and an alias, and set it as provider of the EtcdCluster`
+          : `aws.region is ${region}, but the cluster's provider is for ${actual}. Change one of them`,
+      ];
+    },
+  });
+}
+
+function checkProvider(provider: unknown, stack: TerraformStack): void {
+  const message =
+    !TerraformProvider.isTerraformProvider(provider) || !isAws(provider)
+      ? "must be an AwsProvider"
+      : TerraformStack.of(provider) !== stack
+        ? `belongs to the stack ${TerraformStack.of(provider).node.id}, but the cluster to ${stack.node.id}`
+        : undefined;
+  if (message === undefined) return;
+  const remedy = 'create one in the stack: new AwsProvider(this, "west", { region, alias: "west" })';
+  throw new DefinitionError([{ path: "provider", message, remedy }]);
+}
+
+function isAws({ terraformResourceType }: TerraformProvider): boolean {
+  return terraformResourceType === "aws";
+}
+
+/** Undefined if only Terraform knows it, for example from the environment. */
+function regionOf(provider: TerraformProvider): string | undefined {
+  const { region } = provider as { region?: string };
+  return Token.isUnresolved(region) ? undefined : region;
+}

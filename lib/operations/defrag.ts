@@ -1,0 +1,34 @@
+import { defragment, type DefragmentedMember } from "../changes/defragment";
+import { withMembers, type ConnectionOptions } from "../connection/connect";
+import { loadDeployedCluster } from "../connection/deployed";
+import type { Io } from "../project/io";
+import { targetOf } from "../targets";
+import { timeoutOf, type ClusterOptions } from "./options";
+
+export interface DefragOptions extends ConnectionOptions, Pick<ClusterOptions, "lock"> {
+  /** How long to wait before each member until all are healthy. @default "60s" */
+  readonly timeout?: string | undefined;
+}
+
+const DEFAULT_TIMEOUT_MS = 60_000;
+
+/**
+ * Defragments one member at a time, the leader last. With endpoints from elsewhere, it takes no lock.
+ *
+ * @returns the members that it has reached, in that order
+ * @throws {ExternalError} if the cluster is locked, or the members are not healthy in time
+ */
+export function defrag(options: DefragOptions, io: Io): Promise<DefragmentedMember[]> {
+  const timeoutMs = timeoutOf(options, DEFAULT_TIMEOUT_MS);
+  return withMembers(options, io.signal, async (client, connection, deployed) => {
+    const run = () => defragment(client, connection, { ...io, timeoutMs });
+    if (connection.expectation === undefined || options.outputs !== undefined) return run();
+    const open = { ...options, ...io, user: connection.user, timeoutMs, deployed };
+    const cluster = await loadDeployedCluster({
+      ...options,
+      target: deployed?.target ?? options.target,
+      isWarned: true,
+    });
+    return (await targetOf(cluster)).open("change", open, run);
+  });
+}

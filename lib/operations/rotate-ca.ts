@@ -1,0 +1,166 @@
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Cluster } from "../cluster/cluster";
+import { TRAITS } from "../cluster/traits";
+import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
+import { alsoDeployedOn } from "../connection/deployed";
+import { contextOf } from "../pki/examine";
+import { planPki, type PkiPlan } from "../pki/plan";
+import { endRotation, hasExpiredCa, nextStep, rotateCas } from "../pki/rotate";
+import { rotationOf, type Rotation } from "../pki/rotation-state";
+import { loadForAllTargets } from "../project/certificates";
+import { commandFor, loadCluster } from "../project/definition-file";
+import type { Io } from "../project/io";
+import { targetOf } from "../targets";
+import type { Deployment } from "../targets/target";
+import { openOptions } from "./options";
+import { change, planChange } from "./sequence";
+import { changeContext, verifyChanges, type UpIo, type UpOptions } from "./up";
+import type { Verification } from "./verify";
+
+export interface RotationResult {
+  readonly step: 1 | 2 | 3;
+  /** The step is only done if the cluster is healthy. */
+  readonly verification: Verification | undefined;
+  /** What the user has to do before the next step; undefined if this one is not done. */
+  readonly next?: string;
+}
+
+/** Writes and deploys the next step of a CA rotation, or finishes the present one. */
+export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationResult> {
+  const cluster = await loadCluster(options, "local");
+  const pki = planPki(cluster);
+  const isExpired = hasExpiredCa(pki, contextOf({}));
+  await checkTarget(cluster, options, isExpired ? pki.layout.folder : undefined);
+  if (isExpired && options.allowDowntime !== true)
+    throw new UsageError("a CA has expired, so all members have to restart at once; nothing was changed", {
+      remedy: `to accept this, run \`${commandFor(rotateCommand(true), options)}\``,
+    });
+  const traits = TRAITS[cluster.target];
+  let isQuiet = false;
+  const open = openOptions(
+    options,
+    { ...io, onLine: (line) => isQuiet || io.onLine(line) },
+    traits.stepTimeoutMs,
+  );
+  return (await targetOf(cluster)).open("change", open, (deployment) => {
+    const context = changeContext(deployment, cluster, traits, open);
+    const hasPendingMembers = async (): Promise<boolean> => {
+      isQuiet = true;
+      const plan = await planChange(deployment, { dryRun: true }, context).finally(() => (isQuiet = false));
+      return plan.changes.steps.length > 0;
+    };
+    const deploy = async () => verifyChanges(await change(deployment, {}, context), options, io);
+    return rotate(pki, isExpired, { deployment, hasPendingMembers, deploy }, options, io);
+  });
+}
+
+interface LockedCluster {
+  readonly deployment: Deployment;
+  /** Throws if `up` would refuse to run. Advancing before all members have the present step would lock them out. */
+  readonly hasPendingMembers: () => Promise<boolean>;
+  readonly deploy: () => Promise<Verification | undefined>;
+}
+
+async function rotate(
+  pki: PkiPlan,
+  isExpired: boolean,
+  { deployment, hasPendingMembers, deploy }: LockedCluster,
+  options: UpOptions,
+  { signal, onLine, ask }: Io,
+): Promise<RotationResult> {
+  const { folder } = pki.layout;
+  const context = contextOf({});
+  const rotation = rotationOf(pki, context);
+  // A run that fails after the last member has not told the user what applications need before the next step.
+  const doneFile = join(folder, "finished-rotation-step");
+  const done = existsSync(doneFile) ? Number(readFileSync(doneFile, "utf8")) : undefined;
+  // Problems must show before the files are written. A plan needs valid certificates.
+  const canPlan = !isExpired && rotation?.isWritten !== false;
+  if (!canPlan) await deployment.preflight();
+  const isPending = !canPlan || (await hasPendingMembers());
+  const isUnfinished = !isExpired && rotation !== undefined && (isPending || rotation.step !== done);
+  const step = isUnfinished ? rotation.step : isExpired ? 3 : nextStep(rotation);
+  const again = `run \`${commandFor(rotateCommand(options.allowDowntime), options)}\` again`;
+  const isAtOnce = isExpired || (isUnfinished && hasSkippedSteps(rotation, pki));
+  const { title, question, next } = stepTexts(pki, again)[isAtOnce ? "expired" : step];
+  onLine(`${isUnfinished ? "continuing " : ""}step ${step} of 3: ${title}`);
+  if (!isUnfinished) await ask(question);
+  await rotateCas(await loadForAllTargets(options), { step, signal });
+  onLine(`updated ${folder}; if the deploy does not finish, ${again}`);
+
+  const verification = await deploy().catch((error: unknown) => {
+    // The files in `pki/` were changed.
+    const correct = (text: string): string => text.replaceAll("nothing was changed", "no member was changed");
+    if (error instanceof CdktfEtcdError)
+      Object.assign(error, {
+        message: correct(error.message),
+        remedy: error.remedy && correct(error.remedy),
+      });
+    throw error;
+  });
+  if (verification?.isHealthy === false) return { step, verification };
+  // On AWS, `up` can succeed without replacing the members, if it cannot reach them.
+  if (await hasPendingMembers())
+    throw new ExternalError(`step ${step} of 3 has not reached all members`, {
+      remedy: `${again} on a machine that can reach them`,
+    });
+  rmSync(doneFile, { force: true });
+  if (step === 3) endRotation(pki, context);
+  else writeFileSync(doneFile, `${step}\n`);
+  return { step, verification, next };
+}
+
+/** Whether the CA files went from the old CAs directly to the new ones. */
+function hasSkippedSteps({ step, newCas }: Rotation, { layout: { previousCasFile } }: PkiPlan): boolean {
+  return (
+    step === 3 &&
+    existsSync(previousCasFile) &&
+    !readFileSync(previousCasFile, "utf8").includes(newCas.peer.toString())
+  );
+}
+
+const rotateCommand = (allowDowntime = false): string =>
+  `pki rotate-ca${allowDowntime ? " --allow-downtime" : ""}`;
+
+function stepTexts({ clusterName, layout: { folder, clientCa } }: PkiPlan, again: string) {
+  return {
+    1: {
+      title: "create new CAs, and trust both the old and the new ones",
+      question: `Start replacing the CAs of ${clusterName}?`,
+      next: `back up ${folder}, give all applications the new ${clientCa.certFile}, then ${again}`,
+    },
+    2: {
+      title: "issue all certificates with the new CAs",
+      question: `Do all applications use the new ${clientCa.certFile}?`,
+      next: `back up ${folder}, give all applications their new certificates and keys from ${folder}/clients, then ${again}`,
+    },
+    3: {
+      title: "remove the old CAs",
+      question: "Members will reject the old certificates. Do all clients use new ones?",
+      next: `back up ${folder}, and give all applications ${clientCa.certFile}, which no longer contains the old CA`,
+    },
+    expired: {
+      title: "replace the CAs and all certificates at once, because a CA has expired",
+      question: "All members will restart at once, and all clients will need new certificates. Continue?",
+      next: `back up ${folder}, and give all applications ${clientCa.certFile} and their new certificates and keys from ${folder}/clients`,
+    },
+  };
+}
+
+/** All targets share the certificates, so a rotation on the wrong target would leave the real cluster behind. */
+async function checkTarget(cluster: Cluster, options: UpOptions, expiredFolder?: string): Promise<void> {
+  const others = TRAITS[cluster.target].defersCaRotation ? await alsoDeployedOn(cluster, options) : [];
+  for (const { target, state } of others) {
+    if ((await state.readOutput()) === undefined) continue;
+    throw new UsageError(`cluster ${cluster.name} uses these CAs on the target ${target} (${state.name})`, {
+      remedy: `run \`${commandFor(rotateCommand(options.allowDowntime), { ...options, target })}\``,
+    });
+  }
+  const { state } = await targetOf(cluster);
+  const moveFirst = expiredFolder === undefined ? "" : `, after you have moved ${expiredFolder} away`;
+  if ((await state.readOutput()) === undefined)
+    throw new UsageError(`cluster ${cluster.name} is not deployed (no ${state.name})`, {
+      remedy: `select its target with --target, or run \`${commandFor("up", options)}\` first${moveFirst}`,
+    });
+}

@@ -1,0 +1,228 @@
+/** The one sequence with which `up`, `roll` and `pki rotate-ca` change a cluster, on every target. */
+import { backupName, type Backup, type BackupKind } from "../backups/backup";
+import { refuseDuringRestore } from "../backups/restore";
+import { formatTime, oldestFirst } from "../backups/select";
+import { applyChanges, findCorruption } from "../changes/apply";
+import { compare, describe, type Step } from "../changes/compare";
+import type { EtcdApi } from "../changes/etcd-api";
+import { checkGuards } from "../changes/guards";
+import { LostDataError } from "../changes/machines";
+import { planReleaseChange, type ReleaseChange } from "../changes/releases";
+import type { Situation } from "../changes/situation";
+import { checkV2Data } from "../changes/v2-data";
+import type { ClusterOutputs } from "../cluster/outputs";
+import type { Traits } from "../cluster/traits";
+import { ExternalError } from "../common/errors";
+import { joinAnd, quoteForShell } from "../common/messages";
+import { APPLY_QUESTION, type Io } from "../project/io";
+import { selectMembers } from "../project/options";
+import type { ChangeableCluster, Preparation, Survey, SurveyRequest } from "../targets/target";
+import type { PlannedChange } from "../terraform/json-output";
+
+export interface ChangeContext extends Io {
+  readonly traits: Traits;
+  /** How long to wait before each step until the members are healthy. */
+  readonly timeoutMs: number;
+  readonly allowDowntime?: boolean | undefined;
+  /** Formats a command with the options that select this cluster. */
+  readonly command: (words: string) => string;
+  /** @returns the certificates that it has issued, or in a dry run would issue */
+  readonly ensureCertificates: (dryRun: boolean) => Promise<readonly string[]>;
+  /** Takes a checked backup of the running members. */
+  readonly backUp: (kind: BackupKind, etcd: EtcdApi, situation: Situation) => Promise<Backup>;
+}
+
+export type ChangeRequest = Omit<SurveyRequest, "plannedCertificates">;
+
+/** What a run has changed, or in a dry run would change. */
+export interface Changes {
+  readonly steps: readonly Step[];
+  /** Everything else that happens to the cluster or its machines, as lines of the plan. */
+  readonly work: readonly string[];
+  /** The certificates in `pki/` that are created or renewed. */
+  readonly certificates: readonly string[];
+  /** Only with Terraform. */
+  readonly resources?: readonly PlannedChange[] | undefined;
+}
+
+export interface ChangeResult extends Changes {
+  /** The backup that was taken first. */
+  readonly backup?: Backup | undefined;
+  /** The cluster after the run; undefined after a dry run, or if a deploy has to follow. */
+  readonly outputs?: ClusterOutputs | undefined;
+}
+
+interface Plan {
+  readonly changes: Changes;
+  /** Lines that need no consent. */
+  readonly notes: readonly string[];
+  readonly survey: Survey;
+  readonly situation: Situation;
+  readonly preparation: Preparation;
+  readonly release: ReleaseChange | undefined;
+  readonly backupKind: BackupKind | undefined;
+}
+
+/**
+ * Changes the cluster until it is as defined. If it is interrupted, the next run continues.
+ *
+ * @throws {UsageError} if the change would harm the cluster, or the user does not agree
+ * @throws {ExternalError} if data is missing, or a step fails
+ */
+export async function change(
+  deployment: ChangeableCluster,
+  request: ChangeRequest,
+  context: ChangeContext,
+): Promise<ChangeResult> {
+  await cancelRestore(deployment, request, context);
+  const plan = await planChange(deployment, request, context);
+  showPlan(plan, request, context);
+  if (request.dryRun === true) return plan.changes;
+  if (needsConsent(plan, context.traits)) await context.ask(APPLY_QUESTION);
+  return withRestoreAdvice(deployment, plan.survey, context, () => runChange(plan, context));
+}
+
+/** It has a question of its own, because the guards and the plan need running members. */
+async function cancelRestore(
+  deployment: ChangeableCluster,
+  { dryRun }: ChangeRequest,
+  io: Io,
+): Promise<void> {
+  if (deployment.cancelRestore === undefined) return;
+  const restore = await deployment.readRestore();
+  refuseDuringRestore(restore);
+  if (restore?.phase !== "stopping") return;
+  io.onLine("cancel the unfinished restore, and start the members with their present data");
+  if (dryRun === true) return;
+  await io.ask(APPLY_QUESTION);
+  io.onLine("canceling the unfinished restore");
+  await deployment.cancelRestore(restore);
+}
+
+/** Changes nothing but the certificates in `pki/`, and in a dry run not even these. */
+export async function planChange(
+  deployment: ChangeableCluster,
+  request: ChangeRequest,
+  context: ChangeContext,
+): Promise<Plan> {
+  const { dryRun = false } = request;
+  refuseDuringRestore(await deployment.readRestore());
+  await deployment.preflight();
+  const certificates = await context.ensureCertificates(dryRun);
+  const survey = await deployment.survey({ ...request, plannedCertificates: dryRun ? certificates : [] });
+  const { machines, only } = survey;
+  const restart = new Set(selectMembers({ members: survey.situation.wanted }, request.restart ?? []));
+  const corruption = machines && (await findCorruption(survey.situation, machines.etcd));
+  const situation = { ...survey.situation, restart, corruption };
+  const steps = compare(situation).filter(({ kind }) => kind === (only ?? kind));
+  // A dry run shows the outage, and members that cannot be reached are not restarted.
+  const allowDowntime = allowsDowntime(context) || dryRun || !machines;
+  await withRestoreAdvice(deployment, survey, context, () =>
+    checkGuards({ situation, steps, allowDowntime }),
+  );
+  const v2Notes = await checkV2Data(situation, survey.checkV2Store);
+  const preparation = await survey.prepare(steps, situation);
+  const notes = [...v2Notes, ...(preparation.notes ?? [])];
+  const release = machines === undefined || only !== undefined ? undefined : planReleaseChange(situation);
+  const backupKind = release?.needsBackup === true ? "before-upgrade" : rescueKind(situation);
+  const work = [
+    ...(backupKind === undefined ? [] : ["take a backup"]),
+    ...(release?.summary ?? []),
+    ...preparation.summary,
+  ];
+  const changes = { steps, work, certificates, resources: preparation.resources };
+  return { changes, notes, survey, situation, preparation, release, backupKind };
+}
+
+const allowsDowntime = ({ allowDowntime = false, traits }: ChangeContext): boolean =>
+  allowDowntime || !traits.asks;
+
+/** Members that run with deleted files may have the only copy of the data. */
+const rescueKind = ({ actual, hasQuorum }: Situation): BackupKind | undefined =>
+  hasQuorum && actual.some(({ isRunning, data }) => isRunning && data === "lost") ? "regular" : undefined;
+
+function showPlan({ changes, notes, preparation }: Plan, { dryRun = false }: ChangeRequest, io: Io): void {
+  const { steps, work, certificates, resources = [] } = changes;
+  notes.forEach((line) => io.onLine(line));
+  if (resources.length > 0) io.onResources?.(resources);
+  work.forEach((line) => io.onLine(line));
+  // For a new cluster, the lines about the start say enough.
+  if (dryRun || steps.some(({ kind }) => kind !== "create"))
+    steps.forEach((step) => io.onLine(preparation.describe?.(step) ?? describe(step)));
+  if (isEmpty(changes) && notes.length === 0 && !(dryRun && certificates.length > 0)) io.onLine("no changes");
+}
+
+/** Whether the cluster and its machines stay as they are. */
+export const isEmpty = ({ steps, work, resources = [] }: Changes): boolean =>
+  steps.length + work.length + resources.length === 0;
+
+function needsConsent({ changes }: Plan, { asks, startsWithoutAsking }: Traits): boolean {
+  const steps = changes.steps.filter(
+    ({ kind }) => !startsWithoutAsking || !["create", "start"].includes(kind),
+  );
+  return asks && !isEmpty({ ...changes, steps });
+}
+
+async function runChange(plan: Plan, context: ChangeContext): Promise<ChangeResult> {
+  const { changes, survey, preparation, release, backupKind } = plan;
+  const { machines, users, only, accessAdvice } = survey;
+  let { situation } = plan;
+  const { restart, corruption } = situation;
+  const backup = machines && backupKind && (await context.backUp(backupKind, machines.etcd, situation));
+  await preparation.run();
+  if (machines !== undefined) {
+    await release?.run(machines.etcd, context);
+    const updateUsers = async (former: readonly string[]): Promise<void> => {
+      if (users !== undefined && situation.hasQuorum && only === undefined)
+        await machines.etcd.updateUsers(situation.listed, { wanted: users.wanted, former });
+    };
+    // Members may need their users to join, and lose them only after they have left.
+    if (changes.steps.length > 0) await updateUsers([]);
+    if (!isEmpty(changes))
+      situation = await applyChanges(machines, {
+        ...context,
+        allowDowntime: allowsDowntime(context),
+        restart,
+        corruption,
+        only,
+      });
+    await updateUsers(users?.former ?? []);
+  } else if (accessAdvice !== undefined) {
+    const pending = changes.steps.filter(({ kind }) => kind !== "remove").map(({ member }) => member);
+    if (pending.length > 0)
+      context.onLine(
+        `the steps for ${joinAnd(pending)} remain, because the members are not reachable: ${accessAdvice}`,
+      );
+  }
+  return { ...changes, backup, outputs: await preparation.finish(situation) };
+}
+
+/** If the cluster has lost its data, names what it can be restored from. */
+async function withRestoreAdvice<T>(
+  deployment: ChangeableCluster,
+  survey: Survey,
+  { command }: ChangeContext,
+  work: () => Promise<T> | T,
+): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!(error instanceof LostDataError)) throw error;
+    const backups = await oldestFirst(deployment.backups()).catch(() => undefined);
+    const latest = backups?.findLast(({ kind }) => kind === "regular") ?? backups?.at(-1);
+    const [database] = survey.databases?.() ?? [];
+    const restore = (from: string): string => `\`${command("restore")} --from ${quoteForShell(from)}\``;
+    const sources = [
+      ...(latest
+        ? [`to restore the latest backup, of ${formatTime(latest.time)}, run ${restore(backupName(latest))}`]
+        : []),
+      ...(database ? [`to restore the database that a member has left, run ${restore(database)}`] : []),
+    ];
+    const withoutSource = [
+      `no backup found; to restore a snapshot, run ${restore("FILE")}`,
+      `to start an empty cluster instead, run \`${command("down")} --delete-data\` first`,
+    ];
+    const remedy = [error.remedy ?? [], sources.length > 0 ? sources : withoutSource].flat().join("\n");
+    throw new ExternalError(error.message, { remedy, cause: error });
+  }
+}

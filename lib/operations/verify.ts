@@ -1,0 +1,180 @@
+/** Checks a cluster, for `verify` and at the end of a deploy. */
+import { isOutOfReach } from "../client";
+import type { ClusterOutputs } from "../cluster/outputs";
+import type { Progress } from "../common/print";
+import { withEndpoints, type ConnectionOptions } from "../connection/connect";
+import { MissingCredentials } from "../project/credentials";
+import { deployedOn } from "../targets";
+import {
+  verify,
+  waitUntilHealthy,
+  type ClusterConnection,
+  type ExpectedMember,
+  type ProgressEvent,
+  type VerificationReport,
+  type VerifyOptions,
+} from "../verification";
+import { backupsToVerify } from "./backup-report";
+import { withoutJoiningMembers } from "./joining-members";
+
+export interface Verification {
+  /** Whether the command succeeds. This includes a deploy from a machine that is not meant to verify the cluster. */
+  readonly isHealthy: boolean;
+  /** Undefined exactly if `notVerified` is set. */
+  readonly report?: VerificationReport | undefined;
+  /** Why this machine cannot verify the cluster that it has deployed. */
+  readonly notVerified?: string | undefined;
+  /** Undefined if the endpoints are not those of a deployed cluster. */
+  readonly outputs?: ClusterOutputs | undefined;
+  /** Members that were not checked, because they are still joining. */
+  readonly joining: readonly ExpectedMember[];
+  /** Commands that show why members did not start. */
+  readonly consoleCommands: readonly string[];
+}
+
+/** Shows the state of the members during a wait. */
+export interface WaitDisplay {
+  readonly onProgress: (event: ProgressEvent) => void;
+  readonly end: () => void;
+}
+
+export interface VerifyProgress extends Progress {
+  /** @default - the wait is not shown */
+  readonly showWait?: ((connection: ClusterConnection, timeoutMs: number) => WaitDisplay) | undefined;
+}
+
+export interface VerifyClusterOptions
+  extends ConnectionOptions, Pick<VerifyOptions, "checks" | "skip" | "strict"> {
+  /** How long to retry until the cluster is healthy. @default - the checks run once */
+  readonly waitMs?: number | "default" | undefined;
+  /** Run by Terraform, whose deploy does not promote new members. */
+  readonly postDeploy?: boolean | undefined;
+  /** Succeed if no endpoint is reachable. */
+  readonly allowUnreachable?: boolean | undefined;
+}
+
+export interface VerifyDeployOptions extends Pick<
+  ConnectionOptions,
+  "cluster" | "target" | "user" | "deployed"
+> {
+  readonly timeoutMs: number;
+  /** Whether the deploy has changed nothing. */
+  readonly isUnchanged: boolean;
+}
+
+const DEFAULT_WAIT_MS = 60_000;
+/** A new instance boots, waits for its volume and downloads etcd. */
+const DEFAULT_WAIT_IN_PRIVATE_NETWORK_MS = 600_000;
+/**
+ * Until an instance responds, a booting machine and a firewall look the same. Amazon Linux 2023 boots in less than a
+ * minute.
+ */
+const UNREACHABLE_AFTER_MS = 90_000;
+/** These checks wait for a lease to expire, or between two measurements. */
+const WAITING_CHECKS = ["lease-expires", "clock", "disk-latency"];
+
+/** The check at the end of `up` and `roll`. */
+export function verifyDeploy(
+  { cluster, target, user, deployed, timeoutMs, isUnchanged }: VerifyDeployOptions,
+  io: VerifyProgress,
+): Promise<Verification> {
+  const skip = isUnchanged ? WAITING_CHECKS : [];
+  return verifyCluster({ cluster, target, user, deployed, skip, waitMs: timeoutMs, afterDeploy: true }, io);
+}
+
+export async function verifyCluster(
+  options: VerifyClusterOptions,
+  io: VerifyProgress,
+): Promise<Verification> {
+  try {
+    return await withEndpoints(options, io.signal, async (all, outputs) => {
+      const connection = options.postDeploy === true ? await withoutJoiningMembers(all) : all;
+      const report = await runChecks(connection, outputs, options, io);
+      const details = {
+        outputs,
+        joining: connection.expectation?.joining ?? [],
+        consoleCommands: outputs === undefined ? [] : await consoleCommands(outputs, report),
+      };
+      if (report.verdict !== "unreachable")
+        return { ...details, report, isHealthy: report.verdict === "healthy" };
+      if (
+        options.afterDeploy === true &&
+        outputs !== undefined &&
+        !(await (await deployedOn(outputs.target)).hasAccess(outputs))
+      )
+        return { ...details, notVerified: outOfReach(outputs.name), isHealthy: true };
+      return { ...details, report, isHealthy: options.allowUnreachable === true };
+    });
+  } catch (error) {
+    // A machine that deploys, e.g. in CI, does not need the operator's key.
+    if (options.afterDeploy !== true || !(error instanceof MissingCredentials)) throw error;
+    const notVerified = `cluster not verified: ${error.message}`;
+    return { isHealthy: true, notVerified, joining: [], consoleCommands: [] };
+  }
+}
+
+async function consoleCommands(
+  outputs: ClusterOutputs,
+  { endpoints }: VerificationReport,
+): Promise<string[]> {
+  const { consoleCommand } = await deployedOn(outputs.target);
+  return endpoints
+    .filter(({ problem }) => problem?.kind === "refused" || isOutOfReach(problem?.kind))
+    .flatMap(({ member = "" }) => consoleCommand?.(outputs, member) ?? []);
+}
+
+const outOfReach = (clusterName: string): string =>
+  `cluster ${clusterName} is not verified: its members are in a private network, which this machine cannot reach\n` +
+  "  To connect from here, set aws.sessionManager: true, and deploy. Or run `cdktf-etcd verify --target aws` on a machine in the VPC.";
+
+async function runChecks(
+  connection: ClusterConnection,
+  outputs: ClusterOutputs | undefined,
+  options: VerifyClusterOptions,
+  { signal, showWait }: VerifyProgress,
+): Promise<VerificationReport> {
+  const { checks, skip, strict, waitMs } = options;
+  const all = { ...connection, checks, skip, strict, backups: backupsToVerify(options, outputs, signal) };
+  if (waitMs === undefined) return verify(all);
+  const defaultMs = connection.privateNetwork === true ? DEFAULT_WAIT_IN_PRIVATE_NETWORK_MS : DEFAULT_WAIT_MS;
+  const timeoutMs = waitMs === "default" ? defaultMs : waitMs;
+  const display = showWait?.(connection, timeoutMs);
+  const wait = (until: AbortSignal): Promise<VerificationReport> =>
+    waitUntilHealthy({
+      ...all,
+      signal: until,
+      timeoutMs,
+      // Session Manager does not depend on the network of this machine.
+      unreachableAfterMs: connection.connectTo === undefined ? UNREACHABLE_AFTER_MS : undefined,
+      onProgress: display?.onProgress,
+    });
+  try {
+    const isDeploy = options.afterDeploy === true && outputs !== undefined;
+    return await (isDeploy ? whileMembersRun(outputs, signal, wait) : wait(signal));
+  } finally {
+    display?.end();
+  }
+}
+
+/**
+ * Ends the wait when a member exits that nothing starts again.
+ *
+ * @throws {ExternalError} if a member has exited
+ */
+async function whileMembersRun<T>(
+  outputs: ClusterOutputs,
+  signal: AbortSignal,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const { watchForExit } = await deployedOn(outputs.target);
+  if (watchForExit === undefined) return work(signal);
+  const end = new AbortController();
+  const result = work(AbortSignal.any([signal, end.signal]));
+  const exit = watchForExit(outputs, end.signal);
+  try {
+    return await Promise.race([result, exit.then(() => result)]);
+  } finally {
+    end.abort();
+    await result.catch(() => undefined);
+  }
+}

@@ -1,0 +1,214 @@
+/** The certificates and the user for connections to members. */
+import type { X509Certificate } from "node:crypto";
+import { existsSync } from "node:fs";
+import { daysUntil, endOf, ENDS_SOON_MS, formatDay } from "../certificates/facts";
+import {
+  certificateProblems,
+  isPemFile,
+  readPemFile,
+  summarize,
+  tlsProblems,
+  type FileProblem,
+  type PemFile,
+  type PemFiles,
+} from "../certificates/files";
+import { certificatesIn, privateKeyIn } from "../certificates/pem";
+import type { TlsFiles } from "../cluster/cluster";
+import { PKI_ROOT, pkiLayout } from "../cluster/pki-layout";
+import { ExternalError, UsageError } from "../common/errors";
+import { counted } from "../common/messages";
+import { printWarning } from "../common/print";
+import { PKI_ADVICE } from "../pki/advice";
+import type { TlsOptions, UserCredentials } from "../verification";
+
+/** A user from an option or variable. */
+export interface GivenUser {
+  /** `name` or `name:password`, like etcdctl. */
+  readonly text: string;
+  /** The option or variable, for error messages. */
+  readonly origin: string;
+}
+
+/**
+ * @param password value of ETCDCTL_PASSWORD, used if `text` has no password
+ * @throws {UsageError} if the name or the password is missing
+ */
+export function parseUser({ text, origin }: GivenUser, password: string | undefined): UserCredentials {
+  const [, name = "", ownPassword] = /^([^:]*)(?::(.*))?$/s.exec(text)!;
+  if (name === "")
+    throw new UsageError(`${origin} has no user name`, { remedy: "use NAME or NAME:PASSWORD" });
+  const chosen = ownPassword ?? password;
+  if (chosen === undefined || chosen === "")
+    throw new UsageError(`no password for the user ${name} (from ${origin})`, {
+      remedy: "set ETCDCTL_PASSWORD, or use --user NAME:PASSWORD, which other users of this machine can see",
+    });
+  return { name, password: chosen };
+}
+
+/**
+ * The user of the option `--user`.
+ *
+ * @throws {UsageError} if the name or the password is missing
+ */
+export function userOption(text: string | undefined): UserCredentials | undefined {
+  return text === undefined
+    ? undefined
+    : parseUser({ text, origin: "--user" }, process.env["ETCDCTL_PASSWORD"]);
+}
+
+const TITLES = {
+  cacert: "CA certificate",
+  cert: "client certificate",
+  key: "private key",
+} as const;
+type FileKind = keyof typeof TITLES;
+const FILE_KINDS = Object.keys(TITLES) as FileKind[];
+
+/** Paths of PEM files. */
+export type TlsFileOptions = { readonly [K in FileKind]?: string | undefined };
+
+interface TlsFileSource {
+  readonly files: TlsFileOptions;
+  /** The option or variable that names the file. @default - the files belong to the cluster */
+  readonly originOf?: (kind: FileKind) => string;
+}
+
+/** A certificate or key of the cluster is not on this machine. */
+export class MissingCredentials extends ExternalError {}
+
+interface NamedFile {
+  readonly kind: FileKind;
+  readonly path: string;
+  readonly origin: string | undefined;
+}
+
+/**
+ * Reads the certificates to connect with. Prints a warning if one expires soon.
+ *
+ * @param fallback used for files without an option
+ * @throws {UsageError} if a file of an option or variable cannot be used, or the certificate or its key is missing
+ * @throws {MissingCredentials} if a file of the cluster cannot be read
+ * @throws {ExternalError} if a file of the cluster cannot be used
+ */
+export function readTlsFiles(options: TlsFileOptions, fallback: TlsFileSource): TlsOptions | undefined {
+  const named = selectTlsFiles(options, fallback);
+  if (named.length === 0) return undefined;
+  const [ca, cert, key] = FILE_KINDS.map((kind) => {
+    const file = named.find((each) => each.kind === kind);
+    return file && readNamed(file);
+  });
+  const problems = [...pairProblems(named, cert), ...tlsProblems({ ca, cert, key })];
+  if (problems.length > 0) {
+    const { message, remedy } = summarize(problems);
+    if (named.some(({ origin }) => origin !== undefined)) throw new UsageError(message, { remedy });
+    const isMissing = problems.every(({ kind }) => kind === "missing" || kind === "unreadable");
+    throw isMissing ? new MissingCredentials(message, { remedy }) : new ExternalError(message, { remedy });
+  }
+  if (isPemFile(ca)) warnAboutExpiry(ca.path, certificatesIn(ca.content));
+  if (isPemFile(cert)) warnAboutClientCertificate(cert);
+  return {
+    ...(isPemFile(ca) && { ca: ca.content, caFile: ca.path }),
+    ...(isPemFile(cert) && { cert: cert.content, certFile: cert.path }),
+    ...(isPemFile(key) && { key: key.content, keyFile: key.path }),
+  };
+}
+
+/** Options that select a client certificate. */
+export interface ClientCertificateOptions extends TlsFileOptions {
+  /** Name of a certificate that `pki issue --client` created. @default operator */
+  readonly client?: string | undefined;
+  /** Set for clusters that are defined in TypeScript. */
+  readonly outputs?: string | undefined;
+}
+
+/**
+ * The files of the client that the options select.
+ *
+ * @param operator default
+ * @throws {UsageError} if the cluster does not use our certificates
+ * @throws {ExternalError} if a file is missing
+ */
+export function clientFiles(
+  { client, outputs, ...options }: ClientCertificateOptions,
+  clusterName: string,
+  operator: TlsFiles | undefined,
+): TlsFiles | undefined {
+  if (client === undefined) return operator;
+  if (operator === undefined)
+    throw new UsageError(`--client ${client}: cluster ${clusterName} does not use TLS`);
+  if ([options.cacert, options.cert, options.key].some((file) => file !== undefined))
+    throw new UsageError("--client cannot be combined with --cacert, --cert and --key");
+  const layout = pkiLayout(clusterName);
+  if (operator.caFile !== layout.clientCa.certFile)
+    throw new UsageError(
+      `--client ${client}: the certificates of cluster ${clusterName} are not managed by cdktf-etcd`,
+      { remedy: "use --cert and --key instead" },
+    );
+  const { certFile, keyFile } = layout.client(client);
+  const missing = [operator.caFile, certFile, keyFile].filter((file) => !existsSync(file));
+  if (missing.length === 0) return { caFile: operator.caFile, certFile, keyFile };
+  const advice = PKI_ADVICE[outputs === undefined ? "yaml" : "typescript"].issueClient(client);
+  throw new ExternalError(`${missing.join(", ")} not found`, {
+    remedy: `to create it, ${advice} on the machine with the CA keys`,
+  });
+}
+
+function selectTlsFiles(options: TlsFileOptions, fallback: TlsFileSource): NamedFile[] {
+  const ofOptions: TlsFileSource = { files: options, originOf: (kind) => `--${kind}` };
+  // A certificate from an option does not match the key of the fallback.
+  const hasPair = options.cert !== undefined || options.key !== undefined;
+  return FILE_KINDS.flatMap((kind): NamedFile[] => {
+    const sources = hasPair && kind !== "cacert" ? [ofOptions] : [ofOptions, fallback];
+    const source = sources.find((each) => each.files[kind] !== undefined);
+    const path = source?.files[kind];
+    if (path === undefined) return [];
+    return [{ kind, path, origin: source?.originOf?.(kind) }];
+  });
+}
+
+function pairProblems(named: readonly NamedFile[], cert: PemFiles["cert"]): FileProblem[] {
+  const [one, other] = named.filter(({ kind }) => kind !== "cacert");
+  if (one === undefined || other !== undefined) return [];
+  const isVariable = one.origin?.startsWith("ETCDCTL_") === true;
+  const [certOption, keyOption] = isVariable ? ["ETCDCTL_CERT", "ETCDCTL_KEY"] : ["--cert", "--key"];
+  const isCombined = isPemFile(cert) && privateKeyIn(cert.content) !== undefined;
+  return [
+    {
+      kind: "missing",
+      message: `${certOption} and ${keyOption} must be used together`,
+      remedy: isCombined
+        ? `${cert.path} also contains the key: set ${keyOption} to the same file`
+        : `add ${one.kind === "cert" ? keyOption : certOption}`,
+    },
+  ];
+}
+
+function readNamed({ kind, path, origin }: NamedFile): PemFile | FileProblem {
+  const file = readPemFile(path, origin ?? `the ${TITLES[kind]}`);
+  const isManaged = origin === undefined && path.startsWith(`${PKI_ROOT}/`);
+  if (isPemFile(file) || file.kind !== "missing" || !isManaged) return file;
+  const remedy =
+    kind === "cacert"
+      ? `copy the cluster's folder in ${PKI_ROOT}/ from the machine that deployed it, or use other files with --cacert, --cert and --key`
+      : "run `cdktf-etcd pki issue --client operator` on the machine with the CA keys (in TypeScript: ensurePki(cluster)), or use other files with --cert and --key";
+  return { ...file, remedy };
+}
+
+/** A member that does not require certificates accepts any. Therefore, these are not errors. */
+function warnAboutClientCertificate(cert: PemFile): void {
+  const isManaged = cert.path.startsWith(`${PKI_ROOT}/`);
+  const problems = isManaged ? [] : certificateProblems(cert, { usages: ["clientAuth"] }, new Date());
+  problems.forEach(printWarning);
+  if (problems.length === 0) warnAboutExpiry(cert.path, certificatesIn(cert.content).slice(0, 1));
+}
+
+/** A member needs only one of several CAs. Bundles of a system also contain expired ones. */
+function warnAboutExpiry(path: string, certificates: readonly X509Certificate[]): void {
+  const now = new Date();
+  const end = new Date(Math.max(...certificates.map((certificate) => endOf(certificate).getTime())));
+  if (end.getTime() - now.getTime() > ENDS_SOON_MS) return;
+  const expires = end < now ? "has expired" : `expires in ${counted(daysUntil(end, now), "day")}`;
+  printWarning({
+    message: `${path} ${expires}, on ${formatDay(end)}${path.startsWith(`${PKI_ROOT}/`) ? "; see `cdktf-etcd pki list` (in TypeScript: renewCertificates(cluster))" : ""}`,
+  });
+}

@@ -1,0 +1,139 @@
+import { readFileSync } from "node:fs";
+import { dirname, isAbsolute, join } from "node:path";
+import { TARGETS, type Cluster, type Target } from "../cluster/cluster";
+import { CdktfEtcdError, UsageError } from "../common/errors";
+import { joinOr, quoteForShell, reasonOf } from "../common/messages";
+import { sshRecordFile, stateDirOf } from "./folders";
+import { readLocalRecord } from "./local-record";
+
+const DEFAULT_DEFINITION_FILE = "cluster.yaml";
+
+/**
+ * Options that select the definition. Each also has an environment variable, because `cdktf` does not accept our
+ * options.
+ */
+export interface DefinitionOptions {
+  /** @default - `$CLUSTER`, else `cluster.yaml` */
+  readonly cluster?: string | undefined;
+  /** @default - `$TARGET`, else from the definition */
+  readonly target?: string | undefined;
+}
+
+export function definitionFile(options: DefinitionOptions): string {
+  return options.cluster ?? nonEmpty(process.env["CLUSTER"]) ?? DEFAULT_DEFINITION_FILE;
+}
+
+/** A command for the same cluster, to be printed as advice. */
+export function commandFor(command: string, { cluster, target }: DefinitionOptions): string {
+  const options = Object.entries({ cluster, target }).flatMap(([name, value]) =>
+    value === undefined ? [] : [`--${name}`, quoteForShell(value)],
+  );
+  return ["cdktf-etcd", command, ...options].join(" ");
+}
+
+/**
+ * The target from the option or the environment.
+ *
+ * @throws {UsageError} if it is unknown
+ */
+export function selectedTarget(options: DefinitionOptions): Target | undefined {
+  const name = options.target ?? nonEmpty(process.env["TARGET"]);
+  if (name === undefined) return undefined;
+  const target = TARGETS.find((known) => known === name);
+  if (target === undefined) {
+    const origin = options.target === undefined ? "the environment variable TARGET" : "--target";
+    throw new UsageError(`${origin} must be ${joinOr(TARGETS)}, got "${name}"`);
+  }
+  return target;
+}
+
+/**
+ * Reads and validates the definition.
+ *
+ * @param defaultTarget if neither options, environment nor definition select one
+ * @param alternative more advice if the file cannot be read
+ * @throws {UsageError} if the file cannot be read
+ * @throws {DefinitionError} with all errors in the definition
+ */
+export async function loadCluster(
+  options: DefinitionOptions,
+  defaultTarget: Target,
+  alternative?: string,
+): Promise<Cluster> {
+  const file = definitionFile(options);
+  const target = selectedTarget(options);
+  const text = readDefinition(file, alternative);
+  const { readMembers } = await import("./outputs-file.js");
+  const { parseCluster } = await import("../cluster/define.js");
+  return parseCluster(
+    text,
+    file,
+    target,
+    defaultTarget,
+    (name) => readLocalRecord(stateDirOf(name))?.indexes ?? [],
+    (path) => readMembers(besideDefinition(file, path)),
+  );
+}
+
+/** The cluster on another target; undefined if the definition is not valid for it. */
+export function clusterOn(target: Target, options: DefinitionOptions): Promise<Cluster | undefined> {
+  return loadCluster({ ...options, target }, target).catch(ignoreOwnError);
+}
+
+export function ignoreOwnError(error: unknown): undefined {
+  if (error instanceof CdktfEtcdError) return undefined;
+  throw error;
+}
+
+/** What an invalid definition says about its deployed cluster; undefined if that is not enough to identify it. */
+export async function loadValidPart(options: DefinitionOptions): Promise<Cluster | undefined> {
+  const file = definitionFile(options);
+  const { readMembers } = await import("./outputs-file.js");
+  const { parseValidPart } = await import("../cluster/valid-part.js");
+  return parseValidPart(readDefinition(file, undefined), {
+    target: selectedTarget(options),
+    readMembers: (path) => readMembers(besideDefinition(file, path)),
+    recordedMembers: (name, target) => RECORDED_MEMBERS[target](name),
+  });
+}
+
+const RECORDED_MEMBERS: Readonly<Record<Target, (clusterName: string) => unknown>> = {
+  local: (name) => readLocalRecord(stateDirOf(name))?.indexes.map((member) => ({ name: member.name })),
+  ssh: recordedMachines,
+  // They are in the Terraform state.
+  aws: () => undefined,
+};
+
+/** The machines in this computer's copy of the record, not validated; undefined if it cannot be read. */
+function recordedMachines(clusterName: string): unknown {
+  try {
+    return (JSON.parse(readFileSync(sshRecordFile(clusterName), "utf8")) as { machines: unknown }).machines;
+  } catch {
+    return undefined;
+  }
+}
+
+const besideDefinition = (file: string, path: string): string =>
+  isAbsolute(path) ? path : join(dirname(file), path);
+
+function readDefinition(file: string, alternative: string | undefined): string {
+  try {
+    return new TextDecoder("utf-8", { fatal: true }).decode(readFileSync(file));
+  } catch (error) {
+    const remedies: Readonly<Record<string, string>> = {
+      ENOENT:
+        "go to the folder that contains it, or use --cluster FILE; for a new cluster, create it (one line is enough: name: my-cluster)",
+      ERR_ENCODING_INVALID_ENCODED_DATA: "save it as UTF-8",
+    };
+    const remedy =
+      remedies[(error as NodeJS.ErrnoException).code ?? ""] ?? "correct the path or the permissions";
+    throw new UsageError(`cannot read the cluster definition ${file}: ${reasonOf(error)}`, {
+      remedy: alternative === undefined ? remedy : `${remedy}; ${alternative}`,
+      cause: error,
+    });
+  }
+}
+
+function nonEmpty(text: string | undefined): string | undefined {
+  return text === "" ? undefined : text;
+}

@@ -1,0 +1,54 @@
+import { existsSync, readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import type { MemberIndex } from "../cluster/members";
+import type { ClusterOutputs } from "../cluster/outputs";
+import { parseJson } from "../common/parse-json";
+import { makePrivateFolder } from "../common/private-folder";
+import { replaceFile } from "../common/replace-file";
+import type { ListedMember } from "../verification";
+
+/** What `up` knows about a local cluster when its members are stopped. */
+export interface LocalRecord {
+  /** etcd's member list; empty until the members have formed the cluster. */
+  readonly members: readonly ListedMember[];
+  /** The index of each member, which determines its ports. */
+  readonly indexes: readonly MemberIndex[];
+  /** The trigger of the last `cdktf deploy` that changed something. */
+  readonly trigger?: string | undefined;
+}
+
+const recordFile = (stateDir: string): string => resolve(stateDir, "cluster.json");
+
+/** The same data as Terraform's output of a cluster on AWS. It exists while the cluster is up. */
+export const outputsFile = (stateDir: string): string => join(stateDir, "outputs.json");
+
+/** @returns undefined if the cluster is new, or the file was lost */
+export function readLocalRecord(stateDir: string): LocalRecord | undefined {
+  try {
+    const value = JSON.parse(readFileSync(recordFile(stateDir), "utf8")) as Partial<LocalRecord> | null;
+    return Array.isArray(value?.members) && Array.isArray(value.indexes) ? (value as LocalRecord) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Does nothing if the record is the same. */
+export function writeLocalRecord(stateDir: string, record: LocalRecord): void {
+  if (isDeepStrictEqual(readLocalRecord(stateDir), record)) return;
+  makePrivateFolder(resolve(stateDir));
+  replaceFile(recordFile(stateDir), `${JSON.stringify(record, undefined, 2)}\n`);
+}
+
+export function writeOutputs(stateDir: string, outputs: ClusterOutputs): void {
+  const [file, text] = [outputsFile(stateDir), `${JSON.stringify(outputs, undefined, 2)}\n`];
+  if (!existsSync(file) || readFileSync(file, "utf8") !== text) replaceFile(file, text);
+}
+
+/** @throws {ExternalError} if the file is not JSON */
+export function readOutputs(stateDir: string): unknown {
+  const file = outputsFile(stateDir);
+  return existsSync(file)
+    ? parseJson(readFileSync(file, "utf8"), file, "run `cdktf-etcd up`, which writes it again")
+    : undefined;
+}

@@ -1,0 +1,147 @@
+import { readFileSync } from "node:fs";
+import { parseOutputs, type ClusterOutputs } from "../cluster/outputs";
+import { ExternalError, UsageError } from "../common/errors";
+import { joinAnd, reasonOf } from "../common/messages";
+import { parseOutputJson } from "../terraform/state";
+
+/** Not `process.stdin.fd`, which makes a pipe non-blocking, so that reading it fails. */
+const STANDARD_INPUT = 0;
+
+/** The Terraform output of a cluster, not validated. */
+interface OutputInFile {
+  readonly value: unknown;
+  /** File name, for messages. */
+  readonly origin: string;
+}
+
+/**
+ * Reads the Terraform output of a cluster from the file of `--outputs`.
+ *
+ * @param option `FILE`, or `NAME=FILE` for a file with several clusters; `-` is standard input
+ * @throws {UsageError} if the file cannot be read, or does not contain exactly one cluster of this name
+ * @throws {ExternalError} if it is not JSON
+ */
+export function readOutputsFile(option: string): OutputInFile {
+  const { name, path: file } = splitClusterName(option);
+  if (file === "") throw new UsageError("--outputs is empty", { remedy: "use --outputs FILE" });
+  const origin = file === "-" ? "standard input" : file;
+  const json = parseOutputJson(readText(file), origin, "write it with `terraform output -json`");
+  const value = selectCluster(json, name, origin, (first) => `--outputs ${first}=${file}`);
+  if (value === undefined)
+    throw new UsageError(`no output of an etcd cluster found in ${origin}`, {
+      remedy:
+        "write it with `terraform output -json` after the deploy, or with `cdktf deploy --outputs-file FILE`. If the output is sensitive, also use --outputs-file-include-sensitive-outputs",
+    });
+  return { value, origin };
+}
+
+const MEMBERS_OUTPUT = "etcd_members";
+
+/**
+ * Reads the machines from the outputs of any Terraform project. They are not validated.
+ *
+ * @throws {UsageError} if the file cannot be read, or does not have the output exactly once
+ */
+export function readMembers(file: string): unknown {
+  const remedy = `write it with \`terraform output -json\` or \`cdktf deploy --outputs-file\`, with one output ${MEMBERS_OUTPUT}: a list of { name, address }`;
+  const find = (json: unknown): unknown[] =>
+    Object.entries(typeof json === "object" ? (json ?? {}) : {}).flatMap(([key, value]: [string, unknown]) =>
+      key === MEMBERS_OUTPUT ? [(value as { value?: unknown } | null)?.value ?? value] : find(value),
+    );
+  const found = find(parseOutputJson(readText(file, "ssh.membersFrom", remedy), file, remedy));
+  if (found.length !== 1)
+    throw new UsageError(
+      `${file} has ${found.length === 0 ? "no output" : "several outputs named"} ${MEMBERS_OUTPUT}`,
+      { remedy },
+    );
+  if (!Array.isArray(found[0]))
+    throw new UsageError(`${MEMBERS_OUTPUT} in ${file} is not a list`, { remedy });
+  // Terraform writes null for attributes that are not set.
+  return JSON.parse(JSON.stringify(found[0]), (_, value: unknown) => value ?? undefined);
+}
+
+/** Splits `[NAME=]PATH`. */
+export function splitClusterName(option: string): { name: string | undefined; path: string } {
+  const [, name, path = ""] = /^(?:([\w.-]+)=)?(.*)$/s.exec(option) ?? [];
+  return { name, path };
+}
+
+/**
+ * Finds a cluster in Terraform's outputs.
+ *
+ * @param optionFor returns the option that selects a cluster, for advice
+ * @returns undefined if they contain no cluster
+ * @throws {UsageError} if they contain several, or none with this name
+ */
+export function selectCluster(
+  json: unknown,
+  name: string | undefined,
+  origin: string,
+  optionFor: (name: string) => string,
+): object | undefined {
+  const clusters = withUniqueNames(clustersIn(json));
+  const names = joinAnd([...clusters.keys()]);
+  const [first, ...others] = clusters;
+  if (first === undefined) return undefined;
+  if (name === undefined && others.length > 0)
+    throw new UsageError(`${origin} contains several clusters: ${names}`, {
+      remedy: `select one, for example with ${optionFor(first[0])}`,
+    });
+  const value = name === undefined ? first[1] : clusters.get(name);
+  if (value === undefined)
+    throw new UsageError(`cluster ${name} not found in ${origin}, which contains ${names}`);
+  return value;
+}
+
+function readText(file: string, origin = "--outputs", remedy?: string): string {
+  try {
+    return readFileSync(file === "-" ? STANDARD_INPUT : file, "utf8");
+  } catch (error) {
+    throw new UsageError(`cannot read ${origin} ${file}: ${reasonOf(error)}`, {
+      ...(remedy && { remedy }),
+      cause: error,
+    });
+  }
+}
+
+interface FoundCluster {
+  /** Keys that lead to the output. */
+  readonly path: readonly string[];
+  readonly value: object;
+}
+
+/**
+ * Finds outputs by their content, because their place and name differ: `terraform output -json` has the names that
+ * CDKTF generates, and `cdktf deploy --outputs-file` nests them by stack and construct.
+ */
+function clustersIn(json: unknown, path: readonly string[] = []): FoundCluster[] {
+  if (typeof json !== "object" || json === null) return [];
+  // `terraform output -json` also has the type of each output, with the same keys.
+  if ("schemaVersion" in json && typeof json.schemaVersion === "number" && "members" in json)
+    return [{ path, value: json }];
+  return Object.entries(json).flatMap(([key, value]) => clustersIn(value, [...path, key]));
+}
+
+/** By cluster name; by path if stacks have clusters of the same name. */
+function withUniqueNames(found: readonly FoundCluster[]): ReadonlyMap<string, object> {
+  // A stack can repeat the output under another name.
+  const different = [...new Map(found.map((each) => [JSON.stringify(each.value), each])).values()];
+  const nameOf = ({ value }: FoundCluster): string => String((value as { name?: unknown }).name);
+  return new Map(
+    different.map((each) => {
+      const isUnique = different.filter((other) => nameOf(other) === nameOf(each)).length === 1;
+      return [isUnique ? nameOf(each) : each.path.join("."), each.value];
+    }),
+  );
+}
+
+/** @throws {ExternalError} if the value is not the output of a cluster */
+export function outputsFrom(value: unknown, origin: string): ClusterOutputs {
+  const outputs = parseOutputs(value);
+  if (outputs === undefined) {
+    throw new ExternalError(`this version of cdktf-etcd cannot read the outputs in ${origin}`, {
+      remedy: "deploy the cluster again with this version",
+    });
+  }
+  return outputs;
+}

@@ -1,0 +1,71 @@
+import { createHash } from "node:crypto";
+import { resolve } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
+import { isPemFile, readPemFile } from "../certificates/files";
+import { certificatesIn } from "../certificates/pem";
+import type { TlsOptions } from "../client";
+import { tlsFilesOf, type Cluster, type LocalCluster, type Tls, type TlsFiles } from "../cluster/cluster";
+
+/** Makes the paths absolute, because etcd runs in another working directory. */
+export function withAbsoluteTls(cluster: LocalCluster): LocalCluster {
+  const { tls } = cluster;
+  if (tls === undefined) return cluster;
+  const absolute = ({ caFile, certFile, keyFile }: TlsFiles): TlsFiles => ({
+    caFile: resolve(caFile),
+    certFile: resolve(certFile),
+    keyFile: resolve(keyFile),
+  });
+  return {
+    ...cluster,
+    tls: {
+      ...tls,
+      client: absolute(tls.client),
+      peer: absolute(tls.peer),
+      operator: absolute(tls.operator),
+    },
+  };
+}
+
+/**
+ * Returns a short hash of each CA certificate. etcd loads CAs only when it starts, so a new CA needs a restart.
+ * Certificates and keys are read again for each connection: `GetCertificate` in
+ * https://github.com/etcd-io/etcd/blob/v3.5.16/client/pkg/transport/listener.go.
+ *
+ * @returns the hashes for clients and for peers, for example `1a2b3c4d 5e6f7a8b,9c0d1e2f`; undefined if a file does not
+ * exist
+ */
+export function trustOf(tls: Tls | undefined, memberName: string): string | undefined {
+  if (tls === undefined) return "";
+  return trustInFiles([tls.client, tls.peer].map((plane) => tlsFilesOf(plane, memberName).caFile));
+}
+
+/** Like {@link trustOf}, for the CA files of clients and of peers. */
+export function trustInFiles(caFiles: readonly string[]): string | undefined {
+  const files = caFiles.map((file) => readPemFile(file));
+  if (!files.every(isPemFile)) return undefined;
+  return files
+    .map(({ content }) =>
+      certificatesIn(content)
+        .map(({ raw }) => createHash("sha256").update(raw).digest("hex").slice(0, 8))
+        .sort()
+        .join(),
+    )
+    .join(" ");
+}
+
+/** Whether members with the old and the new CAs can connect to each other: for peers and clients, one CA stays. */
+export function keepsTrust(old: string, now: string): boolean {
+  const [before, after] = [old, now].map((trust) => trust.split(" ").map((plane) => plane.split(","))) as [
+    string[][],
+    string[][],
+  ];
+  return before.every((hashes, plane) => hashes.some((hash) => after[plane]?.includes(hash)));
+}
+
+/** The operator's certificate; undefined without TLS, or if a file is missing. */
+export function operatorTls({ tls }: Pick<Cluster, "tls">): TlsOptions | undefined {
+  if (tls === undefined) return undefined;
+  const { caFile, certFile, keyFile } = tls.operator;
+  if (![caFile, certFile, keyFile].every((file) => existsSync(file))) return undefined;
+  return { ca: readFileSync(caFile), cert: readFileSync(certFile), key: readFileSync(keyFile) };
+}

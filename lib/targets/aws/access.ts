@@ -1,0 +1,77 @@
+import { isOutOfReach, type TlsOptions, type UserCredentials } from "../../client";
+import type { ClusterOutputs } from "../../cluster/outputs";
+import { printWarning } from "../../common/print";
+import { MissingCredentials, readTlsFiles } from "../../project/credentials";
+import { status, type ClusterConnection } from "../../verification";
+import { openTunnels } from "./deployed";
+import type { MemberAccess } from "./machines";
+import type { SsmTunnels } from "./session-manager/tunnels";
+
+interface AwsAccessOptions {
+  /** Reads the outputs from Terraform's state. */
+  readonly readOutputs: () => Promise<ClusterOutputs | undefined>;
+  readonly user?: UserCredentials | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** The way to members on AWS while their instances change: direct if possible, otherwise through Session Manager. */
+export class AwsAccess implements MemberAccess {
+  /** Whether the machine of any member has responded. */
+  isReachable = false;
+  private hasResponded = false;
+  private tunnels: SsmTunnels | undefined;
+  private readonly tls: TlsOptions | undefined;
+
+  constructor(
+    public outputs: ClusterOutputs,
+    private readonly options: AwsAccessOptions,
+  ) {
+    const { caFile, certFile, keyFile } = outputs.tls ?? {};
+    try {
+      this.tls = readTlsFiles({}, { files: { cacert: caFile, cert: certFile, key: keyFile } });
+    } catch (error) {
+      // Terraform's part of a deploy does not need the operator's key.
+      if (!(error instanceof MissingCredentials)) throw error;
+      printWarning(error);
+    }
+  }
+
+  get connection(): ClusterConnection {
+    const { tls, tunnels, outputs } = this;
+    const { user, signal } = this.options;
+    const members = outputs.members.map(({ name, endpoint }) => ({ name, endpoint, peerUrls: [] }));
+    const { connectTo, tunnelFailure } = tunnels ?? {};
+    return { expectation: { members }, tls, user, signal, privateNetwork: true, connectTo, tunnelFailure };
+  }
+
+  /** The caller must call {@link close}. */
+  async connect(): Promise<void> {
+    const { outputs, tunnels: previous } = this;
+    if (outputs.tls !== undefined && this.tls === undefined) return;
+    if (previous === undefined && ((await this.probe()) || outputs.aws?.sessionManager !== true)) return;
+    this.tunnels = await openTunnels(outputs, {
+      signal: this.options.signal,
+      isOptional: !this.hasResponded,
+    });
+    await previous?.close();
+    if (this.tunnels !== undefined) await this.probe();
+  }
+
+  async reconnect(): Promise<void> {
+    this.outputs = (await this.options.readOutputs()) ?? this.outputs;
+    await this.connect();
+  }
+
+  async close(): Promise<void> {
+    await this.tunnels?.close();
+  }
+
+  /** @returns whether etcd has responded; a refused connection can also come from a firewall */
+  private async probe(): Promise<boolean> {
+    if (this.hasResponded) return true;
+    const kinds = (await status(this.connection)).map(({ problem }) => problem?.kind);
+    this.isReachable ||= kinds.some((kind) => !isOutOfReach(kind));
+    this.hasResponded = kinds.some((kind) => !isOutOfReach(kind) && kind !== "refused");
+    return this.hasResponded;
+  }
+}

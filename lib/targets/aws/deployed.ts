@@ -1,0 +1,119 @@
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { isOutOfReach } from "../../client";
+import { DEFAULT_RELEASE } from "../../cluster/etcd-release";
+import { contains, parseCidr, parseIpv4 } from "../../cluster/ipv4";
+import type { ClusterOutputs } from "../../cluster/outputs";
+import { isNamedSetting, namedSettings } from "../../cluster/settings/named";
+import { ExternalError } from "../../common/errors";
+import { counted } from "../../common/messages";
+import { printNotice, printWarning } from "../../common/print";
+import { envVariables } from "../../rendering/env-file";
+import { status } from "../../verification";
+import type { DeployedTarget } from "../deployed";
+import type { SsmTunnels } from "./session-manager/tunnels";
+
+export const deployed: DeployedTarget = {
+  async route(outputs, { isForced, connection, signal }) {
+    if (!isForced) {
+      if (outputs.aws?.sessionManager !== true) return undefined;
+      const rows = await status({ ...connection, signal });
+      if (!rows.every(({ problem }) => isOutOfReach(problem?.kind))) return undefined;
+    }
+    return openTunnels(outputs, { signal, isOptional: !isForced });
+  },
+  hasAccess,
+  settings: {
+    running: (_, { aws }) =>
+      aws?.settings &&
+      Object.fromEntries(Object.entries(aws.settings).filter(([key]) => isNamedSetting(key))),
+    defined({ members }, cluster, member) {
+      // At the end of a deploy, Terraform reports outdated members itself.
+      if (members.every(({ aws }) => aws?.settings === undefined)) return undefined;
+      const { release = DEFAULT_RELEASE } = cluster.etcd;
+      return namedSettings(envVariables(cluster, member, { release, dataDir: "" }));
+    },
+  },
+  watchForExit: undefined,
+  consoleCommand,
+  installedEtcd: () => ({}),
+  folders: undefined,
+};
+
+interface TunnelOptions {
+  readonly signal: AbortSignal;
+  /** Print why no tunnel can be opened, instead of throwing an error. */
+  readonly isOptional: boolean;
+}
+
+/**
+ * Opens a tunnel to each member. The caller must close them.
+ *
+ * @returns undefined if `isOptional` is set and no tunnel can be opened
+ * @throws {ExternalError} if no tunnel can be opened, e.g. without the AWS CLI
+ */
+export async function openTunnels(
+  outputs: ClusterOutputs,
+  { signal, isOptional }: TunnelOptions,
+): Promise<SsmTunnels | undefined> {
+  const region = outputs.aws?.region;
+  const members = outputs.members.flatMap(({ endpoint, aws }) =>
+    aws === undefined ? [] : [{ endpoint, instanceId: aws.instanceId }],
+  );
+  if (region === undefined || members.length < outputs.members.length)
+    throw new ExternalError("the Terraform outputs do not contain the instance of every member", {
+      remedy: "deploy the cluster again with this version",
+    });
+  const tunnels = await import("./session-manager/tunnels.js");
+  printNotice(`opening ${counted(members.length, "tunnel")} through AWS Session Manager`);
+  try {
+    return await tunnels.SsmTunnels.open(members, { region, signal });
+  } catch (error) {
+    if (!isOptional || !(error instanceof ExternalError)) throw error;
+    printWarning(error);
+    return undefined;
+  }
+}
+
+/** The largest VPC is a /16. Wider ranges, e.g. 10.0.0.0/8, also contain addresses of home networks and CI runners. */
+const MIN_PREFIX_LENGTH = 16;
+
+/**
+ * Whether this machine has a way to the members: through Session Manager, or because its address is in a network that
+ * `aws.clientAccess` allows. If not, the members are unreachable by design.
+ */
+async function hasAccess({ aws, members }: ClusterOutputs): Promise<boolean> {
+  if (aws === undefined || aws.sessionManager === true) return true;
+  const own = await sourceAddress(members[0]?.address ?? "");
+  return (aws.clientCidrs ?? []).some((cidr) => {
+    const range = parseCidr(cidr);
+    return (
+      range.ok &&
+      range.value.prefixLength >= MIN_PREFIX_LENGTH &&
+      own !== undefined &&
+      contains(range.value, own)
+    );
+  });
+}
+
+/** The address of this machine in connections to another one; undefined without a route. Sends nothing. */
+async function sourceAddress(destination: string): Promise<number | undefined> {
+  const socket = createSocket("udp4");
+  try {
+    // Connecting a UDP socket only selects the route, so any port works.
+    socket.connect(1, destination);
+    await once(socket, "connect");
+    const address = parseIpv4(socket.address().address);
+    return address.ok ? address.value : undefined;
+  } catch {
+    return undefined;
+  } finally {
+    socket.close();
+  }
+}
+
+/** The command that prints the console of a member's instance, which shows why the member did not start. */
+export function consoleCommand({ aws, members }: ClusterOutputs, memberName: string): string {
+  const instanceId = members.find(({ name }) => name === memberName)?.aws?.instanceId;
+  return `aws ec2 get-console-output --latest --output text --region ${aws?.region} --instance-id ${instanceId}`;
+}

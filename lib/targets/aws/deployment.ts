@@ -1,0 +1,208 @@
+import { existsSync } from "node:fs";
+import type { BackupStore, Restore, RestoreMachines } from "../../backups/backup";
+import { fetchTarball } from "../../binaries/fetch-tarball";
+import { tarballKey, tarballRequest } from "../../cluster/bucket";
+import type { AwsCluster } from "../../cluster/cluster";
+import type { ClusterOutputs } from "../../cluster/outputs";
+import { pkiLayout } from "../../cluster/pki-layout";
+import { ExternalError, UsageError } from "../../common/errors";
+import { counted, joinAnd } from "../../common/messages";
+import { CLUSTER_TAG } from "../../constructs/tags";
+import { commandFor } from "../../project/definition-file";
+import { APPLY_QUESTION } from "../../project/io";
+import type { PlanJson, PlannedChange } from "../../terraform/json-output";
+import { terraformBinary } from "../../terraform/terraform-binary";
+import type { Deployment, OpenOptions, Survey, SurveyRequest, Teardown, TeardownRequest } from "../target";
+import { BucketClient } from "./backups/bucket-client";
+import { BucketStore } from "./backups/bucket-store";
+import { AwsRestoreMachines } from "./backups/restore-machines";
+import { plannedMembers } from "./planned-members";
+import { initStack, stateOf } from "./run-terraform";
+import type { AwsSession } from "./session";
+import { readOutputs, surveyStack, type Stack } from "./survey";
+
+/** The cluster of a definition on AWS. Its stack is only synthesized when Terraform has to plan. */
+export class AwsDeployment implements Deployment {
+  private readonly options: OpenOptions;
+
+  constructor(
+    private readonly cluster: AwsCluster,
+    private readonly session: AwsSession,
+  ) {
+    this.options = session.options;
+  }
+
+  /** @throws {ExternalError} if the cluster is not deployed */
+  backups(): BackupStore {
+    const { cluster, session } = this;
+    if (session.output !== undefined) return session.backups();
+    throw new ExternalError(`cluster ${cluster.name} is not deployed (no ${stateOf(cluster).name})`, {
+      remedy: `run \`${this.command("up")}\`, or go to the folder where you ran it`,
+    });
+  }
+
+  readRestore(): Promise<Restore | undefined> {
+    return this.session.readRestore();
+  }
+
+  cancelRestore(restore: Restore): Promise<void> {
+    return this.session.cancelRestore(restore);
+  }
+
+  /** Without the certificates, e.g. in a new checkout, `up` would create a CA that the members do not trust. */
+  preflight(): Promise<void> {
+    const { name, tls } = this.cluster;
+    terraformBinary();
+    const { folder, clientCa, peerCa } = pkiLayout(name);
+    const missing = [clientCa, peerCa].map(({ certFile }) => certFile).filter((file) => !existsSync(file));
+    if (tls?.pkiFolder === undefined || missing.length === 0 || this.session.output === undefined)
+      return Promise.resolve();
+    throw new ExternalError(
+      `cluster ${name} is deployed (${stateOf(this.cluster).name}), but its certificates are missing: ${joinAnd(missing)}`,
+      {
+        remedy: `copy ${folder} from the machine that deployed ${name}, or from a backup. If it is lost, see docs/certificates.md of cdktf-etcd`,
+      },
+    );
+  }
+
+  async survey(request: SurveyRequest): Promise<Survey> {
+    const { dryRun = false, plannedCertificates } = request;
+    const { warnings, ...stack } = await this.synthesize(dryRun ? plannedCertificates : []);
+    for (const warning of warnings) this.options.onLine(`warning: ${warning}`);
+    const survey = await surveyStack(stack, request, this.session);
+    return {
+      ...survey,
+      prepare: async (steps, situation) => {
+        const preparation = await survey.prepare(steps, situation);
+        const { resources = [] } = preparation;
+        if (!dryRun) await this.fetchUploads(resources);
+        return {
+          ...preparation,
+          run: async () => {
+            await preparation.run();
+            this.reportSnapshots(resources);
+          },
+        };
+      },
+    };
+  }
+
+  restoreMachines(findLeader: () => Promise<string | undefined>): RestoreMachines {
+    return new AwsRestoreMachines(this.session.outputs, {
+      ...this.options,
+      checkLock: this.session.checkLock,
+      recreateLost: () => this.recreateLost(),
+      findLeader,
+    });
+  }
+
+  async teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {
+    if (deleteData) this.checkProtection();
+    // Only Terraform can read a remote state. If it has no resources, `destroy` does nothing.
+    const state = stateOf(this.cluster);
+    if (!state.isRemote && !existsSync(state.name))
+      return { isDeployed: false, summary: [], run: () => Promise.resolve() };
+    const { terraform } = await this.synthesize();
+    const { hasChanges, resources, summary } = await terraform.plan(["-destroy"]);
+    if (!deleteBackups) await this.refuseDeletingBackups(await terraform.planJson());
+    return {
+      isDeployed: true,
+      summary: [],
+      notes: [summary],
+      resources,
+      run: async () => {
+        await this.session.checkLock();
+        // A renewal of the lock would add an object to the bucket while Terraform empties it.
+        await this.session.releaseLock();
+        if (hasChanges) await terraform.apply();
+        this.reportSnapshots(resources);
+      },
+    };
+  }
+
+  private command(words: string): string {
+    return commandFor(words, { cluster: this.options.cluster, target: "aws" });
+  }
+
+  private async synthesize(
+    plannedFiles?: readonly string[],
+  ): Promise<Stack & { warnings: readonly string[] }> {
+    const stack = await initStack(this.cluster, this.options, this.session.defer, plannedFiles);
+    return { ...stack, rollCommand: this.command("roll") };
+  }
+
+  /** Downloads etcd before anything is changed, if the plan uploads it to the cluster's bucket. */
+  private async fetchUploads(changes: readonly PlannedChange[]): Promise<void> {
+    const key = tarballKey(this.cluster);
+    const isUploaded = changes.some(({ action, address }) => action !== "delete" && address.includes(key));
+    const request = tarballRequest(this.cluster);
+    if (isUploaded && request !== undefined) await fetchTarball(request, this.options);
+  }
+
+  /** Creates the instances and volumes that no longer exist. */
+  private async recreateLost(): Promise<ClusterOutputs> {
+    const { outputs, options } = this.session;
+    const [defined, deployed] = [this.cluster, outputs].map(({ members }) =>
+      joinAnd(members.map(({ name }) => name).toSorted()),
+    );
+    if (defined !== deployed)
+      throw new UsageError(
+        `the definition has the members ${defined}, but the deployed ones are ${deployed}`,
+        {
+          remedy: "undo this change in the definition until the cluster is restored",
+        },
+      );
+    const stack = await this.synthesize();
+    const { resources } = await stack.terraform.plan();
+    // A new instance and a new volume both need a new attachment.
+    if (!resources.some(({ type }) => type === "aws_volume_attachment")) return outputs;
+    // This refuses plans that delete data.
+    plannedMembers(await stack.terraform.planJson(), {
+      ...outputs,
+      members: outputs.members.map((member) => ({ ...member, aws: {} })),
+    });
+    options.onResources?.(resources);
+    await options.ask(APPLY_QUESTION);
+    await this.session.checkLock();
+    await stack.terraform.apply();
+    return (await readOutputs(stack)) ?? outputs;
+  }
+
+  /** Options cannot override the protection, so that deleting data needs a change in the definition, and its review. */
+  private checkProtection(): void {
+    const { name, aws } = this.cluster;
+    if (!aws.preventDestroy) return;
+    throw new UsageError(`aws.preventDestroy protects the data volumes and the bucket of ${name}`, {
+      remedy:
+        "to delete the data, set aws.preventDestroy: false, run `cdktf-etcd up --target aws`, then `cdktf-etcd down --target aws`",
+    });
+  }
+
+  /** @param plan destroys the cluster. Unlike the outputs, it also names the bucket after a failed deploy. */
+  private async refuseDeletingBackups(plan: PlanJson): Promise<void> {
+    const bucket = plan.resource_changes?.find(({ type }) => type === "aws_s3_bucket")?.change.before?.bucket;
+    if (bucket === undefined) return;
+    const { region } = this.cluster.aws;
+    const store = new BucketStore(new BucketClient({ bucket, region }, this.options.signal));
+    const { length } = await store.list();
+    if (length === 0) return;
+    throw new UsageError(
+      `this would delete ${counted(length, "backup")} in ${store.location}; nothing was changed`,
+      {
+        remedy: `to keep the latest one, run \`${this.command("backup get")}\`; then run the same command with --delete-backups`,
+      },
+    );
+  }
+
+  /** Terraform takes a last snapshot of each data volume that it deletes. */
+  private reportSnapshots(changes: readonly PlannedChange[]): void {
+    const { name, aws } = this.cluster;
+    const isDeleted = changes.some(
+      ({ action, type }) => type === "aws_ebs_volume" && (action === "delete" || action === "replace"),
+    );
+    if (!isDeleted || !aws.dataVolume.finalSnapshot) return;
+    this.options.onLine(
+      `kept a snapshot of each deleted data volume; to list them, run \`aws ec2 describe-snapshots --owner-ids self --region ${aws.region} --filters Name=tag:${CLUSTER_TAG},Values=${name}\``,
+    );
+  }
+}

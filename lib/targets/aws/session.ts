@@ -1,0 +1,82 @@
+import type { BackupStore, Restore } from "../../backups/backup";
+import { RESTORE_KEYS } from "../../cluster/bucket";
+import { parseOutputs, type ClusterOutputs } from "../../cluster/outputs";
+import { ExternalError } from "../../common/errors";
+import { outputsFrom } from "../../project/outputs-file";
+import type { OpenOptions } from "../target";
+import { BucketClient, type BucketAddress } from "./backups/bucket-client";
+import { BucketStore } from "./backups/bucket-store";
+import { AwsRestoreMachines } from "./backups/restore-machines";
+import { BucketLock } from "./lock";
+
+/** Registers work for the end of a session. */
+export type Defer = (cleanUp: () => void | Promise<void>) => void;
+
+/** What an open cluster on AWS holds: its lock, Terraform's folders, and tunnels. */
+export class AwsSession {
+  /** The cluster's Terraform output at the time of opening, not validated; undefined if it is not deployed. */
+  output: unknown;
+  private bucket: BucketAddress | undefined;
+  private lock: BucketLock | undefined;
+  private hasWarned = false;
+  private readonly cleanUps: Parameters<Defer>[0][] = [];
+
+  private constructor(readonly options: OpenOptions) {}
+
+  static async with<T>(options: OpenOptions, use: (session: AwsSession) => Promise<T>): Promise<T> {
+    const session = new AwsSession(options);
+    try {
+      return await use(session);
+    } finally {
+      await session.releaseLock();
+      for (const cleanUp of session.cleanUps.toReversed()) await cleanUp();
+    }
+  }
+
+  /** Before the first deploy, there is no bucket for the lock. */
+  async open(mode: "read" | "change", output: unknown): Promise<void> {
+    this.output = output;
+    this.bucket = parseOutputs(output)?.aws;
+    if (mode === "change" && this.options.lock !== false && this.bucket !== undefined)
+      this.lock = await BucketLock.take(this.bucket, this.options);
+  }
+
+  readonly defer: Defer = (cleanUp) => void this.cleanUps.push(cleanUp);
+
+  readonly checkLock = async (): Promise<void> => this.lock?.check();
+
+  async releaseLock(): Promise<void> {
+    await this.lock?.release();
+    this.lock = undefined;
+  }
+
+  /** @throws {ExternalError} if the cluster is not deployed */
+  get outputs(): ClusterOutputs {
+    if (this.output !== undefined) return outputsFrom(this.output, "the Terraform state");
+    throw new ExternalError("the cluster is not deployed on AWS", {
+      remedy: "deploy it first, or go to the folder where you deployed it",
+    });
+  }
+
+  readonly backups = (): BackupStore =>
+    new BucketStore(new BucketClient(this.outputs.aws!, this.options.signal));
+
+  readonly cancelRestore = (restore: Restore): Promise<void> =>
+    new AwsRestoreMachines(this.outputs, { ...this.options, checkLock: this.checkLock }).cancel(restore);
+
+  readonly readRestore = async (): Promise<Restore | undefined> => {
+    const { bucket, options } = this;
+    if (bucket === undefined) return undefined;
+    try {
+      const found = await new BucketClient(bucket, options.signal).readJson(RESTORE_KEYS.record);
+      return found?.value as Restore | undefined;
+    } catch (error) {
+      // A run without the lock may have no bucket, or no credentials for it.
+      if (!(error instanceof ExternalError) || this.lock !== undefined) throw error;
+      if (!this.hasWarned)
+        options.onLine(`warning: cannot check for an unfinished restore: ${error.message}`);
+      this.hasWarned = true;
+      return undefined;
+    }
+  };
+}

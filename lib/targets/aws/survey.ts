@@ -1,0 +1,100 @@
+/** What Terraform's plan and the members say about a cluster, in the stack of `cluster.yaml` or in the user's own. */
+import { memberUsers } from "../../changes/member-users";
+import type { ClusterOutputs } from "../../cluster/outputs";
+import { ExternalError, UsageError } from "../../common/errors";
+import { selectMembers } from "../../project/options";
+import { outputsFrom, selectCluster } from "../../project/outputs-file";
+import type { Plan, Terraform } from "../../terraform/terraform";
+import type { Survey, SurveyRequest } from "../target";
+import { AwsAccess } from "./access";
+import { ALLOW_REMOVALS, AwsChange } from "./change";
+import { AwsMachines } from "./machines";
+import { plannedMembers, type PlannedOutput } from "./planned-members";
+import type { AwsSession } from "./session";
+
+export interface Stack {
+  readonly terraform: Terraform;
+  /** Selects one of several clusters in the stack. @default - its only cluster */
+  readonly clusterName?: string | undefined;
+  /** `cdktf-etcd roll` with the options for this cluster, for advice. */
+  readonly rollCommand: string;
+}
+
+const select = (json: unknown, { clusterName }: Stack): object | undefined =>
+  selectCluster(json, clusterName, "the stack", (name) => `--stack ${name}=FOLDER`);
+
+/** @returns undefined if the cluster is not deployed */
+export async function readOutputs(stack: Stack): Promise<ClusterOutputs | undefined> {
+  const value = select(await stack.terraform.outputs(), stack);
+  return value && outputsFrom(value, "the Terraform state");
+}
+
+/**
+ * @throws {UsageError} if the change would harm the cluster
+ * @throws {ExternalError} if the plan fails, or `roll` cannot reach the members
+ */
+export async function surveyStack(
+  stack: Stack,
+  request: SurveyRequest,
+  session: AwsSession,
+): Promise<Survey> {
+  const { terraform, rollCommand } = stack;
+  const { membersOnly = false, restart = [] } = request;
+  // A dry run must not make another run fail, which needs Terraform's lock for each member.
+  const planOptions = request.dryRun === true ? ["-lock=false"] : [];
+  const deployed = await readOutputs(stack);
+  if (deployed === undefined) {
+    if (!membersOnly) return surveyFirstDeploy(stack, await terraform.plan(planOptions));
+    throw new ExternalError("the cluster is not deployed on AWS", { remedy: "deploy it first" });
+  }
+  const access = new AwsAccess(deployed, { ...session.options, readOutputs: () => readOutputs(stack) });
+  session.defer(() => access.close());
+  await access.connect();
+  const plan = await terraform.plan([...planOptions, ALLOW_REMOVALS]);
+  const json = await terraform.planJson();
+  const after = Object.entries(json.output_changes ?? {}).map(([name, one]) => [name, { value: one.after }]);
+  const output = select(Object.fromEntries(after), stack) as PlannedOutput | undefined;
+  if (output?.name !== deployed.name)
+    throw new UsageError(`cluster ${deployed.name} is deployed, but is no longer in the stack`);
+  const planned = plannedMembers(json, output);
+  const requested = selectMembers(output, restart);
+
+  const accessAdvice = `run \`${rollCommand}\` on a machine that can reach them${deployed.aws?.sessionManager === true ? "" : ", or set aws.sessionManager: true"}`;
+  // The only member may be the broken one, and there are no others to check.
+  if (membersOnly && !access.isReachable && deployed.members.length > 1)
+    throw new ExternalError(
+      "the members are not reachable, so their health is unknown; nothing was changed",
+      {
+        remedy: accessAdvice,
+      },
+    );
+  const changesMembers = access.isReachable || membersOnly;
+  const options = { ...session.options, ...stack, ...request, access, checkLock: session.checkLock };
+  const machines = new AwsMachines(planned, { ...options, requested });
+  const change = new AwsChange(plan, planned, machines, { ...options, accessAdvice, changesMembers });
+  const users = memberUsers(deployed, deployed.tls, planned.wanted);
+  return {
+    situation: changesMembers ? await machines.observe() : machines.assume(),
+    machines: changesMembers ? machines : undefined,
+    accessAdvice,
+    users: users && { wanted: users, former: [] },
+    only: change.onlyRemoves ? "remove" : undefined,
+    prepare: (steps, situation) => Promise.resolve(change.prepare(steps, situation)),
+  };
+}
+
+/** The members form a cluster by themselves when Terraform has created their instances. */
+function surveyFirstDeploy(stack: Stack, { hasChanges, resources, summary }: Plan): Survey {
+  return {
+    situation: { wanted: [], actual: [], listed: [], learners: [], hasQuorum: false },
+    machines: undefined,
+    prepare: () =>
+      Promise.resolve({
+        summary: [],
+        notes: [summary],
+        resources,
+        run: () => (hasChanges ? stack.terraform.apply() : Promise.resolve()),
+        finish: () => readOutputs(stack),
+      }),
+  };
+}

@@ -1,0 +1,63 @@
+import { AnnotationMetadataEntryType, App } from "cdktf";
+import { readFileSync } from "node:fs";
+import { mkdtemp } from "node:fs/promises";
+import { join, relative } from "node:path";
+import { stackId, type AwsCluster } from "../../cluster/cluster";
+import { ExternalError } from "../../common/errors";
+import { ignoreInGit, makePrivateFolder } from "../../common/private-folder";
+import { PLANNED_FILES } from "../../constructs/bucket-objects";
+import { AwsStack } from "./aws-stack";
+
+interface SynthesizedStack {
+  /** Folder that only contains `cdk.tf.json`. */
+  readonly folder: string;
+  /** Folder to which `cdktf` synthesizes this stack. */
+  readonly sharedFolder: string;
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Synthesizes the stack to a separate folder, so that other deploys and `cdktf synth` do not change it while Terraform
+ * runs. The folder has the same depth as the one of `cdktf`, because the state contains relative paths.
+ *
+ * @param plannedFiles see {@link PLANNED_FILES}
+ */
+export async function synthesizeRun(
+  cluster: AwsCluster,
+  plannedFiles: readonly string[],
+): Promise<SynthesizedStack> {
+  const { output = "cdktf.out", context } = readProject();
+  makePrivateFolder(join(output, "runs"));
+  // A run that fails or is killed can leave its plan and state here.
+  ignoreInGit(join(output, "runs"));
+  const folder = await mkdtemp(join(output, "runs", `${stackId(cluster)}-`));
+  const app = new App({ outdir: output, context: { ...context, [PLANNED_FILES]: plannedFiles } });
+  const stack = new AwsStack(app, cluster);
+  const manifest = app.manifest.forStack(stack);
+  const sharedFolder = join(output, manifest.workingDirectory);
+  const workingDirectory = relative(output, folder);
+  Object.assign(manifest, { workingDirectory, synthesizedStackPath: join(workingDirectory, "cdk.tf.json") });
+  stack.synthesizer.synthesize({ outdir: output, manifest: app.manifest, skipValidation: false });
+  const warnings = manifest.annotations
+    .filter(({ level }) => level === AnnotationMetadataEntryType.WARN)
+    .map(({ message }) => message);
+  return { folder, sharedFolder, warnings };
+}
+
+/** Reads the optional `cdktf.json`. */
+function readProject(): { readonly output?: string; readonly context?: Record<string, unknown> } {
+  let text: string;
+  try {
+    text = readFileSync("cdktf.json", "utf8");
+  } catch {
+    return {};
+  }
+  try {
+    const { output, context } = JSON.parse(text) as ReturnType<typeof readProject>;
+    return { ...(typeof output === "string" && { output }), ...(context && { context }) };
+  } catch {
+    throw new ExternalError("cdktf.json is not a JSON object", {
+      remedy: "fix it, or delete it if you do not use cdktf in this folder",
+    });
+  }
+}

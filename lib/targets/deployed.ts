@@ -1,0 +1,49 @@
+/** What commands need from a target to use a cluster that is already deployed. */
+import type { ResolveEtcdOptions } from "../binaries/resolve-etcd";
+import type { Cluster, Member } from "../cluster/cluster";
+import type { ClusterOutputs, MemberOutput } from "../cluster/outputs";
+import type { ClusterConnection } from "../verification";
+
+/** By key of the definition. */
+export type MemberSettings = Readonly<Record<string, string>>;
+
+export interface Tunnels {
+  readonly connectTo: NonNullable<ClusterConnection["connectTo"]>;
+  readonly tunnelFailure: NonNullable<ClusterConnection["tunnelFailure"]>;
+  close(): Promise<void>;
+}
+
+export interface RouteOptions {
+  /** Use tunnels even if the members can be reached directly. */
+  readonly isForced: boolean;
+  /** The direct way to the members. */
+  readonly connection: ClusterConnection;
+  readonly signal: AbortSignal;
+}
+
+/** Every target sets every property, so that a new target decides on each. */
+export interface DeployedTarget {
+  /** Opens tunnels if no member can be reached directly. The caller must close them. Undefined without tunnels. */
+  readonly route:
+    ((outputs: ClusterOutputs, options: RouteOptions) => Promise<Tunnels | undefined>) | undefined;
+  /** Whether this machine is meant to reach the members. If not, a deploy succeeds without its last check. */
+  readonly hasAccess: (outputs: ClusterOutputs) => Promise<boolean>;
+  /** Finds drift from the definition. Undefined if the outputs are the definition itself. */
+  readonly settings: SettingsReader | undefined;
+  /** Rejects when a member exits, and resolves when the signal is aborted. Undefined if systemd restarts members. */
+  readonly watchForExit: ((outputs: ClusterOutputs, signal: AbortSignal) => Promise<void>) | undefined;
+  /** A command that shows why a member did not start. Undefined if the machines have no console. */
+  readonly consoleCommand: ((outputs: ClusterOutputs, memberName: string) => string) | undefined;
+  /** Where the members' own etcd is on this machine, so that its etcdctl and etcdutl are used. */
+  readonly installedEtcd: (cluster: Cluster) => Pick<ResolveEtcdOptions, "path" | "members">;
+  /** Where the cluster and its backups are. Undefined if they are not on this machine. */
+  readonly folders:
+    ((clusterName: string) => { readonly state: string; readonly backups: string }) | undefined;
+}
+
+interface SettingsReader {
+  /** The settings with which the member was started; undefined if they were not recorded. */
+  running(outputs: ClusterOutputs, member: MemberOutput): MemberSettings | undefined;
+  /** The settings with which the next deploy would start the member; undefined if they are not to be compared. */
+  defined(outputs: ClusterOutputs, cluster: Cluster, member: Member): MemberSettings | undefined;
+}

@@ -1,0 +1,176 @@
+import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
+import { join, relative } from "node:path";
+import type { BackupStore, Restore, RestoreMachines } from "../../backups/backup";
+import { describe, isWanted, type Step } from "../../changes/compare";
+import type { Situation } from "../../changes/situation";
+import type { LocalCluster } from "../../cluster/cluster";
+import { outputsOf } from "../../cluster/outputs";
+import { plainHttpWarning } from "../../cluster/plain-http";
+import { joinAnd } from "../../common/messages";
+import { backupsDirOf, stateDirOf } from "../../project/folders";
+import { outputsFile, writeOutputs } from "../../project/local-record";
+import { operatorTls } from "../../project/trust";
+import { TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
+import type { Deployment, OpenOptions, Preparation, Survey, Teardown, TeardownRequest } from "../target";
+import { discardPrepared, LocalBackupStore, readRestore } from "./backups";
+import { LOCK_FILE } from "./cluster-lock";
+import { currentEtcd } from "./current-etcd";
+import { findEtcd, preflightMembersOf } from "./find-etcd";
+import { LocalMachines, stopMembers } from "./machines";
+import { checkOwnCertificates } from "./own-certificates";
+import { recordLostProcesses } from "./process/lost-processes";
+import { databasesOf, hasLog, memberFolder } from "./process/member-folder";
+import { preflight } from "./process/preflight";
+import { runningMembers } from "./process/record";
+import { LocalRestoreMachines } from "./restore-machines";
+import { v2StoreCheck } from "./v2-store";
+
+/** A cluster whose members are processes on this machine. */
+export class LocalDeployment implements Deployment {
+  private readonly stateDir: string;
+
+  constructor(
+    private readonly cluster: LocalCluster,
+    private readonly options: OpenOptions,
+  ) {
+    this.stateDir = stateDirOf(cluster.name);
+  }
+
+  backups(): BackupStore {
+    return new LocalBackupStore(backupsDirOf(this.stateDir));
+  }
+
+  readRestore(): Promise<Restore | undefined> {
+    return Promise.resolve(readRestore(this.stateDir));
+  }
+
+  async preflight(): Promise<void> {
+    const { cluster, stateDir } = this;
+    const { onLine } = this.options;
+    const warning = plainHttpWarning(cluster);
+    if (warning !== undefined) onLine(`warning: ${warning}`);
+    checkOwnCertificates(cluster);
+    await this.findLostMembers();
+    const { pkiFolder, client } = cluster.tls ?? {};
+    if (
+      pkiFolder !== undefined &&
+      !existsSync(client?.caFile ?? "") &&
+      currentEtcd(cluster, stateDir) !== undefined
+    )
+      onLine(
+        `warning: cluster ${cluster.name} gets new CAs, so its clients need new certificates. To keep the old ones, replace ${pkiFolder} with your copy of the old folder, and run this command again.`,
+      );
+  }
+
+  async survey(): Promise<Survey> {
+    const { cluster, stateDir } = this;
+    const { signal, onLine } = this.options;
+    const current = currentEtcd(cluster, stateDir);
+    const etcd = await findEtcd(cluster, { current, signal, onProgress: onLine });
+    onLine(etcd.detail);
+    const machines = new LocalMachines(cluster, { ...this.options, etcd });
+    const situation = await machines.look();
+    return {
+      situation,
+      machines,
+      checkV2Store: v2StoreCheck(stateDir, current?.etcd, signal),
+      databases: () =>
+        situation.actual
+          .flatMap(({ name }) => databasesOf(memberFolder(stateDir, name)))
+          .sort((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs)
+          .map((file) => relative("", file)),
+      prepare: (steps) => this.prepare(machines, steps, situation),
+    };
+  }
+
+  private async prepare(
+    machines: LocalMachines,
+    steps: readonly Step[],
+    situation: Situation,
+  ): Promise<Preparation> {
+    const { cluster, stateDir } = this;
+    if (steps.length > 0) await preflight({ stateDir, members: preflightMembersOf(cluster) });
+    return {
+      summary: leftovers(situation).map(
+        (name) => `${name}: stop, and move its data aside; it is not a member`,
+      ),
+      describe: (step) => {
+        const member = cluster.members.find(({ name }) => name === step.member);
+        if (member === undefined || step.kind !== "add") return describe(step);
+        return `${describe(step)}, with its own ports ${new URL(member.clientUrl).port} and ${new URL(member.peerUrl).port}`;
+      },
+      run: () => {
+        discardPrepared(stateDir);
+        machines.save(situation.listed);
+        return Promise.resolve();
+      },
+      finish: async (last) => {
+        for (const name of leftovers(last)) {
+          await machines.stop(name);
+          machines.setDataAside(name);
+        }
+        const trigger = process.env[TRIGGER_VARIABLE];
+        machines.save(last.listed, trigger === undefined ? {} : { trigger: JSON.parse(trigger) as string });
+        return outputsOf(cluster);
+      },
+    };
+  }
+
+  restoreMachines(): RestoreMachines {
+    return new LocalRestoreMachines(this.cluster, this.options);
+  }
+
+  async teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {
+    const { cluster, stateDir } = this;
+    const { onLine, user } = this.options;
+    await this.findLostMembers();
+    const running = runningMembers(stateDir);
+    const isOnlyCopy = !deleteData && running.some(({ member }) => !hasLog(memberFolder(stateDir, member)));
+    const endpoints = running.map(({ clientUrl }) => clientUrl);
+    // A backup that `down` takes after this is not among them.
+    const folder = backupsDirOf(stateDir);
+    const backups = existsSync(folder) ? readdirSync(folder) : [];
+    const run = async (): Promise<void> => {
+      await stopMembers(cluster, (name, { message, data }) =>
+        onLine(`${name}: ${message}${deleteData || data === undefined ? "" : `, ${data}`}`),
+      );
+      rmSync(outputsFile(stateDir), { force: true });
+      if (deleteData && readdirSync(stateDir).some((name) => name !== LOCK_FILE)) {
+        rmSync(stateDir, { recursive: true });
+        onLine(`deleted ${stateDir}`);
+      }
+      if (!existsSync(folder)) return;
+      const paths = isOnlyCopy ? backups.map((name) => join(folder, name)) : [folder];
+      if (deleteBackups) paths.forEach((path) => rmSync(path, { recursive: true }));
+      onLine(
+        `${deleteBackups ? `deleted the${isOnlyCopy ? " older" : ""}` : "kept the"} backups in ${folder}`,
+      );
+    };
+    return {
+      isDeployed: existsSync(outputsFile(stateDir)),
+      summary: [],
+      ...(isOnlyCopy && { onlyCopy: { endpoints, tls: operatorTls(cluster), user } }),
+      run,
+    };
+  }
+
+  /** Members that run with deleted files may have the only copy of the data, so all commands must find them. */
+  private async findLostMembers(): Promise<void> {
+    const { cluster, stateDir } = this;
+    const names = await recordLostProcesses(stateDir);
+    if (names.length === 0) return;
+    if (!existsSync(outputsFile(stateDir))) writeOutputs(stateDir, outputsOf(cluster));
+    this.options.onLine(
+      `${joinAnd(names)} still ${names.length === 1 ? "runs" : "run"}, but the files in ${stateDir} were deleted`,
+    );
+  }
+}
+
+/** Former members that an interrupted run has not cleaned up. */
+function leftovers(situation: Situation): string[] {
+  const { actual, listed, hasQuorum } = situation;
+  return actual
+    .filter(({ isRunning, data }) => hasQuorum && (isRunning || data === "kept"))
+    .map(({ name }) => name)
+    .filter((name) => !isWanted(name, situation) && !listed.some((one) => one.name === name));
+}

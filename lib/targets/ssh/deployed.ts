@@ -1,0 +1,28 @@
+import { printNotice } from "../../common/print";
+import type { DeployedTarget } from "../deployed";
+import { isDirectlyReachable, SshConnection } from "./connection";
+
+export const deployed: DeployedTarget = {
+  async route({ members, ssh = {} }, { isForced, signal }) {
+    if (!isForced) {
+      if ((await Promise.all(members.map(isDirectlyReachable))).includes(true)) return undefined;
+      printNotice("no client port is reachable from here; connecting through SSH");
+    }
+    const connections = await SshConnection.to(members, ssh, signal);
+    await Promise.all(connections.map((connection) => connection.openTunnel()));
+    const byEndpoint = new Map(members.map(({ endpoint }, index) => [endpoint, connections[index]]));
+    return {
+      connectTo: (endpoint) => byEndpoint.get(endpoint)?.tunnel,
+      tunnelFailure: (endpoint) => byEndpoint.get(endpoint)?.tunnelFailure,
+      // The rest of the command reuses the connections.
+      close: () => Promise.resolve(),
+    };
+  },
+  hasAccess: () => Promise.resolve(true),
+  // `up --dry-run` compares the settings.
+  settings: undefined,
+  watchForExit: undefined,
+  consoleCommand: undefined,
+  installedEtcd: () => ({}),
+  folders: undefined,
+};

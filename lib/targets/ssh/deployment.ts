@@ -1,0 +1,183 @@
+import type { Restore, RestoreMachines } from "../../backups/backup";
+import type { Step } from "../../changes/compare";
+import type { Situation } from "../../changes/situation";
+import { outputsOf } from "../../cluster/outputs";
+import { plainHttpWarning } from "../../cluster/plain-http";
+import { ExternalError, UsageError } from "../../common/errors";
+import { counted, joinAnd } from "../../common/messages";
+import { keepsTrust } from "../../project/trust";
+import { MACHINE } from "../../rendering/machine-layout";
+import type {
+  Deployment,
+  OpenOptions,
+  Preparation,
+  Survey,
+  SurveyRequest,
+  Teardown,
+  TeardownRequest,
+} from "../target";
+import { SshBackupStore } from "./backups";
+import type { Fleet } from "./fleet";
+import { wantedTrust } from "./installation";
+import { SshMachines } from "./machines";
+import { preflight, problemTable, unusable } from "./preflight";
+import { SshRestore } from "./restore-machines";
+
+/** A cluster on the user's machines, to which this run is connected. */
+export class SshDeployment implements Deployment {
+  /** It can install etcd only after {@link preflight}, which finds the architectures. */
+  private machines: SshMachines;
+
+  constructor(
+    private readonly fleet: Fleet,
+    private readonly options: OpenOptions,
+  ) {
+    this.machines = new SshMachines(fleet, options);
+  }
+
+  backups(): SshBackupStore {
+    return new SshBackupStore(this.fleet, this.options.onLine, this.options.machine);
+  }
+
+  readRestore(): Promise<Restore | undefined> {
+    return Promise.resolve(this.fleet.record.restore);
+  }
+
+  async preflight(): Promise<void> {
+    const { fleet, options } = this;
+    const warning = plainHttpWarning(fleet.cluster);
+    if (warning !== undefined) options.onLine(`warning: ${warning}`);
+    this.machines = new SshMachines(fleet, options, await preflight(fleet, options.onLine));
+    checkCas(fleet, options);
+  }
+
+  async survey({ plannedCertificates = [] }: SurveyRequest): Promise<Survey> {
+    const { fleet, machines } = this;
+    await fleet.inspect();
+    const situation = await machines.situation();
+    refuseUnconfirmedMembers(fleet, situation);
+    return {
+      situation,
+      machines,
+      users: machines.users,
+      checkV2Store: async (name) =>
+        (await fleet.own.find(({ label }) => label === name)?.run([["check_v2_store"]]))?.["output"],
+      prepare: (steps) => Promise.resolve(this.prepare(steps, situation, plannedCertificates)),
+    };
+  }
+
+  private prepare(steps: readonly Step[], { listed }: Situation, planned: readonly string[]): Preparation {
+    const { fleet, machines } = this;
+    const updates = [...machines.installations].flatMap(([host, installation]) => {
+      const kind = steps.find(({ member }) => member === host.label)?.kind;
+      // A new member gets all files with its step.
+      if (kind !== undefined && kind !== "start" && kind !== "restart") return [];
+      const outdated = installation.outdated(fleet.installedOn(host), planned);
+      if (outdated === undefined || (kind !== undefined && outdated === "files")) return [];
+      return `${host.label}: update its ${outdated}${kind === undefined ? " without a restart" : ""}`;
+    });
+    const cleanUps = fleet.former.map((host) =>
+      fleet.isOwn(host)
+        ? `${host.label}: uninstall etcd on ${host.machine.address}, and keep its data`
+        : `${host.label}: forget ${host.machine.address}, ${host.failure?.message ?? "which no longer has this cluster"}`,
+    );
+    const receivers = machines.unstaged.map(([{ label }]) => label);
+    return {
+      summary: [...updates, ...cleanUps],
+      notes:
+        receivers.length === 0 ? [] : [`copy etcd ${fleet.cluster.etcd.release} to ${joinAnd(receivers)}`],
+      run: async () => {
+        await machines.stageEtcd();
+        await fleet.save({ members: listed });
+      },
+      finish: async () => {
+        await machines.finish();
+        return outputsOf(fleet.cluster);
+      },
+    };
+  }
+
+  restoreMachines(): RestoreMachines {
+    const { fleet, machines, options } = this;
+    const outside = fleet.unconfirmed.map(({ name }) => name);
+    for (const label of [...unusable(fleet.former).map(({ host }) => host.label), ...outside])
+      options.onLine(
+        `warning: cannot stop ${label}; make sure that it stays off, or clients may use its old data`,
+      );
+    return new SshRestore(fleet, machines, options);
+  }
+
+  /** Stops the members, or removes everything that `up` has installed. It fails at the end if it skips a machine. */
+  teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {
+    const { fleet, machines } = this;
+    const { onLine } = this.options;
+    const { own } = fleet;
+    const problems = unusable(fleet.hosts);
+    const backups = this.backups();
+    const action = deleteData ? "uninstall etcd, and DELETE its data" : "stop etcd, and keep its data";
+    const run = async (): Promise<void> => {
+      await machines.stopAll(({ label }) => {
+        if (!deleteData) onLine(`${label}: stopped, data kept in ${MACHINE.dataDir}`);
+      });
+      if (deleteData)
+        await Promise.all(
+          own.map(async (host) => {
+            await fleet.uninstall(host, "delete_data");
+            onLine(`${host.label}: uninstalled etcd, and deleted its data`);
+          }),
+        );
+      if (deleteBackups) await backups.deleteAll();
+      if (deleteBackups || own.length > 0)
+        onLine(`${deleteBackups ? "deleted" : "kept"} the backups in ${backups.location}`);
+      if (deleteData && unusable(fleet.wanted).length === 0) fleet.forget();
+      if (problems.length > 0)
+        throw new ExternalError(`skipped ${counted(problems.length, "machine")}\n${problemTable(problems)}`);
+    };
+    return Promise.resolve({
+      isDeployed: own.length > 0 || problems.length > 0,
+      summary: [
+        ...own.map(({ label, machine }) => `${label}: ${action} on ${machine.address}`),
+        ...(deleteBackups ? [`DELETE the backups in ${backups.location}`] : []),
+      ],
+      notes: problems.map(({ host, message }) => `${host.label}: skip, ${message}`),
+      run,
+    });
+  }
+}
+
+/** New CAs lock out all clients. So they must come from `pki init`, not from a checkout without `pki/`. */
+function checkCas(fleet: Fleet, { allowDowntime = false, onLine }: OpenOptions): void {
+  const { tls } = fleet.cluster;
+  if (tls?.pkiFolder === undefined) return;
+  const wanted = wantedTrust(fleet.cluster) ?? "";
+  const installed = fleet.own.map((host) => fleet.installedOn(host));
+  if (
+    installed.every(({ trust, data }) => trust === undefined || data !== "kept" || keepsTrust(trust, wanted))
+  )
+    return;
+  const message = `${tls.pkiFolder} does not contain the CAs that the members use`;
+  if (allowDowntime && wanted !== "") {
+    onLine(`warning: ${message}; all clients will need new certificates`);
+    return;
+  }
+  throw new UsageError(`${message}; nothing was changed`, {
+    remedy: `copy ${tls.pkiFolder} from the computer that last ran \`cdktf-etcd up\`, or from your backup\nif it is lost, run \`cdktf-etcd pki init\`, then this command${allowDowntime ? "" : " with --allow-downtime"}: all members restart at once, and all clients need new certificates`,
+  });
+}
+
+/** `up` would take them for members that were added by hand, and forget their machines. */
+function refuseUnconfirmedMembers({ unconfirmed }: Fleet, { listed }: Situation): void {
+  const names = unconfirmed
+    .filter(({ address }) => listed.some(({ peerUrls }) => peerUrls[0]?.includes(`//${address}:`)))
+    .map(({ name, address }) => `${name} (${address})`);
+  if (names.length > 0)
+    throw new ExternalError(
+      `cannot remove ${joinAnd(names)}, which only one machine names; nothing was changed`,
+      {
+        remedy: [
+          "if you know these machines, put them back in the definition and run `cdktf-etcd up`; then remove them",
+          "if they are lost, run this on the computer that last ran `cdktf-etcd up`, or run `cdktf-etcd restore`",
+        ].join("\n"),
+      },
+    );
+}

@@ -1,0 +1,31 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { resolveEtcd } from "../../lib/binaries/resolve-etcd";
+import { endOfSupport } from "../../lib/verification/checks/releases";
+import { freePortRange } from "../support/free-ports";
+
+// apt downloads package lists and packages.
+test(
+  "resolveEtcd: downloads a supported release from the distribution, and caches it",
+  { timeout: 240_000 },
+  async () => {
+    const cacheDir = await mkdtemp(join(tmpdir(), "cdktf-etcd-package-"));
+    vi.stubEnv("PATH", "/usr/bin:/bin:/usr/sbin:/sbin");
+    onTestFinished(async () => {
+      vi.unstubAllEnvs();
+      await rm(cacheDir, { recursive: true });
+    });
+    const options = { cacheDir, downloadBaseUrl: `http://127.0.0.1:${await freePortRange(1)}` };
+    const found = await resolveEtcd(options);
+    expect(found.origin).toBe("package");
+    // Debian 12 itself has 3.4.
+    expect(endOfSupport(found.release)).toBeUndefined();
+    expect(await resolveEtcd(options)).toMatchObject({
+      origin: "cache",
+      etcd: found.etcd,
+      release: found.release,
+    });
+  },
+);

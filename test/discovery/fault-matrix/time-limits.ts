@@ -1,0 +1,9 @@
+import { expect } from "vitest";
+
+/** Set by `npm run discovery-faults`. */
+export const isPageWritten = process.env["WRITE_DISCOVERY_FAULTS"] !== undefined;
+
+/** Checks a time limit, but only for the page in docs, because other tests slow down normal runs. */
+export function expectWithin(limitMs: number, tookMs: number, what: string): void {
+  if (isPageWritten) expect(tookMs, what).toBeLessThanOrEqual(limitMs);
+}

@@ -1,0 +1,166 @@
+/** `Machines` in memory. They keep the same records as those of the local target. */
+import type { Backup, Restore } from "../../../lib/backups/backup";
+import type { Step } from "../../../lib/changes/compare";
+import { DamagedDataError, type Machines, type StartOptions } from "../../../lib/changes/machines";
+import { membershipOf, type ActualMember, type Situation } from "../../../lib/changes/situation";
+import { ExternalError } from "../../../lib/common/errors";
+import type { ListedMember } from "../../../lib/verification";
+import {
+  Cluster,
+  minorOf,
+  Network,
+  peerUrlOf,
+  Violation,
+  type Data,
+  type Host,
+  type Settings,
+} from "./cluster";
+import { askMembers, DATABASE_BYTES, ModelEtcdApi } from "./requests";
+import type { Run } from "./run";
+
+/** etcd does not start with this setting. */
+export const BAD_SETTING = "etcd.settings.authToken";
+
+export interface Definition {
+  readonly members: readonly string[];
+  readonly settings: Settings;
+}
+
+/** Everything that outlasts a run. */
+export class Project {
+  readonly network = new Network();
+  readonly backups: Backup[] = [];
+  savedMembers: readonly ListedMember[] = [];
+  restore: Restore | undefined;
+
+  constructor(public definition: Definition) {}
+
+  /** etcd derives the IDs from the initial members and the token. */
+  clusterOf(members: readonly string[], token = "", revision = 0): Cluster {
+    const key = members.toSorted().join("") + token;
+    const { clusters } = this.network;
+    if (!clusters.has(key)) clusters.set(key, new Cluster(key, members, token, revision));
+    return clusters.get(key)!;
+  }
+}
+
+export class ModelMachines implements Machines {
+  readonly etcd: ModelEtcdApi;
+  private readonly network: Network;
+
+  constructor(
+    private readonly project: Project,
+    private readonly run: Run,
+  ) {
+    this.etcd = new ModelEtcdApi(run);
+    this.network = project.network;
+  }
+
+  observe(): Promise<Situation> {
+    return this.run.read("observe", () => {
+      const situation = this.look();
+      if (situation.hasQuorum) this.project.savedMembers = situation.listed;
+      return situation;
+    });
+  }
+
+  /** Like {@link observe}, but saves nothing. */
+  look(): Situation {
+    const { project, network, run } = this;
+    run.hasUnseenFault = run.hasUnobservedFault = false;
+    const { members, settings } = project.definition;
+    members.forEach((name) => network.host(name));
+    const actual = [...network.hosts.values()].map(actualMemberOf);
+    const answer = askMembers(network);
+    // etcd lists a new member without its name until the member has published it.
+    const listed = answer?.listed.map((one) => {
+      const machine = actual.find(({ peerUrl }) => one.peerUrls[0] === peerUrl);
+      return { ...one, name: machine?.name ?? one.name };
+    });
+    return {
+      wanted: members.map((name) => ({ name, peerUrl: peerUrlOf(name), settings })),
+      actual,
+      learners: [],
+      ...membershipOf(actual, answer && listed && { ...answer, listed }, project.savedMembers),
+    };
+  }
+
+  start(
+    { member: name, kind }: Pick<Step, "member" | "kind">,
+    { existingCluster }: StartOptions = {},
+  ): Promise<void> {
+    return this.run.change(`start ${name}`, () => {
+      const host = this.network.host(name);
+      if (kind !== "create" && kind !== "add" && host.disk === undefined)
+        throw new ExternalError(`${name} has just lost its data`);
+      if (host.process !== undefined) return;
+      const { members, settings: defined } = this.project.definition;
+      const initialCluster = existingCluster ?? members.map((one) => `${one}=${peerUrlOf(one)}`).join(",");
+      // A member that leaves starts as it did the last time.
+      const folder = members.includes(name)
+        ? { settings: defined, initialCluster, dataRelease: defined["etcd.release"] }
+        : host.folder!;
+      const release = folder.dataRelease!;
+      const settings: Settings = { ...folder.settings, "etcd.release": release };
+      if (BAD_SETTING in settings) throw new ExternalError(`${name} exits: invalid authToken`);
+      const data = host.disk ?? this.newData(name, minorOf(release), existingCluster !== undefined);
+      if (data.isDamaged === true) throw new DamagedDataError(`${name} exits: its data is damaged`);
+      if (data.version > minorOf(release)) throw new ExternalError(`${name} exits: invalid downgrade`);
+      if (data.knowsOfRemoval === true) throw new ExternalError(`${name} exits: it has been removed`);
+      host.disk = data;
+      host.process = { data, settings, startedAt: Date.now(), isFrozen: false };
+      host.folder = folder;
+    });
+  }
+
+  stop(name: string): Promise<void> {
+    return this.run.change(`stop ${name}`, () => void (this.network.host(name).process = undefined));
+  }
+
+  setDataAside(name: string): Promise<void> {
+    return this.run.change(`set the data of ${name} aside`, () => {
+      const host = this.network.host(name);
+      const { cluster, id, isDamaged = false } = host.disk ?? {};
+      if (host.process !== undefined) throw new Violation(`the data of ${name} is moved while it runs`);
+      if (cluster?.entry(id)?.hasJoined === true && cluster === this.network.current && !isDamaged)
+        throw new Violation(`lost write: ${name} is still a member, and its data is sound`);
+      host.disk = undefined;
+      if (host.folder !== undefined) host.folder.dataRelease = undefined;
+    });
+  }
+
+  private newData(name: string, minor: number, isJoining: boolean): Data {
+    const cluster = isJoining
+      ? this.clusterToJoin(name, minor)
+      : this.project.clusterOf(this.project.definition.members);
+    const entry = cluster.entries.find(({ host }) => host === name);
+    if (entry === undefined || entry.hasJoined)
+      throw new Violation(`lost write: ${name} starts under its old ID without its data`);
+    return { cluster, id: entry.id, revision: 0, version: 0 };
+  }
+
+  /** `isCompatibleWithCluster` in https://github.com/etcd-io/etcd/blob/release-3.6/server/etcdserver/cluster_util.go */
+  private clusterToJoin(name: string, minor: number): Cluster {
+    const cluster = this.network.current!;
+    if (!cluster.entries.some((one) => this.network.processOf(one) !== undefined))
+      throw new ExternalError(`${name} exits: cannot fetch the cluster from its peers`);
+    const isCompatible =
+      cluster.downgradeTo === undefined ? cluster.version <= minor : cluster.version === minor + 1;
+    if (!isCompatible) throw new ExternalError(`${name} exits: incompatible with the running cluster`);
+    return cluster;
+  }
+}
+
+function actualMemberOf({ name, process, disk, folder }: Host): ActualMember {
+  const data = disk !== undefined ? "kept" : (process ?? folder?.dataRelease) !== undefined ? "lost" : "none";
+  return {
+    name,
+    peerUrl: data === "none" ? undefined : peerUrlOf(name),
+    isRunning: process !== undefined,
+    data,
+    settings: process?.settings ?? folder?.settings ?? {},
+    dataRelease: folder?.dataRelease,
+    databaseBytes: disk && DATABASE_BYTES,
+    initialCluster: folder?.initialCluster,
+  };
+}

@@ -1,0 +1,235 @@
+/** etcd's responses, including its rejections. */
+import type { DataComparison } from "../../../lib/changes/corruption";
+import type { EtcdApi } from "../../../lib/changes/etcd-api";
+import type { MembersAnswer } from "../../../lib/changes/situation";
+import { ExternalError } from "../../../lib/common/errors";
+import { pollUntil } from "../../../lib/common/poll";
+import type { ListedMember, MemberStatus } from "../../../lib/verification";
+import {
+  clientUrlOf,
+  hostOf,
+  majorityOf,
+  minorOf,
+  peerUrlOf,
+  type Cluster,
+  type Entry,
+  type Network,
+} from "./cluster";
+import type { Run } from "./run";
+
+/** Several elections. */
+export const TIMEOUT_MS = 2000;
+
+type Via = readonly ListedMember[];
+
+const listOf = ({ entries }: Cluster): ListedMember[] =>
+  entries.map(({ id, host, hasName, hasJoined, isLearner }) => ({
+    id,
+    name: hasName ? host : "",
+    peerUrls: [peerUrlOf(host)],
+    clientUrls: hasJoined ? [clientUrlOf(host)] : [],
+    isLearner,
+  }));
+
+interface Responder {
+  readonly cluster: Cluster;
+  readonly entry: Entry;
+}
+
+/** etcd serves clients only after it has joined a quorum. */
+export function responder(network: Network, host: string): Responder | undefined {
+  const { cluster, id } = network.host(host).process?.data ?? {};
+  const entry = cluster?.entry(id);
+  return cluster && entry?.hasJoined && network.isConnected(entry) ? { cluster, entry } : undefined;
+}
+
+const respondersOf = (network: Network, via: Via): Responder[] =>
+  via.flatMap(({ clientUrls: [url] }) => (url === undefined ? [] : (responder(network, hostOf(url)) ?? [])));
+
+function statusOf(network: Network, { cluster, entry }: Responder): MemberStatus {
+  const { data, settings } = network.processOf(entry)!;
+  return {
+    clusterId: cluster.key,
+    memberId: entry.id,
+    leaderId: cluster.leader?.data.id,
+    isLeader: cluster.leader?.data === data,
+    isLearner: entry.isLearner,
+    version: settings["etcd.release"]!,
+    downgradeTarget:
+      cluster.downgradeTo === undefined || minorOf(settings["etcd.release"]!) < 6
+        ? undefined
+        : `3.${cluster.downgradeTo}.0`,
+    dbSizeBytes: DATABASE_BYTES,
+    dbSizeInUseBytes: DATABASE_BYTES,
+    raftTerm: 1n,
+    raftIndex: 1n,
+    raftAppliedIndex: 1n,
+    revision: BigInt(data.revision),
+    alarms: cluster.alarms.map((memberId) => ({ memberId, type: "CORRUPT" })),
+    errors: [],
+  };
+}
+
+export const DATABASE_BYTES = 2 ** 30;
+
+export function askMembers(network: Network): MembersAnswer | undefined {
+  const responders = network.running.flatMap(({ name }) => responder(network, name) ?? []);
+  const { cluster } = responders.find((one) => one.cluster.leader !== undefined) ?? {};
+  if (cluster?.leader === undefined) return undefined;
+  const statuses = responders.map((one) => statusOf(network, one));
+  return { leaderId: cluster.leader.data.id, listed: listOf(cluster), statuses };
+}
+
+class Rejection extends Error {}
+
+export class ModelEtcdApi implements EtcdApi {
+  private readonly network: Network;
+
+  constructor(private readonly run: Run) {
+    this.network = run.network;
+  }
+
+  addLearner(via: Via, { name }: { readonly name: string }): Promise<string> {
+    return this.untilAccepted(`add ${name}`, via, (cluster) => {
+      if (!cluster.entries.some(({ host }) => host === name)) {
+        if (cluster.entries.some(({ isLearner }) => isLearner))
+          throw new Rejection("too many learner members");
+        // The rule of etcd 3.5, which is the strictest.
+        if (!cluster.voters.every((one) => this.network.isConnected(one)))
+          throw new Rejection("unhealthy cluster");
+        cluster.addLearner(name);
+      }
+      return cluster.entries.map(({ host }) => `${host}=${peerUrlOf(host)}`).join(",");
+    });
+  }
+
+  promote(via: Via, { id, name }: ListedMember, onWait: () => Promise<void>): Promise<void> {
+    const promote = (cluster: Cluster): void => {
+      const entry = cluster.entry(id);
+      if (entry === undefined) throw new Rejection("member not found");
+      if (this.network.processOf(entry)?.data.revision !== cluster.revision)
+        throw new Rejection("can only promote a learner member which is in sync with leader");
+      entry.isLearner = false;
+    };
+    return this.untilAccepted(`promote ${name}`, via, promote, onWait);
+  }
+
+  /** `mayRemoveMember` in https://github.com/etcd-io/etcd/blob/release-3.6/server/etcdserver/server.go */
+  remove(via: Via, { id, name }: ListedMember): Promise<void> {
+    return this.untilAccepted(`remove ${name || id}`, via, (cluster) => {
+      const entry = cluster.entry(id);
+      if (entry === undefined) return;
+      const staying = cluster.voters.filter((one) => one !== entry);
+      const connected = staying.filter((one) => this.network.isConnected(one));
+      if (this.network.isConnected(entry)) {
+        if (!entry.isLearner && connected.length < majorityOf(staying.length))
+          throw new Rejection("unhealthy cluster");
+        this.network.processOf(entry)!.data.knowsOfRemoval = true;
+      }
+      cluster.entries = cluster.entries.filter((one) => one !== entry);
+    });
+  }
+
+  async untilHealthy(members: Via, options: Parameters<EtcdApi["untilHealthy"]>[1]): Promise<void> {
+    const { network, run } = this;
+    let problem: string | undefined;
+    const findProblem = (): string | undefined => {
+      run.hasUnseenFault = false;
+      const responders = respondersOf(network, members);
+      if (responders.length < members.length) return "a member does not respond";
+      if (!responders.every(({ cluster }) => network.isServing(cluster))) return "no leader";
+      const hashes = new Set(responders.map(({ entry }) => network.processOf(entry)!.data.isCorrupt));
+      const hasAlarm =
+        options.isRepair !== true && responders.some(({ cluster }) => cluster.alarms.length > 0);
+      return hashes.size > 1 || hasAlarm ? "CORRUPT" : undefined;
+    };
+    const isHealthy = await poll(async () => {
+      problem = await run.read("check health", findProblem);
+      if (problem !== undefined) await options.onUnhealthy?.();
+      return problem === undefined;
+    });
+    if (!isHealthy) throw new ExternalError(`${options.problem}: ${problem}`);
+  }
+
+  compareData(via: Via): Promise<DataComparison> {
+    const { network } = this;
+    return this.run.read("compare data", () => {
+      const responders = respondersOf(network, via).filter(({ entry }) => !entry.isLearner);
+      const { voters = [], alarms = [] } = responders[0]?.cluster ?? {};
+      const members = responders.map((one) => ({
+        client: undefined as never,
+        status: statusOf(network, one),
+        hash: Number(network.processOf(one.entry)!.data.isCorrupt === true),
+      }));
+      const groups = [0, 1].map((hash) => members.filter((one) => one.hash === hash));
+      const majority = groups.find(({ length }) => length >= majorityOf(voters.length)) ?? [];
+      const differ = groups.every(({ length }) => length > 0);
+      return { members, differ, majority, sound: majority, alarms, voterIds: voters.map(({ id }) => id) };
+    });
+  }
+
+  disarm(via: Via, memberIds: readonly string[]): Promise<void> {
+    return this.untilAccepted("disarm", via, (cluster) => {
+      cluster.alarms = cluster.alarms.filter((id) => !memberIds.includes(id));
+    });
+  }
+
+  async prepareDowngrade(members: Via, version: string): Promise<void> {
+    const minor = minorOf(version);
+    const cluster = await this.untilAccepted(`enable the downgrade to ${version}`, members, (one) => {
+      if (one.version === minor + 1) one.downgradeTo ??= minor;
+      return one;
+    });
+    const isPrepared = (): boolean =>
+      cluster.version === minor &&
+      respondersOf(this.network, members).length ===
+        members.filter(({ clientUrls }) => clientUrls.length > 0).length;
+    if (!(await poll(() => this.run.read("read the storage versions", isPrepared))))
+      throw new ExternalError(`not all members have prepared their data for etcd ${version}`);
+  }
+
+  cancelDowngrade(via: Via): Promise<void> {
+    return this.untilAccepted("cancel the downgrade", via, (cluster) => {
+      cluster.downgradeTo = undefined;
+    });
+  }
+
+  readonly updatePeerUrl = notModelled;
+  readonly updateUsers = notModelled;
+  readonly withClient = notModelled;
+
+  private async untilAccepted<T>(
+    title: string,
+    via: Via,
+    request: (cluster: Cluster) => T,
+    onWait?: () => Promise<void>,
+  ): Promise<T> {
+    let result!: T;
+    let reason = "";
+    const attempt = (): void => {
+      const { cluster } = respondersOf(this.network, via).find(({ entry }) => !entry.isLearner) ?? {};
+      if (cluster === undefined || !this.network.isServing(cluster)) throw new Rejection("no leader");
+      result = request(cluster);
+    };
+    const isAccepted = await poll(async () => {
+      try {
+        await this.run.change(title, attempt);
+        return true;
+      } catch (error) {
+        if (!(error instanceof Rejection)) throw error;
+        reason = error.message;
+        await onWait?.();
+        return false;
+      }
+    });
+    if (!isAccepted) throw new ExternalError(`cannot ${title}: ${reason}`);
+    return result;
+  }
+}
+
+export const poll = (condition: () => Promise<boolean>): Promise<boolean> =>
+  pollUntil(condition, { timeoutMs: TIMEOUT_MS, intervalMs: 200 });
+
+export function notModelled(): never {
+  throw new Error("the model does not implement this call");
+}

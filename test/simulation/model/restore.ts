@@ -1,0 +1,207 @@
+/** Runs the real sequence of `restore` against the model. */
+import { backupName, type Restore, type RestoreMachines, type StopState } from "../../../lib/backups/backup";
+import { restore, type RestoreIo, type RestoreRequest } from "../../../lib/backups/restore";
+import type { RestoreContext } from "../../../lib/backups/review";
+import { DamagedSnapshotError, type Snapshot } from "../../../lib/backups/snapshot-file";
+import { ExternalError } from "../../../lib/common/errors";
+import { minorOf, Violation, type Cluster, type Data, type Host, type Network } from "./cluster";
+import { ModelMachines, type Project } from "./machines";
+import { notModelled, poll, responder, TIMEOUT_MS } from "./requests";
+import type { Run } from "./run";
+import { addBackup, storeOf } from "./up";
+
+const snapshotOf = (file: string, revision: number): Snapshot => ({
+  label: file,
+  file,
+  revision,
+  keys: 1,
+  sizeBytes: 1,
+  version: undefined,
+});
+
+/** What restores leave on the machines, and the invariants that span several runs. */
+export class Restores {
+  /** The new data directories, by token and member. */
+  prepared = new Map<string, Data>();
+  /** The name of the backup from which each cluster was restored. */
+  readonly sources = new Map<Cluster, string>();
+  /** For each restore that has moved data aside, the highest revision on the members' disks before that. */
+  readonly replaced: { readonly token: string; readonly revision: number }[] = [];
+  /** Whether a restore has moved data, and its members have not served since. */
+  isMixed = false;
+
+  constructor(readonly project: Project) {
+    const { network } = project;
+    network.onNewCluster = (cluster) => {
+      if (network.current === undefined) return;
+      if (cluster.token !== project.restore?.token)
+        throw new Violation(`lost write: ${cluster.key} serves, but is not the latest restore`);
+      if (cluster.revision <= network.current.revision)
+        throw new Violation(`the revision goes back from ${network.current.revision} to ${cluster.revision}`);
+      this.isMixed = false;
+    };
+  }
+}
+
+const readableDisks = ({ hosts }: Network): Host[] =>
+  [...hosts.values()].filter(({ disk }) => disk !== undefined && disk.isDamaged !== true);
+
+class ModelRestoreMachines implements RestoreMachines {
+  private readonly project: Project;
+  private readonly network: Network;
+
+  constructor(
+    private readonly restores: Restores,
+    private readonly run: Run,
+  ) {
+    this.project = restores.project;
+    this.network = run.network;
+  }
+
+  async write(record: Restore): Promise<void> {
+    await this.run.read(`write the phase ${record.phase}`, () => (this.project.restore = record));
+    if (record.phase === "done") await new ModelMachines(this.project, this.run).observe();
+  }
+
+  async prepare({ token, bumpRevision }: Restore, { file, revision }: Snapshot): Promise<void> {
+    const { project, restores, run } = this;
+    const { members, settings } = project.definition;
+    await run.read("delete the prepared data", () => restores.prepared.clear());
+    const cluster = project.clusterOf(members, token, revision + bumpRevision);
+    restores.sources.set(cluster, file);
+    for (const { id, host } of cluster.entries) {
+      const data = { cluster, id, revision: cluster.revision, version: minorOf(settings["etcd.release"]!) };
+      await run.read(`prepare ${host}`, () => restores.prepared.set(`${token}/${host}`, data));
+    }
+  }
+
+  async stop({ token }: Restore): Promise<StopState[]> {
+    const { project, network, restores } = this;
+    for (const host of network.running)
+      await this.run.read(`stop ${host.name}`, () => {
+        if (!project.definition.members.every((name) => restores.prepared.has(`${token}/${name}`)))
+          throw new Violation(`${host.name} is stopped before all members have the new data`);
+        host.process = undefined;
+      });
+    return [...network.hosts.values()].map(({ disk }) => (disk === undefined ? "no-data" : "clean"));
+  }
+
+  databases(): ReturnType<RestoreMachines["databases"]> {
+    return this.run.read("copy the databases", () =>
+      [...this.network.hosts.values()].flatMap(({ name, disk }) =>
+        disk ? { member: name, file: JSON.stringify(disk, ["revision", "isDamaged"]) } : [],
+      ),
+    );
+  }
+
+  async start({ token }: Restore): Promise<string[]> {
+    const { project, network, restores, run } = this;
+    const { members } = project.definition;
+    const preparedFor = (name: string): Data | undefined => restores.prepared.get(`${token}/${name}`);
+    const missing = members.filter((name) => (preparedFor(name) ?? network.host(name).disk) === undefined);
+    if (missing.length > 0) throw new ExternalError(`the restored data of ${missing.join()} is missing`);
+    for (const host of network.hosts.values())
+      if (!members.includes(host.name) && host.process === undefined) await this.setAside(host, token);
+    for (const host of members.filter(preparedFor).map((name) => network.host(name))) {
+      await this.setAside(host, token);
+      await run.read(`move the new data of ${host.name} in`, () => {
+        const { settings } = project.definition;
+        host.folder = {
+          initialCluster: "",
+          settings: {},
+          ...host.folder,
+          dataRelease: settings["etcd.release"],
+        };
+        host.disk = preparedFor(host.name);
+        restores.prepared.delete(`${token}/${host.name}`);
+      });
+    }
+    await run.read("forget the member list", () => (project.savedMembers = []));
+    const machines = new ModelMachines(project, run);
+    for (const member of members) await machines.start({ member, kind: "start" });
+    return [];
+  }
+
+  private setAside(host: Host, token: string): Promise<void> {
+    const { project, network, restores } = this;
+    return this.run.read(`set the data of ${host.name} aside`, () => {
+      if (host.process !== undefined) throw new Violation(`the data of ${host.name} is moved while it runs`);
+      if (!restores.replaced.some((one) => one.token === token)) {
+        const revision = Math.max(0, ...readableDisks(network).map(({ disk }) => disk!.revision));
+        const undo = project.backups.find((one) => backupName(one) === project.restore?.undo);
+        if ((undo?.revision ?? 0) < revision)
+          throw new Violation(`lost write: no undo has revision ${revision}`);
+        restores.replaced.push({ token, revision });
+        restores.isMixed = true;
+      }
+      host.disk = undefined;
+      if (host.folder !== undefined) host.folder.dataRelease = undefined;
+    });
+  }
+}
+
+function ioOf(project: Project, run: Run): RestoreIo {
+  const { network } = project;
+  const presentRevision = (): number =>
+    Math.max(
+      0,
+      ...network.running.map(({ name, process }) => (responder(network, name) ? process!.data.revision : 0)),
+    );
+  const readDatabase = (copy: string, label: string): Promise<Snapshot> =>
+    run.read(`read ${label}`, () => {
+      const { revision, isDamaged } = JSON.parse(copy) as Pick<Data, "revision" | "isDamaged">;
+      if (isDamaged === true) throw new DamagedSnapshotError(label, "cannot open it");
+      return snapshotOf(label, revision);
+    });
+  const serves = (name: string, revision: number): boolean => {
+    const { cluster, entry } = responder(network, name) ?? {};
+    return (
+      cluster !== undefined &&
+      network.isServing(cluster) &&
+      network.processOf(entry!)!.data.revision >= revision
+    );
+  };
+  return {
+    mkdtempSync: (() => "memory") as never,
+    rmSync: () => undefined,
+    fetchSnapshot: (backup) =>
+      run.read("fetch the backup", () => snapshotOf(backupName(backup), backup.revision)),
+    review: (source) => run.read("review", () => ({ ...source, presentRevision: presentRevision() })),
+    sourceMembers: () =>
+      run.read("ask the members", () => {
+        const revision = presentRevision();
+        if (revision === 0) throw new ExternalError("no member responds");
+        return [{ client: undefined as never, name: "any", release: "3.6.0", revision, hasQuorum: true }];
+      }),
+    takeBackup: ({ revision }, kind) => run.read("take a backup", () => addBackup(project, kind, revision)),
+    readStatus: readDatabase,
+    unpack: readDatabase,
+    storeSnapshot: ({ revision, label }, { kind }) =>
+      run.read(`store ${label}`, () => addBackup(project, kind, revision)),
+    untilServing: async (revision) => {
+      const allServe = (): boolean => project.definition.members.every((name) => serves(name, revision));
+      if (!(await poll(() => run.read("read the revisions", allServe))))
+        throw new ExternalError("a member does not serve the restored data");
+    },
+  };
+}
+
+export function runRestore(restores: Restores, run: Run, request: RestoreRequest): Promise<Restore> {
+  const { project } = restores;
+  const release = project.definition.settings["etcd.release"]!;
+  return restore(request, project.restore, {
+    io: ioOf(project, run),
+    machines: new ModelRestoreMachines(restores, run),
+    store: storeOf(project),
+    cluster: { name: "demo" } as RestoreContext["cluster"],
+    tools: { release } as RestoreContext["tools"],
+    folder: "memory",
+    signal: run.signal,
+    onLine: run.onLine,
+    timeoutMs: TIMEOUT_MS,
+    confirm: () => Promise.resolve(),
+    command: (words) => words,
+    operator: notModelled,
+    withClient: (use) => use(undefined as never, undefined as never),
+  });
+}

@@ -1,0 +1,119 @@
+/** The reasons for which `up` may fail after the faults have ended, and what their advice tells the user to do. */
+import type { CdktfEtcdError } from "../../lib/common/errors";
+import { majorityOf, minorOf, RELEASES, type Host } from "./model/cluster";
+import { QUOTA, withSetting } from "./model/edits";
+import { BAD_SETTING, type Project } from "./model/machines";
+
+export interface User {
+  readonly project: Project;
+  allowsDowntime: boolean;
+}
+
+interface Refusal {
+  readonly pattern: RegExp;
+  /** Asks the model, not the code under test. */
+  isTrue(project: Project): boolean;
+  /** @default - only a restore helps */
+  follow?(user: User, error: CdktfEtcdError): void;
+}
+
+const wantedMinor = ({ definition }: Project): number => minorOf(definition.settings["etcd.release"]!);
+
+/** The releases that have last opened the data of the members. */
+function dataMinors({ network }: Project): number[] {
+  const hosts = [...network.hosts.values()].filter(({ disk }) => disk !== undefined);
+  return hosts.map(({ folder }) => minorOf(folder!.dataRelease!));
+}
+
+const isServing = ({ network }: Project): boolean =>
+  network.current !== undefined && network.isServing(network.current);
+
+function setAdvisedRelease({ project }: User, { remedy = "" }: CdktfEtcdError): void {
+  project.definition = withSetting(project.definition, "etcd.release", /\d+\.\d+\.\d+/.exec(remedy)![0]);
+}
+
+const removeSetting =
+  (key: string) =>
+  ({ project }: User): void => {
+    project.definition = withSetting(project.definition, key);
+  };
+
+/** Whether the voters with such a machine are too few for a quorum. */
+function lacksMajority({ network }: Project, isUsable: (host: Host) => boolean): boolean {
+  const clusters = network.current === undefined ? [...network.clusters.values()] : [network.current];
+  return clusters.some(({ voters }) => {
+    const usable = voters.filter(
+      ({ id, host }) => network.host(host).disk?.id === id && isUsable(network.host(host)),
+    );
+    return usable.length < majorityOf(voters.length);
+  });
+}
+
+const frozenHosts = ({ network }: Project): Host[] =>
+  network.running.filter(({ process }) => process!.isFrozen);
+
+export const REFUSALS: Readonly<Record<string, Refusal>> = {
+  "bad setting": {
+    pattern: /invalid authToken/,
+    isTrue: ({ definition }) => BAD_SETTING in definition.settings,
+    follow: removeSetting(BAD_SETTING),
+  },
+  "small quota": {
+    pattern: /etcd would reject all writes/,
+    isTrue: ({ definition }) => definition.settings[QUOTA] === "512MiB",
+    follow: removeSetting(QUOTA),
+  },
+  downtime: {
+    pattern: /the cluster is down during the restart/,
+    isTrue: ({ definition }) => definition.members.length < 3,
+    follow: (user) => (user.allowsDowntime = true),
+  },
+  "upgrade by two versions": {
+    pattern: /cannot be upgraded|directly/,
+    isTrue: (project) => dataMinors(project).some((minor) => Math.abs(minor - wantedMinor(project)) > 1),
+    follow: setAdvisedRelease,
+  },
+  "downgrade without a quorum": {
+    pattern: /only a running cluster can return/,
+    isTrue: (project) =>
+      !isServing(project) && dataMinors(project).some((minor) => minor > wantedMinor(project)),
+    follow: setAdvisedRelease,
+  },
+  "join during a downgrade": {
+    pattern: /cannot join during a downgrade/,
+    isTrue: (project) =>
+      dataMinors(project).some((minor) => minor > wantedMinor(project)) &&
+      project.definition.members.some((name) => {
+        const { disk } = project.network.host(name);
+        return disk?.cluster.entry(disk.id)?.isLearner !== false || disk.isCorrupt === true;
+      }),
+    follow: setAdvisedRelease,
+  },
+  "downgrade without all members": {
+    pattern: /not all members have prepared/,
+    isTrue: ({ network }) => network.current!.entries.some((one) => !network.isConnected(one)),
+    follow: ({ project }) => {
+      const previous = RELEASES.find((one) => minorOf(one) === wantedMinor(project) + 1);
+      project.definition = withSetting(project.definition, "etcd.release", previous);
+    },
+  },
+  "frozen members": {
+    pattern: /no quorum, so|not healthy.*does not respond|unhealthy cluster/,
+    isTrue: (project) => frozenHosts(project).length > 0 && !isServing(project),
+    follow: ({ project }) => frozenHosts(project).forEach(({ process }) => (process!.isFrozen = false)),
+  },
+  "lost data": {
+    pattern: /is missing or not reachable|no quorum, so|start.*is needed again/,
+    isTrue: (project) => lacksMajority(project, () => true),
+  },
+  "damaged data": {
+    pattern: /its data is damaged|no quorum, so/,
+    isTrue: (project) => lacksMajority(project, ({ disk }) => disk?.isDamaged !== true),
+  },
+  "no majority with the same data": {
+    pattern: /have different data|CORRUPT/,
+    isTrue: (project) =>
+      project.network.running.some(({ process }) => process!.data.isCorrupt) &&
+      lacksMajority(project, ({ disk, process }) => process?.isFrozen === false && disk?.isCorrupt !== true),
+  },
+};

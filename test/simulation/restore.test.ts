@@ -1,0 +1,139 @@
+/** Restores that are interrupted, repeated, replaced and abandoned: docs/CONTRIBUTING.md#simulation. */
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { backupName } from "../../lib/backups/backup";
+import type { RestoreRequest } from "../../lib/backups/restore";
+import type { CdktfEtcdError } from "../../lib/common/errors";
+import { resetClock, useSimulatedClock } from "./model/clock";
+import { RELEASES } from "./model/cluster";
+import { editOf, firstDefinition } from "./model/edits";
+import { ALL_FAULTS, faultOf } from "./model/faults";
+import { forAll } from "./model/property";
+import { Restores, runRestore } from "./model/restore";
+import type { Run } from "./model/run";
+import { addBackup } from "./model/up";
+import { Simulation, type Interruption } from "./simulation";
+
+useSimulatedClock();
+
+const anyFault = faultOf(ALL_FAULTS.filter((kind) => kind !== "corrupt the data"));
+const sometimes = <T>(item: fc.Arbitrary<T>): fc.Arbitrary<readonly T[]> =>
+  fc.oneof(fc.constant([]), fc.array(item, { maxLength: 2 }));
+const edits = sometimes(editOf(["setting", "grow", "shrink", "new name", "new names", "undo"]));
+
+const round = fc.record({
+  edits,
+  faults: sometimes(anyFault),
+  command: fc.constantFrom("restore", "restore", "restore", "restore --start-over", "up"),
+  backup: fc.nat(1),
+  interruption: fc.option(
+    fc.record({ at: fc.nat(70), fault: fc.option(anyFault, { nil: undefined, freq: 2 }) }),
+    { nil: undefined },
+  ),
+});
+
+const sequences = fc.record({
+  size: fc.constantFrom(1, 3, 3, 5),
+  /** Then the clock cannot provide the new revision. */
+  hasWrongClock: fc.boolean(),
+  rounds: fc.array(round, { minLength: 1, maxLength: 4 }),
+  givesUp: fc.boolean(),
+});
+
+const UNFINISHED = "a restore of this cluster is not finished";
+
+test("restore: keeps an undo, never mixes old and new data, and finishes after any interruption", async () => {
+  const covered = new Set<string>();
+
+  await forAll(sequences, 1000, async ({ size, hasWrongClock, rounds, givesUp }, trace) => {
+    if (hasWrongClock) resetClock(Date.UTC(2020, 0));
+    const simulation = new Simulation(firstDefinition(size, RELEASES[1]), trace, covered);
+    const { project, network } = simulation;
+    const restores = new Restores(project);
+    simulation.allowsDowntime = true;
+    expect(await simulation.up()).toBeUndefined();
+    const backups = [0, 1].map(() => {
+      network.settle();
+      return backupName(addBackup(project, "regular", network.current!.revision));
+    });
+    /** Index in `restores.replaced` of the first restore since the last finished one. */
+    let unfinishedSince = 0;
+
+    const restore = (request: RestoreRequest, interruption?: Interruption): Promise<Error | undefined> => {
+      const command = async (run: Run): Promise<void> => {
+        await runRestore(restores, run, request)
+          .finally(() => {
+            if (run.lines.some((line) => line.startsWith("continuing"))) covered.add("continued");
+            if (project.restore?.phase !== "done" || !run.lines.some((line) => line.startsWith("restored")))
+              return;
+            expect(restores.sources.get(network.current!), "the restored backup").toBe(request.name);
+            const undos = project.backups.filter((one) =>
+              run.lines.some((line) => line.endsWith(`--from ${backupName(one)}`)),
+            );
+            const { revision = 0 } = restores.replaced[unfinishedSince] ?? {};
+            const hasOldData = undos.some((one) => one.revision >= revision && one.revision < revision + 1e6);
+            expect(revision === 0 || hasOldData, "lost write: no printed undo has the replaced data").toBe(
+              true,
+            );
+            if (undos.length > 1) covered.add("two undos");
+          })
+          .finally(() => {
+            if (project.restore?.phase === "done") unfinishedSince = restores.replaced.length;
+          });
+      };
+      const title = `restore --from ${backups.indexOf(request.name!)}${request.startOver === true ? " --start-over" : ""}`;
+      return simulation.run(title, command, interruption);
+    };
+
+    /** @returns whether it has refused to run */
+    const up = async (interruption?: Interruption): Promise<boolean> => {
+      const { isMixed } = restores;
+      const isRefused = (await simulation.up(interruption))?.message === UNFINISHED;
+      if (isMixed) expect(isRefused, "up refuses mixed data").toBe(true);
+      if (isRefused) covered.add("up refused");
+      return isRefused;
+    };
+
+    let name = backups[0]!;
+    for (const round of rounds) {
+      simulation.change(round);
+      if (round.command !== "up") name = backups[round.backup]!;
+      if (round.command === "up") await up(round.interruption);
+      else await restore({ name, startOver: round.command !== "restore" }, round.interruption);
+    }
+
+    simulation.endFaults();
+    const { phase, replacesUnfinished } = project.restore ?? {};
+    if (givesUp && phase !== "switching" && replacesUnfinished !== true) {
+      expect(restores.isMixed, "mixed data").toBe(false);
+      if (phase === "stopping") covered.add("abandoned");
+      return simulation.repair();
+    }
+    const error = (await restore({ name })) as CdktfEtcdError | undefined;
+    if (error !== undefined) {
+      const { entries = [] } = [...restores.sources.keys()].at(-1) ?? {};
+      const { members } = project.definition;
+      const isIntact =
+        entries.length === members.length &&
+        entries.every(({ id, host }) => {
+          const { disk } = network.host(host);
+          const data = restores.prepared.get(`${project.restore?.token}/${host}`) ?? disk;
+          return members.includes(host) && data?.id === id && data.isDamaged !== true;
+        });
+      expect([isIntact, error.remedy], error.message).toEqual([
+        false,
+        expect.stringContaining("--start-over"),
+      ]);
+      covered.add("started over");
+      expect(await restore({ name, startOver: true })).toBeUndefined();
+    }
+    expect(restores.sources.get(network.current!), "the restored backup").toBe(name);
+    await simulation.repair();
+  });
+
+  const expected = ["continued", "two undos", "up refused", "abandoned", "started over"];
+  expect(
+    expected.filter((one) => !covered.has(one)),
+    "never happened",
+  ).toEqual([]);
+});

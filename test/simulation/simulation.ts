@@ -1,0 +1,132 @@
+/** A user with a project, who runs the real commands against the model. */
+import { expect } from "vitest";
+import { CdktfEtcdError } from "../../lib/common/errors";
+import { minorOf, Violation, type Network } from "./model/cluster";
+import { applyEdits, formatDefinition, type Edit } from "./model/edits";
+import { inject, type Fault } from "./model/faults";
+import { Project, type Definition } from "./model/machines";
+import { Killed, Run } from "./model/run";
+import { up } from "./model/up";
+import { REFUSALS, type User } from "./refusals";
+
+/** Without a fault, the run is killed. */
+export interface Interruption {
+  readonly at: number;
+  readonly fault?: Fault | undefined;
+}
+
+export class Simulation implements User {
+  readonly project: Project;
+  readonly network: Network;
+  allowsDowntime = false;
+  private readonly history: Definition[];
+
+  /** @param covered collects the kinds of steps and refusals of all sequences */
+  constructor(
+    definition: Definition,
+    private readonly trace: string[],
+    private readonly covered: Set<string>,
+  ) {
+    this.project = new Project(definition);
+    this.network = this.project.network;
+    this.history = [definition];
+  }
+
+  /** What happens between two commands. */
+  change({ edits, faults }: { readonly edits: readonly Edit[]; readonly faults: readonly Fault[] }): void {
+    this.project.definition = applyEdits(this.history, edits);
+    this.trace.push(...faults.map((fault) => inject(fault, this.network)));
+  }
+
+  /** Members that are no longer wanted stay frozen. */
+  endFaults(): void {
+    for (const { process } of this.project.definition.members.map((name) => this.network.host(name)))
+      if (process !== undefined) process.isFrozen = false;
+    this.trace.push("the faults end");
+    this.network.settle();
+  }
+
+  /** @returns the error with which the command has ended */
+  async run(
+    title: string,
+    command: (run: Run) => Promise<unknown>,
+    { at, fault }: Interruption = { at: -1 },
+  ): Promise<CdktfEtcdError | Killed | undefined> {
+    const { network, trace } = this;
+    trace.push(`${title} ${formatDefinition(this.project.definition)}`);
+    const run = new Run(network, trace, {
+      at,
+      fault: fault && (() => trace.push(`  ${inject(fault, network)}`)),
+    });
+    const error = await run.outcome(command(run));
+    if (error !== undefined && !(error instanceof CdktfEtcdError || error instanceof Killed)) throw error;
+    if (error?.message.includes("nothing was changed") === true) expect(run.changes).toEqual([]);
+    run.changes.forEach((change) => this.covered.add(change.replace(/ (to )?\S+$/, "")));
+    network.settle();
+    return error;
+  }
+
+  up(interruption?: Interruption): Promise<Error | undefined> {
+    const { project, allowsDowntime, covered } = this;
+    const command = async (run: Run): Promise<void> =>
+      (await up(project, run, allowsDowntime)).forEach(({ kind }) => covered.add(kind));
+    return this.run(allowsDowntime ? "up --allow-downtime" : "up", command, interruption);
+  }
+
+  /** One `up` must reach the definition, or fail for a true reason. Then the user follows its advice. */
+  async repair(): Promise<void> {
+    for (let attempt = 0; attempt < Object.keys(REFUSALS).length; attempt += 1) {
+      const wasServing = this.network.current !== undefined && this.network.isServing(this.network.current);
+      const error = await this.up();
+      // Data can only be compared while the members run. The check at the end of `up` reports it, and advises `up`.
+      const mayBeCorruption = error === undefined || error.message.endsWith("CORRUPT");
+      const hasAlarm = (this.network.current?.alarms.length ?? 0) > 0;
+      if (mayBeCorruption && hasAlarm && !wasServing) continue;
+      // Stopped members cannot report a downgrade either. The next run refuses the join, and gives advice.
+      const isDowngrading = this.network.current?.downgradeTo !== undefined;
+      if (error?.message.includes("incompatible") === true && isDowngrading && !wasServing) continue;
+      if (error === undefined) {
+        expectAsDefined(this.project);
+        return;
+      }
+      const [name, refusal] =
+        Object.entries(REFUSALS).find(
+          ([, one]) => one.pattern.test(error.message) && one.isTrue(this.project),
+        ) ?? [];
+      if (name === undefined) throw new Violation(`not a true reason to fail: ${error.message}`);
+      this.covered.add(name);
+      if (refusal?.follow === undefined) return;
+      if (error instanceof CdktfEtcdError) refusal.follow(this, error);
+      this.network.settle();
+    }
+    throw new Violation("the advice does not help");
+  }
+}
+
+function expectAsDefined({ network, definition: { members, settings } }: Project): void {
+  const cluster = network.current;
+  const names = members.toSorted();
+  expect({
+    isServing: cluster && network.isServing(cluster),
+    listed: cluster?.entries.map(({ host, isLearner }) => (isLearner ? `${host} (learner)` : host)).sort(),
+    running: network.running
+      .filter(({ process }) => process?.data.cluster === cluster)
+      .map(({ name }) => name)
+      .sort(),
+    members: names.map((name) => {
+      const { process, disk } = network.host(name);
+      return [process?.settings, disk?.revision, disk?.isCorrupt];
+    }),
+    version: cluster?.version,
+    downgradeTo: cluster?.downgradeTo,
+    alarms: cluster?.alarms,
+  }).toEqual({
+    isServing: true,
+    listed: names,
+    running: names,
+    members: names.map(() => [settings, cluster?.revision, undefined]),
+    version: minorOf(settings["etcd.release"]!),
+    downgradeTo: undefined,
+    alarms: [],
+  });
+}

@@ -1,0 +1,60 @@
+/** Random edits, faults and kills against a model of etcd: docs/CONTRIBUTING.md#simulation. */
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { useSimulatedClock } from "./model/clock";
+import { RELEASES } from "./model/cluster";
+import { ALL_EDITS, editOf, firstDefinition } from "./model/edits";
+import { ALL_FAULTS, faultOf } from "./model/faults";
+import { forAll } from "./model/property";
+import { REFUSALS } from "./refusals";
+import { Simulation } from "./simulation";
+
+useSimulatedClock();
+
+const anyFault = faultOf(ALL_FAULTS);
+const edits = fc.array(editOf(ALL_EDITS), { maxLength: 2 });
+const faults = fc.oneof(fc.constant([]), fc.array(anyFault, { maxLength: 2 }));
+
+const round = fc.record({
+  edits,
+  faults,
+  /** Otherwise, the run may begin during an election. */
+  waits: fc.boolean(),
+  allowsDowntime: fc.boolean(),
+  interruption: fc.option(fc.record({ at: fc.nat(40), fault: fc.oneof(fc.constant(undefined), anyFault) }), {
+    nil: undefined,
+  }),
+});
+
+const sequences = fc.record({
+  size: fc.constantFrom(1, 3, 3, 5, 2, 4),
+  release: fc.constantFrom(...RELEASES),
+  isNew: fc.constantFrom(false, false, false, true),
+  rounds: fc.array(round, { maxLength: 4 }),
+  last: fc.record({ edits, faults }),
+});
+
+test("up: keeps the data and the quorum, and repairs every sequence of edits, faults and kills", async () => {
+  const covered = new Set<string>();
+
+  await forAll(sequences, 2000, async ({ size, release, isNew, rounds, last }, trace) => {
+    const simulation = new Simulation(firstDefinition(size, release), trace, covered);
+    if (!isNew) expect(await simulation.up()).toBeUndefined();
+    for (const round of rounds) {
+      simulation.change(round);
+      if (round.waits) simulation.network.settle();
+      simulation.allowsDowntime = round.allowsDowntime;
+      await simulation.up(round.interruption);
+    }
+    simulation.change(last);
+    simulation.endFaults();
+    await simulation.repair();
+  });
+
+  const steps = ["create", "start", "replace", "disarm", "add", "restart", "remove"];
+  const expected = [...steps, "promote", "enable the downgrade", "cancel the", ...Object.keys(REFUSALS)];
+  expect(
+    expected.filter((one) => !covered.has(one)),
+    "never happened",
+  ).toEqual([]);
+});
