@@ -1,4 +1,4 @@
-/** Edits of the definition, on the local target. Each part of the table has a file, so that they run in parallel. */
+/** Edits of the definition, on the local target. The parts of the table run in parallel. */
 import { describe } from "vitest";
 import { localDriver } from "./drivers/local";
 import { testScenarios } from "./scenario";

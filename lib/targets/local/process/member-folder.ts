@@ -137,9 +137,9 @@ export function databasesOf(folder: MemberFolder): string[] {
     .filter((file) => existsSync(file) && !isBlank(file));
 }
 
-/** A start that fails turns an empty file into a small database, which does not even list the members. */
+/** A start that fails turns an empty file into a database of 16 MiB, which does not even list the members. */
 const isBlank = (database: string): boolean =>
-  statSync(database).size < 2 ** 20 && !readFileSync(database).includes("peerURLs");
+  statSync(database).size < 17 * 2 ** 20 && !readFileSync(database).includes("peerURLs");
 
 export const databaseIn = (dataDir: string): string => join(dataDir, "member", "snap", "db");
 
