@@ -1,11 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
-import { EndpointProblem, isAboutUser, pause, readPosition, settle } from "../client";
+import { EndpointProblem, isAboutUser, readPosition, settle } from "../client";
 import { quorum } from "../cluster/cluster";
 import { compareReleases, minorVersion, PINNED_RELEASES } from "../cluster/etcd-release";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { explainSystemError, reasonOf } from "../common/messages";
+import { pollUntil } from "../common/poll";
 import { verify } from "../verification";
 import { disarmRestoredAlarms } from "./alarms";
 import { backupName, parseBackupName, type BackupFacts, type Restore } from "./backup";
@@ -261,22 +262,20 @@ async function untilServing(
   revision: number,
   { withClient, signal, timeoutMs, onLine }: RestoreContext,
 ): Promise<void> {
-  const until = performance.now() + timeoutMs;
   await withClient(async ({ all }, connection) => {
-    for (const member of all)
-      for (;;) {
+    for (const member of all) {
+      let problem = "";
+      const serves = async (): Promise<boolean> => {
         const alarms = await settle(disarmRestoredAlarms(member, onLine));
         const mustRetry = !alarms.ok && !isAboutUser(alarms.problem.kind);
         const read = mustRetry ? alarms : await settle(readPosition(member, PROBE_KEY));
+        problem = read.ok ? "still serves the old data" : read.problem.message;
         // The backup may have different users. A member checks them only after it has joined a quorum.
-        if (read.ok ? read.value.revision >= revision : isAboutUser(read.problem.kind)) break;
-        if (performance.now() > until)
-          throw new ExternalError(
-            `${member.endpoint.label}: ${read.ok ? "still serves the old data" : read.problem.message}`,
-          );
-        await pause(POLL_MS, signal);
-        signal.throwIfAborted();
-      }
+        return read.ok ? read.value.revision >= revision : isAboutUser(read.problem.kind);
+      };
+      if (!(await pollUntil(serves, { signal, timeoutMs, intervalMs: POLL_MS })))
+        throw new ExternalError(`${member.endpoint.label}: ${problem}`);
+    }
     // The members have skipped their initial corruption check.
     const { checks } = await verify({ ...connection, checks: ["same-data"] });
     const { results = [] } = checks.find(({ id }) => id === "same-data") ?? {};

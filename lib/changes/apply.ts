@@ -101,7 +101,7 @@ export async function applyChanges(machines: Machines, options: ApplyOptions): P
 /**
  * Compares the data of the running members. That is too expensive to repeat before each step.
  *
- * @throws {ExternalError} if a member has to start, and could get corrupt data from the leader
+ * @throws {ExternalError} if a member has to start or leave, and no majority shows which data is correct
  */
 export async function findCorruption(situation: Situation, etcd: EtcdApi): Promise<Corruption | undefined> {
   const present = situation.listed.filter(
@@ -111,11 +111,14 @@ export async function findCorruption(situation: Situation, etcd: EtcdApi): Promi
   );
   if (!situation.hasQuorum || present.length === 0) return undefined;
   const comparison = await etcd.compareData(present);
-  const starting = compare(situation).find(({ kind }) => ["start", "replace", "add"].includes(kind));
-  // With a copy of the leader's data, that member would form a majority against the sound one.
-  if (starting !== undefined && isUndecided(comparison))
+  const step = compare(situation).find(({ kind }) => ["start", "replace", "add", "remove"].includes(kind));
+  // With a copy of the leader's data, a member would form a majority against the sound one. One that leaves may be
+  // the sound one.
+  if (step !== undefined && isUndecided(comparison))
     throw new ExternalError(
-      `${starting.member} is not started, because the running members have different data, and it could get a corrupt copy`,
+      step.kind === "remove"
+        ? `${step.member} is not removed, because the running members have different data, and it could have the sound copy`
+        : `${step.member} is not started, because the running members have different data, and it could get a corrupt copy`,
       {
         remedy:
           "Run `cdktf-etcd backup take`, which saves each version of the data. Then run `cdktf-etcd restore` for the latest regular backup, or add --from NAME for one of these versions. Use the same --target and --cluster.",

@@ -37,5 +37,8 @@ export class LostDataError extends ExternalError {}
 /** A member cannot start, because its data is damaged. */
 export class DamagedDataError extends ExternalError {}
 
+/** A member cannot start, because it has been removed from the member list. */
+export class RemovedMemberError extends ExternalError {}
+
 /** A step has not been carried out, because another one has to come first: e.g. a member has stopped meanwhile. */
 export class SituationChangedError extends Error {}

@@ -8,6 +8,7 @@ import { isCorrupt, isWanted, type Step } from "./compare";
 import { SEE_VERIFY } from "./health";
 import {
   LostDataError,
+  RemovedMemberError,
   SituationChangedError,
   type DamagedDataError,
   type Machines,
@@ -57,15 +58,20 @@ async function create(step: Step, { situation, machines }: StepContext): Promise
   await machines.start(step);
 }
 
-async function start(
-  step: Step,
-  { situation, machines, withAllOthers = false, signal, onLine }: StepContext,
-): Promise<void> {
-  await machines.start(step, { withAllOthers }).catch((error: unknown) => {
-    // A member that leaves is only started in case the others need it.
-    if (!(error instanceof ExternalError) || signal.aborted || isWanted(step.member, situation)) throw error;
+async function start(step: Step, context: StepContext): Promise<void> {
+  const { situation, machines, withAllOthers = false, signal, onLine } = context;
+  try {
+    await machines.start(step, { withAllOthers });
+  } catch (error) {
+    if (!(error instanceof ExternalError) || signal.aborted) throw error;
+    // A member that leaves is only started in case the others need it. A removed one joins again if they do not.
+    const isSpare =
+      !isWanted(step.member, situation) ||
+      (error instanceof RemovedMemberError &&
+        (await untilObserved(machines, context, (now) => now.hasQuorum)));
+    if (!isSpare) throw error;
     onLine(error.message);
-  });
+  }
 }
 
 /**

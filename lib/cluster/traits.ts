@@ -30,12 +30,8 @@ export interface Traits {
   readonly rollFinishesDeploy: boolean;
   /** Whether each machine has its own backups, between which `--machine` chooses. */
   readonly hasBackupsPerMachine: boolean;
-  /** Whether the CAs, which all targets share, must be rotated on another target if the cluster is deployed there. */
-  readonly defersCaRotation: boolean;
   /** Whether a deploy works without the private keys, e.g. in CI, because the members' copies stay in the bucket. */
   readonly deploysWithoutKeys: boolean;
-  /** Whether the CAs need a backup, because the members outlive the project's folder. */
-  readonly needsCaBackup: boolean;
 }
 
 export const TRAITS: Readonly<Record<Target, Traits>> = {
@@ -56,9 +52,7 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     startsWithoutAsking: true,
     rollFinishesDeploy: false,
     hasBackupsPerMachine: false,
-    defersCaRotation: true,
     deploysWithoutKeys: false,
-    needsCaBackup: false,
   },
   ssh: {
     location: "over SSH",
@@ -78,9 +72,7 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     startsWithoutAsking: true,
     rollFinishesDeploy: false,
     hasBackupsPerMachine: true,
-    defersCaRotation: false,
     deploysWithoutKeys: false,
-    needsCaBackup: true,
   },
   aws: {
     location: "on AWS",
@@ -103,8 +95,6 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     // Terraform would replace all instances at the same time.
     rollFinishesDeploy: true,
     hasBackupsPerMachine: false,
-    defersCaRotation: false,
     deploysWithoutKeys: true,
-    needsCaBackup: true,
   },
 };

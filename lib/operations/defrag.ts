@@ -2,7 +2,7 @@ import { defragment, type DefragmentedMember } from "../changes/defragment";
 import { withMembers, type ConnectionOptions } from "../connection/connect";
 import { loadDeployedCluster } from "../connection/deployed";
 import type { Io } from "../project/io";
-import { targetOf } from "../targets";
+import { deployedOn, targetOf } from "../targets";
 import { timeoutOf, type ClusterOptions } from "./options";
 
 export interface DefragOptions extends ConnectionOptions, Pick<ClusterOptions, "lock"> {
@@ -22,8 +22,11 @@ export function defrag(options: DefragOptions, io: Io): Promise<DefragmentedMemb
   const timeoutMs = timeoutOf(options, DEFAULT_TIMEOUT_MS);
   return withMembers(options, io.signal, async (client, connection, deployed) => {
     const run = () => defragment(client, connection, { ...io, timeoutMs });
-    if (connection.expectation === undefined || options.outputs !== undefined) return run();
+    if (connection.expectation === undefined) return run();
     const open = { ...options, ...io, user: connection.user, timeoutMs, deployed };
+    const { withLock } = deployed === undefined ? {} : await deployedOn(deployed.target);
+    if (deployed !== undefined && withLock !== undefined) return withLock(deployed, open, run);
+    if (options.outputs !== undefined) return run();
     const cluster = await loadDeployedCluster({
       ...options,
       target: deployed?.target ?? options.target,

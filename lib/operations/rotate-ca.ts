@@ -2,7 +2,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
-import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
+import { ExternalError, UsageError } from "../common/errors";
 import { alsoDeployedOn } from "../connection/deployed";
 import { contextOf } from "../pki/examine";
 import { planPki, type PkiPlan } from "../pki/plan";
@@ -14,7 +14,7 @@ import type { Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { Deployment } from "../targets/target";
 import { openOptions } from "./options";
-import { change, planChange } from "./sequence";
+import { admitCertificates, change, planChange } from "./sequence";
 import { changeContext, verifyChanges, type UpIo, type UpOptions } from "./up";
 import type { Verification } from "./verify";
 
@@ -89,16 +89,7 @@ async function rotate(
   await rotateCas(await loadForAllTargets(options), { step, signal });
   onLine(`updated ${folder}; if the deploy does not finish, ${again}`);
 
-  const verification = await deploy().catch((error: unknown) => {
-    // The files in `pki/` were changed.
-    const correct = (text: string): string => text.replaceAll("nothing was changed", "no member was changed");
-    if (error instanceof CdktfEtcdError)
-      Object.assign(error, {
-        message: correct(error.message),
-        remedy: error.remedy && correct(error.remedy),
-      });
-    throw error;
-  });
+  const verification = await deploy().catch(admitCertificates);
   if (verification?.isHealthy === false) return { step, verification };
   // On AWS, `up` can succeed without replacing the members, if it cannot reach them.
   if (await hasPendingMembers())
@@ -150,7 +141,7 @@ function stepTexts({ clusterName, layout: { folder, clientCa } }: PkiPlan, again
 
 /** All targets share the certificates, so a rotation on the wrong target would leave the real cluster behind. */
 async function checkTarget(cluster: Cluster, options: UpOptions, expiredFolder?: string): Promise<void> {
-  const others = TRAITS[cluster.target].defersCaRotation ? await alsoDeployedOn(cluster, options) : [];
+  const others = TRAITS[cluster.target].isOnThisMachine ? await alsoDeployedOn(cluster, options) : [];
   for (const { target, state } of others) {
     if ((await state.readOutput()) === undefined) continue;
     throw new UsageError(`cluster ${cluster.name} uses these CAs on the target ${target} (${state.name})`, {

@@ -12,7 +12,7 @@ import type { Situation } from "../changes/situation";
 import { checkV2Data } from "../changes/v2-data";
 import type { ClusterOutputs } from "../cluster/outputs";
 import type { Traits } from "../cluster/traits";
-import { ExternalError } from "../common/errors";
+import { CdktfEtcdError, ExternalError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
 import { APPLY_QUESTION, type Io } from "../project/io";
 import { selectMembers } from "../project/options";
@@ -119,7 +119,10 @@ export async function planChange(
   const allowDowntime = allowsDowntime(context) || dryRun || !machines;
   await withRestoreAdvice(deployment, survey, context, () =>
     checkGuards({ situation, steps, allowDowntime }),
-  );
+  ).catch((error: unknown) => {
+    if (!dryRun && certificates.length > 0) admitCertificates(error);
+    throw error;
+  });
   const v2Notes = await checkV2Data(situation, survey.checkV2Store);
   const preparation = await survey.prepare(steps, situation);
   const notes = [...v2Notes, ...(preparation.notes ?? [])];
@@ -132,6 +135,14 @@ export async function planChange(
   ];
   const changes = { steps, work, certificates, resources: preparation.resources };
   return { changes, notes, survey, situation, preparation, release, backupKind };
+}
+
+/** Throws a refusal with a true message after files in `pki/` were changed. */
+export function admitCertificates(error: unknown): never {
+  const correct = (text: string): string => text.replaceAll("nothing was changed", "no member was changed");
+  if (error instanceof CdktfEtcdError)
+    Object.assign(error, { message: correct(error.message), remedy: error.remedy && correct(error.remedy) });
+  throw error;
 }
 
 const allowsDowntime = ({ allowDowntime = false, traits }: ChangeContext): boolean =>

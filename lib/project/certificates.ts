@@ -65,7 +65,9 @@ function summarize({ target, tls }: Cluster, changes: readonly PkiChange[], dryR
     : { created: "created", reissued: "renewed", restricted: "restricted access to the key of" };
   const created = changes.filter(({ kind }) => kind === "created").length;
   const backup =
-    TRAITS[target].needsCaBackup && !dryRun ? "; back up this folder: the CA keys cannot be recreated" : "";
+    !TRAITS[target].isOnThisMachine && !dryRun
+      ? "; back up this folder: the CA keys cannot be recreated"
+      : "";
   return [
     ...(created === 0
       ? []

@@ -3,6 +3,7 @@ import type { ResolveEtcdOptions } from "../binaries/resolve-etcd";
 import type { Cluster, Member } from "../cluster/cluster";
 import type { ClusterOutputs, MemberOutput } from "../cluster/outputs";
 import type { ClusterConnection } from "../verification";
+import type { OpenOptions } from "./target";
 
 /** By key of the definition. */
 export type MemberSettings = Readonly<Record<string, string>>;
@@ -26,6 +27,9 @@ export interface DeployedTarget {
   /** Opens tunnels if no member can be reached directly. The caller must close them. Undefined without tunnels. */
   readonly route:
     ((outputs: ClusterOutputs, options: RouteOptions) => Promise<Tunnels | undefined>) | undefined;
+  /** Holds the cluster's lock without its definition. Undefined if the outputs are not enough for that. */
+  readonly withLock:
+    (<T>(outputs: ClusterOutputs, options: OpenOptions, use: () => Promise<T>) => Promise<T>) | undefined;
   /** Whether this machine is meant to reach the members. If not, a deploy succeeds without its last check. */
   readonly hasAccess: (outputs: ClusterOutputs) => Promise<boolean>;
   /** Finds drift from the definition. Undefined if the outputs are the definition itself. */

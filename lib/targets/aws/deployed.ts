@@ -22,6 +22,11 @@ export const deployed: DeployedTarget = {
     }
     return openTunnels(outputs, { signal, isOptional: !isForced });
   },
+  async withLock(outputs, options, use) {
+    const { BucketLock } = await import("./lock.js");
+    const lock = options.lock === false ? undefined : await BucketLock.take(outputs.aws!, options);
+    return use().finally(() => lock?.release());
+  },
   hasAccess,
   settings: {
     running: (_, { aws }) =>

@@ -12,6 +12,7 @@ import { readRecord } from "./process/record";
 
 export const deployed: DeployedTarget = {
   route: undefined,
+  withLock: undefined,
   hasAccess: () => Promise.resolve(true),
   settings: {
     running({ name }, member) {

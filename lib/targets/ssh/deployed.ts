@@ -18,6 +18,7 @@ export const deployed: DeployedTarget = {
       close: () => Promise.resolve(),
     };
   },
+  withLock: undefined,
   hasAccess: () => Promise.resolve(true),
   // `up --dry-run` compares the settings.
   settings: undefined,

@@ -2,7 +2,12 @@ import { downloadTarball } from "../../binaries/fetch-tarball";
 import type { Step } from "../../changes/compare";
 import { etcdApi, type Credentials, type EtcdApi } from "../../changes/etcd-api";
 import { errorsIn, exitCauseIn } from "../../changes/log-errors";
-import { DamagedDataError, type Machines, type StartOptions } from "../../changes/machines";
+import {
+  DamagedDataError,
+  RemovedMemberError,
+  type Machines,
+  type StartOptions,
+} from "../../changes/machines";
 import { memberUsers, type MemberUsers } from "../../changes/member-users";
 import { askMembers, CATCH_UP_TIMEOUT_MS } from "../../changes/membership";
 import { membershipOf, type Situation } from "../../changes/situation";
@@ -229,6 +234,7 @@ export class SshMachines implements Machines {
     if (isV2Refusal(errors))
       return new ExternalError(message, { remedy: v2RefusalRemedy(dataRelease ?? "3.5") });
     const remedy = `see \`${host.connection.command} sudo journalctl -u etcd\`; fix the cause or undo the change in the definition, then run the same command again`;
+    if (exitCauseIn(errors) === "removed") return new RemovedMemberError(message, { remedy });
     const isDamaged =
       status !== TIMED_OUT &&
       dataRelease === this.fleet.cluster.etcd.release &&

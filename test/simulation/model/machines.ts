@@ -1,7 +1,12 @@
 /** `Machines` in memory. They keep the same records as those of the local target. */
 import type { Backup, Restore } from "../../../lib/backups/backup";
 import type { Step } from "../../../lib/changes/compare";
-import { DamagedDataError, type Machines, type StartOptions } from "../../../lib/changes/machines";
+import {
+  DamagedDataError,
+  RemovedMemberError,
+  type Machines,
+  type StartOptions,
+} from "../../../lib/changes/machines";
 import { membershipOf, type ActualMember, type Situation } from "../../../lib/changes/situation";
 import { ExternalError } from "../../../lib/common/errors";
 import type { ListedMember } from "../../../lib/verification";
@@ -106,7 +111,7 @@ export class ModelMachines implements Machines {
       const data = host.disk ?? this.newData(name, minorOf(release), existingCluster !== undefined);
       if (data.isDamaged === true) throw new DamagedDataError(`${name} exits: its data is damaged`);
       if (data.version > minorOf(release)) throw new ExternalError(`${name} exits: invalid downgrade`);
-      if (data.knowsOfRemoval === true) throw new ExternalError(`${name} exits: it has been removed`);
+      if (data.knowsOfRemoval === true) throw new RemovedMemberError(`${name} exits: it has been removed`);
       host.disk = data;
       host.process = { data, settings, startedAt: Date.now(), isFrozen: false };
       host.folder = folder;

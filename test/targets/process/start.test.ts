@@ -171,7 +171,7 @@ test("startMember: stops etcd if the start is interrupted", async () => {
   interrupt.abort();
   expect((await failure).message).toBe('member "a": start interrupted');
   expect(state.kind === "running" && isRunning(state.record)).toBe(false);
-  expectRemoved(options);
+  expect(readRecord(options.folder).kind).toBe("none");
 });
 
 test("startMember: replaces an invalid record", async () => {

@@ -2,7 +2,7 @@
 import { relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { exitCauseIn, lastErrors, type ExitCause } from "../../../changes/log-errors";
-import { DamagedDataError } from "../../../changes/machines";
+import { DamagedDataError, RemovedMemberError } from "../../../changes/machines";
 import { isV2Refusal, v2RefusalRemedy } from "../../../changes/v2-data";
 import { compareReleases, minorVersion } from "../../../cluster/etcd-release";
 import { ExternalError } from "../../../common/errors";
@@ -84,5 +84,6 @@ export function exitError(
       remedy: `etcd ${release} cannot start with the data of etcd ${previous}. The data is kept: to return to the old release, set etcd.release to ${previous} and run cdktf-etcd up\n${log}`,
     });
   const remedy = cause === undefined ? log : `${ADVICE[cause](folder)}\n${log}`;
+  if (cause === "removed") return new RemovedMemberError(message, { remedy });
   return new (cause === "damage" ? DamagedDataError : ExternalError)(message, { remedy });
 }
