@@ -46,6 +46,7 @@ import {
   type Plane,
 } from "./plan";
 import { BACKDATED_MS, CA_LIFE_MS, LEAF_LIFE_MS } from "./profile";
+import { rotationOf, withOldCaProblem } from "./rotation-state";
 
 /** What was done with a certificate and its key. */
 export interface PkiStep {
@@ -209,7 +210,10 @@ function examineAll(plan: PkiPlan, work: Work, context: PkiContext, readAuthorit
   // Read before the CAs: another run writes both CAs before it writes the first certificate.
   const inUse = planesInUse(plan, context);
   const authorities: Record<Plane, Authority> = readAuthorities(plan, context);
-  const leaves = work.leaves.map((leaf) => examineLeaf(leaf, authorities[leaf.plane], context));
+  const needsNewCa = work.authorities && rotationOf(plan, context)?.step === 2;
+  const leaves = work.leaves
+    .map((leaf) => examineLeaf(leaf, authorities[leaf.plane], context))
+    .map((leaf) => (needsNewCa ? withOldCaProblem(leaf, authorities[leaf.plan.plane]) : leaf));
   const planes = PLANES.filter(
     (plane) => work.authorities || work.leaves.some((leaf) => leaf.plane === plane),
   );

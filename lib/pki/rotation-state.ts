@@ -1,8 +1,9 @@
 import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { isSignedBy } from "../certificates/facts";
 import { certificatesIn } from "../certificates/pem";
-import type { PkiContext } from "./examine";
+import type { Authority, Leaf, PkiContext } from "./examine";
 import { authoritiesOf, fileExists } from "./inventory";
 import { PLANES, type PkiPlan, type Plane } from "./plan";
 
@@ -38,4 +39,13 @@ export function rotationOf(plan: PkiPlan, context: PkiContext): Rotation | undef
   const step = Math.max(...written, hasNewKey ? 2 : 1) as RotationStep;
   const isWritten = written.every((each) => each === step);
   return { newCas, step, isWritten, isSplit: written[0] !== written[1] };
+}
+
+/** A former member can return with a certificate that step 2 of a CA rotation has not replaced. */
+export function withOldCaProblem(leaf: Leaf, { signer }: Authority): Leaf {
+  const { plan, certificate, problems } = leaf;
+  if (plan.purpose === "client" || !certificate || !signer || isSignedBy(certificate, signer.certificate))
+    return leaf;
+  const message = `${plan.certFile} needs the old CA`;
+  return { ...leaf, problems: [...problems, { kind: "unknown-ca", message, remedy: "renew it" }] };
 }

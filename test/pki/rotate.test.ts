@@ -84,6 +84,17 @@ test("rotateCas: keeps an old CA that a certificate needs", async () => {
   expect(project.contents()).toEqual(before);
 });
 
+test("ensurePki: renews the old certificate of a member that returns after step 2 of a rotation", async () => {
+  const project = await afterStep(1);
+  const { certFile, keyFile } = layout.peer("etcd-0");
+  const old = [certFile, keyFile].map((file) => [file, project.read(file)] as const);
+  await rotate(project);
+  for (const [file, content] of old) project.write(file, content);
+  await project.ensure(CLUSTER);
+  await rotate(project, 3);
+  expect(project.mistakes(CLUSTER)).toEqual([]);
+});
+
 test("rotateCas: works without the old CA keys and the operator's certificate", async () => {
   const project = await afterStep(0);
   for (const file of [clientCa.keyFile, peerCa.keyFile, "pki/demo/clients"])
