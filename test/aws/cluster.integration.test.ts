@@ -111,6 +111,9 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     test("up --dry-run: plans the uploads of new and renewed certificates, and writes none", async () => {
       const renewed = pki("demo/members/etcd-0/peer.key");
       await rename(renewed, pki("peer.key"));
+      // An earlier test has issued their certificates.
+      for (const name of ["etcd-3", "etcd-4"])
+        await rm(pki(`demo/members/${name}`), { recursive: true, force: true });
       const files = () => readdir(pki("demo"), { recursive: true });
       const before = { files: await files(), aws: await life.readBack() };
       const { code, output } = await life.with({ members: 5 }, () => life.cli("up", "--dry-run"));
