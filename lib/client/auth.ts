@@ -1,3 +1,4 @@
+import type { IPermission } from "etcd3";
 import type { MemberClient } from "./member-client";
 import { isAboutUser, settle } from "./problem";
 
@@ -74,13 +75,7 @@ export async function usersWithFullAccess(
     });
 }
 
-interface WritableRange {
-  readonly key: Buffer;
-  /** A zero byte: no end. Empty: only the key. */
-  readonly range_end: Buffer;
-}
-
-async function writableRanges(member: MemberClient, role: string): Promise<readonly WritableRange[]> {
+async function writableRanges(member: MemberClient, role: string): Promise<readonly IPermission[]> {
   const { perm } = await member.call((etcd, options) => etcd.auth.roleGet({ role }, options));
   return perm.filter(({ permType }) => permType !== "Read");
 }
@@ -89,10 +84,11 @@ async function writableRanges(member: MemberClient, role: string): Promise<reado
  * etcd adds up all permissions of a user, so several ranges can cover all keys. Keys that do not start with a printable
  * ASCII character hardly exist, so they do not count.
  */
-function coverAllKeys(ranges: readonly WritableRange[]): boolean {
+function coverAllKeys(ranges: readonly IPermission[]): boolean {
   let end: Buffer = Buffer.from("!");
   for (const { key, range_end } of ranges.toSorted((a, b) => a.key.compare(b.key))) {
     if (key.compare(end) > 0) return false;
+    // A zero byte means no end. An empty end means only the key.
     if (range_end.equals(Buffer.of(0))) return true;
     if (range_end.compare(end) > 0) end = range_end;
   }

@@ -1,7 +1,7 @@
 import { parseEndpoints, type Address } from "./endpoint";
 import type { UserCredentials } from "./login";
 import { MemberClient } from "./member-client";
-import { EndpointProblem, type ProblemKind } from "./problem";
+import { EndpointProblem, restate, type ProblemKind } from "./problem";
 import type { TlsOptions } from "./tls";
 
 export interface ClusterClientOptions {
@@ -108,7 +108,7 @@ export class ClusterClient {
           (error: unknown) => {
             pending -= 1;
             if (isSettled) return;
-            if (!(error instanceof EndpointProblem) || isAboutRequest(error)) {
+            if (!(error instanceof EndpointProblem) || aboutRequest.includes(error.kind)) {
               fail(error as Error);
               return;
             }
@@ -128,17 +128,15 @@ export class ClusterClient {
   }
 }
 
-/** Whether other members would report the same problem. */
-function isAboutRequest({ kind }: EndpointProblem): boolean {
-  return (
-    kind === "user-required" ||
-    kind === "wrong-password" ||
-    kind === "permission-denied" ||
-    kind === "no-space" ||
-    kind === "lease-not-found" ||
-    kind === "compacted"
-  );
-}
+/** Problems of the request, which other members would report as well. */
+const aboutRequest: readonly ProblemKind[] = [
+  "user-required",
+  "wrong-password",
+  "permission-denied",
+  "no-space",
+  "lease-not-found",
+  "compacted",
+];
 
 function shuffle<T>(all: readonly T[]): T[] {
   const rest = [...all];
@@ -179,9 +177,5 @@ function mostInformative(failures: readonly Failure[]): EndpointProblem {
   const { endpoint, problem } = failures.reduce((most, each) =>
     weight(each.problem) > weight(most.problem) ? each : most,
   );
-  return new EndpointProblem(problem.kind, `${endpoint}: ${problem.message}`, {
-    ...(problem.remedy === undefined ? {} : { remedy: problem.remedy }),
-    detail: problem.detail,
-    cause: problem,
-  });
+  return restate(problem, problem.kind, `${endpoint}: ${problem.message}`, problem);
 }

@@ -21,7 +21,7 @@ export async function untilAborted<T>(promise: Promise<T>, signal: AbortSignal |
   if (signal === undefined) return promise;
   promise.catch(() => undefined);
   signal.throwIfAborted();
-  let onAbort: (() => void) | undefined;
+  let onAbort = (): void => undefined;
   const aborted = new Promise<never>((_resolve, reject) => {
     onAbort = () => reject(signal.reason as Error);
     signal.addEventListener("abort", onAbort, { once: true });
@@ -29,9 +29,7 @@ export async function untilAborted<T>(promise: Promise<T>, signal: AbortSignal |
   try {
     return await Promise.race([promise, aborted]);
   } finally {
-    if (onAbort !== undefined) {
-      signal.removeEventListener("abort", onAbort);
-    }
+    signal.removeEventListener("abort", onAbort);
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Etcd3 } from "etcd3";
+import type { Etcd3, ICallable, IStatusResponse } from "etcd3";
 import { isIP, type Socket } from "node:net";
 import type { Readable } from "node:stream";
 import { checkServerIdentity, type SecureContext } from "node:tls";
@@ -138,40 +138,31 @@ class Handshakes {
   }
 }
 
-interface MaintenancePool {
-  withConnection(
-    service: "Maintenance",
-    use: (connection: {
-      client: { snapshot(request: object, metadata: unknown, options: object): Readable };
-      metadata: unknown;
-    }) => Readable,
-  ): Promise<Readable>;
+interface MaintenanceCalls {
+  snapshot(request: object, metadata: unknown, options: object): Readable;
 }
 
 /** etcd3's own `snapshot` passes its arguments in the wrong order, so the user's token is not sent. */
 export function openSnapshot(etcd: Etcd3, options: { deadline: number }): Promise<Readable> {
-  const { pool } = etcd as unknown as { pool: MaintenancePool };
-  return pool.withConnection("Maintenance", ({ client, metadata }) => client.snapshot({}, metadata, options));
+  const { pool } = etcd as unknown as { pool: ICallable<unknown> };
+  return pool.withConnection("Maintenance", ({ client, metadata }) =>
+    (client as unknown as MaintenanceCalls).snapshot({}, metadata, options),
+  );
 }
 
-/** The fields of a member's status that etcd 3.6 has added. */
-interface NewStatusFields {
+/** A member's status, with the fields that etcd 3.6 has added. */
+interface Status extends IStatusResponse {
   readonly storageVersion: string | undefined;
   /** etcd clears it when the downgrade ends. */
   readonly downgradeTarget: string | undefined;
 }
-
-type StatusResponse = Awaited<ReturnType<Etcd3["maintenance"]["status"]>>;
 
 interface InterceptorOptions {
   readonly method_definition: { responseDeserialize: (message: Buffer) => object };
 }
 
 /** etcd3 has the messages of 3.5, and drops unknown fields. See `StatusResponse` in etcd's rpc.proto. */
-export function requestStatus(
-  etcd: Etcd3,
-  options: { deadline: number },
-): Promise<StatusResponse & NewStatusFields> {
+export function requestStatus(etcd: Etcd3, options: { deadline: number }): Promise<Status> {
   const addFields = (call: InterceptorOptions, next: (call: InterceptorOptions) => unknown): unknown => {
     const { responseDeserialize } = call.method_definition;
     call.method_definition.responseDeserialize = (message) => ({
@@ -181,9 +172,10 @@ export function requestStatus(
     });
     return next(call);
   };
-  return etcd.maintenance.status({ ...options, interceptors: [addFields] } as typeof options) as ReturnType<
-    typeof requestStatus
-  >;
+  return etcd.maintenance.status({
+    ...options,
+    interceptors: [addFields],
+  } as typeof options) as Promise<Status>;
 }
 
 /** A text or a nested message, in a message that otherwise has only integers: https://protobuf.dev/programming-guides/encoding/ */

@@ -10,6 +10,7 @@ export { MemberClient, type CallOptions } from "./member-client";
 export { ClusterClient } from "./cluster-client";
 export { continues, positionOf, readPosition, type Position } from "./position";
 export { openEtcd3 } from "./open-etcd3";
-export { EndpointProblem, isAboutUser, isOutOfReach, settle, type Answer, type ProblemKind } from "./problem";
+export { EndpointProblem, isAboutUser, isOutOfReach, restate, settle } from "./problem";
+export type { Answer, ProblemKind } from "./problem";
 export { commonNameOf, secureContextOf, trustOf, type TlsOptions } from "./tls";
 export { RawWatch, type WatchEvent, type WatchReply } from "./watch";

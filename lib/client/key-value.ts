@@ -1,19 +1,4 @@
-/** The header of each response. etcd3 returns 64-bit numbers as text. */
-export interface RawHeader {
-  readonly cluster_id: string;
-  readonly member_id: string;
-  readonly revision: string;
-  readonly raft_term: string;
-}
-
-/** A key with its value. etcd3 returns 64-bit numbers as text. */
-export interface RawKeyValue {
-  readonly key: Buffer;
-  readonly value: Buffer;
-  readonly create_revision: string;
-  readonly mod_revision: string;
-  readonly lease: string;
-}
+import type { IKeyValue } from "etcd3";
 
 /** A key with its value. */
 export interface KeyValue {
@@ -25,7 +10,8 @@ export interface KeyValue {
   readonly leaseId: string;
 }
 
-export function keyValueOf(raw: RawKeyValue): KeyValue {
+/** etcd3 returns 64-bit numbers as text. */
+export function keyValueOf(raw: IKeyValue): KeyValue {
   return {
     key: raw.key,
     value: raw.value,

@@ -4,8 +4,8 @@ import { withDeadline } from "./deadline";
 import type { Endpoint } from "./endpoint";
 import { Login, type UserCredentials } from "./login";
 import { openEtcd3 } from "./open-etcd3";
-import type { TlsOptions } from "./tls";
 import { EndpointProblem } from "./problem";
+import type { TlsOptions } from "./tls";
 import { RawWatch, type WatchListener } from "./watch";
 
 export interface MemberClientOptions {
@@ -118,7 +118,7 @@ export class MemberClient {
       };
       const call = { callTimeoutMs: this.options.callTimeoutMs(), needsQuorum: false };
       const open = (): Promise<RawWatch> =>
-        RawWatch.open(connection.etcd, { ...listener, ended }, { requiresLeader });
+        RawWatch.open(connection.etcd, { ...listener, ended }, requiresLeader);
       const watch = await attempt(open, call, connection.login);
       // `ended` releases the connection.
       connection.uses += 1;
@@ -212,16 +212,8 @@ async function attempt<T>(ask: () => Promise<T>, call: FailedCall, login: Login 
   }
 }
 
-interface KeepAliveStream {
-  write(request: { ID: string }): void;
-  cancel(): void;
-  on(event: "data", listener: (reply: { TTL: string }) => void): unknown;
-  on(event: "error", listener: (error: Error) => void): unknown;
-  on(event: "end", listener: () => void): unknown;
-}
-
 async function keepAliveOnce(etcd: Etcd3, leaseId: string, deadline: number): Promise<number> {
-  const stream = (await etcd.leaseClient.leaseKeepAlive({ deadline })) as unknown as KeepAliveStream;
+  const stream = await etcd.leaseClient.leaseKeepAlive({ deadline });
   try {
     return await new Promise<number>((resolve, reject) => {
       stream.on("data", ({ TTL }) => resolve(Number(TTL)));

@@ -1,4 +1,4 @@
-import type { RawHeader } from "./key-value";
+import type { IResponseHeader } from "etcd3";
 import type { CallOptions, MemberClient } from "./member-client";
 
 /** The position in the history of a cluster, which each linearizable read returns. */
@@ -9,7 +9,7 @@ export interface Position {
   readonly raftTerm: bigint;
 }
 
-export function positionOf({ cluster_id, revision, raft_term }: RawHeader): Position {
+export function positionOf({ cluster_id, revision, raft_term }: IResponseHeader): Position {
   return { clusterId: cluster_id, revision: BigInt(revision), raftTerm: BigInt(raft_term) };
 }
 

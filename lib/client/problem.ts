@@ -90,13 +90,23 @@ export class EndpointProblem extends CdktfEtcdError {
   constructor(
     kind: ProblemKind,
     message: string,
-    options: { remedy?: string; detail: string; cause?: unknown },
+    options: { remedy?: string | undefined; detail: string; cause?: unknown },
   ) {
     // Parts of it can come from the server.
     super(oneLine(message), options);
     this.kind = kind;
     this.detail = options.detail;
   }
+}
+
+/** Describes the same failure more precisely. */
+export function restate(
+  problem: EndpointProblem,
+  kind: ProblemKind,
+  message: string,
+  { remedy }: { readonly remedy: string | undefined },
+): EndpointProblem {
+  return new EndpointProblem(kind, message, { remedy, detail: problem.detail, cause: problem });
 }
 
 /** A result or a problem. */

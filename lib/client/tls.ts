@@ -74,8 +74,7 @@ export function secureContextOf(tls: TlsOptions = NO_OPTIONS): SecureContext {
   return context;
 }
 
-function createContext(tls: TlsOptions): SecureContext {
-  const { ca, cert, key } = tls;
+function createContext({ ca, cert, key }: TlsOptions): SecureContext {
   const authorities = ca === undefined ? defaultAuthorities() : encodedCertificatesIn(ca);
   const privateKey = key && privateKeyIn(key);
   try {

@@ -1,6 +1,6 @@
-import type { Etcd3 } from "etcd3";
+import type { Etcd3, ICallable, IDuplexStream, IResponseHeader, IWatchRequest, IWatchResponse } from "etcd3";
 import { classify, endpointProblem } from "./classify";
-import { keyValueOf, type KeyRange, type KeyValue, type RawHeader, type RawKeyValue } from "./key-value";
+import { keyValueOf, type KeyRange, type KeyValue } from "./key-value";
 import type { EndpointProblem } from "./problem";
 
 export interface WatchEvent {
@@ -34,6 +34,8 @@ export interface WatchRequest extends KeyRange {
   readonly startRevision?: bigint;
 }
 
+type Duplex = IDuplexStream<IWatchRequest, IWatchResponse>;
+
 /** A stream to one member, for any number of watches. */
 export class RawWatch {
   private isEnded = false;
@@ -57,17 +59,14 @@ export class RawWatch {
    * This replaces etcd3's watcher, which reconnects forever, never settles if a member is frozen
    * (https://github.com/microsoft/etcd3/issues/130), and does not report why a watch was canceled.
    */
-  static async open(
-    etcd: Etcd3,
-    listener: WatchListener,
-    { requiresLeader = true }: { readonly requiresLeader?: boolean } = {},
-  ): Promise<RawWatch> {
-    const { client } = etcd.watchClient as unknown as { client: Pool };
-    const stream = await client.withConnection("Watch", ({ client: calls, metadata }) => {
+  static async open(etcd: Etcd3, listener: WatchListener, requiresLeader: boolean): Promise<RawWatch> {
+    // The part of etcd3 below its typed methods.
+    const { client: pool } = etcd.watchClient as unknown as { client: ICallable<unknown> };
+    const stream = await pool.withConnection("Watch", ({ client, metadata }) => {
       const own = metadata.clone();
       // Without this, the stream to a partitioned member stays open: rpctypes/metadatafields.go in etcd.
       if (requiresLeader) own.set("hasleader", "true");
-      return calls.watch(own);
+      return (client as unknown as { watch(metadata: unknown): Duplex }).watch(own);
     });
     return new RawWatch(stream, listener);
   }
@@ -101,7 +100,7 @@ export class RawWatch {
     this.end(undefined);
   }
 
-  private write(request: object): void {
+  private write(request: IWatchRequest): void {
     if (!this.isEnded) this.stream.write(request);
   }
 
@@ -112,46 +111,10 @@ export class RawWatch {
   }
 }
 
-/** The part of etcd3 below its typed methods. */
-interface Pool {
-  withConnection<T>(
-    service: "Watch",
-    use: (to: { client: { watch(metadata: Metadata): Duplex }; metadata: Metadata }) => T,
-  ): Promise<T>;
-}
-
-interface Metadata {
-  clone(): Metadata;
-  set(key: string, value: string): void;
-}
-
-interface Duplex {
-  write(request: object): void;
-  cancel(): void;
-  on(event: "data", listener: (reply: RawReply) => void): unknown;
-  on(event: "error", listener: (error: Error) => void): unknown;
-  on(event: "end", listener: () => void): unknown;
-}
-
-interface RawReply {
-  readonly header: RawHeader | null;
-  readonly watch_id: string;
-  readonly created: boolean;
-  readonly canceled: boolean;
-  readonly cancel_reason: string;
-  readonly compact_revision: string;
-  readonly events: readonly RawEvent[];
-}
-
-interface RawEvent {
-  readonly type: "Put" | "Delete";
-  readonly kv: RawKeyValue;
-}
-
-function parse(reply: RawReply): WatchReply {
+function parse(reply: IWatchResponse): WatchReply {
   return {
     watchId: Number(reply.watch_id),
-    revision: BigInt(reply.header?.revision ?? 0),
+    revision: BigInt((reply.header as IResponseHeader | null)?.revision ?? 0),
     isCreated: reply.created,
     problem: reply.canceled ? cancellation(reply) : undefined,
     events: reply.events.map(({ type, kv }) => ({
@@ -161,7 +124,7 @@ function parse(reply: RawReply): WatchReply {
   };
 }
 
-function cancellation({ compact_revision, cancel_reason }: RawReply): EndpointProblem {
+function cancellation({ compact_revision, cancel_reason }: IWatchResponse): EndpointProblem {
   return compact_revision === "0"
     ? classify(cancel_reason === "" ? "the member canceled the watch without a reason" : cancel_reason)
     : endpointProblem("compacted", `compacted at revision ${compact_revision}`);
