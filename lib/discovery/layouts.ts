@@ -6,6 +6,12 @@ export interface Entry {
   readonly metadata: unknown;
 }
 
+/** The instance that a key belongs to. */
+export interface InstanceName {
+  readonly service: string;
+  readonly instance: string;
+}
+
 /** Keys and values of one kind of registry. Its functions have no side effects. */
 export interface Layout {
   /**
@@ -16,11 +22,8 @@ export interface Layout {
   /** @throws UsageError for names that `parseKey` would not return as they are */
   keyOf(service: string, instance: string): string;
   /** `undefined` for other keys. `service` is given if only the instances of one service are needed. */
-  parseKey(
-    key: string,
-    service?: string,
-  ): { readonly service: string; readonly instance: string } | undefined;
-  encode(entry: Entry & { readonly service: string; readonly instance: string }): string;
+  parseKey(key: string, service?: string): InstanceName | undefined;
+  encode(entry: Entry & InstanceName): string;
   /** @throws Error with a short reason if the value is invalid */
   decode(value: string): Entry;
 }
@@ -86,9 +89,7 @@ export function goNamingLayout({ prefix = "" }: GoNamingLayoutOptions = {}): Lay
   };
 }
 
-interface Names {
-  readonly service: string;
-  readonly instance: string;
+interface Names extends InstanceName {
   readonly mayInstanceHaveSlashes: boolean;
 }
 
@@ -98,11 +99,7 @@ function keyOf(prefix: string, names: Names): string {
   return `${prefix}${names.service}/${names.instance}`;
 }
 
-function splitAt(
-  text: string,
-  slash: number,
-  mayInstanceHaveSlashes: boolean,
-): { readonly service: string; readonly instance: string } | undefined {
+function splitAt(text: string, slash: number, mayInstanceHaveSlashes: boolean): InstanceName | undefined {
   const name = { service: text.slice(0, Math.max(0, slash)), instance: text.slice(slash + 1) };
   return nameMistakes({ ...name, mayInstanceHaveSlashes }).length === 0 ? name : undefined;
 }

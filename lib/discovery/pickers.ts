@@ -84,7 +84,7 @@ function forgetOthers<T>(
   for (const [key, record] of records) if (current.get(key) !== createRevisionOf(record)) records.delete(key);
 }
 
-export interface HealthAwareOptions {
+export interface HealthAwareOptions extends RandomOptions {
   /**
    * Failures in a row after which an instance is left out for a while.
    * @default 3
@@ -99,8 +99,6 @@ export interface HealthAwareOptions {
   readonly longestPauseMs?: number | undefined;
   /** Milliseconds of a clock that is never set back. @default performance.now */
   readonly now?: (() => number) | undefined;
-  /** From 0 up to, but without, 1. @default Math.random */
-  readonly random?: (() => number) | undefined;
 }
 
 interface HealthRecord {

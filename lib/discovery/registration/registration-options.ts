@@ -3,7 +3,7 @@ import { isIPv6 } from "node:net";
 import { constants, hostname } from "node:os";
 import type { EndpointProblem } from "../../client";
 import { UsageError } from "../../common/errors";
-import type { Entry, Layout } from "../layouts";
+import type { Entry, InstanceName, Layout } from "../layouts";
 import type { Metadata, ServiceInstance } from "../service-instance";
 
 export interface RegisterOptions<M = Metadata> {
@@ -82,9 +82,7 @@ export interface Content {
 }
 
 /** The options of a registration, validated and with defaults. */
-export interface Plan {
-  readonly service: string;
-  readonly instance: string;
+export interface Plan extends InstanceName {
   readonly key: string;
   readonly ttlSeconds: number;
   readonly onReplaced: "yield" | "retake";
@@ -131,8 +129,8 @@ export function planOf(layout: Layout, options: RegisterOptions<object>): Plan {
 /** @throws UsageError naming all mistakes */
 export function contentOf(
   layout: Layout,
-  name: { readonly service: string; readonly instance: string },
-  entry: { readonly endpoint: string; readonly metadata: object },
+  name: InstanceName,
+  entry: Pick<Content, "endpoint" | "metadata">,
   version: number,
 ): Content {
   throwIfAny(mistakesOf(entry));
@@ -146,8 +144,8 @@ function newInstanceName(): string {
 
 function encoded(
   layout: Layout,
-  name: { readonly service: string; readonly instance: string },
-  { endpoint, metadata }: { readonly endpoint: string; readonly metadata: object },
+  name: InstanceName,
+  { endpoint, metadata }: Pick<Content, "endpoint" | "metadata">,
   version: number,
 ): Content {
   // A copy, as readers see it: later changes of the application's object have no effect in etcd.

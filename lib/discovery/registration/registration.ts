@@ -176,7 +176,7 @@ export class Registration<M extends object = Metadata> extends EventEmitter<Regi
     this.stopListening();
     this.instanceNow = undefined;
     this.enter("replaced", "another process has registered under the same name");
-    this.waiters.rejectAll(this.endedError());
+    this.dismiss();
     void this.entry.close().then(this.ended);
   }
 
@@ -209,7 +209,7 @@ export class Registration<M extends object = Metadata> extends EventEmitter<Regi
     const { lastProblem } = this;
     const why = lastProblem === undefined ? "" : `: ${lastProblem.message}`;
     return new ExternalError(`${this.key} was not registered within ${timeoutMs} ms${why}`, {
-      ...(lastProblem?.remedy === undefined ? {} : { remedy: lastProblem.remedy }),
+      remedy: lastProblem?.remedy,
       cause: lastProblem,
     });
   }

@@ -74,8 +74,7 @@ class SignalWatch {
   }
 
   private stopIfIdle(): void {
-    if (this.registrations.size > 0 || this.withdrawal !== undefined) return;
-    this.stop();
+    if (this.registrations.size === 0 && this.withdrawal === undefined) this.stop();
   }
 
   private stop(): void {

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import type { KeyValue, WatchEvent } from "../../client";
-import type { Layout } from "../layouts";
+import type { InstanceName, Layout } from "../layouts";
 import type { Schema, ServiceInstance } from "../service-instance";
 import type { Change, InvalidEntry } from "./changes";
-import type { InstanceName, Scope } from "./selection";
+import type { Scope } from "./selection";
 
 /** Result of an update of the table. */
 export interface Findings<M> {
@@ -13,10 +13,7 @@ export interface Findings<M> {
 }
 
 /** Revision of a change, as far as it is known. */
-interface Moment {
-  readonly revision: bigint;
-  readonly isFromList: boolean;
-}
+type Moment = Pick<Change, "revision" | "isFromList">;
 
 /** All known instances. */
 export class InstanceTable<M> {

@@ -1,14 +1,8 @@
 import { isUtf8 } from "node:buffer";
 import { prefixRange, type KeyRange } from "../../client";
 import { allOf, UsageError } from "../../common/errors";
-import type { Layout } from "../layouts";
+import type { InstanceName, Layout } from "../layouts";
 import type { Selection } from "./changes";
-
-/** The instance that a key belongs to. */
-export interface InstanceName {
-  readonly service: string;
-  readonly instance: string;
-}
 
 /** A range of keys to list and watch, and which of them are instances looked for. */
 export interface Scope extends KeyRange {
@@ -53,33 +47,24 @@ function withoutInner(scope: Scope, scopes: readonly Scope[]): Scope {
 }
 
 function scopeOf(service: string, layout: Layout): Scope {
-  const prefix = layout.prefixOf(service);
-  return {
-    ...prefixRange(prefix),
-    prefix,
-    nameOf: (key) => {
-      const name = parse(key, layout, service);
-      return name?.service === service ? name : undefined;
-    },
-  };
+  return scopeAt(layout.prefixOf(service), (key) => {
+    const name = parse(key, layout, service);
+    return name?.service === service ? name : undefined;
+  });
 }
 
 function scopeOfAll(below: string | undefined, layout: Layout): Scope {
-  if (below === undefined) {
-    const prefix = layout.prefixOf();
-    return { ...prefixRange(prefix), prefix, nameOf: (key) => parse(key, layout) };
-  }
-  const start = below.endsWith("/") ? below : `${below}/`;
-  assertValidName(start.slice(0, -1), layout);
-  const prefix = layout.prefixOf(start.slice(0, -1));
-  return {
-    ...prefixRange(prefix),
-    prefix,
-    nameOf: (key) => {
-      const name = parse(key, layout);
-      return name?.service.startsWith(start) === true ? name : undefined;
-    },
-  };
+  if (below === undefined) return scopeAt(layout.prefixOf(), (key) => parse(key, layout));
+  const parent = below.replace(/\/$/, "");
+  assertValidName(parent, layout);
+  return scopeAt(layout.prefixOf(parent), (key) => {
+    const name = parse(key, layout);
+    return name?.service.startsWith(`${parent}/`) === true ? name : undefined;
+  });
+}
+
+function scopeAt(prefix: string, nameOf: Scope["nameOf"]): Scope {
+  return { ...prefixRange(prefix), prefix, nameOf };
 }
 
 /** Keys are bytes, names are text: bytes that are not UTF-8 would become another key. */
