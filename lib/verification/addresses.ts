@@ -24,4 +24,8 @@ export function haveSameAddress(url: string, endpoint: string): boolean {
   return one.host === other.host && one.port === other.port;
 }
 
+/** Whether two lists have the same URLs, in any order. */
+export const areSameUrls = (a: readonly string[], b: readonly string[]): boolean =>
+  a.toSorted().join() === b.toSorted().join();
+
 export const isPlainText = (url: string): boolean => !url.startsWith("https:");

@@ -207,6 +207,26 @@ export async function checkEachByMetrics(
   return findings.flat();
 }
 
+/** The metrics of all members that return them. */
+export async function allMetrics({ members }: CheckContext): Promise<Metrics[]> {
+  const answers = await Promise.all(members.map((member) => member.metrics()));
+  return answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
+}
+
+/** Checks the peer ports of each member that responds, even if it rejects the user. */
+export async function checkPeerPorts(
+  { members }: CheckContext,
+  check: (ports: readonly PeerPort[], endpoint: Endpoint) => Finding[],
+): Promise<Finding[]> {
+  const findings = members.map(async ({ endpoint, status, peers }) => {
+    const noResponse = skipIfSilent(endpoint, await status);
+    if (noResponse !== undefined) return [noResponse];
+    const ports = await peers();
+    return ports.length === 0 ? [skipped("its peer URLs are unknown", endpoint)] : check(ports, endpoint);
+  });
+  return (await Promise.all(findings)).flat();
+}
+
 /** Skips checks that write while the database is full, which `no-alarms` reports. */
 export function skipIfFull({ alarms }: MemberStatus, endpoint?: Endpoint): Finding | undefined {
   return alarms.some(({ type }) => type === "NOSPACE")

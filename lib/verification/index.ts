@@ -13,9 +13,14 @@
  */
 export { allChecks } from "./checks";
 export type { Alarm, ListedMember, MemberStatus } from "./probes/member-status";
-export type { TlsOptions, UserCredentials } from "../client";
+export {
+  EndpointProblem,
+  type Address,
+  type ProblemKind,
+  type TlsOptions,
+  type UserCredentials,
+} from "../client";
 export type { Check, CheckContext, Finding, Outcome } from "./check";
-export type { Address } from "../client";
 export type { ClusterExpectation, DefinedCluster, ExpectedMember } from "./options";
 export {
   defaultCallTimeoutMs,
@@ -24,17 +29,15 @@ export {
   type ClusterEndpoints,
   type TunnelFailure,
 } from "./options";
-export { EndpointProblem, type ProblemKind } from "../client";
 export { formats, printers, type Format } from "./printers";
 export { renderGithub } from "./printers/github";
 export { renderHtml } from "./printers/html";
 export { renderJson, renderStatusJson, type StatusJson, type VerificationJson } from "./printers/json";
 export { renderJunit } from "./printers/junit";
 export type { Printer, PrinterOptions, ProducedBy } from "./report";
-export { renderProgress } from "./printers/table";
 export { renderPrometheus } from "./printers/prometheus";
 export { renderStatusTable } from "./printers/status-table";
-export { renderTable } from "./printers/table";
+export { renderProgress, renderTable } from "./printers/table";
 export type {
   CheckReport,
   CheckResult,

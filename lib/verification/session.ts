@@ -1,9 +1,9 @@
 import { setMaxListeners } from "node:events";
-import { EndpointProblem, MemberClient, parseEndpoints } from "../client";
+import { MemberClient, parseEndpoints, restate, type EndpointProblem } from "../client";
 import { haveSameAddress } from "./addresses";
-import { callTimeoutOf, type ClusterConnection, type TunnelFailure } from "./options";
+import { callTimeoutOf, type ClusterConnection } from "./options";
 import { askStatus } from "./probes/diagnose";
-import type { ListedMember, MemberStatus, StatusAnswer } from "./probes/member-status";
+import type { ListedMember, StatusAnswer } from "./probes/member-status";
 import { TlsContexts } from "./probes/tls-handshake";
 
 /** A client for each endpoint, kept open over several rounds of requests. */
@@ -62,12 +62,8 @@ export async function withSession<T>(
           privateNetwork: options.privateNetwork ?? false,
           remedies: options.expectation?.certificateRemedies,
         });
-        if (!answer.ok)
-          return withCause(
-            answer,
-            options.tunnelFailure?.(url) ?? notRunning(answer.problem, options.expectation?.startMembers),
-          );
-        reports.addStatus(answer.value);
+        if (!answer.ok) return { ...answer, problem: withKnownCause(answer.problem, url, options) };
+        if (answer.value.leaderId !== undefined) reports.hasLeader = true;
         return answer;
       },
     });
@@ -76,47 +72,28 @@ export async function withSession<T>(
   }
 }
 
-function notRunning(
-  { kind, message }: EndpointProblem,
-  remedy: string | undefined,
-): TunnelFailure | undefined {
-  return kind === "refused" && remedy !== undefined ? { kind, message, remedy } : undefined;
-}
-
-function withCause(
-  answer: StatusAnswer & { ok: false },
-  tunnelFailure: TunnelFailure | undefined,
-): StatusAnswer {
-  if (tunnelFailure === undefined) return answer;
-  const { problem } = answer;
-  const { message, remedy, kind = "unreachable" } = tunnelFailure;
-  return {
-    ...answer,
-    problem: new EndpointProblem(kind, message, { remedy, detail: problem.detail, cause: problem }),
-  };
+/** The caller may know that a tunnel has failed, or how to start a member that is not running. */
+function withKnownCause(problem: EndpointProblem, url: string, options: ClusterConnection): EndpointProblem {
+  const failure = options.tunnelFailure?.(url);
+  if (failure !== undefined) return restate(problem, failure.kind ?? "unreachable", failure.message, failure);
+  const remedy = options.expectation?.startMembers;
+  if (problem.kind !== "refused" || remedy === undefined) return problem;
+  return restate(problem, problem.kind, problem.message, { remedy });
 }
 
 /** What members report about each other in one round of requests. This helps to explain why others do not respond. */
 class PeerReports {
   private readonly listed = new Map<string, ListedMember>();
-  private isLeaderKnown = false;
+  /** Whether any member reports a leader, which means that there is a quorum. */
+  hasLeader = false;
 
   forget(): void {
     this.listed.clear();
-    this.isLeaderKnown = false;
-  }
-
-  addStatus({ leaderId }: MemberStatus): void {
-    if (leaderId !== undefined) this.isLeaderKnown = true;
+    this.hasLeader = false;
   }
 
   addMemberList(members: readonly ListedMember[]): void {
     for (const member of members) this.listed.set(member.id, member);
-  }
-
-  /** Whether any member reports a leader, which means that there is a quorum. */
-  get hasLeader(): boolean {
-    return this.isLeaderKnown;
   }
 
   /** The peer URLs of the member with this client endpoint; empty if there is none, or more than one. */

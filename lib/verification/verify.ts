@@ -15,6 +15,7 @@ import { allChecks } from "./checks";
 import { authentication } from "./checks/authentication";
 import { memberAnswers, noAlarms } from "./checks/member-answers";
 import type { BackupReport, ClusterConnection } from "./options";
+import { worstOutcome } from "./printers/summary";
 import {
   getStatus,
   listMembers,
@@ -245,12 +246,10 @@ async function runCheck(
       ? await explainSkipped(await check.run(context), context)
       : [{ outcome: "skipped", reason: skipped }];
   const findings = strict ? found.map(warningAsFailure) : found;
-  const has = (outcome: Finding["outcome"]): boolean =>
-    findings.some((finding) => finding.outcome === outcome);
   return {
     id: check.id,
     title: check.title,
-    outcome: (["failed", "warned", "passed"] as const).find(has) ?? "skipped",
+    outcome: worstOutcome(findings.map(({ outcome }) => outcome)),
     results: findings.map(({ outcome, endpoint, reason, remedy, lasting }) => ({
       outcome,
       member: context.expectation === undefined ? undefined : endpoint?.label,

@@ -2,6 +2,7 @@ import { settle } from "../../client";
 import { getVersion } from "../../common/etcd-version";
 import { isLoopback, isPlainText } from "../addresses";
 import {
+  checkPeerPorts,
   failed,
   passed,
   skipIfSilent,
@@ -83,16 +84,9 @@ function checkPlainTextClients({ endpoint }: CheckedMember): Finding {
 export const peerAccess: Check = {
   id: "peer-access",
   title: "mutual TLS on the peer port",
-  run: async ({ members }) => (await Promise.all(members.map(tryPeerPorts))).flat(),
+  run: (context) =>
+    checkPeerPorts(context, (ports, endpoint) => ports.map((port) => ({ ...checkPeerPort(port), endpoint }))),
 };
-
-async function tryPeerPorts({ endpoint, status, peers }: CheckedMember): Promise<Finding[]> {
-  const noResponse = skipIfSilent(endpoint, await status);
-  if (noResponse !== undefined) return [noResponse];
-  const ports = await peers();
-  if (ports.length === 0) return [skipped("its peer URLs are unknown", endpoint)];
-  return ports.map((port) => ({ ...checkPeerPort(port), endpoint }));
-}
 
 function checkPeerPort({ url, host, unreached, tls, toForeign, toClient, inTheClear }: PeerPort): Finding {
   if (unreached !== undefined) return skipped(unreached);

@@ -1,6 +1,6 @@
 import { addressOf, type Endpoint } from "../../client";
 import { joinAnd } from "../../common/messages";
-import { isLoopback, isUnspecified } from "../addresses";
+import { areSameUrls, isLoopback, isUnspecified } from "../addresses";
 import {
   failed,
   passed,
@@ -86,18 +86,11 @@ function checkClientUrls({ member, endpoint }: Advertising, isLocal: boolean): F
   if (isLocal) return [];
   if (clientUrls.length === 0) return [failed(`${name} advertises no client URL`, setClientUrls, endpoint)];
   // A warning if there is also a good URL, because clients try the next one.
-  const outcome = clientUrls.some((url) => unreachable(url) === undefined) ? "warned" : "failed";
-  return clientUrls.flatMap((url): Finding[] => {
+  const report = clientUrls.some((url) => unreachable(url) === undefined) ? warned : failed;
+  return clientUrls.flatMap((url) => {
     const why = unreachable(url);
     if (why === undefined) return [];
-    return [
-      {
-        outcome,
-        endpoint,
-        reason: `${name} advertises the client URL ${url}, ${why}`,
-        remedy: setClientUrls,
-      },
-    ];
+    return [report(`${name} advertises the client URL ${url}, ${why}`, setClientUrls, endpoint)];
   });
 }
 
@@ -106,19 +99,14 @@ function checkScheme({ member, endpoint, expected }: Advertising): Finding[] {
   if (endpoint === undefined || member.clientUrls.length === 0) return [];
   const { protocol } = new URL(endpoint.url);
   if (member.clientUrls.some((url) => schemeIn(url) === protocol)) return [];
-  return [
-    {
-      // Without a definition, the endpoint may be a proxy that adds TLS.
-      outcome: expected === undefined ? "warned" : "failed",
-      endpoint,
-      reason: `${member.name} responds at ${endpoint.url} but advertises ${joinAnd(member.clientUrls)}`,
-      remedy: setClientUrls,
-    },
-  ];
+  const reason = `${member.name} responds at ${endpoint.url} but advertises ${joinAnd(member.clientUrls)}`;
+  // Without a definition, the endpoint may be a proxy that adds TLS.
+  const report = expected === undefined ? warned : failed;
+  return [report(reason, setClientUrls, endpoint)];
 }
 
 function compareWithDefinition({ member, endpoint, expected }: Advertising): Finding[] {
-  if (expected?.clientUrls === undefined || sameSet(member.clientUrls, expected.clientUrls)) return [];
+  if (expected?.clientUrls === undefined || areSameUrls(member.clientUrls, expected.clientUrls)) return [];
   const urls = member.clientUrls.length === 0 ? "none" : member.clientUrls.join(",");
   return [
     permanentFailure(
@@ -177,18 +165,11 @@ function mixedPeerSchemes(all: readonly Advertising[]): Finding[] {
 }
 
 function unreachable(url: string): string | undefined {
-  const host = hostIn(url);
-  if (host === undefined) return undefined;
+  // Other URLs, such as Unix sockets, have no host.
+  if (!URL.canParse(url) || !/^https?:/.test(url)) return undefined;
+  const { host } = addressOf(url);
   if (isLoopback(host)) return "which is a loopback address";
   return isUnspecified(host) ? "which clients cannot connect to" : undefined;
 }
 
-/** `undefined` for URLs without a host, such as Unix sockets. */
-function hostIn(url: string): string | undefined {
-  return URL.canParse(url) && /^https?:/.test(url) ? addressOf(url).host : undefined;
-}
-
 const schemeIn = (url: string): string => /^[a-z]+:/.exec(url)?.[0] ?? "";
-
-const sameSet = (a: readonly string[], b: readonly string[]): boolean =>
-  [...a].sort().join() === [...b].sort().join();

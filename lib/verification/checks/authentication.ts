@@ -16,6 +16,7 @@ import {
   type CheckedMember,
   type Finding,
 } from "../check";
+import { groupBy } from "../group-by";
 import type { StatusAnswer } from "../probes/member-status";
 import { memberMetrics, type Metrics } from "../probes/metrics";
 import { verificationPrefix } from "../temporary-keys";
@@ -26,9 +27,9 @@ interface AuthenticationState {
   readonly member: CheckedMember;
   readonly status: StatusAnswer;
   /** `undefined` if the member does not respond. */
-  readonly enabled: Answer<boolean> | undefined;
+  readonly enabled?: Answer<boolean>;
   /** Whether the user has the access that the checks need; `undefined` if that was not checked. */
-  readonly allowed: Answer<void> | undefined;
+  readonly allowed?: Answer<void> | undefined;
 }
 
 const grant =
@@ -68,14 +69,10 @@ export const authentication: Check = {
 async function probeMember(context: CheckContext, member: CheckedMember): Promise<AuthenticationState> {
   const { client } = member;
   const status = await member.status;
-  if (!status.ok && !isAboutUser(status.problem.kind)) {
-    return { member, status, enabled: undefined, allowed: undefined };
-  }
+  if (!status.ok && !isAboutUser(status.problem.kind)) return { member, status };
   const enabled = await settle(readAuthEnabled(context, member));
   // Without a quorum, the next request would also time out.
-  if (!enabled.ok && !isAboutUser(enabled.problem.kind)) {
-    return { member, status, enabled, allowed: undefined };
-  }
+  if (!enabled.ok && !isAboutUser(enabled.problem.kind)) return { member, status, enabled };
   const isOff = enabled.ok && !enabled.value;
   const isLearner = status.ok && status.value.isLearner;
   const allowed = isOff || isLearner ? undefined : await settle(requireAccess(client, context));
@@ -160,13 +157,9 @@ function mergeSame(
   check: (member: AuthenticationState) => Finding | undefined,
 ): Finding[] {
   const found = members.flatMap((member) => check(member) ?? []);
-  const groups = groupLabels(found, ({ reason }) => reason);
-  return [...groups].flatMap(([reason, labels]) => {
-    const same = found.filter((finding) => finding.reason === reason);
-    const [first] = same;
-    if (first === undefined) return [];
-    return labels.length === members.length ? [{ ...first, endpoint: undefined }] : same;
-  });
+  return [...groupBy(found, ({ reason }) => reason).values()].flatMap((same) =>
+    same.length === members.length ? [{ ...same[0], endpoint: undefined }] : same,
+  );
 }
 
 /** etcd counts the changes to users and roles. A member with another count may accept other users. */

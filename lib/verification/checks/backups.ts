@@ -1,6 +1,7 @@
 import { reasonOf } from "../../common/messages";
 import {
   advisedCommand,
+  allMetrics,
   failed,
   passed,
   skipped,
@@ -26,7 +27,8 @@ export const latestBackup: Check = {
   run: checkBackups,
 };
 
-async function checkBackups({ backups, members, expectation }: CheckContext): Promise<Finding[]> {
+async function checkBackups(context: CheckContext): Promise<Finding[]> {
+  const { backups, expectation } = context;
   let report: BackupReport | undefined;
   try {
     report = await backups?.();
@@ -39,8 +41,7 @@ async function checkBackups({ backups, members, expectation }: CheckContext): Pr
     ];
   }
   if (report === undefined) return [skipped("no definition with backups")];
-  const metrics = await Promise.all(members.map((member) => member.metrics()));
-  const uptimeMs = Math.max(0, ...metrics.map((one) => (one.ok ? (processAgeMs(one.value) ?? 0) : 0)));
+  const uptimeMs = Math.max(0, ...(await allMetrics(context)).map((metrics) => processAgeMs(metrics) ?? 0));
   return [
     checkLatestBackup(report, uptimeMs, expectation),
     ...report.warnings.map(({ message, remedy }) => warned(message, remedy)),

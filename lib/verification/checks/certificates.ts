@@ -4,14 +4,15 @@ import { certificatesIn } from "../../certificates/pem";
 import { trustOf, type Endpoint, type TlsOptions } from "../../client";
 import { isPlainText } from "../addresses";
 import {
-  skipIfSilent,
+  checkPeerPorts,
   passed,
   permanentFailure,
+  skipIfSilent,
   skipped,
   warned,
-  type CheckedMember,
   type Check,
   type CheckContext,
+  type CheckedMember,
   type Finding,
 } from "../check";
 import type { CertificateRemedies } from "../options";
@@ -94,20 +95,11 @@ function ownCertificate({ tls, expectation }: CheckContext, now = new Date()): F
 export const peerCertificate: Check = {
   id: "peer-certificate",
   title: "peer certificates",
-  run: async (context) =>
-    (await Promise.all(context.members.map((member) => checkPeerCertificates(context, member)))).flat(),
+  run: (context) =>
+    checkPeerPorts(context, (ports, endpoint) =>
+      ports.flatMap((port) => checkPeerCertificate(context, endpoint, port, ports.length > 1)),
+    ),
 };
-
-async function checkPeerCertificates(
-  context: CheckContext,
-  { endpoint, status, peers }: CheckedMember,
-): Promise<Finding[]> {
-  const noResponse = skipIfSilent(endpoint, await status);
-  if (noResponse !== undefined) return [noResponse];
-  const ports = await peers();
-  if (ports.length === 0) return [skipped("its peer URLs are unknown", endpoint)];
-  return ports.flatMap((port) => checkPeerCertificate(context, endpoint, port, ports.length > 1));
-}
 
 function checkPeerCertificate(
   { tls, members, expectation }: CheckContext,

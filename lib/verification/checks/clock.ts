@@ -84,7 +84,7 @@ async function readAgain(
 export function checkClocks(members: readonly MemberClock[], own: ClockReading): Finding[] {
   const { first, middle, last } = extremes(members);
   if (aheadMs(last.reading, first.reading) > MAX_BETWEEN_MEMBERS_MS) {
-    const far = members.filter((member) => distanceMs(member, middle) > MAX_BETWEEN_MEMBERS_MS);
+    const far = members.filter(({ reading }) => offMs(reading, middle.reading) > MAX_BETWEEN_MEMBERS_MS);
     return (far.length > 0 ? far : [last]).map((member) => {
       const other = far.length > 0 ? middle : first;
       const reason = `its clock is ${difference(member.reading, other.reading)} ${other.endpoint.label}'s`;
@@ -113,14 +113,8 @@ const remedy =
 const ownRemedy =
   "Check this machine's clock. If it is ahead, the members reject new certificates that are issued here, because they are not valid yet.";
 
-interface Extremes {
-  readonly first: MemberClock;
-  readonly middle: MemberClock;
-  readonly last: MemberClock;
-}
-
 /** The slowest clock, the median and the fastest clock. */
-function extremes(members: readonly MemberClock[]): Extremes {
+function extremes(members: readonly MemberClock[]): Record<"first" | "middle" | "last", MemberClock> {
   const sortedBy = (of: (reading: ClockReading) => number): MemberClock[] =>
     [...members].sort((a, b) => of(a.reading) - of(b.reading));
   const [first] = sortedBy(({ latestMs }) => latestMs);
@@ -134,8 +128,6 @@ function extremes(members: readonly MemberClock[]): Extremes {
 /** The minimum difference between two clocks. */
 const offMs = (clock: ClockReading, other: ClockReading): number =>
   Math.max(aheadMs(clock, other), aheadMs(other, clock));
-
-const distanceMs = (member: MemberClock, other: MemberClock): number => offMs(member.reading, other.reading);
 
 /** The minimum and maximum by which one clock is ahead of another. */
 const bounds = (clock: ClockReading, other: ClockReading): [number, number] => [

@@ -1,4 +1,5 @@
 import {
+  allMetrics,
   checkEach,
   checkEachByMetrics,
   failed,
@@ -38,7 +39,7 @@ export const databaseSize: Check = {
       const { dbSizeBytes } = memberStatus;
       const quotaBytes = measured.value("etcd_server_quota_backend_bytes");
       const finding = skipIfFull(memberStatus) ?? checkSize(dbSizeBytes, quotaBytes);
-      return Promise.resolve([{ ...finding, endpoint }]);
+      return [{ ...finding, endpoint }];
     }),
 };
 
@@ -150,9 +151,7 @@ export const compaction: Check = {
 async function checkCompaction(context: CheckContext, revision: bigint): Promise<Finding> {
   const shortage = checkRoom(revision);
   if (shortage !== undefined) return shortage;
-  const histories = (await Promise.all(context.members.map((member) => member.metrics()))).flatMap(
-    (metrics) => (metrics.ok ? (historyOf(metrics.value) ?? []) : []),
-  );
+  const histories = (await allMetrics(context)).flatMap((metrics) => historyOf(metrics) ?? []);
   // All members compact at the same time. The one that has run longest has the longest record.
   const [oldest] = histories.sort((one, other) => other.processAgeMs - one.processAgeMs);
   return oldest === undefined ? skipped("no member reports the metrics") : checkHistory(oldest);

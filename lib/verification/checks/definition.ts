@@ -1,4 +1,5 @@
 import { joinAnd } from "../../common/messages";
+import { areSameUrls } from "../addresses";
 import { passed, warned, type Check, type Finding } from "../check";
 import type { ClusterExpectation, DefinedCluster } from "../options";
 
@@ -79,7 +80,9 @@ function changedMembers(deployed: readonly DefinedMember[], defined: readonly De
   const gone = deployed.filter(({ name }) => !defined.some((member) => member.name === name));
   const added = defined.filter(({ name }) => !deployed.some((member) => member.name === name));
   const renamed = gone.flatMap((from) => {
-    const to = added.find((member) => member.endpoint === from.endpoint && sameUrls(member, from));
+    const to = added.find(
+      (member) => member.endpoint === from.endpoint && areSameUrls(member.peerUrls, from.peerUrls),
+    );
     return to === undefined ? [] : [{ from, to }];
   });
   const isRenamed = (member: DefinedMember): boolean =>
@@ -114,11 +117,8 @@ function changedUrls(before: DefinedMember, now: DefinedMember): string[] {
     ...(before.endpoint === now.endpoint
       ? []
       : [`${now.name}'s endpoint changed from ${before.endpoint} to ${now.endpoint}`]),
-    ...(sameUrls(before, now)
+    ...(areSameUrls(before.peerUrls, now.peerUrls)
       ? []
       : [`${now.name}'s peer URLs changed from ${before.peerUrls.join(",")} to ${now.peerUrls.join(",")}`]),
   ];
 }
-
-const sameUrls = (a: DefinedMember, b: DefinedMember): boolean =>
-  [...a.peerUrls].sort().join() === [...b.peerUrls].sort().join();

@@ -48,15 +48,9 @@ async function check(context: CheckContext, member: Measured): Promise<Finding[]
   const later = everSlow ? await measureAgain(context, member) : undefined;
   const verdicts = writes.map((write) => checkDisk(write, measured, later));
   const slow = verdicts.filter(({ outcome }) => outcome === "warned");
-  return slow.length > 0
-    ? slow.map((finding) => ({ ...finding, endpoint }))
-    : [
-        {
-          outcome: verdicts.some(({ outcome }) => outcome === "skipped") ? "skipped" : "passed",
-          endpoint,
-          reason: verdicts.map(({ reason }) => reason).join(", "),
-        },
-      ];
+  if (slow.length > 0) return slow.map((finding) => ({ ...finding, endpoint }));
+  const report = verdicts.some(({ outcome }) => outcome === "skipped") ? skipped : passed;
+  return [report(verdicts.map(({ reason }) => reason).join(", "), endpoint)];
 }
 
 async function measureAgain(context: CheckContext, { endpoint }: Measured): Promise<Metrics | undefined> {

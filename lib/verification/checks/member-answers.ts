@@ -1,18 +1,19 @@
 import { isAboutUser, settle } from "../../client";
 import {
-  respondingMembers,
+  allMetrics,
   describeGroups,
   failed,
   groupLabels,
   passed,
   permanentFailure,
+  respondingMembers,
   skipped,
   type Check,
   type CheckContext,
   type Finding,
 } from "../check";
-import { freeSpaceRemedy, type FullDatabase } from "./database";
 import { hasShortStatus, listAlarms, parseAlarm } from "../probes/member-status";
+import { freeSpaceRemedy, type FullDatabase } from "./database";
 import { corruptionRemedy } from "./same-data";
 
 export const memberAnswers: Check = {
@@ -135,11 +136,9 @@ export const noAlarms: Check = {
 
 const isNoSpace = ({ type }: { readonly type: string }): boolean => type === "NOSPACE";
 
-async function fullestDatabase({ facts, members }: CheckContext): Promise<FullDatabase> {
-  const statuses = respondingMembers(await facts).map(({ status }) => status);
-  const metrics = (await Promise.all(members.map((member) => member.metrics()))).flatMap((answer) =>
-    answer.ok ? [answer.value] : [],
-  );
+async function fullestDatabase(context: CheckContext): Promise<FullDatabase> {
+  const statuses = respondingMembers(await context.facts).map(({ status }) => status);
+  const metrics = await allMetrics(context);
   const values = (name: string): number[] => metrics.flatMap((each) => each.value(name) ?? []);
   const quotas = values("etcd_server_quota_backend_bytes");
   const compacted = values("etcd_debugging_mvcc_compact_revision");

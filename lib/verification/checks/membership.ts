@@ -1,6 +1,6 @@
 import type { Endpoint } from "../../client";
 import { counted, joinAnd } from "../../common/messages";
-import { haveSameAddress } from "../addresses";
+import { areSameUrls, haveSameAddress } from "../addresses";
 import {
   areInDifferentClusters,
   describeGroups,
@@ -15,6 +15,7 @@ import {
   type Check,
   type Finding,
 } from "../check";
+import { groupBy } from "../group-by";
 import type { ExpectedMember } from "../options";
 import type { ListedMember, MemberFacts, MemberStatus } from "../probes/member-status";
 
@@ -69,14 +70,14 @@ function foreignCluster(
   expected: readonly ExpectedMember[],
   views: readonly MemberView[],
 ): Finding | undefined {
-  const members = new Map(views.flatMap(({ list }) => list).map((member) => [member.id, member]));
+  const members = listedMembers(views);
   const isKnown = ({ name, peerUrls }: ListedMember): boolean =>
     expected.some(
       (defined) => defined.name === name || defined.peerUrls.some((url) => peerUrls.includes(url)),
     );
-  if (members.size === 0 || [...members.values()].some(isKnown)) return undefined;
+  if (members.length === 0 || members.some(isKnown)) return undefined;
   return permanentFailure(
-    `the endpoints belong to another cluster, with the members ${joinAnd([...members.values()].map(nameOf))}`,
+    `the endpoints belong to another cluster, with the members ${joinAnd(members.map(nameOf))}`,
     "Correct the endpoints.",
   );
 }
@@ -97,7 +98,7 @@ function differences(
     // A member that has never started has no name, so it is identified by its peer URLs.
     const member =
       list.find((candidate) => candidate.name === name) ??
-      list.find((candidate) => candidate.name === "" && samePeerUrls(candidate, peerUrls));
+      list.find((candidate) => candidate.name === "" && areSameUrls(candidate.peerUrls, peerUrls));
     if (member === undefined) {
       findings.push(
         failed(
@@ -119,7 +120,7 @@ function differences(
           endpointOf(name),
         ),
       );
-    } else if (!samePeerUrls(member, peerUrls)) {
+    } else if (!areSameUrls(member.peerUrls, peerUrls)) {
       findings.push(
         permanentFailure(
           `${name} has the peer URLs ${member.peerUrls.join(",")}, expected ${peerUrls.join(",")}`,
@@ -151,17 +152,13 @@ function wrongEndpoint({ endpoint, status, memberList }: MemberFacts): Finding[]
 
 const nameOf = ({ name }: ListedMember): string => (name === "" ? "an unstarted member" : name);
 
-const samePeerUrls = (member: ListedMember, urls: readonly string[]): boolean =>
-  [...member.peerUrls].sort().join() === [...urls].sort().join();
-
 /** Merges the same findings of several members, and names these members if not all agree. */
 function mergeViews(views: readonly { endpoint: Endpoint; findings: readonly Finding[] }[]): Finding[] {
   const seen = views.flatMap(({ endpoint, findings }) => findings.map((finding) => ({ endpoint, finding })));
-  const groups = groupLabels(seen, ({ finding }) => finding.reason);
-  return [...groups].flatMap(([reason, labels]) => {
-    const finding = seen.find((item) => item.finding.reason === reason)?.finding;
+  return [...groupBy(seen, ({ finding }) => finding.reason)].map(([reason, same]) => {
+    const labels = same.map(({ endpoint }) => endpoint.label);
     const seenBy = labels.length < views.length ? ` (according to ${joinAnd(labels)})` : "";
-    return finding === undefined ? [] : [{ ...finding, reason: `${reason}${seenBy}` }];
+    return { ...same[0].finding, reason: `${reason}${seenBy}` };
   });
 }
 
@@ -169,9 +166,7 @@ function mergeViews(views: readonly { endpoint: Endpoint; findings: readonly Fin
 function compareViews(views: readonly MemberView[], facts: readonly MemberFacts[]): Finding[] {
   const removed = removedMembers(views);
   const others = views.filter(({ endpoint }) => !removed.some((finding) => finding.endpoint === endpoint));
-  const members = [
-    ...new Map(others.flatMap(({ list }) => list).map((member) => [member.id, member])).values(),
-  ];
+  const members = listedMembers(others);
   const findings = [
     ...removed,
     ...compareLists(others),
@@ -247,6 +242,11 @@ function memberViews(facts: readonly MemberFacts[]): MemberView[] {
   return facts.flatMap(({ endpoint, status, memberList }) =>
     memberList.ok ? [{ endpoint, status: status.ok ? status.value : undefined, list: memberList.value }] : [],
   );
+}
+
+/** The members of all lists, each once. */
+function listedMembers(views: readonly MemberView[]): ListedMember[] {
+  return [...new Map(views.flatMap(({ list }) => list).map((member) => [member.id, member])).values()];
 }
 
 const progressOf = (status: MemberView["status"]): bigint =>

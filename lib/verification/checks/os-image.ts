@@ -1,7 +1,6 @@
+import { DAY_MS } from "../../certificates/facts";
 import { joinAnd } from "../../common/messages";
 import { passed, warned, type Check } from "../check";
-
-const DAY_MS = 24 * 60 * 60 * 1000;
 
 /** New images with security fixes appear every few weeks. */
 const MAX_AGE_DAYS = 90;

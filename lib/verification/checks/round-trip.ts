@@ -8,6 +8,7 @@ import {
   type Finding,
   type Measured,
 } from "../check";
+import type { ClusterExpectation } from "../options";
 import type { ListedMember } from "../probes/member-status";
 import { processAgeMs, type Histogram } from "../probes/metrics";
 
@@ -85,12 +86,7 @@ function typicalMs(histogram: Histogram): number {
   return Math.min(histogram.mean ?? 0, histogram.quantile(0.5) ?? 0) * 1000;
 }
 
-export interface Timing {
-  /** @default 100, as etcd's */
-  readonly heartbeatIntervalMs?: number | undefined;
-  /** @default 1000, as etcd's */
-  readonly electionTimeoutMs?: number | undefined;
-}
+type Timing = Pick<ClusterExpectation, "heartbeatIntervalMs" | "electionTimeoutMs">;
 
 /** @param timing `undefined` if the settings of the members are unknown: etcd does not report them */
 export function checkRoundTrip({ to, ms, observations }: RoundTrip, timing: Timing | undefined): Finding {

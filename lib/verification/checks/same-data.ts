@@ -1,3 +1,4 @@
+import type { ICallable } from "etcd3";
 import { settle, withDeadline, type CallOptions, type Endpoint } from "../../client";
 import { joinAnd } from "../../common/messages";
 import {
@@ -11,6 +12,7 @@ import {
   type CheckedMember,
   type Finding,
 } from "../check";
+import { groupBy } from "../group-by";
 import { humanizeBytes } from "../printers/text";
 import { getStatus, type MemberStatus } from "../probes/member-status";
 
@@ -61,28 +63,16 @@ export const sameData: Check = {
   title: "data consistency",
   run: async (context) => {
     const until = performance.now() + context.callTimeoutMs + laterMs;
-    const asked = await Promise.all(
-      context.members.map(async ({ endpoint, client, status }) => ({
-        endpoint,
-        client,
-        answer: await status,
-      })),
-    );
     const members: ComparedMember[] = [];
     const notAsked: Finding[] = [];
-    for (const { endpoint, client, answer } of asked) {
+    for (const { endpoint, client, status } of context.members) {
+      const answer = await status;
       const reason = answer.ok ? whyNotHashed(answer.value) : "does not respond";
       if (answer.ok && reason === undefined) members.push({ endpoint, client, status: answer.value });
       else notAsked.push(skipped(reason ?? "", endpoint));
     }
-    const clusters = [...new Set(members.map(({ status }) => status.clusterId))];
-    const compared = clusters.map((id) =>
-      compare(
-        members.filter(({ status }) => status.clusterId === id),
-        until,
-        context.expectation,
-      ),
-    );
+    const clusters = groupBy(members, ({ status }) => status.clusterId);
+    const compared = [...clusters.values()].map((cluster) => compare(cluster, until, context.expectation));
     return [...(await Promise.all(compared)).flat(), ...notAsked];
   },
 };
@@ -117,12 +107,11 @@ async function compare(
 }
 
 async function hashAgain(members: readonly ComparedMember[]): Promise<Round> {
-  const again = await Promise.all(
-    members.map(async (member) => ({ member, answer: await settle(getStatus(member.client)) })),
-  );
-  return hashAll(
-    again.map(({ member, answer }) => (answer.ok ? { ...member, status: answer.value } : member)),
-  );
+  const again = members.map(async (member) => {
+    const answer = await settle(getStatus(member.client));
+    return answer.ok ? { ...member, status: answer.value } : member;
+  });
+  return hashAll(await Promise.all(again));
 }
 
 async function hashAll(members: readonly ComparedMember[]): Promise<Round> {
@@ -185,15 +174,8 @@ function checkComparable(
   const hasMajority = labels.length * 2 > hashed.length;
   const { outcome, remedy } = severityOf(hashed, corruptionRemedy(expectation, hasMajority));
   if (!hasMajority) {
-    const details = describeGroups(groups);
-    return [
-      {
-        outcome,
-        reason: `the members have different data at revision ${revision} (${details})`,
-        remedy,
-        lasting: true,
-      },
-    ];
+    const reason = `the members have different data at revision ${revision} (${describeGroups(groups)})`;
+    return [{ outcome, reason, remedy, lasting: true }];
   }
   return hashed
     .filter((member) => hex(member.hash) !== hash)
@@ -245,7 +227,7 @@ export async function hashKv(
   const reply = await client.call(
     (etcd, options) => {
       // hashKV() of etcd3 fails with a TypeError, because it calls a method that does not exist.
-      const { client: calls } = etcd.maintenance as unknown as { client: RawClient };
+      const { client: calls } = etcd.maintenance as unknown as { client: ICallable<unknown> };
       return calls.exec<HashKvReply>("Maintenance", "hashKv", { revision: String(revision) }, options);
     },
     { ...call, needsQuorum: false },
@@ -255,11 +237,6 @@ export async function hashKv(
     revision: BigInt(reply.header.revision),
     compactRevision: BigInt(reply.compact_revision),
   };
-}
-
-/** The part of etcd3 below its typed methods. */
-interface RawClient {
-  exec<T>(service: string, method: string, request: object, options: object): Promise<T>;
 }
 
 interface HashKvReply {

@@ -13,6 +13,8 @@ import {
 } from "../check";
 import { putKey } from "../temporary-keys";
 
+const remedy = "These members do not share one Raft log. Compare their member lists, and check the logs.";
+
 /** The result of one member's write. */
 interface Attempt {
   readonly member: CheckedMember;
@@ -73,7 +75,7 @@ async function read(reader: CheckedMember, prefix: string, written: readonly Att
     ? passed("read every key that was written", endpoint)
     : failed(
         `did not return the keys written through ${joinAnd(missing.map(({ member }) => member.endpoint.label))}`,
-        "These members do not share one Raft log. Compare their member lists, and check the logs.",
+        remedy,
         endpoint,
       );
 }
@@ -87,7 +89,6 @@ async function remove(written: readonly Attempt[], prefix: string): Promise<Find
   if (!answer.ok)
     return [requestFailure(member.endpoint, "the test keys could not be deleted", answer.problem)];
   const reason = `found only ${answer.value} of ${written.length} test keys`;
-  const remedy = "These members do not share one Raft log. Compare their member lists, and check the logs.";
   // There may be more, because a write that timed out may still have been applied.
   return answer.value >= written.length ? [] : [failed(reason, remedy, member.endpoint)];
 }

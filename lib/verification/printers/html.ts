@@ -4,7 +4,15 @@ import type { Outcome } from "../check";
 import type { CheckReport, EndpointStatus, PrinterOptions, ProducedBy, VerificationReport } from "../report";
 import { htmlStyle } from "./html-style";
 import { renderJson } from "./json";
-import { groupResults, groupSkipped, roleOf, subjectOf, verdictOf, type ResultGroup } from "./summary";
+import {
+  groupResults,
+  groupSkipped,
+  raftIndexOf,
+  roleOf,
+  subjectOf,
+  verdictOf,
+  type ResultGroup,
+} from "./summary";
 import { escapeMarkup, humanizeBytes } from "./text";
 
 /**
@@ -139,30 +147,23 @@ function row({ endpoint, member, status, problem, tookMs }: EndpointStatus): Mar
       ? markup`<code>${endpoint}</code>`
       : markup`<strong>${member}</strong> <code>${endpoint}</code>`;
   const head = markup`<th scope="row">${name}</th>`;
+  const responseTime = cell(8, `${Math.round(tookMs)} ms`);
   if (status === undefined)
-    return markup`<tr class="failed">${head}<td class="problem" colspan="${columns.length - 2}">${problem?.message ?? "no status"}</td>${cell(8, milliseconds(tookMs))}</tr>`;
+    return markup`<tr class="failed">${head}<td class="problem" colspan="${columns.length - 2}">${problem?.message ?? "no status"}</td>${responseTime}</tr>`;
   return markup`<tr>${head}${[
     cell(1, markup`<code>${status.memberId}</code>`),
-    cell(2, markup`${status.version}`),
-    cell(3, markup`${roleOf(status)}`),
-    cell(4, markup`${String(status.raftTerm)}`),
-    cell(5, raftIndex(status.raftIndex, status.raftAppliedIndex ?? status.raftIndex)),
-    cell(6, markup`${String(status.revision)}`),
-    cell(7, markup`${humanizeBytes(status.dbSizeBytes)}`),
-    cell(8, milliseconds(tookMs)),
+    cell(2, status.version),
+    cell(3, roleOf(status)),
+    cell(4, String(status.raftTerm)),
+    cell(5, raftIndexOf(status)),
+    cell(6, String(status.revision)),
+    cell(7, humanizeBytes(status.dbSizeBytes)),
+    responseTime,
   ]}</tr>`;
 }
 
-function raftIndex(index: bigint, applied: bigint): Markup {
-  return index === applied ? markup`${String(index)}` : markup`${String(index)} (${String(applied)} applied)`;
-}
-
-function milliseconds(ms: number): Markup {
-  return markup`${Math.round(ms)} ms`;
-}
-
 /** Narrow screens show the label instead of the table header. */
-function cell(column: number, value: Markup): Markup {
+function cell(column: number, value: Markup | string): Markup {
   return markup`<td data-label="${columns[column] ?? ""}">${value}</td>`;
 }
 

@@ -1,5 +1,6 @@
 import { oneLine } from "../../common/messages";
 import type { Outcome } from "../check";
+import { groupBy } from "../group-by";
 import type { CheckReport, CheckResult, PrinterOptions, VerificationReport } from "../report";
 import { subjectOf, verdictOf, worstOutcome } from "./summary";
 import { escapeMarkup } from "./text";
@@ -60,9 +61,7 @@ export function renderJunit(report: VerificationReport, { producedBy }: PrinterO
 }
 
 function testCases(check: CheckReport): TestCase[] {
-  const subjects = [...new Set(check.results.map(subjectOf))];
-  return subjects.map((subject) => {
-    const all = check.results.filter((result) => subjectOf(result) === subject);
+  return [...groupBy(check.results, subjectOf)].map(([subject, all]) => {
     const outcome = worstOutcome(all.map((result) => result.outcome));
     return { check, subject, outcome, results: all.filter((result) => result.outcome === outcome) };
   });

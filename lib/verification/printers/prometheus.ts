@@ -1,5 +1,6 @@
 import { oneLine } from "../../common/messages";
 import type { Outcome } from "../check";
+import { groupBy } from "../group-by";
 import type { PrinterOptions, VerificationReport } from "../report";
 import { worstOutcome } from "./summary";
 
@@ -95,16 +96,12 @@ function metricsOf(report: VerificationReport, producedBy: PrinterOptions["produ
     {
       name: "endpoint_info",
       help: "The member at the endpoint.",
-      samples: endpoints.flatMap(({ member, endpoint, status }) =>
-        status === undefined
-          ? []
-          : [
-              {
-                labels: { member, endpoint, member_id: status.memberId, version: status.version },
-                value: 1,
-              },
-            ],
-      ),
+      samples: endpoints.flatMap(({ member, endpoint, status }) => {
+        if (status === undefined) return [];
+        return [
+          { labels: { member, endpoint, member_id: status.memberId, version: status.version }, value: 1 },
+        ];
+      }),
     },
     {
       name: "build_info",
@@ -116,17 +113,10 @@ function metricsOf(report: VerificationReport, producedBy: PrinterOptions["produ
 
 /** One sample for each member and check, with the worst outcome: two samples with the same labels would be invalid. */
 function outcomeSamples({ id, results }: VerificationReport["checks"][number]): Sample[] {
-  const samples = new Map<string, { readonly labels: Labels; readonly outcomes: Outcome[] }>();
-  for (const { member, endpoint, outcome } of results) {
-    const key = JSON.stringify([member, endpoint]);
-    const sample = samples.get(key);
-    if (sample === undefined)
-      samples.set(key, { labels: { check: id, member, endpoint }, outcomes: [outcome] });
-    else sample.outcomes.push(outcome);
-  }
-  return [...samples.values()].map(({ labels, outcomes }) => ({
-    labels,
-    value: outcomeCodes[worstOutcome(outcomes)],
+  const groups = groupBy(results, ({ member, endpoint }) => JSON.stringify([member, endpoint]));
+  return [...groups.values()].map((same) => ({
+    labels: { check: id, member: same[0].member, endpoint: same[0].endpoint },
+    value: outcomeCodes[worstOutcome(same.map(({ outcome }) => outcome))],
   }));
 }
 

@@ -1,7 +1,7 @@
 import { renderColumns } from "../../common/columns";
 import { oneLine } from "../../common/messages";
 import type { EndpointStatus, PrinterOptions } from "../report";
-import { roleOf } from "./summary";
+import { raftIndexOf, roleOf } from "./summary";
 import { humanizeBytes, wrap } from "./text";
 
 const HEADERS = ["MEMBER", "ENDPOINT", "VERSION", "DB SIZE", "ROLE", "TERM", "RAFT INDEX"] as const;
@@ -28,7 +28,7 @@ export function renderMembers(endpoints: readonly EndpointStatus[]): string {
 
 function cells({ endpoint, member, status }: EndpointStatus): string[] {
   if (status === undefined) return [member ?? "-", endpoint, ...HEADERS.slice(2).map(() => "-")];
-  const { memberId, version, dbSizeBytes, raftTerm, raftIndex, raftAppliedIndex = raftIndex } = status;
+  const { memberId, version, dbSizeBytes, raftTerm } = status;
   return [
     member ?? memberId,
     endpoint,
@@ -36,6 +36,6 @@ function cells({ endpoint, member, status }: EndpointStatus): string[] {
     humanizeBytes(dbSizeBytes),
     roleOf(status),
     String(raftTerm),
-    raftIndex === raftAppliedIndex ? String(raftIndex) : `${raftIndex} (${raftAppliedIndex} applied)`,
+    raftIndexOf(status),
   ];
 }

@@ -1,5 +1,6 @@
 import { counted, joinAnd } from "../../common/messages";
 import type { Outcome } from "../check";
+import { groupBy, type Group } from "../group-by";
 import type { MemberStatus } from "../probes/member-status";
 import type { CheckResult, VerificationReport } from "../report";
 
@@ -44,6 +45,11 @@ export function roleOf({ isLeader, isLearner }: MemberStatus): "leader" | "learn
   return isLeader ? "leader" : isLearner ? "learner" : "follower";
 }
 
+/** `12`, or `12 (10 applied)` if the member has not applied all entries. */
+export function raftIndexOf({ raftIndex, raftAppliedIndex = raftIndex }: MemberStatus): string {
+  return raftIndex === raftAppliedIndex ? String(raftIndex) : `${raftIndex} (${raftAppliedIndex} applied)`;
+}
+
 /** If there are more members, they are counted instead of named. */
 const MAX_NAMED_MEMBERS = 3;
 
@@ -79,27 +85,20 @@ export function groupSkipped(
   const skipped = checks.flatMap(({ id, results }) =>
     groupResults(results.filter(({ outcome }) => outcome === "skipped")).map((group) => ({ id, group })),
   );
-  return [...groupBy(skipped, ({ group }) => JSON.stringify([group.subject, group.reason])).values()].flatMap(
-    (same) => {
-      const [first] = same;
-      return first === undefined
-        ? []
-        : [{ subject: first.group.subject, reason: first.group.reason, checkIds: same.map(({ id }) => id) }];
-    },
-  );
+  const groups = groupBy(skipped, ({ group }) => JSON.stringify([group.subject, group.reason]));
+  return [...groups.values()].map((same) => {
+    const { subject, reason } = same[0].group;
+    return { subject, reason, checkIds: same.map(({ id }) => id) };
+  });
 }
 
 /** The member or endpoint of a result. */
-export function subjectOf({
-  member,
-  endpoint,
-}: Pick<CheckResult, "member" | "endpoint">): string | undefined {
+export function subjectOf({ member, endpoint }: CheckResult): string | undefined {
   return member ?? endpoint;
 }
 
-function toGroup(results: readonly CheckResult[], isSame: boolean): ResultGroup {
+function toGroup(results: Group<CheckResult>, isSame: boolean): ResultGroup {
   const [first] = results;
-  if (first === undefined) throw new Error("a group has members");
   const names = [...new Set(results.map(subjectOf).filter((name) => name !== undefined))];
   const others = results.length - 1;
   return {
@@ -128,14 +127,4 @@ function similarityKey(result: CheckResult): string {
       .reduce<string>((left, name) => (name === undefined ? left : left.replaceAll(name, "…")), text)
       .replace(/\d+/g, "0");
   return JSON.stringify([result.outcome, anonymous(result.reason), anonymous(result.remedy ?? "")]);
-}
-
-function groupBy<T>(items: readonly T[], key: (item: T) => string): Map<string, T[]> {
-  const groups = new Map<string, T[]>();
-  for (const item of items) {
-    const group = groups.get(key(item));
-    if (group === undefined) groups.set(key(item), [item]);
-    else group.push(item);
-  }
-  return groups;
 }

@@ -1,6 +1,7 @@
 import { createColors } from "picocolors";
 import { counted, oneLine } from "../../common/messages";
 import type { Outcome } from "../check";
+import { groupBy } from "../group-by";
 import type { CheckReport, PrinterOptions, VerificationReport } from "../report";
 import type { ProgressEvent } from "../wait-until-healthy";
 import { renderMembers } from "./status-table";
@@ -42,13 +43,13 @@ export function renderTable(
 
 /** Merges skipped checks that give the same reason for the same members. */
 function withSameReason(checks: readonly CheckReport[]): CheckReport[] {
-  const merged = new Map<string, CheckReport>();
-  for (const check of checks) {
-    const key = [...new Set(check.results.map(({ reason }) => reason))].join("\n");
-    const same = merged.get(key);
-    merged.set(key, same === undefined ? check : { ...same, title: `${same.title}, ${check.title}` });
-  }
-  return [...merged.values()];
+  const groups = groupBy(checks, ({ results }) =>
+    [...new Set(results.map(({ reason }) => reason))].join("\n"),
+  );
+  return [...groups.values()].map((same) => ({
+    ...same[0],
+    title: same.map(({ title }) => title).join(", "),
+  }));
 }
 
 class ReportLines {

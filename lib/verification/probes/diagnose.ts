@@ -1,20 +1,21 @@
 import { issuerOf } from "../../certificates/facts";
 import {
   classify,
-  EndpointProblem,
+  restate,
   settle,
+  trustOf,
   type Answer,
+  type Endpoint,
+  type EndpointProblem,
   type MemberClient,
   type ProblemKind,
-  type Endpoint,
-  trustOf,
   type TlsOptions,
 } from "../../client";
 import type { CertificateRemedies } from "../options";
 import { clientCertificateFault, serverCertificateFaults } from "./certificate-faults";
 import { httpGet } from "./member-http";
 import { getStatus, type MemberStatus, type StatusAnswer } from "./member-status";
-import { probeEndpoint, type PeerProbe, type EndpointProbe } from "./ports";
+import { probeEndpoint, type EndpointProbe, type PeerProbe } from "./ports";
 import type { TlsContexts } from "./tls-handshake";
 
 interface AskStatusOptions {
@@ -82,7 +83,7 @@ async function metricsPortProblem(
   return answers.some(
     (answer) => answer.status === "fulfilled" && answer.value.text.includes("\netcd_server_"),
   )
-    ? problemOf(problem, "not-etcd", "this port only serves metrics", {
+    ? restate(problem, "not-etcd", "this port only serves metrics", {
         remedy: "Use the member's client port, which is 2379 by default.",
       })
     : undefined;
@@ -99,15 +100,11 @@ function needsProbe({ kind }: EndpointProblem): boolean {
   return !connectionProblems.includes(kind) && !reportedByEtcd.includes(kind);
 }
 
-interface Circumstances {
+interface Circumstances extends Pick<AskStatusOptions, "callTimeoutMs" | "privateNetwork" | "remedies"> {
   readonly endpoint: Endpoint;
   readonly tls: TlsOptions | undefined;
-  readonly callTimeoutMs: number;
   /** Whether another member knows a leader. */
   readonly hasLeader: boolean;
-  /** Whether a proxy may respond instead of the member. */
-  readonly privateNetwork: boolean;
-  readonly remedies: CertificateRemedies | undefined;
 }
 
 /** The cause of a failed call, from the error of the client and from the probe. */
@@ -131,7 +128,7 @@ function diagnoseConnection(
   // The reset can arrive before Node reports the connection.
   if (problem.kind !== "timed-out") return closedConnection(problem, probe) ?? problem;
   if (tls.error !== undefined) return classify(tls.error);
-  return problemOf(problem, "unreachable", `no response to connection attempts within ${callTimeoutMs} ms`, {
+  return restate(problem, "unreachable", `no response to connection attempts within ${callTimeoutMs} ms`, {
     remedy: "Check that the machine runs, then check routes, security groups and firewalls.",
   });
 }
@@ -148,7 +145,7 @@ function diagnoseTls(
   const { endpoint, privateNetwork } = circumstances;
   if (tls.chain.length === 0) {
     if (probe.inTheClear.server === "etcd") {
-      return problemOf(problem, "speaks-plain-text", "the member does not use TLS on this port", {
+      return restate(problem, "speaks-plain-text", "the member does not use TLS on this port", {
         remedy: "Use http:// for this endpoint, or enable TLS on the member.",
       });
     }
@@ -174,20 +171,20 @@ function diagnoseTls(
     // The name of the CA can show that it signs certificates for peers.
     const isPeerPort =
       kind === "server-certificate-unknown-ca" && /\bpeers?\b/i.test(issuerOf(tls.chain.at(-1)!));
-    return problemOf(problem, kind, `the member's certificate ${message}`, {
+    return restate(problem, kind, `the member's certificate ${message}`, {
       remedy: isPeerPort ? USE_CLIENT_PORT : remedy,
     });
   }
   if (tls.answer === "refused") {
     const fault = clientCertificateFault(tls.error, circumstances.tls);
     const renew = fault.kind === "client-certificate-expired" ? circumstances.remedies?.client : undefined;
-    return problemOf(problem, fault.kind, fault.message, { remedy: renew ?? fault.remedy });
+    return restate(problem, fault.kind, fault.message, { remedy: renew ?? fault.remedy });
   }
   if (problem.kind !== "timed-out") return problem;
   const silent = `accepts connections but does not respond (${circumstances.callTimeoutMs} ms)`;
   return (
     (probe.peer && peerCertificateProblem(problem, silent, probe.peer, circumstances)) ??
-    problemOf(problem, "timed-out", silent, {
+    restate(problem, "timed-out", silent, {
       remedy:
         "Check its log: it may be overloaded or waiting for a disk. On a slow network, raise the call timeout.",
     })
@@ -209,7 +206,7 @@ function diagnosePlainText(
     const isEtcd = tls.answer === "refused" || probe.overTls.server === "etcd";
     if (!isEtcd && (circumstances.privateNetwork || probe.overTls.server === "other"))
       return notEtcd(problem);
-    return problemOf(problem, "speaks-tls", "the member requires TLS", {
+    return restate(problem, "speaks-tls", "the member requires TLS", {
       remedy: "Use https:// for this endpoint.",
     });
   }
@@ -232,7 +229,7 @@ function closedConnection(
 ): EndpointProblem | undefined {
   const isClosed = tls.error === undefined ? wasClosed(problem) : ["ECONNRESET", "EPIPE"].includes(tls.error);
   if (inTheClear.server !== "silent" || !isClosed) return undefined;
-  return problemOf(problem, "disconnected", "accepts connections, and closes them without a response", {
+  return restate(problem, "disconnected", "accepts connections, and closes them without a response", {
     remedy: "If this is a load balancer or a proxy, check the members behind it, or use their client URLs.",
   });
 }
@@ -245,13 +242,13 @@ function diagnoseSilence(
 ): EndpointProblem {
   const silent = `accepts connections but does not respond (${circumstances.callTimeoutMs} ms)`;
   if (peer === undefined) {
-    return problemOf(problem, "silent", silent, {
+    return restate(problem, "silent", silent, {
       remedy:
         "Check its log: it may be waiting for a quorum, frozen or overloaded. Or another program uses the port.",
     });
   }
   if (!peer.isAlive) {
-    return problemOf(problem, "frozen", `${silent}, not even to its peers: the process is frozen`, {
+    return restate(problem, "frozen", `${silent}, not even to its peers: the process is frozen`, {
       remedy:
         "Restart it, for example with `cdktf-etcd roll MEMBER`. If it freezes again, check for a stopped process, swapping or a hung disk.",
     });
@@ -260,7 +257,7 @@ function diagnoseSilence(
   if (rejected !== undefined) return rejected;
   // A member that does not serve clients yet looks like any program that accepts connections without responding.
   return circumstances.hasLeader
-    ? problemOf(
+    ? restate(
         problem,
         "not-serving",
         `${silent}: the member has not joined the cluster, or another program uses the port`,
@@ -269,7 +266,7 @@ function diagnoseSilence(
             "Compare the endpoint with the member's --listen-client-urls. If it is correct, check the logs of the member and its peers.",
         },
       )
-    : problemOf(problem, "not-serving", `${silent}: no quorum yet?`, {
+    : restate(problem, "not-serving", `${silent}: no quorum yet?`, {
         remedy:
           "Start the other members. If they run, check the endpoint, and the logs of the member and its peers.",
       });
@@ -287,13 +284,13 @@ function peerCertificateProblem(
   const [fault] = serverCertificateFaults({ chain, chainError: undefined }, { trust, remedies });
   if (fault === undefined || fault.kind === "server-certificate-invalid") return undefined;
   return fault.kind === "server-certificate-unknown-ca"
-    ? problemOf(
+    ? restate(
         problem,
         "foreign-peer-certificate",
         `${silent}: its peer certificate is signed by another CA, "${issuerOf(chain[0]!)}"`,
         { remedy: "Install the peer certificate, key and CA of this cluster, and restart the member." },
       )
-    : problemOf(
+    : restate(
         problem,
         "outdated-peer-certificate",
         `${silent}: its peer certificate ${fault.message}`,
@@ -302,17 +299,8 @@ function peerCertificateProblem(
 }
 
 function notEtcd(problem: EndpointProblem): EndpointProblem {
-  return problemOf(problem, "not-etcd", "the server is not etcd", {
+  return restate(problem, "not-etcd", "the server is not etcd", {
     remedy:
       "Correct the endpoint. If a proxy responds for the whole network, run this command on a machine inside it.",
   });
-}
-
-function problemOf(
-  problem: EndpointProblem,
-  kind: ProblemKind,
-  message: string,
-  { remedy }: { readonly remedy: string },
-): EndpointProblem {
-  return new EndpointProblem(kind, message, { remedy, detail: problem.detail, cause: problem });
 }

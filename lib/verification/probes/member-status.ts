@@ -2,6 +2,7 @@ import {
   EndpointProblem,
   isAboutUser,
   requestStatus,
+  restate,
   settle,
   type Answer,
   type CallOptions,
@@ -74,15 +75,9 @@ export const hasShortStatus = ({ version }: Pick<MemberStatus, "version">): bool
 export async function getStatus(member: MemberClient): Promise<MemberStatus> {
   const reply = await callWithoutUser((call) => member.call(requestStatus, call)).catch((error: unknown) => {
     if (!(error instanceof EndpointProblem) || error.kind !== "permission-denied") throw error;
-    throw new EndpointProblem(
-      error.kind,
-      "permission denied: the status requires a user with the role root",
-      {
-        remedy: "Use a user with the role root.",
-        detail: error.detail,
-        cause: error,
-      },
-    );
+    throw restate(error, error.kind, "permission denied: the status requires a user with the role root", {
+      remedy: "Use a user with the role root.",
+    });
   });
   return {
     clusterId: hex(reply.header.cluster_id),

@@ -1,4 +1,5 @@
 import { EndpointProblem, type Endpoint, type TlsOptions } from "../../client";
+import { groupBy } from "../group-by";
 import { httpGet, type ClockReading } from "./member-http";
 
 type Labels = Readonly<Record<string, string>>;
@@ -42,11 +43,7 @@ export class Metrics {
 
   /** One histogram for each value of a label; empty if there is none. */
   histogramsBy(name: string, label: string): Map<string, Histogram> {
-    const groups = new Map<string, Sample[]>();
-    for (const sample of this.family(name)) {
-      const key = sample.labels[label] ?? "";
-      groups.set(key, [...(groups.get(key) ?? []), sample]);
-    }
+    const groups = groupBy(this.family(name), ({ labels }) => labels[label] ?? "");
     return new Map(
       [...groups].flatMap(([key, samples]) => {
         const histogram = histogramOf(name, samples);

@@ -23,7 +23,6 @@ export interface PeerProbe {
   readonly isAlive: boolean;
   /** Empty for plain text. */
   readonly chain: TlsHandshake["chain"];
-  readonly chainError: string | undefined;
 }
 
 interface ProbeTimes {
@@ -66,9 +65,9 @@ async function probePeer(
     probeTls({ address, serverName: address.host }, contexts.peer(), timeoutMs),
     url.startsWith("https:") ? undefined : getVersion(address, timeoutMs),
   ]);
-  const { connected, chain, chainError, error } = tls;
+  const { connected, chain, error } = tls;
   const isAlive = version?.server === "etcd" || chain.length > 0 || error !== undefined;
-  return connected ? { isAlive, chain, chainError } : undefined;
+  return connected ? { isAlive, chain } : undefined;
 }
 
 /** Why this machine cannot reach a peer URL; `undefined` if it may. */

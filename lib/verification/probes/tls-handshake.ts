@@ -7,7 +7,7 @@ import {
   type SecureContext,
   type TLSSocket,
 } from "node:tls";
-import { secureContextOf, type Address, type TlsOptions } from "../../client";
+import { secureContextOf, type Endpoint, type TlsOptions } from "../../client";
 import { watchForRejection } from "../../common/etcd-version";
 
 /** The result of a TLS handshake, in which any certificate of the server is accepted. */
@@ -27,19 +27,13 @@ export interface TlsHandshake {
   readonly error: string | undefined;
 }
 
-/** Through a tunnel, the server name is not the host of the address. */
-interface TlsPeer {
-  readonly address: Address;
-  readonly serverName: string;
-}
-
 /**
  * Does a TLS handshake and waits until the server accepts or rejects the client certificate. In TLS 1.3, the server
  * checks it after the client's handshake has finished: the next message (a session ticket, HTTP/2 settings or an alert)
  * shows the result.
  */
 export function probeTls(
-  { address, serverName }: TlsPeer,
+  { address, serverName }: Pick<Endpoint, "address" | "serverName">,
   secureContext: SecureContext,
   timeoutMs: number,
 ): Promise<TlsHandshake> {
