@@ -1,17 +1,9 @@
-import { App, TerraformStack } from "cdktf";
+import { App, TerraformStack, type LocalExecProvisioner } from "cdktf";
 import type { Construct } from "constructs";
 import { join, relative, resolve } from "node:path";
 import { singleQuoted } from "../common/messages";
 import { programEntry } from "../common/program-entry";
 import { literal } from "./hcl-string";
-
-/** A local-exec provisioner. */
-interface CliCommand {
-  readonly type: "local-exec";
-  readonly command: string;
-  readonly workingDir: string;
-  readonly environment?: Readonly<Record<string, string>>;
-}
 
 const PLAIN_WORD = /^[A-Za-z0-9@%+=:,./_-]+$/;
 
@@ -29,7 +21,7 @@ export function cliCommand(
   scope: Construct,
   args: readonly string[],
   input: Readonly<Record<string, unknown>> = {},
-): CliCommand {
+): LocalExecProvisioner {
   const entry = programEntry("cdktf-etcd").map((path) => relative(process.cwd(), path));
   const words = ["node", ...entry, ...args].map((word) =>
     PLAIN_WORD.test(word) ? word : singleQuoted(word),

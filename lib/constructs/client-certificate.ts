@@ -1,7 +1,7 @@
 import { DataAwsIamPolicyDocument } from "@cdktf/provider-aws/lib/data-aws-iam-policy-document";
 import { IamRolePolicy } from "@cdktf/provider-aws/lib/iam-role-policy";
 import { Token } from "cdktf";
-import { Construct } from "constructs";
+import type { Construct } from "constructs";
 import { existsSync } from "node:fs";
 import { clientPrefix } from "../cluster/bucket";
 import type { AwsCluster } from "../cluster/cluster";
@@ -12,65 +12,54 @@ import type { Storage } from "./bucket";
 import { NOT_FOUND, tlsObject } from "./bucket-objects";
 import { decryptStatement } from "./member-role";
 
-interface ClientCertificateProps {
-  readonly cluster: AwsCluster;
-  readonly storage: Storage;
-  readonly clientName: string;
-  /** Role of the application. */
-  readonly roleName: string;
-}
-
 /**
  * The certificate and key of an application in the cluster's bucket. Of all roles, only the application's can read
  * them.
+ *
+ * @returns S3 URL of the folder
  */
-export class ClientCertificate extends Construct {
-  /** S3 URL of the folder. */
-  readonly url: string;
-
-  constructor(
-    scope: Construct,
-    id: string,
-    { cluster, storage, clientName, roleName }: ClientCertificateProps,
-  ) {
-    super(scope, id);
-    checkClientNames([clientName]);
-    if (!Token.isUnresolved(roleName) && !/^[\w+=,.@-]{1,64}$/.test(roleName))
-      throw new UsageError(`the name of an IAM role is required, got "${roleName}"`, {
-        remedy: "use the name of the role, not its ARN",
-      });
-    const { layout } = planPki(cluster);
-    const { certFile, keyFile } = layout.client(clientName);
-    const prefix = clientPrefix(clientName);
-    const isKept = !existsSync(keyFile);
-    for (const [name, file] of [
-      ["ca.crt", layout.clientCa.certFile],
-      ["client.crt", certFile],
-      ["client.key", keyFile],
-    ] as const)
-      tlsObject(this, name.replace(".", "_"), storage, {
-        key: `${prefix}${name}`,
-        file,
-        isKept,
-        postcondition: [
-          {
-            condition: `\${self.source_hash != "${NOT_FOUND}"}`,
-            errorMessage: `${file} not found. Create it with issueCertificates, or copy it from the machine that created it.`,
-          },
-        ],
-      });
-    const objects = `${storage.bucketArn}/${prefix}*`;
-    new IamRolePolicy(this, "role_policy", {
-      // Roles are global, so the region prevents conflicts between clusters with the same name.
-      name: `etcd-${cluster.name}-${clientName}-${cluster.aws.region}`,
-      role: roleName,
-      policy: new DataAwsIamPolicyDocument(this, "access", {
-        statement: [
-          { sid: "ReadCertificate", actions: ["s3:GetObject"], resources: [objects] },
-          decryptStatement(storage, [objects]),
-        ],
-      }).json,
+export function clientCertificate(
+  scope: Construct,
+  cluster: AwsCluster,
+  storage: Storage,
+  { clientName, roleName }: { clientName: string; roleName: string },
+): string {
+  checkClientNames([clientName]);
+  if (!Token.isUnresolved(roleName) && !/^[\w+=,.@-]{1,64}$/.test(roleName))
+    throw new UsageError(`the name of an IAM role is required, got "${roleName}"`, {
+      remedy: "use the name of the role, not its ARN",
     });
-    this.url = `s3://${storage.bucketName}/${prefix.slice(0, -1)}`;
-  }
+  const { layout } = planPki(cluster);
+  const { certFile, keyFile } = layout.client(clientName);
+  const prefix = clientPrefix(clientName);
+  const isKept = !existsSync(keyFile);
+  for (const [name, file] of [
+    ["ca.crt", layout.clientCa.certFile],
+    ["client.crt", certFile],
+    ["client.key", keyFile],
+  ] as const)
+    tlsObject(scope, name.replace(".", "_"), storage, {
+      key: `${prefix}${name}`,
+      file,
+      isKept,
+      postcondition: [
+        {
+          condition: `\${self.source_hash != "${NOT_FOUND}"}`,
+          errorMessage: `${file} not found. Create it with issueCertificates, or copy it from the machine that created it.`,
+        },
+      ],
+    });
+  const objects = `${storage.bucketArn}/${prefix}*`;
+  new IamRolePolicy(scope, "role_policy", {
+    // Roles are global, so the region prevents conflicts between clusters with the same name.
+    name: `etcd-${cluster.name}-${clientName}-${cluster.aws.region}`,
+    role: roleName,
+    policy: new DataAwsIamPolicyDocument(scope, "access", {
+      statement: [
+        { sid: "ReadCertificate", actions: ["s3:GetObject"], resources: [objects] },
+        decryptStatement(storage, [objects]),
+      ],
+    }).json,
+  });
+  return `s3://${storage.bucketName}/${prefix.slice(0, -1)}`;
 }

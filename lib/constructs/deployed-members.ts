@@ -22,7 +22,7 @@ import {
 import { memberAddresses } from "../cluster/members";
 import { MACHINE } from "../rendering/machine-layout";
 import { REMOVES_MEMBERS_VARIABLE } from "../terraform/deploy-variables";
-import { hclString } from "./hcl-string";
+import { addLocal, hclString } from "./hcl-string";
 import { rollCommand } from "./instance-settings";
 import { CAS_TAG, CLUSTER_TAG, MEMBER_TAG, REPLACES_TAG } from "./tags";
 import { TerraformData } from "./terraform-data";
@@ -138,11 +138,10 @@ export class DeployedMembers extends Construct {
    */
   private keepsAddresses(): Precondition {
     const { cluster } = this;
-    const local = (id: string, expression: string): string =>
-      `local.${new TerraformLocal(this, id, `\${${expression}}`).friendlyUniqueId}`;
-    const used = local(
+    const used = addLocal(
+      this,
       "addresses",
-      `merge([for instance in ${this.instances} : { (instance.tags["${MEMBER_TAG}"]) = instance.private_ip }]...)`,
+      `\${merge([for instance in ${this.instances} : { (instance.tags["${MEMBER_TAG}"]) = instance.private_ip }]...)}`,
     );
     const defined = JSON.stringify(cluster.members.map(({ address }) => address));
     const possible = cluster.members.map(({ name, address, subnet }, index) => {
@@ -152,7 +151,7 @@ export class DeployedMembers extends Construct {
         .filter((other) => other.subnet.cidr === subnet.cidr).length;
       return `lookup(${used}, "${name}", contains(values(${used}), "${address}") ? try(${free}[${place}], "A FREE ADDRESS") : "${address}")`;
     });
-    const addresses = local("possible_addresses", `[${possible.join(", ")}]`);
+    const addresses = addLocal(this, "possible_addresses", `\${[${possible.join(", ")}]}`);
     return {
       condition: `\${join(",", ${addresses}) == join(",", ${defined})}`,
       errorMessage: [
@@ -200,7 +199,7 @@ export class DeployedMembers extends Construct {
   /** Fails a plan that changes the etcd release in a way that etcd does not support. */
   private canChangeRelease(): Precondition {
     // User data contains the name of the tarball that was installed when the instance was created.
-    const releases = new TerraformLocal(
+    const releases = addLocal(
       this,
       "releases",
       `\${flatten([for instance in ${this.instances} : try(regex("etcd-v([0-9.]+)-linux-", base64decode(instance.user_data_base64)), []) if contains(${this.names}, instance.tags["${MEMBER_TAG}"])])}`,
@@ -222,7 +221,7 @@ export class DeployedMembers extends Construct {
         const problem = releaseChangeProblem(release, next);
         const text =
           problem === undefined ? "" : `etcd.release: ${problem.message}.\n\nTo fix this, ${problem.remedy}.`;
-        return `[for release in local.${releases.friendlyUniqueId} : ${JSON.stringify(text.replaceAll(release, `\${release}`))} if startswith(release, "${line}.") && ${condition}]`;
+        return `[for release in ${releases} : ${JSON.stringify(text.replaceAll(release, `\${release}`))} if startswith(release, "${line}.") && ${condition}]`;
       });
     });
     const { fqn } = new TerraformLocal(

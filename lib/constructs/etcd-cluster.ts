@@ -1,4 +1,4 @@
-import { Annotations, TerraformStack, type ITerraformDependable, type TerraformProvider } from "cdktf";
+import { Annotations, TerraformStack, type TerraformProvider } from "cdktf";
 import { Construct } from "constructs";
 import type { AwsCluster } from "../cluster/cluster";
 import { defineCluster } from "../cluster/define";
@@ -8,25 +8,28 @@ import { outputsOf, type ClusterOutputs } from "../cluster/outputs";
 import { plainHttpWarning } from "../cluster/plain-http";
 import { DefinitionError } from "../common/errors";
 import { pkiWarnings } from "../pki/mistakes";
+import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
 import { Account } from "./account";
 import { Storage } from "./bucket";
 import { programObjects, tarballObjects } from "./bucket-objects";
 import { addCertificateCheck } from "./certificate-check";
-import { ClientCertificate } from "./client-certificate";
+import { cliCommand } from "./cli-command";
+import { clientCertificate } from "./client-certificate";
 import { checkDefaultTags } from "./default-tags";
 import { DeployedMembers } from "./deployed-members";
-import { DnsRecords } from "./dns-records";
+import { addDnsRecords } from "./dns-records";
+import { addClusterOutput } from "./etcd-stack";
 import { fixedSettings } from "./fixed-settings";
-import { InterfaceEndpoints } from "./interface-endpoints";
+import { interfaceEndpoints } from "./interface-endpoints";
 import { amiId, MemberInstance, placementGroup, type MemberInstanceProps } from "./member-instance";
 import { instancesOnly } from "./member-role";
 import { ExistingNetwork, type Network } from "./network";
 import { NewNetwork } from "./new-network";
-import { addClusterOutput, PostDeployCheck } from "./post-deploy-check";
 import { useProvider } from "./provider";
 import { AWS_PROVIDER_VERSIONS } from "./provider-versions";
 import { SecurityGroup } from "./security-group";
-import { VpcRestriction } from "./vpc-restriction";
+import { TerraformData } from "./terraform-data";
+import { vpcRestrictions } from "./vpc-restriction";
 import { ZoneChecks } from "./zone-checks";
 
 interface DeployProps {
@@ -124,13 +127,13 @@ export class EtcdCluster extends Construct {
     this.securityGroupId = securityGroup.id;
     this.bucketName = storage.bucketName;
 
-    const endpoints = this.addEndpoints(network, securityGroup);
+    const endpoints = interfaceEndpoints(this, cluster, network, securityGroup);
     const placement = placementGroup(this, cluster);
     const programs = programObjects(this, storage);
     this.instances = this.addMembers({
       deployed,
       network,
-      restriction: new VpcRestriction(this, "vpc_restriction", cluster, { network, storage }),
+      restrictions: vpcRestrictions(new Construct(this, "vpc_restriction"), cluster, network, storage),
       securityGroup,
       storage,
       trust: instancesOnly(this, "trust", account),
@@ -147,17 +150,16 @@ export class EtcdCluster extends Construct {
     });
     deployed.preventParallelReplacements([...this.instances.values()].map(({ instance }) => instance));
     addCertificateCheck(this, cluster, { members: this.instances, deployedCas: deployed.casDigests() });
-    const { dns, sessionManager, region } = cluster.aws;
-    if (dns !== undefined) new DnsRecords(this, "dns", { cluster, dns, vpcId: network.vpcId });
+    addDnsRecords(this, cluster, network.vpcId);
 
     this.outputs = outputsOf(cluster, {
-      region,
+      region: cluster.aws.region,
       vpcId: network.vpcId,
       subnetIds: cluster.aws.network.subnets.map((subnet) => network.subnetId(subnet)),
       routeTableIds: this.routeTableIds,
       securityGroupId: securityGroup.id,
       bucket: storage.bucketName,
-      sessionManager,
+      sessionManager: cluster.aws.sessionManager,
       clientCidrs: cluster.aws.clientAccess.cidrs,
       members: new Map([...this.instances].map(([name, { outputs }]) => [name, outputs])),
     });
@@ -173,9 +175,8 @@ export class EtcdCluster extends Construct {
    * @returns S3 URL of a folder with `ca.crt`, `client.crt` and `client.key`
    */
   addClientCertificate(clientName: string, roleName: string): string {
-    const { cluster, storage } = this;
-    return new ClientCertificate(this, `client_${clientName}`, { cluster, storage, clientName, roleName })
-      .url;
+    const scope = new Construct(this, `client_${clientName}`);
+    return clientCertificate(scope, this.cluster, this.storage, { clientName, roleName });
   }
 
   /**
@@ -210,14 +211,6 @@ export class EtcdCluster extends Construct {
     return new NewNetwork(this, "network", this.cluster, { storage, account, cidr, zoneChecks });
   }
 
-  private addEndpoints(network: Network, members: SecurityGroup): readonly ITerraformDependable[] {
-    const { cluster } = this;
-    const { endpoints } = cluster.aws.network;
-    if (!(network instanceof NewNetwork) || endpoints.length === 0) return [];
-    return new InterfaceEndpoints(this, "endpoints", { cluster, network, members, services: endpoints })
-      .endpoints;
-  }
-
   private addMembers(
     shared: Omit<MemberInstanceProps, "cluster" | "member">,
   ): ReadonlyMap<string, MemberInstance> {
@@ -232,23 +225,25 @@ export class EtcdCluster extends Construct {
     );
   }
 
+  /** Runs `cdktf-etcd verify` at the end of a deploy, and again when an instance is replaced. */
   private addPostDeployCheck(): void {
     const members = [...this.instances];
-    new PostDeployCheck(this, "verify", {
-      outputs: {
-        ...this.outputs,
-        // Only the IDs: the settings are several lines, and Terraform reports outdated members itself.
-        members: this.outputs.members.map(({ aws, ...member }) =>
-          aws === undefined
-            ? member
-            : {
-                ...member,
-                aws: { ...aws, settings: undefined, definedSettings: undefined, installedAt: undefined },
-              },
-        ),
-      },
-      triggers: Object.fromEntries(members.map(([name, { instance }]) => [name, instance.id])),
+    const outputs: ClusterOutputs = {
+      ...this.outputs,
+      // Only the IDs: the settings are several lines, and Terraform reports outdated members itself.
+      members: this.outputs.members.map(({ aws, ...member }) =>
+        aws === undefined
+          ? member
+          : {
+              ...member,
+              aws: { ...aws, settings: undefined, definedSettings: undefined, installedAt: undefined },
+            },
+      ),
+    };
+    new TerraformData(new Construct(this, "verify"), "endpoints", {
+      triggersReplace: Object.fromEntries(members.map(([name, { instance }]) => [name, instance.id])),
       dependsOn: members.map(([, { attachment }]) => attachment),
+      provisioners: [cliCommand(this, ["verify", "--post-deploy"], { [OUTPUTS_VARIABLE]: outputs })],
     });
   }
 }

@@ -1,6 +1,7 @@
-import { LocalBackend, S3Backend, TerraformStack, type TerraformElement } from "cdktf";
+import { Lazy, LocalBackend, S3Backend, TerraformOutput, TerraformStack, type TerraformElement } from "cdktf";
 import type { Construct } from "constructs";
 import { stackId, stateFileName, type Cluster } from "../cluster/cluster";
+import { CLUSTER_OUTPUT, type ClusterOutputs } from "../cluster/outputs";
 import { unescapedProjectFolder } from "./cli-command";
 
 /** Construct ID of the cluster. */
@@ -36,6 +37,15 @@ export abstract class EtcdStack extends TerraformStack {
     // Member names can start with a digit or contain a dot.
     return IDENTIFIER.test(id) ? id : super.allocateLogicalId(element);
   }
+}
+
+/** Adds the Terraform output from which `verify` and the other commands read the cluster after the deploy. */
+export function addClusterOutput(scope: Construct, outputs: ClusterOutputs): void {
+  new TerraformOutput(scope, CLUSTER_OUTPUT, {
+    // With a plain object, CDKTF 0.21 calls `util.isArray`, for which Node 24 prints a deprecation warning.
+    value: Lazy.anyValue({ produce: () => outputs }),
+    description: "Cluster data for the cdktf-etcd commands",
+  });
 }
 
 /** Configures the backend: S3 with a lock file, or a file in the project's folder. */

@@ -15,6 +15,11 @@ export function literal(text: string): string {
   return text.replace(/([$%])\{(?!TfToken\[)/g, "$1$1{");
 }
 
+/** Adds a Terraform local, and returns its address for expressions. */
+export function addLocal(scope: Construct, id: string, value: unknown): string {
+  return `local.${new TerraformLocal(scope, id, value).friendlyUniqueId}`;
+}
+
 /** A Terraform local with a list of strings. */
 class StringList extends TerraformLocal {
   constructor(

@@ -1,5 +1,5 @@
 import type { Instance } from "@cdktf/provider-aws/lib/instance";
-import { TerraformElement, TerraformLocal, TerraformStack } from "cdktf";
+import { TerraformElement, TerraformStack } from "cdktf";
 import type { Construct } from "constructs";
 import { createHash } from "node:crypto";
 import { USER_DATA } from "../changes/compare";
@@ -9,7 +9,7 @@ import { envVariables } from "../rendering/env-file";
 import { renderUserData } from "../rendering/user-data";
 import { casDigest } from "./certificate-check";
 import { EtcdStack } from "./etcd-stack";
-import { literal } from "./hcl-string";
+import { addLocal, literal } from "./hcl-string";
 import { CAS_TAG, REPLACES_TAG } from "./tags";
 import { TerraformData } from "./terraform-data";
 
@@ -49,9 +49,7 @@ export class InstanceSettings extends TerraformElement {
     super(scope, id);
     this.memberName = member.name;
     const { instanceType, amiId, image, placement } = cluster.aws;
-    const local = (name: string, value: unknown): string =>
-      `local.${new TerraformLocal(this, name, value).friendlyUniqueId}`;
-    this.defined = local("defined", {
+    this.defined = addLocal(this, "defined", {
       ...settingsInUserData(cluster, member),
       "aws.instanceType": instanceType,
       "aws.placement": placement,
@@ -70,7 +68,7 @@ export class InstanceSettings extends TerraformElement {
     // After an interrupted deploy, the record can be newer than the instance. Version 5 of the provider stores the
     // SHA-1 of user data in the state, version 6 the text.
     const isOfInstance = `contains([${own}.user_data, sha1(${own}.user_data)], ${recorded}.sha1)`;
-    const observed = local("observed", {
+    const observed = addLocal(this, "observed", {
       [USER_DATA]: `\${${isOfInstance} ? ${recorded}.settings["${USER_DATA}"] : "unknown"}`,
       "aws.instanceType": `\${${own}.instance_type}`,
       ...(amiId === undefined ? {} : { "aws.amiId": `\${${own}.ami}` }),
@@ -78,7 +76,8 @@ export class InstanceSettings extends TerraformElement {
     });
     // Pinning the AMI that the instance already has is not a change.
     const ignored = amiId === undefined ? "" : ` if key != "aws.image"`;
-    this.actual = local(
+    this.actual = addLocal(
+      this,
       "actual",
       `\${merge({for key, value in ${recorded}.settings : key => value${ignored}}, ${observed})}`,
     );

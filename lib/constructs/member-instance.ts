@@ -1,4 +1,3 @@
-import type { DataAwsIamPolicyDocument } from "@cdktf/provider-aws/lib/data-aws-iam-policy-document";
 import { DataAwsEbsVolume } from "@cdktf/provider-aws/lib/data-aws-ebs-volume";
 import { DataAwsSsmParameter } from "@cdktf/provider-aws/lib/data-aws-ssm-parameter";
 import { EbsVolume } from "@cdktf/provider-aws/lib/ebs-volume";
@@ -15,32 +14,24 @@ import type { Architecture } from "../cluster/etcd-release";
 import type { MemberOutput } from "../cluster/outputs";
 import { MACHINE } from "../rendering/machine-layout";
 import { renderUserData } from "../rendering/user-data";
-import type { Storage } from "./bucket";
 import { memberObjects } from "./bucket-objects";
 import { casDigest } from "./certificate-check";
 import { hasDefaultTags } from "./default-tags";
 import type { DeployedMembers } from "./deployed-members";
 import { joinedLines } from "./hcl-string";
 import { IGNORED_CHANGES, InstanceSettings } from "./instance-settings";
-import { memberRole } from "./member-role";
-import type { Network } from "./network";
+import { memberRole, type MemberRoleProps } from "./member-role";
 import type { SecurityGroup } from "./security-group";
 import { CAS_TAG, memberTags, REPLACES_TAG, tagsFor } from "./tags";
-import type { VpcRestriction } from "./vpc-restriction";
 
 /** The provider's default of ten minutes is too short for snapshots of large databases. */
 const SNAPSHOT_TIMEOUT = "60m";
 
-export interface MemberInstanceProps {
+export interface MemberInstanceProps extends MemberRoleProps {
   readonly cluster: AwsCluster;
   readonly member: AwsMember;
   readonly deployed: DeployedMembers;
-  readonly network: Network;
-  readonly restriction: VpcRestriction;
   readonly securityGroup: SecurityGroup;
-  readonly storage: Storage;
-  /** Trust policy of the member's role. */
-  readonly trust: DataAwsIamPolicyDocument;
   readonly amiId: string;
   /** Name of the spread placement group. @default - no placement group */
   readonly placementGroupName: string | undefined;
@@ -213,22 +204,19 @@ export function placementGroup(scope: Construct, cluster: AwsCluster): Placement
  * @see https://wiki.debian.org/Cloud/AmazonEC2Image
  * @see https://documentation.ubuntu.com/aws/aws-how-to/instances/find-ubuntu-images/
  */
-const PARAMETERS: Readonly<Record<Image, (architecture: Architecture) => string>> = {
-  "amazon-linux-2023": (architecture) =>
-    `/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-${architecture === "amd64" ? "x86_64" : architecture}`,
-  "debian-12": (architecture) => `/aws/service/debian/release/12/latest/${architecture}`,
-  "debian-13": (architecture) => `/aws/service/debian/release/13/latest/${architecture}`,
+const amiParameters = (architecture: Architecture): Record<Image, string> => ({
+  "amazon-linux-2023": `/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-${architecture === "amd64" ? "x86_64" : architecture}`,
+  "debian-12": `/aws/service/debian/release/12/latest/${architecture}`,
+  "debian-13": `/aws/service/debian/release/13/latest/${architecture}`,
   // The path contains the image's default volume type. The instance overrides it.
-  "ubuntu-22.04": (architecture) =>
-    `/aws/service/canonical/ubuntu/server/22.04/stable/current/${architecture}/hvm/ebs-gp2/ami-id`,
-  "ubuntu-24.04": (architecture) =>
-    `/aws/service/canonical/ubuntu/server/24.04/stable/current/${architecture}/hvm/ebs-gp3/ami-id`,
-};
+  "ubuntu-22.04": `/aws/service/canonical/ubuntu/server/22.04/stable/current/${architecture}/hvm/ebs-gp2/ami-id`,
+  "ubuntu-24.04": `/aws/service/canonical/ubuntu/server/24.04/stable/current/${architecture}/hvm/ebs-gp3/ami-id`,
+});
 
 /** The AMI in the definition, or the latest one for its image and architecture. */
 export function amiId(scope: Construct, { aws }: AwsCluster): string {
   if (aws.amiId !== undefined) return aws.amiId;
-  const name = PARAMETERS[aws.image](aws.architecture);
+  const name = amiParameters(aws.architecture)[aws.image];
   // The provider marks `value` as sensitive, which would hide the AMI in plans.
   return new DataAwsSsmParameter(scope, "ami", { name }).insecureValue;
 }

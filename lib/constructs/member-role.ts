@@ -23,11 +23,11 @@ import type { Account } from "./account";
 import type { Storage } from "./bucket";
 import type { Network } from "./network";
 import { iamName, memberTags } from "./tags";
-import type { VpcRestriction } from "./vpc-restriction";
 
-interface MemberRoleProps {
+export interface MemberRoleProps {
   readonly network: Network;
-  readonly restriction: VpcRestriction;
+  /** Policy documents for the role, by the CIDR of the member's subnet. */
+  readonly restrictions: ReadonlyMap<string, string[]>;
   readonly storage: Storage;
   /** Trust policy of the role. */
   readonly trust: DataAwsIamPolicyDocument;
@@ -76,7 +76,7 @@ export function memberRole(
   scope: Construct,
   cluster: AwsCluster,
   member: AwsMember,
-  { network, restriction, storage, trust }: MemberRoleProps,
+  { network, restrictions, storage, trust }: MemberRoleProps,
 ): MemberRole {
   const tags = memberTags(cluster, member, `${cluster.name}-${member.name}`);
   // Roles are global, so the region prevents conflicts between clusters with the same name.
@@ -92,7 +92,7 @@ export function memberRole(
     assumeRolePolicy: trust.json,
     ...(permissionsBoundary === undefined ? {} : { permissionsBoundary }),
   });
-  const restrictions = restriction.policiesFor(member.subnet);
+  const sourcePolicyDocuments = restrictions.get(member.subnet.cidr);
   // AWS deletes the policy with the role, and removes the role from the profile. Terraform would only notice during the
   // next deploy.
   const replaceTriggeredBy = [`${role.terraformResourceType}.${role.friendlyUniqueId}.arn`];
@@ -100,7 +100,7 @@ export function memberRole(
     name: "etcd-member",
     role: role.name,
     policy: new DataAwsIamPolicyDocument(scope, "access", {
-      ...(restrictions.length === 0 ? {} : { sourcePolicyDocuments: restrictions }),
+      ...(sourcePolicyDocuments === undefined ? {} : { sourcePolicyDocuments }),
       statement: [
         ...bucketStatements(member, storage),
         ...(cluster.aws.sessionManager ? [SESSION_MANAGER_STATEMENT] : []),

@@ -176,7 +176,7 @@ export class NewNetwork extends Construct implements Network {
   }
 
   private addInternetRoute(routes: RouteTable, vpcCidr: string): Route | undefined {
-    const { internet, subnets } = this.cluster.aws.network;
+    const { internet } = this.cluster.aws.network;
     if (internet === "none") return undefined;
     const gateway = new InternetGateway(this, "internet_gateway", {
       vpcId: this.vpcId,
@@ -185,15 +185,7 @@ export class NewNetwork extends Construct implements Network {
     const via =
       internet === "public"
         ? { gatewayId: gateway.id }
-        : {
-            natGatewayId: natGateway(this, {
-              vpcId: this.vpcId,
-              cidr: natSubnetCidr(vpcCidr),
-              availabilityZone: this.availabilityZone(subnets[0]!),
-              internetGateway: gateway,
-              tags: this.tags("nat"),
-            }).id,
-          };
+        : { natGatewayId: this.addNatGateway(gateway, vpcCidr).id };
     return new Route(this, "members_out", {
       routeTableId: routes.id,
       destinationCidrBlock: ANYWHERE,
@@ -201,49 +193,40 @@ export class NewNetwork extends Construct implements Network {
     });
   }
 
+  /**
+   * A NAT gateway in its own small public subnet. One is sufficient for all zones, because members need the internet only
+   * during setup.
+   */
+  private addNatGateway(internetGateway: InternetGateway, vpcCidr: string): NatGateway {
+    const { vpcId } = this;
+    const tags = this.tags("nat");
+    const subnet = new Subnet(this, "nat_subnet", {
+      vpcId,
+      cidrBlock: natSubnetCidr(vpcCidr),
+      availabilityZone: this.availabilityZone(this.cluster.aws.network.subnets[0]!),
+      mapPublicIpOnLaunch: false,
+      tags,
+    });
+    const routes = new RouteTable(this, "nat_subnet_routes", { vpcId, tags });
+    const association = new RouteTableAssociation(this, "nat_subnet_association", {
+      subnetId: subnet.id,
+      routeTableId: routes.id,
+    });
+    const route = new Route(this, "nat_subnet_out", {
+      routeTableId: routes.id,
+      destinationCidrBlock: ANYWHERE,
+      gatewayId: internetGateway.id,
+    });
+    const address = new Eip(this, "nat_address", { domain: "vpc", tags, dependsOn: [internetGateway] });
+    return new NatGateway(this, "nat_gateway", {
+      allocationId: address.id,
+      subnetId: subnet.id,
+      tags,
+      dependsOn: [association, route],
+    });
+  }
+
   private tags(suffix: string): Record<string, string> {
     return tagsFor(this.cluster, `${this.cluster.name}-${suffix}`);
   }
-}
-
-interface NatGatewayProps {
-  readonly vpcId: string;
-  readonly cidr: string;
-  readonly availabilityZone: string;
-  readonly internetGateway: InternetGateway;
-  readonly tags: Record<string, string>;
-}
-
-/**
- * A NAT gateway in its own small public subnet. One is sufficient for all zones, because members need the internet only
- * during setup.
- */
-function natGateway(
-  scope: Construct,
-  { vpcId, cidr, availabilityZone, internetGateway, tags }: NatGatewayProps,
-): NatGateway {
-  const subnet = new Subnet(scope, "nat_subnet", {
-    vpcId,
-    cidrBlock: cidr,
-    availabilityZone,
-    mapPublicIpOnLaunch: false,
-    tags,
-  });
-  const routes = new RouteTable(scope, "nat_subnet_routes", { vpcId, tags });
-  const association = new RouteTableAssociation(scope, "nat_subnet_association", {
-    subnetId: subnet.id,
-    routeTableId: routes.id,
-  });
-  const route = new Route(scope, "nat_subnet_out", {
-    routeTableId: routes.id,
-    destinationCidrBlock: "0.0.0.0/0",
-    gatewayId: internetGateway.id,
-  });
-  const address = new Eip(scope, "nat_address", { domain: "vpc", tags, dependsOn: [internetGateway] });
-  return new NatGateway(scope, "nat_gateway", {
-    allocationId: address.id,
-    subnetId: subnet.id,
-    tags,
-    dependsOn: [association, route],
-  });
 }

@@ -117,18 +117,16 @@ export function tcpRule(cluster: AwsCluster, id: string, port: number, descripti
 /** Outbound ports to any address, with a description. */
 function portsToAnywhere({ aws, etcd }: AwsCluster): Map<number, string> {
   const { vpcId, internet } = aws.network;
-  const reasons: [number, string][] = [];
-  if (etcd.source === "download")
-    reasons.push([portOf(etcd.downloadBaseUrl), "download of the etcd release"]);
-  if (internet !== "none") reasons.push([HTTPS_PORT, "updates of the operating system, APIs of AWS"]);
+  const reasons = new Map<number, string>();
+  const add = (port: number, reason: string): void => {
+    const known = reasons.get(port);
+    reasons.set(port, known === undefined ? reason : `${known}, ${reason}`);
+  };
+  if (etcd.source === "download") add(portOf(etcd.downloadBaseUrl), "download of the etcd release");
+  if (internet !== "none") add(HTTPS_PORT, "updates of the operating system, APIs of AWS");
   // An existing VPC can have endpoints for Session Manager or a route to the internet.
-  if (aws.sessionManager && vpcId !== undefined) reasons.push([HTTPS_PORT, "AWS Session Manager"]);
-  const byPort = new Map<number, string>();
-  for (const [port, reason] of reasons) {
-    const known = byPort.get(port);
-    byPort.set(port, known === undefined ? reason : `${known}, ${reason}`);
-  }
-  return byPort;
+  if (aws.sessionManager && vpcId !== undefined) add(HTTPS_PORT, "AWS Session Manager");
+  return reasons;
 }
 
 function portOf(url: string): number {

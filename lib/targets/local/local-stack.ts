@@ -4,8 +4,7 @@ import type { LocalCluster as ResolvedCluster } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
 import { plainHttpWarning } from "../../cluster/plain-http";
 import { cliCommand } from "../../constructs/cli-command";
-import { CLUSTER_ID, EtcdStack } from "../../constructs/etcd-stack";
-import { addClusterOutput } from "../../constructs/post-deploy-check";
+import { addClusterOutput, CLUSTER_ID, EtcdStack } from "../../constructs/etcd-stack";
 import { TerraformData } from "../../constructs/terraform-data";
 import { TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
 
