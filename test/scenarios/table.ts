@@ -122,10 +122,10 @@ export const REFUSALS: readonly Scenario[] = [
       const { driver } = bed;
       await bed.succeeds(["backup", "take", "--call-timeout", "60s"]);
       const [backups, machines] = [await bed.backups(), await driver.fingerprint()];
-      const roll = ["roll", driver.nameOf("b"), "--yes", "--timeout", driver.timeout];
-      await bed.during(roll, /: (restart|replace)/, async () => {
-        for (const command of [["restore", "--yes"], ["defrag"], ["pki", "rotate-ca", "--yes"]])
-          expect(await bed.refuses(command)).toMatch(LOCKED);
+      const others = [["restore", "--yes"], ["defrag"], ["pki", "rotate-ca", "--yes"]];
+      await bed.during(["roll", driver.nameOf("b"), "--timeout", driver.timeout], async () => {
+        const outputs = await bed.changesNothing(() => Promise.all(others.map((args) => bed.fails(args))));
+        for (const output of outputs) expect(output).toMatch(LOCKED);
       });
       expect(await driver.fingerprint()).not.toEqual(machines);
       const added = (await bed.backups()).filter((name) => !backups.includes(name));

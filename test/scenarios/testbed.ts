@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, vi } from "vitest";
 import type { SettingsInput } from "../../lib/cluster/settings";
+import { TRAITS } from "../../lib/cluster/traits";
 import type { Changes } from "../../lib/operations/sequence";
 import { WriteLoad } from "../machines/load/write-load";
 import { printed } from "../machines/ssh/expectations";
@@ -111,10 +112,15 @@ export class Testbed {
     expect(output).toContain(`sending ${signal}`);
   }
 
-  /** Suspends a command during an action. The command must succeed afterwards. */
-  async during(args: readonly string[], moment: Moment, action: () => Promise<void>): Promise<void> {
-    const running = this.startUntil(args, "SIGSTOP", moment);
-    await printed(running, /sending SIGSTOP/);
+  /**
+   * Holds a command during an action: at its question, or on a target without questions, at its first step. A lock on
+   * other machines would expire if the command were suspended. The command must succeed afterwards.
+   */
+  async during(args: readonly string[], action: () => Promise<unknown>): Promise<void> {
+    const running = TRAITS[this.driver.target].asks
+      ? this.driver.start([...INTERRUPTED_CLI, "SIGCONT", "question", ...args])
+      : this.startUntil(args, "SIGSTOP", /: restart/);
+    await printed(running, /\[y\/N\]|sending SIGSTOP/);
     await action().finally(() => endGroup(running.child, "SIGCONT"));
     const { code, output } = await this.finish(args, running);
     expect(code, output).toBe(0);
