@@ -12,6 +12,7 @@ import { joinAnd, joinOr } from "../../common/messages";
 import { printNotice } from "../../common/print";
 import { sha256OfFile } from "../../downloads/tarball";
 import { backupFolderOf } from "../../rendering/backup-files";
+import type { OpenOptions } from "../target";
 import type { Fleet } from "./fleet";
 import type { Facts, Host } from "./host";
 import { problemTable, unusable } from "./preflight";
@@ -45,11 +46,10 @@ export class SshBackupStore implements BackupStore {
   private readonly maxDiskPercent: number;
   private listings: Promise<Listing[]> | undefined;
 
-  /** @param machine name or address of the only machine from which backups are downloaded */
+  /** @param options `machine` is the name or address of the only machine from which backups are downloaded */
   constructor(
     private readonly fleet: Fleet,
-    private readonly onLine: (line: string) => void,
-    private readonly machine?: string,
+    private readonly options: OpenOptions,
   ) {
     ({ folder: this.folder, maxDiskPercent: this.maxDiskPercent } = backupFolderOf(fleet.cluster));
     this.location = `${this.folder} on the members' machines`;
@@ -76,7 +76,7 @@ export class SshBackupStore implements BackupStore {
   }
 
   async download({ id, sizeBytes }: Backup, file: string, offsetBytes = 0): Promise<void> {
-    const { machine } = this;
+    const { machine } = this.options;
     const copies = (await this.read())
       .filter(({ host }) => machine === undefined || [host.label, host.machine.address].includes(machine))
       .flatMap(({ host, backups }) =>
@@ -88,23 +88,16 @@ export class SshBackupStore implements BackupStore {
       );
     const path = `${this.folder}/${id}`;
     // `verify` reads only the end of a large backup, and must not make the machines read all of it.
-    if (copies.length > 1 && offsetBytes === 0)
-      for (const { host, sha256 } of await this.trustedCopies(
-        id,
-        copies.map(({ host }) => host),
-      )) {
-        await host.download(path, file);
-        if ((await sha256OfFile(file)) === sha256) return;
-        printNotice(
-          `warning: ${host.label} sent a copy of ${id} that does not have the checksum it reported`,
-        );
-      }
-    else
-      return (copies.find((one) => one.sizeBytes === sizeBytes) ?? copies[0]!).host.download(
-        path,
-        file,
-        offsetBytes,
-      );
+    if (copies.length === 1 || offsetBytes !== 0) {
+      const { host } = copies.find((one) => one.sizeBytes === sizeBytes) ?? copies[0]!;
+      return host.download(path, file, offsetBytes);
+    }
+    const hosts = copies.map(({ host }) => host);
+    for (const { host, sha256 } of await this.trustedCopies(id, hosts)) {
+      await host.download(path, file);
+      if ((await sha256OfFile(file)) === sha256) return;
+      printNotice(`warning: ${host.label} sent a copy of ${id} that does not have the checksum it reported`);
+    }
     throw new ExternalError(`no machine has sent an intact copy of ${id}`, {
       remedy: "run the same command again",
     });
@@ -167,7 +160,7 @@ export class SshBackupStore implements BackupStore {
         });
     if (errors.length === hosts.length)
       throw errors[0] ?? new ExternalError("cannot use any machine of this cluster");
-    for (const { message } of errors) this.onLine(`warning: no copy of the backup on ${message}`);
+    for (const { message } of errors) this.options.onLine(`warning: no copy of the backup on ${message}`);
     return backup;
   }
 

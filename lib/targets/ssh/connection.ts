@@ -47,6 +47,7 @@ export class SshConnection {
   private readonly folder = mkdtempSync(
     join(tmpdir().length > MAX_TMPDIR_LENGTH ? "/tmp" : tmpdir(), "etcd-ssh-"),
   );
+  private readonly socket = join(this.folder, "control");
   private master: Child | undefined;
   private server: Server | undefined;
   private errors = "";
@@ -128,10 +129,6 @@ export class SshConnection {
     this.failure = user === undefined ? this.explain() : undefined;
     this.isRoot = user?.[1] === "0";
     master.once("exit", () => (this.failure ??= LOST));
-  }
-
-  private get socket(): string {
-    return join(this.folder, "control");
   }
 
   /** Starts a command in the login shell. It exits with 255 if the connection is lost. */

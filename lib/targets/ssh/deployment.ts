@@ -36,7 +36,7 @@ export class SshDeployment implements Deployment {
   }
 
   backups(): SshBackupStore {
-    return new SshBackupStore(this.fleet, this.options.onLine, this.options.machine);
+    return new SshBackupStore(this.fleet, this.options);
   }
 
   readRestore(): Promise<Restore | undefined> {

@@ -102,12 +102,11 @@ export class SshMachines implements Machines {
     const running = fleet.own.filter((host) => fleet.installedOn(host).isRunning);
     await Promise.all(running.map((host) => this.findWay(host)));
     const answer = await askMembers(this.endpoints, this.connection);
-    for (const {
-      label,
-      connection: { tunnelFailure },
-    } of running.filter((host) => !this.direct.has(host)))
+    for (const { label, connection } of running.filter((host) => !this.direct.has(host))) {
+      const { tunnelFailure } = connection;
       if (tunnelFailure !== undefined && tunnelFailure.kind !== "refused")
         throw new ExternalError(`${label}: ${tunnelFailure.message}`, tunnelFailure);
+    }
     const known = (answer?.listed ?? fleet.record.members).map((member) => this.identify(member));
     const actual = fleet.hosts.map((host) => ({
       ...fleet.installedOn(host),
@@ -305,9 +304,7 @@ export class SshMachines implements Machines {
     const { tls, members } = this.fleet.cluster;
     if (tls === undefined || lost.length === 0) return;
     const { onLine } = this.options;
-    for (const {
-      machine: { name, address },
-    } of lost) {
+    for (const { name, address } of lost.map(({ machine }) => machine)) {
       const role = members.some((member) => member.name === name)
         ? " (with authentication, the role root)"
         : "";

@@ -10,7 +10,6 @@ import { BACKDATED_MS } from "../../pki/profile";
 import { sshRecordFile } from "../../project/folders";
 import { backupFolderOf } from "../../rendering/backup-files";
 import { MACHINE } from "../../rendering/machine-layout";
-import { backupFolderProblems } from "./backup-folder";
 import type { Fleet } from "./fleet";
 import type { Facts, Host, Problem } from "./host";
 import { installedPaths } from "./installation";
@@ -237,6 +236,22 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
         remedy: "stop that program, or use another machine",
       };
   }
+}
+
+/** From the facts of `check_backup_folder`. */
+function* backupFolderProblems(cluster: SshCluster, { openFolder, linkedFolder }: Facts): Iterable<Problem> {
+  if (linkedFolder !== undefined)
+    yield {
+      message: `${backupFolderOf(cluster).folder} is a link, so backups are not stored there`,
+      remedy: "replace it with a folder",
+      isWarning: true,
+    };
+  if (openFolder !== undefined)
+    yield {
+      message: `users other than root can write to ${openFolder}, and so delete or replace backups`,
+      remedy: "set etcd.backup.folder to a folder that only root can change, including its parents",
+      isWarning: true,
+    };
 }
 
 function* capacityProblems(

@@ -40,7 +40,7 @@ export class SshTarget implements DeploymentTarget {
       fleet.warnings.forEach((line) => printNotice(line));
       for (const { host, message } of unusable(fleet.hosts))
         printNotice(`warning: cannot read the backups on ${host.label}: ${message}`);
-      return use(new SshBackupStore(fleet, options.onLine, options.machine));
+      return use(new SshBackupStore(fleet, options));
     });
   }
 
