@@ -1,21 +1,19 @@
-import { isOutOfReach, type TlsOptions, type UserCredentials } from "../../client";
+import { isOutOfReach, type TlsOptions } from "../../client";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { printWarning } from "../../common/print";
 import { MissingCredentials, readTlsFiles } from "../../project/credentials";
 import { status, type ClusterConnection } from "../../verification";
+import type { OpenOptions } from "../target";
 import { openTunnels } from "./deployed";
-import type { MemberAccess } from "./machines";
 import type { SsmTunnels } from "./session-manager/tunnels";
 
-interface AwsAccessOptions {
+interface AwsAccessOptions extends Pick<OpenOptions, "user" | "signal"> {
   /** Reads the outputs from Terraform's state. */
   readonly readOutputs: () => Promise<ClusterOutputs | undefined>;
-  readonly user?: UserCredentials | undefined;
-  readonly signal: AbortSignal;
 }
 
 /** The way to members on AWS while their instances change: direct if possible, otherwise through Session Manager. */
-export class AwsAccess implements MemberAccess {
+export class AwsAccess {
   /** Whether the machine of any member has responded. */
   isReachable = false;
   private hasResponded = false;
@@ -57,6 +55,7 @@ export class AwsAccess implements MemberAccess {
     if (this.tunnels !== undefined) await this.probe();
   }
 
+  /** Connects to the instances that Terraform has just created. */
   async reconnect(): Promise<void> {
     this.outputs = (await this.options.readOutputs()) ?? this.outputs;
     await this.connect();

@@ -5,26 +5,20 @@ import { votersOf, type Situation } from "../../changes/situation";
 import { failureTolerance, quorum } from "../../cluster/cluster";
 import { ExternalError, UsageError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
-import type { Progress } from "../../common/print";
 import { REMOVES_MEMBERS_VARIABLE } from "../../terraform/deploy-variables";
-import type { Plan, Terraform } from "../../terraform/terraform";
-import type { Preparation, SurveyRequest } from "../target";
+import type { Plan } from "../../terraform/terraform";
+import type { OpenOptions, Preparation, SurveyRequest } from "../target";
 import type { AwsAccess } from "./access";
 import type { AwsMachines } from "./machines";
 import { infrastructureChanges, type PlannedMembers } from "./planned-members";
+import type { Stack } from "./run-terraform";
 
-interface AwsChangeOptions extends Progress, Pick<SurveyRequest, "membersOnly" | "dryRun"> {
-  readonly terraform: Terraform;
+interface AwsChangeOptions extends OpenOptions, Stack, SurveyRequest {
   readonly access: AwsAccess;
   /** Whether this run changes the members. Otherwise, it only does Terraform's part. */
   readonly changesMembers: boolean;
   /** What to do if the members cannot be reached. */
   readonly accessAdvice: string;
-  /** How long to wait for a member. */
-  readonly timeoutMs: number;
-  readonly allowDowntime?: boolean | undefined;
-  /** `cdktf-etcd roll` with the options for this cluster, for advice. */
-  readonly rollCommand: string;
 }
 
 export const ALLOW_REMOVALS = `-var=${REMOVES_MEMBERS_VARIABLE}=true`;

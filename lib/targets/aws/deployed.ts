@@ -72,7 +72,7 @@ export async function openTunnels(
   const tunnels = await import("./session-manager/tunnels.js");
   printNotice(`opening ${counted(members.length, "tunnel")} through AWS Session Manager`);
   try {
-    return await tunnels.SsmTunnels.open(members, { region, signal });
+    return await tunnels.SsmTunnels.open(members, region, signal);
   } catch (error) {
     if (!isOptional || !(error instanceof ExternalError)) throw error;
     printWarning(error);

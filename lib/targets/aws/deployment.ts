@@ -19,18 +19,15 @@ import { AwsRestoreMachines } from "./backups/restore-machines";
 import { plannedMembers } from "./planned-members";
 import { initStack, stateOf } from "./run-terraform";
 import type { AwsSession } from "./session";
-import { readOutputs, surveyStack, type Stack } from "./survey";
+import { readOutputs, surveyStack } from "./survey";
 
 /** The cluster of a definition on AWS. Its stack is only synthesized when Terraform has to plan. */
 export class AwsDeployment implements Deployment {
-  private readonly options: OpenOptions;
-
   constructor(
     private readonly cluster: AwsCluster,
     private readonly session: AwsSession,
-  ) {
-    this.options = session.options;
-  }
+    private readonly options: OpenOptions,
+  ) {}
 
   /** @throws {ExternalError} if the cluster is not deployed */
   backups(): BackupStore {
@@ -67,7 +64,8 @@ export class AwsDeployment implements Deployment {
 
   async survey(request: SurveyRequest): Promise<Survey> {
     const { dryRun = false, plannedCertificates } = request;
-    const { warnings, ...stack } = await this.synthesize(dryRun ? plannedCertificates : []);
+    const plannedFiles = dryRun ? plannedCertificates : [];
+    const { warnings, ...stack } = await initStack(this.cluster, this.session, plannedFiles);
     for (const warning of warnings) this.options.onLine(`warning: ${warning}`);
     const survey = await surveyStack(stack, request, this.session);
     return {
@@ -102,7 +100,7 @@ export class AwsDeployment implements Deployment {
     const state = stateOf(this.cluster);
     if (!state.isRemote && !existsSync(state.name))
       return { isDeployed: false, summary: [], run: () => Promise.resolve() };
-    const { terraform } = await this.synthesize();
+    const { terraform } = await initStack(this.cluster, this.session);
     const { hasChanges, resources, summary } = await terraform.plan(["-destroy"]);
     if (!deleteBackups) await this.refuseDeletingBackups(await terraform.planJson());
     return {
@@ -122,13 +120,6 @@ export class AwsDeployment implements Deployment {
 
   private command(words: string): string {
     return commandFor(words, { cluster: this.options.cluster, target: "aws" });
-  }
-
-  private async synthesize(
-    plannedFiles?: readonly string[],
-  ): Promise<Stack & { warnings: readonly string[] }> {
-    const stack = await initStack(this.cluster, this.options, this.session.defer, plannedFiles);
-    return { ...stack, rollCommand: this.command("roll") };
   }
 
   /** Downloads etcd before anything is changed, if the plan uploads it to the cluster's bucket. */
@@ -152,7 +143,7 @@ export class AwsDeployment implements Deployment {
           remedy: "undo this change in the definition until the cluster is restored",
         },
       );
-    const stack = await this.synthesize();
+    const stack = await initStack(this.cluster, this.session);
     const { resources } = await stack.terraform.plan();
     // A new instance and a new volume both need a new attachment.
     if (!resources.some(({ type }) => type === "aws_volume_attachment")) return outputs;

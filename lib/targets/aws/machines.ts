@@ -8,39 +8,20 @@ import { ClusterClient, isAboutUser, pause, settle } from "../../client";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
-import type { Terraform } from "../../terraform/terraform";
-import {
-  defaultCallTimeoutMs,
-  status,
-  type ClusterConnection,
-  type EndpointStatus,
-  type ListedMember,
-} from "../../verification";
+import { defaultCallTimeoutMs, status, type EndpointStatus, type ListedMember } from "../../verification";
 import { humanizeDuration } from "../../verification/printers/text";
 import { listMembers } from "../../verification/probes/member-status";
+import type { OpenOptions } from "../target";
+import type { AwsAccess } from "./access";
 import { consoleCommand } from "./deployed";
 import { refuseOtherChanges, type PlannedMember, type PlannedMembers } from "./planned-members";
+import type { Stack } from "./run-terraform";
 
-/** The way to the deployed members. */
-export interface MemberAccess {
-  readonly outputs: ClusterOutputs;
-  readonly connection: ClusterConnection;
-  /** Connects to the instances that Terraform has just created. */
-  reconnect(): Promise<void>;
-}
-
-interface AwsMachinesOptions extends Progress {
-  readonly terraform: Terraform;
-  readonly access: MemberAccess;
+interface AwsMachinesOptions extends Progress, Stack, Pick<OpenOptions, "timeoutMs" | "allowDowntime"> {
+  readonly access: AwsAccess;
   readonly checkLock: () => Promise<void>;
   /** Names of members whose instances are replaced even if they are up to date. */
   readonly requested: readonly string[];
-  /** Replace instances even if the cluster seems to have no quorum. */
-  readonly allowDowntime?: boolean | undefined;
-  /** How long to wait for a member. */
-  readonly timeoutMs: number;
-  /** `cdktf-etcd roll` with the options for this cluster, for advice. */
-  readonly rollCommand: string;
 }
 
 /** How long a new instance must be healthy before the next step. Vault's autopilot waits as long. */

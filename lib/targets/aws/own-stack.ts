@@ -16,11 +16,7 @@ export function ownStack(source: string): Openable<ChangeableCluster> {
   return {
     open: (mode, options, use) =>
       AwsSession.with(options, async (session) => {
-        const stack = {
-          terraform: await initOwnStack(path, options, session.defer),
-          clusterName,
-          rollCommand,
-        };
+        const stack = { terraform: await initOwnStack(path, session), clusterName, rollCommand };
         await session.open(mode, await readOutputs(stack));
         const { backups, readRestore, cancelRestore } = session;
         return use({

@@ -4,17 +4,19 @@ import { join, resolve } from "node:path";
 import { stateFileName, type AwsCluster } from "../../cluster/cluster";
 import { ExternalError, UsageError } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
-import type { Progress } from "../../common/print";
-import { definitionFile, type DefinitionOptions } from "../../project/definition-file";
+import { commandFor, definitionFile } from "../../project/definition-file";
 import { stateInBucket, stateInFile, type StateLocation } from "../../terraform/state";
 import { Terraform } from "../../terraform/terraform";
-import type { Defer } from "./session";
+import type { AwsSession } from "./session";
 
 const LOCK_FILE = ".terraform.lock.hcl";
 
-interface TerraformRunOptions extends Progress, DefinitionOptions {
-  /** @default false */
-  readonly verbose?: boolean | undefined;
+export interface Stack {
+  readonly terraform: Terraform;
+  /** Selects one of several clusters in the stack. @default - its only cluster */
+  readonly clusterName?: string | undefined;
+  /** `cdktf-etcd roll` with the options for this cluster, for advice. */
+  readonly rollCommand: string;
 }
 
 export function stateOf(cluster: AwsCluster): StateLocation {
@@ -32,10 +34,9 @@ export function stateOf(cluster: AwsCluster): StateLocation {
  */
 export async function initStack(
   cluster: AwsCluster,
-  options: TerraformRunOptions,
-  defer: Defer,
+  { options, defer }: AwsSession,
   plannedFiles: readonly string[] = [],
-): Promise<{ terraform: Terraform; warnings: readonly string[] }> {
+): Promise<Stack & { warnings: readonly string[] }> {
   const workspace = process.env["TF_WORKSPACE"] ?? "";
   if (!["", "default"].includes(workspace))
     throw new UsageError(`TF_WORKSPACE is ${workspace}, but cdktf-etcd only uses the workspace "default"`, {
@@ -63,7 +64,8 @@ export async function initStack(
     mkdirSync(sharedFolder, { recursive: true });
     copyFileSync(lockFile, sharedLockFile);
   }
-  return { terraform, warnings };
+  const rollCommand = commandFor("roll", { cluster: options.cluster, target: "aws" });
+  return { terraform, rollCommand, warnings };
 }
 
 /**
@@ -71,11 +73,8 @@ export async function initStack(
  *
  * @throws {UsageError} if the folder does not contain one
  */
-export async function initOwnStack(
-  folder: string,
-  { verbose = false, signal, onLine }: TerraformRunOptions,
-  defer: Defer,
-): Promise<Terraform> {
+export async function initOwnStack(folder: string, { options, defer }: AwsSession): Promise<Terraform> {
+  const { verbose = false, signal, onLine } = options;
   if (!["cdk.tf.json", "cdk.tf"].some((file) => existsSync(join(folder, file))))
     throw new UsageError(`--stack: ${folder} is not the folder of a synthesized stack`, {
       remedy: "run `npx cdktf synth`, and use --stack cdktf.out/stacks/NAME",

@@ -9,9 +9,6 @@ import { BucketStore } from "./backups/bucket-store";
 import { AwsRestoreMachines } from "./backups/restore-machines";
 import { BucketLock } from "./lock";
 
-/** Registers work for the end of a session. */
-export type Defer = (cleanUp: () => void | Promise<void>) => void;
-
 /** What an open cluster on AWS holds: its lock, Terraform's folders, and tunnels. */
 export class AwsSession {
   /** The cluster's Terraform output at the time of opening, not validated; undefined if it is not deployed. */
@@ -19,7 +16,7 @@ export class AwsSession {
   private bucket: BucketAddress | undefined;
   private lock: BucketLock | undefined;
   private hasWarned = false;
-  private readonly cleanUps: Parameters<Defer>[0][] = [];
+  private readonly cleanUps: (() => void | Promise<void>)[] = [];
 
   private constructor(readonly options: OpenOptions) {}
 
@@ -41,7 +38,8 @@ export class AwsSession {
       this.lock = await BucketLock.take(this.bucket, this.options);
   }
 
-  readonly defer: Defer = (cleanUp) => void this.cleanUps.push(cleanUp);
+  /** Registers work for the end of the session. */
+  readonly defer = (cleanUp: () => void | Promise<void>): void => void this.cleanUps.push(cleanUp);
 
   readonly checkLock = async (): Promise<void> => this.lock?.check();
 

@@ -4,21 +4,14 @@ import type { ClusterOutputs } from "../../cluster/outputs";
 import { ExternalError, UsageError } from "../../common/errors";
 import { selectMembers } from "../../project/options";
 import { outputsFrom, selectCluster } from "../../project/outputs-file";
-import type { Plan, Terraform } from "../../terraform/terraform";
+import type { Plan } from "../../terraform/terraform";
 import type { Survey, SurveyRequest } from "../target";
 import { AwsAccess } from "./access";
 import { ALLOW_REMOVALS, AwsChange } from "./change";
 import { AwsMachines } from "./machines";
 import { plannedMembers, type PlannedOutput } from "./planned-members";
+import type { Stack } from "./run-terraform";
 import type { AwsSession } from "./session";
-
-export interface Stack {
-  readonly terraform: Terraform;
-  /** Selects one of several clusters in the stack. @default - its only cluster */
-  readonly clusterName?: string | undefined;
-  /** `cdktf-etcd roll` with the options for this cluster, for advice. */
-  readonly rollCommand: string;
-}
 
 const select = (json: unknown, { clusterName }: Stack): object | undefined =>
   selectCluster(json, clusterName, "the stack", (name) => `--stack ${name}=FOLDER`);

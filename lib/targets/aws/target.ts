@@ -46,7 +46,7 @@ export class AwsTarget implements DeploymentTarget {
     const { AwsSession } = await import("./session.js");
     return AwsSession.with(options, async (session) => {
       await session.open(mode, options.deployed ?? (await this.state.readOutput()));
-      return use(new AwsDeployment(this.cluster, session));
+      return use(new AwsDeployment(this.cluster, session, options));
     });
   }
 }

@@ -10,16 +10,14 @@ import type { ClusterOutputs } from "../../../cluster/outputs";
 import { ExternalError } from "../../../common/errors";
 import { joinAnd } from "../../../common/messages";
 import { pollUntil } from "../../../common/poll";
-import type { Progress } from "../../../common/print";
 import { MACHINE } from "../../../rendering/machine-layout";
 import { humanizeDuration } from "../../../verification/printers/text";
+import type { OpenOptions } from "../../target";
 import { consoleCommand } from "../deployed";
 import { BucketClient } from "./bucket-client";
 import { objectOf } from "./bucket-store";
 
-interface AwsRestoreOptions extends Progress {
-  /** How long to wait for a step. */
-  readonly timeoutMs: number;
+interface AwsRestoreOptions extends OpenOptions {
   readonly checkLock: () => Promise<void>;
   /** Creates the instances and volumes that no longer exist. */
   readonly recreateLost?: () => Promise<ClusterOutputs>;

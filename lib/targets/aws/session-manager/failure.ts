@@ -3,8 +3,8 @@ import type { TunnelFailure } from "../../../verification";
 
 /** Why a tunnel through AWS Session Manager cannot be opened or was closed. */
 export interface SsmFailure extends TunnelFailure {
-  /** The problem affects all members, e.g. missing credentials. */
-  readonly affectsAllMembers: boolean;
+  /** The problem affects all members, e.g. missing credentials. @default false */
+  readonly affectsAllMembers?: boolean;
 }
 
 const SIGN_IN = "run `aws sso login`, or set AWS_PROFILE or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
@@ -27,7 +27,6 @@ export function timedOut(deadlineMs: number): SsmFailure {
   return {
     message: `the tunnel timed out after ${deadlineMs / 1000} s`,
     remedy: "to see the cause, run: aws ssm start-session --target INSTANCE_ID",
-    affectsAllMembers: false,
   };
 }
 
@@ -36,7 +35,6 @@ export const connectionRefused: SsmFailure = {
   message: "connection refused on the instance: etcd is not running",
   remedy: "on the instance, run `systemctl status etcd`",
   kind: "refused",
-  affectsAllMembers: false,
 };
 
 /**
@@ -101,7 +99,6 @@ const KNOWN: readonly (readonly [pattern: RegExp, failure: SsmFailure])[] = [
       message: "the instance is not connected to Session Manager",
       remedy:
         "check that the definition has aws.sessionManager: true. A new instance connects about a minute after it has started. If you have just turned on aws.sessionManager, a running instance can take hours. To connect now, reboot the members one at a time, while the others are healthy: `aws ec2 reboot-instances --instance-ids ID`",
-      affectsAllMembers: false,
     },
   ],
   [
@@ -110,7 +107,6 @@ const KNOWN: readonly (readonly [pattern: RegExp, failure: SsmFailure])[] = [
     {
       message: "the local port of the tunnel is in use",
       remedy: "run the same command again",
-      affectsAllMembers: false,
     },
   ],
 ];
@@ -119,15 +115,13 @@ const KNOWN: readonly (readonly [pattern: RegExp, failure: SsmFailure])[] = [
 export function failureIn(output: string): SsmFailure {
   const known = KNOWN.find(([pattern]) => pattern.test(output));
   if (known !== undefined) return known[1];
-  const [last] = output
+  const last = output
     .split("\n")
     .map((line) => line.trim())
-    .filter((line) => line !== "")
-    .slice(-1);
+    .findLast((line) => line !== "");
   return {
     message: last === undefined ? "the tunnel was closed" : `the tunnel was closed: ${last}`,
     remedy: "to see the cause, run: aws ssm start-session --target INSTANCE_ID",
-    affectsAllMembers: false,
   };
 }
 

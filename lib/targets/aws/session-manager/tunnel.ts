@@ -1,7 +1,7 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import { spawn, type ChildProcess, type StdioOptions } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { cannotStart, failureIn, connectionRefused, type SsmFailure, timedOut } from "./failure";
+import { cannotStart, connectionRefused, failureIn, timedOut, type SsmFailure } from "./failure";
 
 /** The ends of a tunnel. */
 export interface TunnelRoute {
@@ -25,6 +25,8 @@ const FAILURE_RELEVANT_MS = 10_000;
 
 /** More than the output until the tunnel is open. */
 const MAX_OUTPUT_CHARACTERS = 10_000;
+/** Opening a tunnel usually takes 3 to 4 s, and much longer on a busy machine or in a distant region. */
+const DEADLINE_MS = 20_000;
 /** How long the plugin can take to close the session. */
 const END_MS = 3000;
 
@@ -56,7 +58,7 @@ export class SsmTunnel {
     this.child.once("error", ({ code }: NodeJS.ErrnoException) => this.fail(cannotStart(code)));
     // If the plugin kept running after the CLI, it would still use the port.
     this.child.once("exit", (exitCode) => {
-      const code = notStarted(exitCode);
+      const code = exitCode === null ? undefined : NOT_STARTED[exitCode];
       if (code !== undefined) this.fail(cannotStart(code));
       this.kill();
     });
@@ -78,11 +80,11 @@ export class SsmTunnel {
    *
    * @returns the failure, or undefined if the tunnel is open
    */
-  async opened(deadlineMs: number): Promise<SsmFailure | undefined> {
+  async opened(): Promise<SsmFailure | undefined> {
     const timer = setTimeout(() => {
-      this.fail(timedOut(deadlineMs));
+      this.fail(timedOut(DEADLINE_MS));
       void this.end();
-    }, deadlineMs);
+    }, DEADLINE_MS);
     await this.settled;
     clearTimeout(timer);
     return this.failed;
@@ -136,7 +138,7 @@ exec "$@" 3<&-
 `;
 
 /**
- * Exit codes of a shell that cannot start a program:
+ * Node's error codes for the exit codes of a shell that cannot start a program:
  * https://pubs.opengroup.org/onlinepubs/9699919799/utilities/V3_chap02.html#tag_18_08_02
  */
 const NOT_STARTED: Readonly<Record<number, string>> = { 126: "EACCES", 127: "ENOENT" };
@@ -146,20 +148,8 @@ const NOT_STARTED: Readonly<Record<number, string>> = { 126: "EACCES", 127: "ENO
  * program and the group. The caller must kill the group when the program has exited, because the background shell is
  * still running.
  */
-function spawnBound(
-  [program, ...args]: readonly [string, ...string[]],
-  env: NodeJS.ProcessEnv,
-): ChildProcess {
+function spawnBound(command: readonly string[], env: NodeJS.ProcessEnv): ChildProcess {
   // Standard input stays open, because the program may exit when it is closed.
-  const stdio = ["pipe", "pipe", "pipe", "pipe"] as const;
-  return spawn("/bin/sh", ["-c", WATCHED, "sh", program, ...args], {
-    detached: true,
-    stdio: [...stdio],
-    env,
-  });
-}
-
-/** Returns Node's error code if the program could not be started. */
-function notStarted(exitCode: number | null): string | undefined {
-  return exitCode === null ? undefined : NOT_STARTED[exitCode];
+  const stdio: StdioOptions = ["pipe", "pipe", "pipe", "pipe"];
+  return spawn("/bin/sh", ["-c", WATCHED, "sh", ...command], { detached: true, stdio, env });
 }

@@ -11,15 +11,6 @@ export interface TunnelDestination {
   readonly instanceId: string;
 }
 
-interface OpenTunnelsOptions {
-  readonly region: string;
-  readonly signal: AbortSignal;
-  /** Timeout for each tunnel. All are opened at the same time. @default 20000 */
-  readonly deadlineMs?: number | undefined;
-}
-
-/** Opening a tunnel usually takes 3 to 4 s, and much longer on a busy machine or in a distant region. */
-const DEADLINE_MS = 20_000;
 /** How long to wait before a closed tunnel is opened again. AWS limits the number of requests. */
 const REOPEN_MS = 5000;
 
@@ -31,10 +22,7 @@ export class SsmTunnels {
   private readonly closing = new AbortController();
   private readonly killAll = (): void => this.started.forEach((tunnel) => tunnel.kill());
 
-  private constructor(
-    private readonly lines: ReadonlyMap<string, Line>,
-    private readonly deadlineMs: number,
-  ) {
+  private constructor(private readonly lines: ReadonlyMap<string, Line>) {
     process.once("exit", this.killAll);
   }
 
@@ -45,14 +33,15 @@ export class SsmTunnels {
    */
   static async open(
     members: readonly TunnelDestination[],
-    { region, signal, deadlineMs = DEADLINE_MS }: OpenTunnelsOptions,
+    region: string,
+    signal: AbortSignal,
   ): Promise<SsmTunnels> {
     const ports = await freePorts(members.length);
     const lines = members.map(({ endpoint, instanceId }, index): [string, Line] => [
       endpoint,
       { route: { region, instanceId, remotePort: portOf(endpoint), localPort: ports[index] ?? 0 } },
     ]);
-    const tunnels = new SsmTunnels(new Map(lines), deadlineMs);
+    const tunnels = new SsmTunnels(new Map(lines));
     try {
       await tunnels.openAll(signal);
       return tunnels;
@@ -105,7 +94,7 @@ export class SsmTunnels {
     const tunnel = new SsmTunnel(line.route);
     this.started.add(tunnel);
     void tunnel.ended.then(() => this.started.delete(tunnel));
-    const failure = await tunnel.opened(this.deadlineMs);
+    const failure = await tunnel.opened();
     line.tunnel = tunnel;
     return failure;
   }
