@@ -227,6 +227,11 @@ export function initialCluster(members: readonly Pick<Member, "name" | "peerUrl"
   return members.map((member) => `${member.name}=${member.peerUrl}`).join(",");
 }
 
+/** Whether `cdktf-etcd pki` manages the certificates of this cluster. */
+export function hasManagedPki({ tls }: Pick<Cluster, "tls">): boolean {
+  return tls?.pkiFolder !== undefined;
+}
+
 /** Replaces `{member}` in paths. */
 export function tlsFilesOf(files: TlsFiles, memberName: string): TlsFiles {
   const fill = (path: string): string => path.replaceAll("{member}", memberName);

@@ -110,9 +110,8 @@ function isAtInvalidValue({ path }: PlacedMistake, mistakes: readonly PlacedMist
   return mistakes.some((known) => !known.atKey && known.path.every((key, index) => key === path[index]));
 }
 
-function targetOf(value: unknown): Target | undefined {
-  const target = (value as { target?: unknown } | null | undefined)?.target;
-  return TARGETS.find((known) => known === target);
+export function targetOf(value: unknown): Target | undefined {
+  return TARGETS.find((known) => known === valueAt(value, ["target"]));
 }
 
 function inFileOrder(mistakes: readonly Mistake[]): Mistake[] {

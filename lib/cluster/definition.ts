@@ -1,9 +1,9 @@
 import * as z from "zod";
-import { quote } from "../common/messages";
 import { ETCD_SOURCES, TARGETS } from "./cluster";
 import { awsSchema } from "./definition-aws";
 import { parseRelease } from "./etcd-release";
 import { settingsSchema } from "./settings";
+import { mustBe } from "./units";
 import {
   absolutePath,
   baseUrl,
@@ -45,11 +45,7 @@ const memberName = text(
 const release = textAcceptedBy(
   (value) =>
     parseRelease(value) === undefined
-      ? {
-          ok: false,
-          message: `must be a release like "3.6.14", got ${quote(value)}`,
-          remedy: 'use the full version number without "v"',
-        }
+      ? mustBe('a release like "3.6.14"', value, 'use the full version number without "v"')
       : { ok: true, value },
   'a release like "3.6.14"',
   { pattern: "^\\d+\\.\\d+\\.\\d+$" },
@@ -255,6 +251,7 @@ export const definitionSchema = keys({
 
 /** A definition with valid values. The rules between keys have not been checked. */
 export type ParsedDefinition = z.output<typeof definitionSchema>;
+export type ParsedAws = z.output<typeof awsSchema>;
 
 /** The content of `cluster.yaml`, and the props of `EtcdCluster`. */
 export interface ClusterDefinition extends Immutable<z.input<typeof definitionSchema>> {}

@@ -99,8 +99,7 @@ export function compareReleases(a: string, b: string): number {
 
 /** The line of a release, the newest known one for a newer release; undefined when it is older than 3.4. */
 export function releaseLine(release: string): ReleaseLine | undefined {
-  const { major, minor } = parseReleaseOrLine(release);
-  const exact = RELEASE_LINES.find((line) => line === `${major}.${minor}`);
+  const exact = RELEASE_LINES.find((line) => line === minorVersion(release));
   if (exact !== undefined) return exact;
   return compareReleases(release, OLDEST_SUPPORTED_RELEASE) < 0 ? undefined : RELEASE_LINES.at(-1);
 }

@@ -1,6 +1,6 @@
 import ipaddr from "ipaddr.js";
 import { quote } from "../common/messages";
-import type { Parsed } from "./units";
+import { mustBe, type Parsed } from "./units";
 
 /** A range of IPv4 addresses as numbers. */
 export interface Ipv4Range {
@@ -19,9 +19,8 @@ export function parseIpv4(text: string): Parsed<number> {
       message: `must be an IPv4 address like 10.40.0.10, got the IPv6 address ${quote(text)}`,
     };
   }
-  if (!DOTTED_QUAD.test(text) || !ipaddr.IPv4.isValidFourPartDecimal(text)) {
-    return { ok: false, message: `must be an IPv4 address like 10.40.0.10, got ${quote(text)}` };
-  }
+  if (!DOTTED_QUAD.test(text) || !ipaddr.IPv4.isValidFourPartDecimal(text))
+    return mustBe("an IPv4 address like 10.40.0.10", text);
   return { ok: true, value: toNumber(ipaddr.IPv4.parse(text)) };
 }
 
@@ -53,6 +52,13 @@ export function parseCidr(text: string): Parsed<Ipv4Range> {
     };
   }
   return { ok: true, value: { first, last: first + sizeOf(prefixLength) - 1, prefixLength } };
+}
+
+/** Like {@link parseCidr}, for a constant or a value that the schema has accepted. */
+export function validRange(cidr: string): Ipv4Range {
+  const range = parseCidr(cidr);
+  if (!range.ok) throw new TypeError(`${cidr} ${range.message}`);
+  return range.value;
 }
 
 export function formatIpv4(address: number): string {

@@ -1,7 +1,16 @@
 import { joinAnd } from "../common/messages";
 import { failureTolerance, type AwsCluster, type AwsSubnet } from "./cluster";
-import type { ParsedDefinition } from "./definition";
-import { contains, formatCidr, formatIpv4, parseCidr, parseIpv4, subRange, type Ipv4Range } from "./ipv4";
+import type { ParsedAws, ParsedDefinition } from "./definition";
+import {
+  contains,
+  formatCidr,
+  formatIpv4,
+  parseCidr,
+  parseIpv4,
+  subRange,
+  validRange,
+  type Ipv4Range,
+} from "./ipv4";
 
 export const DEFAULT_MEMBER_COUNT = 3;
 
@@ -52,10 +61,8 @@ export function namedMembers(definition: Pick<ParsedDefinition, "members">): Nam
   return Array.from({ length: count }, (_, index) => ({ name: `etcd-${index}`, address: undefined }));
 }
 
-type AwsDefinition = NonNullable<ParsedDefinition["aws"]>;
-
 /** CIDR of a new VPC; undefined for an existing one. */
-export function newVpcCidr(aws: AwsDefinition): string | undefined {
+export function newVpcCidr(aws: ParsedAws): string | undefined {
   return aws.network?.vpcId === undefined ? (aws.network?.cidr ?? DEFAULT_VPC_CIDR) : undefined;
 }
 
@@ -65,24 +72,23 @@ export function newVpcCidr(aws: AwsDefinition): string | undefined {
  * @param vpcCidr a valid range
  */
 export function natSubnetCidr(vpcCidr: string): string {
-  const vpc = parseCidr(vpcCidr);
-  if (!vpc.ok) throw new TypeError(`${vpcCidr} ${vpc.message}`);
-  const subnets = 2 ** (SMALLEST_SUBNET_PREFIX - vpc.value.prefixLength);
-  return formatCidr(subRange(vpc.value, SMALLEST_SUBNET_PREFIX, subnets - 1));
+  const vpc = validRange(vpcCidr);
+  const subnets = 2 ** (SMALLEST_SUBNET_PREFIX - vpc.prefixLength);
+  return formatCidr(subRange(vpc, SMALLEST_SUBNET_PREFIX, subnets - 1));
 }
 
 /** The subnets from the definition, or one in each of three availability zones. */
-export function awsSubnets(aws: AwsDefinition): AwsSubnet[] {
+export function awsSubnets(aws: ParsedAws): AwsSubnet[] {
   const given = aws.network?.subnets;
   if (given !== undefined)
     return given.map(({ id, cidr, availabilityZone }) => ({ id, cidr, availabilityZone }));
   const cidr = newVpcCidr(aws);
-  const vpc = cidr === undefined ? undefined : parseCidr(cidr);
-  if (vpc?.ok !== true) return [];
-  const prefixLength = vpc.value.prefixLength <= 20 ? 24 : SMALLEST_SUBNET_PREFIX;
+  if (cidr === undefined) return [];
+  const vpc = validRange(cidr);
+  const prefixLength = vpc.prefixLength <= 20 ? 24 : SMALLEST_SUBNET_PREFIX;
   return (OTHER_ZONES[aws.region] ?? DEFAULT_ZONES).map((zone, index) => ({
     id: undefined,
-    cidr: formatCidr(subRange(vpc.value, prefixLength, index)),
+    cidr: formatCidr(subRange(vpc, prefixLength, index)),
     availabilityZone: `${aws.region}${zone}`,
   }));
 }
@@ -94,11 +100,12 @@ export interface PlacedMember extends NamedMember {
 }
 
 /** Members with subnets and addresses. Those without an address use the subnets in turn. */
-export function placedMembers(definition: ParsedDefinition, aws: AwsDefinition): PlacedMember[] {
+export function placedMembers(definition: ParsedDefinition, aws: ParsedAws): PlacedMember[] {
   const subnets = awsSubnets(aws);
   return namedMembers(definition).flatMap((member, index) => {
     const subnet =
       subnets.find((one) => isInSubnet(member.address, one)) ?? subnets[index % Math.max(1, subnets.length)];
+    // The default subnets of a VPC that is too small are invalid.
     const range = subnet === undefined ? undefined : parseCidr(subnet.cidr);
     if (subnet === undefined || range?.ok !== true) return [];
     const firstHost = isSmall(range.value) ? FIRST_HOST_OF_A_SMALL_SUBNET : FIRST_HOST;
@@ -126,10 +133,9 @@ export function memberAddresses(
   { members }: AwsCluster,
   { cidr }: AwsSubnet,
 ): { range: string; others: string[] } {
-  const subnet = parseCidr(cidr);
-  if (!subnet.ok) throw new TypeError(`${cidr} ${subnet.message}`);
+  const subnet = validRange(cidr);
   // .8 to .15, or .4 to .7. AWS uses none of them itself.
-  const defaults = subRange(subnet.value, isSmall(subnet.value) ? 30 : 29, 1);
+  const defaults = subRange(subnet, isSmall(subnet) ? 30 : 29, 1);
   const others = members.filter((member) => {
     const address = parseIpv4(member.address);
     return member.subnet.cidr === cidr && address.ok && !contains(defaults, address.value);
@@ -137,30 +143,28 @@ export function memberAddresses(
   return { range: formatCidr(defaults), others: others.map(({ address }) => address) };
 }
 
-/** Defaults for local members. The ports are those of the first member. */
-const DEFAULT_LOCAL = {
-  address: "127.0.0.1",
-  clientPort: CLIENT_PORT,
-  peerPort: PEER_PORT,
-  portStep: 10,
-} as const;
-
-export interface LocalPorts {
+/** Where a member accepts connections. */
+export interface Listener {
   readonly address: string;
   readonly clientPort: number;
   readonly peerPort: number;
   readonly metricsPort: number | undefined;
 }
 
-/** Addresses and ports of the member at `index` on this machine. */
-export function localPorts(definition: ParsedDefinition, index: number): LocalPorts {
-  const { local = {} } = definition;
-  const step = index * (local.portStep ?? DEFAULT_LOCAL.portStep);
+/** Addresses and ports of the member at `index` on this machine. The definition has those of the first member. */
+export function localPorts(definition: ParsedDefinition, index: number): Listener {
+  const {
+    address = "127.0.0.1",
+    clientPort = CLIENT_PORT,
+    peerPort = PEER_PORT,
+    portStep = 10,
+  } = definition.local ?? {};
+  const step = index * portStep;
   const metricsPort = definition.etcd?.metricsPort;
   return {
-    address: local.address ?? DEFAULT_LOCAL.address,
-    clientPort: (local.clientPort ?? DEFAULT_LOCAL.clientPort) + step,
-    peerPort: (local.peerPort ?? DEFAULT_LOCAL.peerPort) + step,
+    address,
+    clientPort: clientPort + step,
+    peerPort: peerPort + step,
     metricsPort: metricsPort === undefined ? undefined : metricsPort + step,
   };
 }

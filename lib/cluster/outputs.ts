@@ -106,6 +106,5 @@ const withoutMembers = ({ members: _, ...outputs }: AwsOutputs): NonNullable<Clu
 
 /** Parses the output; undefined if this version does not support it. */
 export function parseOutputs(value: unknown): ClusterOutputs | undefined {
-  const parsed = outputsSchema.safeParse(value);
-  return parsed.success ? parsed.data : undefined;
+  return outputsSchema.safeParse(value).data;
 }

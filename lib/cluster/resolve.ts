@@ -6,13 +6,12 @@ import {
   type AwsState,
   type Cluster,
   type EtcdConfig,
-  type LocalCluster,
   type Member,
   type Target,
   type Tls,
   type TlsFiles,
 } from "./cluster";
-import type { ParsedDefinition } from "./definition";
+import type { ParsedAws, ParsedDefinition } from "./definition";
 import { BYTES_PER_GIB, DATA_VOLUME, ROOT_VOLUME_SIZE_BYTES } from "./definition-aws";
 import { DEFAULT_DOWNLOAD_BASE_URL, DEFAULT_RELEASE, pinnedSha256 } from "./etcd-release";
 import { DEFAULT_INSTANCE_TYPE, instanceTypeProperties } from "./instance-types";
@@ -25,6 +24,7 @@ import {
   newVpcCidr,
   PEER_PORT,
   placedMembers,
+  type Listener,
   type MemberIndex,
 } from "./members";
 import { MACHINE_TLS_FOLDER, OPERATOR, pkiLayout, type KeyPairFiles } from "./pki-layout";
@@ -48,17 +48,15 @@ export function resolve(
     const indexes = localIndexes(names, localMembers(definition.name));
     const members = names.map((name, place): Member => {
       const index = indexes[place] ?? place;
-      const { address, clientPort, peerPort, metricsPort } = localPorts(definition, index);
-      return member(index, name, address, scheme, { clientPort, peerPort, metricsPort });
+      return member(index, name, scheme, localPorts(definition, index));
     });
-    const cluster: LocalCluster = {
+    return {
       ...common,
       target,
       members,
       etcd: resolveEtcdConfig(definition, definition.etcd?.release),
       local: { etcdPath: definition.local?.etcdPath },
     };
-    return cluster;
   }
   const ports = { clientPort: CLIENT_PORT, peerPort: PEER_PORT, metricsPort: definition.etcd?.metricsPort };
   const release = definition.etcd?.release ?? DEFAULT_RELEASE;
@@ -69,7 +67,7 @@ export function resolve(
       target,
       members: (Array.isArray(members) ? members : []).map(
         ({ name, address = "", sshHost, hostKey }, index) => ({
-          ...member(index, name, address, scheme, ports),
+          ...member(index, name, scheme, { ...ports, address }),
           sshHost,
           hostKey: hostKey?.trim(),
         }),
@@ -82,7 +80,7 @@ export function resolve(
   if (aws === undefined)
     throw new TypeError("the rule aws-needed-for-target-aws should have rejected a definition without aws");
   const members = placedMembers(definition, aws).map((placed, index): AwsMember => ({
-    ...member(index, placed.name, placed.resolvedAddress, scheme, ports),
+    ...member(index, placed.name, scheme, { ...ports, address: placed.resolvedAddress }),
     subnet: placed.subnet,
   }));
   return {
@@ -97,9 +95,8 @@ export function resolve(
 function member(
   index: number,
   name: string,
-  address: string,
   scheme: "http" | "https",
-  ports: { clientPort: number; peerPort: number; metricsPort: number | undefined },
+  { address, ...ports }: Listener,
 ): Member {
   return {
     index,
@@ -131,7 +128,7 @@ function resolveEtcdConfig({ name, etcd = {} }: ParsedDefinition, release: strin
   };
 }
 
-function resolveAws(clusterName: string, aws: NonNullable<ParsedDefinition["aws"]>): Aws {
+function resolveAws(clusterName: string, aws: ParsedAws): Aws {
   const instanceType = aws.instanceType ?? DEFAULT_INSTANCE_TYPE;
   const architecture = aws.architecture ?? instanceTypeProperties(instanceType)?.architecture;
   if (architecture === undefined)
@@ -185,20 +182,13 @@ function resolveAws(clusterName: string, aws: NonNullable<ParsedDefinition["aws"
  */
 const SESSION_MANAGER_SERVICES = ["ssm", "ssmmessages"] as const;
 
-function interfaceEndpoints({
-  network = {},
-  sessionManager,
-}: NonNullable<ParsedDefinition["aws"]>): string[] {
+function interfaceEndpoints({ network = {}, sessionManager }: ParsedAws): string[] {
   const isPrivate = network.vpcId === undefined && (network.internet ?? "none") === "none";
   const required = sessionManager === true && isPrivate ? SESSION_MANAGER_SERVICES : [];
   return [...new Set([...required, ...(network.endpoints ?? [])])];
 }
 
-function resolveState(
-  clusterName: string,
-  region: string,
-  state: NonNullable<NonNullable<ParsedDefinition["aws"]>["state"]>,
-): AwsState {
+function resolveState(clusterName: string, region: string, state: NonNullable<ParsedAws["state"]>): AwsState {
   return {
     bucket: state.bucket,
     key: state.key ?? `cdktf-etcd/${stackId({ name: clusterName, target: "aws" })}.tfstate`,

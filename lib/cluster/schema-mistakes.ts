@@ -53,8 +53,8 @@ function describe(issue: Issue, input: unknown, base: Path): PlacedMistake[] {
     case "invalid_type":
       return at(
         value === undefined
-          ? `is missing; it needs ${joinAnd(validKeys().get(placeOf(path)) ?? [])}`
-          : `must be ${kindOf(issue.expected)}, got ${quote(value)}`,
+          ? `is missing; it needs ${joinAnd(keysAt(placeOf(path)))}`
+          : `must be ${KINDS[issue.expected] ?? issue.expected}, got ${quote(value)}`,
       );
     default: {
       const { message } = issue;
@@ -77,10 +77,6 @@ const KINDS: Readonly<Record<string, string>> = {
   object: "a mapping (key: value)",
 };
 
-function kindOf(expected: string): string {
-  return KINDS[expected] ?? expected;
-}
-
 export function valueAt(input: unknown, path: Path): unknown {
   return path.reduce<unknown>((value, key) => (isRecord(value) ? value[key] : undefined), input);
 }
@@ -100,13 +96,10 @@ export interface JsonSchema {
 /** Longer lists of valid keys are not shown. */
 const MAX_LISTED = 12;
 
-let memo: ReadonlyMap<string, readonly string[]> | undefined;
-
 /** Valid keys by place, e.g. `etcd.settings`. */
-function validKeys(): ReadonlyMap<string, readonly string[]> {
-  memo ??= keysByPlace(jsonSchema);
-  return memo;
-}
+const VALID_KEYS: ReadonlyMap<string, readonly string[]> = new Map(keysByPlace(jsonSchema));
+
+const keysAt = (place: string): readonly string[] => VALID_KEYS.get(place) ?? [];
 
 /** What is wrong with an unknown key at `place`, and what to write instead. */
 function describeUnknownKey(key: string, place: string): Pick<PlacedMistake, "message" | "remedy"> {
@@ -117,7 +110,7 @@ function describeUnknownKey(key: string, place: string): Pick<PlacedMistake, "me
   if (leftOut !== undefined) return leftOut;
   if (place === "tls")
     return { message: "unknown key", remedy: "for plain HTTP, write `tls: false`; for mutual TLS, omit tls" };
-  const known = validKeys().get(place) ?? [];
+  const known = keysAt(place);
   return {
     message: "unknown key",
     remedy: known.length <= MAX_LISTED ? `valid keys: ${known.join(", ")}` : undefined,
@@ -128,18 +121,14 @@ function describeUnknownKey(key: string, place: string): Pick<PlacedMistake, "me
 export function intendedPlaces(path: Path): string[] {
   const [key, parent] = [String(path.at(-1)), path.slice(0, -1)];
   const nearest = nearestKey(key, placeOf(parent));
-  const below = (validKeys().get(placeOf(parent)) ?? [])
-    .filter((section) =>
-      validKeys()
-        .get(placeOf([...parent, section]))
-        ?.includes(key),
-    )
+  const below = keysAt(placeOf(parent))
+    .filter((section) => keysAt(placeOf([...parent, section])).includes(key))
     .map((section) => [section, key]);
   return [...(nearest === undefined ? [] : [[nearest]]), ...below].map((end) => placeOf([...parent, ...end]));
 }
 
 function nearestKey(key: string, place: string): string | undefined {
-  const [nearest] = (validKeys().get(place) ?? [])
+  const [nearest] = keysAt(place)
     .map((candidate) => ({ candidate, difference: distance(comparable(key), comparable(candidate)) }))
     .toSorted((a, b) => a.difference - b.difference);
   return nearest !== undefined &&
@@ -151,7 +140,7 @@ function nearestKey(key: string, place: string): string | undefined {
 function similarKey(key: string, place: string): string | undefined {
   const nearest = nearestKey(key, place);
   if (nearest !== undefined) return `did you mean ${quote(nearest)}?`;
-  const home = [...validKeys()].find(([, keys]) => keys.includes(key))?.[0];
+  const home = [...VALID_KEYS].find(([, keys]) => keys.includes(key))?.[0];
   if (home !== undefined) return `it belongs ${home === "" ? "at the top level" : `under ${home}`}`;
   const setting = SETTING_KEYS.find((name) =>
     etcdNames(name).some((etcdName) => comparable(etcdName) === comparable(key)),
@@ -159,18 +148,13 @@ function similarKey(key: string, place: string): string | undefined {
   return setting && `did you mean etcd.settings.${setting}?`;
 }
 
-function keysByPlace(schema: JsonSchema, place = ""): Map<string, readonly string[]> {
-  const found = new Map<string, readonly string[]>();
-  const add = (inner: JsonSchema | undefined, at: string) => {
-    if (inner !== undefined) for (const [where, keys] of keysByPlace(inner, at)) found.set(where, keys);
-  };
+function* keysByPlace(schema: JsonSchema, place = ""): Iterable<[place: string, keys: string[]]> {
   const { properties, items, anyOf = [] } = schema;
-  if (properties !== undefined) found.set(place, Object.keys(properties));
+  if (properties !== undefined) yield [place, Object.keys(properties)];
   for (const [key, inner] of Object.entries(properties ?? {}))
-    add(inner, place === "" ? key : `${place}.${key}`);
-  add(items, `${place}[]`);
-  for (const inner of anyOf) add(inner, place);
-  return found;
+    yield* keysByPlace(inner, place === "" ? key : `${place}.${key}`);
+  if (items !== undefined) yield* keysByPlace(items, `${place}[]`);
+  for (const inner of anyOf) yield* keysByPlace(inner, place);
 }
 
 const PLAIN_KEY = /^[A-Za-z_$][\w$-]*$/;

@@ -5,12 +5,18 @@ export type Parsed<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly message: string; readonly remedy?: string | undefined };
 
+/** Refuses a value. `allowed` completes "must be …". */
+export function mustBe(allowed: string, input: unknown, remedy?: string): Parsed<never> {
+  return { ok: false, message: `must be ${allowed}, got ${quote(input)}`, remedy };
+}
+
 const BYTES_PER_UNIT = { B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40 } as const;
 type SizeUnit = keyof typeof BYTES_PER_UNIT;
 
 /** Examples for messages. */
 export const SIZE_FORM = 'a size like "8GiB" or a whole number of bytes';
 
+const SIZE_UNITS = "units are B, KiB, MiB, GiB and TiB";
 const SIZE = /^(\d+(?:\.\d+)?) ?([A-Za-z]*)$/;
 const ALMOST_A_SIZE_UNIT = /^([kmgt])i?b?$/i;
 
@@ -21,34 +27,18 @@ const ALMOST_A_SIZE_UNIT = /^([kmgt])i?b?$/i;
  * @returns bytes
  */
 export function parseSize(input: string | number): Parsed<number> {
-  if (typeof input === "number") {
-    return isCount(input)
-      ? { ok: true, value: input }
-      : { ok: false, message: `must be ${SIZE_FORM}, got ${input}` };
-  }
+  if (typeof input === "number")
+    return isCount(input) ? { ok: true, value: input } : mustBe(SIZE_FORM, input);
   const [, digits, unit] = SIZE.exec(input) ?? [];
-  if (digits === undefined || unit === undefined) {
-    return {
-      ok: false,
-      message: `must be ${SIZE_FORM}, got ${quote(input)}`,
-      remedy: "units are B, KiB, MiB, GiB and TiB",
-    };
-  }
+  if (digits === undefined || unit === undefined) return mustBe(SIZE_FORM, input, SIZE_UNITS);
   if (!isSizeUnit(unit) && unit !== "") {
     const prefix = ALMOST_A_SIZE_UNIT.exec(unit)?.[1]?.toUpperCase();
-    return {
-      ok: false,
-      message: `must be ${SIZE_FORM}, got ${quote(input)}`,
-      remedy:
-        prefix === undefined
-          ? "units are B, KiB, MiB, GiB and TiB"
-          : `write "${digits}${prefix}iB": only binary units are accepted`,
-    };
+    const remedy =
+      prefix === undefined ? SIZE_UNITS : `write "${digits}${prefix}iB": only binary units are accepted`;
+    return mustBe(SIZE_FORM, input, remedy);
   }
   const bytes = Number(digits) * BYTES_PER_UNIT[unit === "" ? "B" : unit];
-  return isCount(bytes)
-    ? { ok: true, value: bytes }
-    : { ok: false, message: `must be a whole number of bytes, got ${quote(input)}` };
+  return isCount(bytes) ? { ok: true, value: bytes } : mustBe("a whole number of bytes", input);
 }
 
 /** Formats a number of bytes with the largest unit in which it is a multiple of 0.5, e.g. `2GiB` or `1.5GiB`. */
@@ -81,16 +71,10 @@ export function parseDuration(input: string | number): Parsed<number> {
   if (typeof input === "number") {
     return isCount(input)
       ? { ok: true, value: input }
-      : { ok: false, message: `must be ${DURATION_FORM} or a whole number of milliseconds, got ${input}` };
+      : mustBe(`${DURATION_FORM} or a whole number of milliseconds`, input);
   }
   if (input === "0") return { ok: true, value: 0 };
-  if (!DURATION.test(input)) {
-    return {
-      ok: false,
-      message: `must be ${DURATION_FORM}, got ${quote(input)}`,
-      remedy: durationRemedy(input),
-    };
-  }
+  if (!DURATION.test(input)) return mustBe(DURATION_FORM, input, durationRemedy(input));
   const ms = [...input.matchAll(DURATION_PART)].reduce(
     (sum, [, amount, unit]) => sum + Number(amount) * MS_PER_UNIT[unit as DurationUnit],
     0,
@@ -99,7 +83,7 @@ export function parseDuration(input: string | number): Parsed<number> {
   const rounded = Math.round(ms);
   return Math.abs(ms - rounded) < 1e-6 && isCount(rounded)
     ? { ok: true, value: rounded }
-    : { ok: false, message: `must be a whole number of milliseconds, got ${quote(input)}` };
+    : mustBe("a whole number of milliseconds", input);
 }
 
 /** Formats a duration in the syntax of Go and etcd, e.g. `1h30m`. */

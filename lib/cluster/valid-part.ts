@@ -1,7 +1,7 @@
 /** Finds a deployed cluster with a definition that has mistakes. The result must never be deployed. */
 import { CdktfEtcdError } from "../common/errors";
-import { TARGETS, type Cluster, type Target } from "./cluster";
-import { examine } from "./define";
+import { DEFAULT_TARGET, type Cluster, type Target } from "./cluster";
+import { examine, targetOf } from "./define";
 import { definitionSchema } from "./definition";
 import { resolve } from "./resolve";
 import { intendedPlaces, isRecord, overlaps, placeOf, valueAt, type Path } from "./schema-mistakes";
@@ -31,7 +31,7 @@ const STATE_KEYS = ["aws.state.bucket", "aws.state.key", "aws.state.region"];
 /** @returns undefined if a mistake affects which cluster is meant, or where it is */
 export function parseValidPart(text: string, sources: Sources): Cluster | undefined {
   const { value, unreadable } = readBlocks(text);
-  const target = sources.target ?? TARGETS.find((known) => known === value["target"]) ?? "local";
+  const target = sources.target ?? targetOf(value) ?? DEFAULT_TARGET;
   const at = (place: string): unknown => valueAt(value, place.split("."));
   const from = at("ssh.membersFrom");
   if (typeof from === "string")

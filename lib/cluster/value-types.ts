@@ -5,6 +5,7 @@ import {
   DURATION_FORM,
   formatDuration,
   formatSize,
+  mustBe,
   parseDuration,
   parseSize,
   SIZE_FORM,
@@ -137,10 +138,7 @@ export function oneOf<const V extends string>(values: readonly V[], allowed?: st
 /** Text that matches a pattern. `allowed` completes "must be …". */
 export function text(pattern: RegExp, allowed: string, remedy?: string): ValueType<string> {
   return textAcceptedBy(
-    (text) =>
-      pattern.test(text)
-        ? { ok: true, value: text }
-        : { ok: false, message: `must be ${allowed}, got ${quote(text)}`, remedy },
+    (text) => (pattern.test(text) ? { ok: true, value: text } : mustBe(allowed, text, remedy)),
     allowed,
     { pattern: pattern.source },
   );
@@ -155,17 +153,12 @@ export function textAcceptedBy(
   return {
     jsonSchema: { type: "string", ...jsonSchema },
     parse(input) {
-      if (typeof input !== "string" && typeof input !== "number" && typeof input !== "boolean") {
-        return { ok: false, message: `must be ${allowed}, got ${quote(input)}` };
-      }
+      if (typeof input !== "string" && typeof input !== "number" && typeof input !== "boolean")
+        return mustBe(allowed, input);
       const parsed = parse(String(input));
       if (typeof input === "string") return parsed.ok ? { ok: true, value: input } : parsed;
-      return {
-        ok: false,
-        message: `must be ${allowed}, got ${String(input)}`,
-        // YAML parses 2020 as a number and true as a boolean.
-        remedy: parsed.ok ? `write it in quotes: "${String(input)}"` : parsed.remedy,
-      };
+      // YAML parses 2020 as a number and true as a boolean.
+      return mustBe(allowed, input, parsed.ok ? `write it in quotes: "${String(input)}"` : parsed.remedy);
     },
     toEtcdEnv: (value) => value,
   };
@@ -206,11 +199,11 @@ export function compactionRetention(): ValueType<CompactionRetention, string | n
           ? { ok: true, value: { revisions: count } }
           : mustBe(allowed, input);
       }
-      const parsed = typeof count === "string" ? parseDuration(count) : undefined;
-      if (parsed === undefined) return mustBe(allowed, input);
+      if (typeof count !== "string") return mustBe(allowed, input);
+      const parsed = parseDuration(count);
       return parsed.ok
         ? { ok: true, value: { durationMs: parsed.value } }
-        : { ...parsed, message: `must be ${allowed}, got ${quote(input)}` };
+        : mustBe(allowed, input, parsed.remedy);
     },
     toEtcdEnv: (value) => ("revisions" in value ? String(value.revisions) : formatDuration(value.durationMs)),
   };
@@ -291,8 +284,4 @@ function quantity(options: {
 
 function bounds({ min = 0, max }: Range): Record<string, number> {
   return { minimum: min, ...(max === undefined ? {} : { maximum: max }) };
-}
-
-function mustBe(allowed: string, input: unknown): { readonly ok: false; readonly message: string } {
-  return { ok: false, message: `must be ${allowed}, got ${quote(input)}` };
 }

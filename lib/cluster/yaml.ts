@@ -13,7 +13,7 @@ import {
 } from "yaml";
 import type { Mistake } from "../common/errors";
 import { quote } from "../common/messages";
-import { formatPath, type PlacedMistake } from "./schema-mistakes";
+import { formatPath, type Path, type PlacedMistake } from "./schema-mistakes";
 
 /** Upper limit that catches wrong files, which would cause thousands of YAML errors. */
 const MAX_CHARACTERS = 256 * 1024;
@@ -29,16 +29,13 @@ export interface YamlSource {
 
 /** Parses YAML. Returns mistakes with their lines; does not throw. */
 export function readYaml(text: string, file: string): { source: YamlSource } | { mistakes: Mistake[] } {
-  if (text.trim() === "") {
-    return {
-      mistakes: [
-        { path: "", file, line: 1, column: 1, message: "the file is empty", remedy: MINIMAL_DEFINITION },
-      ],
-    };
-  }
+  const refuseFile = (message: string, remedy: string) => ({
+    mistakes: [{ path: "", file, line: 1, column: 1, message, remedy }],
+  });
+  if (text.trim() === "") return refuseFile("the file is empty", MINIMAL_DEFINITION);
   if (text.length > MAX_CHARACTERS) {
     const message = `the file is too large: ${text.length} characters, the limit is ${MAX_CHARACTERS}`;
-    return { mistakes: [{ path: "", file, line: 1, column: 1, message, remedy: "is this the right file?" }] };
+    return refuseFile(message, "is this the right file?");
   }
   const lines = linesOf(text);
   const at = (offset = 0) => {
@@ -127,7 +124,7 @@ function toJs(document: Document): { value: unknown } | { mistakes: YamlMistake[
 }
 
 /** The offset of the value or its key. If neither is in the text, that of the nearest mapping or list around it. */
-function offsetOf(document: Document, path: readonly PropertyKey[], atKey: boolean): number {
+function offsetOf(document: Document, path: Path, atKey: boolean): number {
   const keyOffset = offsetOfKey(document, path);
   if (atKey && keyOffset !== undefined) return keyOffset;
   for (let length = path.length; length >= 0; length -= 1) {
@@ -143,7 +140,7 @@ function offsetOf(document: Document, path: readonly PropertyKey[], atKey: boole
   return 0;
 }
 
-function offsetOfKey(document: Document, path: readonly PropertyKey[]): number | undefined {
+function offsetOfKey(document: Document, path: Path): number | undefined {
   const parent: unknown = path.length <= 1 ? document.contents : document.getIn(path.slice(0, -1), true);
   if (!isMap(parent)) return undefined;
   const name = String(path.at(-1));
@@ -194,29 +191,12 @@ function yamlMistakes(document: Document.Parsed, text: string): YamlMistake[] {
     .filter(
       ({ pos }, index, all) => index === 0 || text.slice(all[index - 1]!.pos[0], pos[0]).includes("\n"),
     );
-  return ofSyntax.length > 0
-    ? firstOf(
-        ofSyntax,
-        ({ pos }) => pos[0],
-        (error) => describeError(error, text),
-      )
-    : firstOf(
-        structureMistakes(document),
-        ({ offset }) => offset,
-        (mistake) => mistake,
-      );
-}
-
-function firstOf<T>(
-  all: readonly T[],
-  offsetOf: (item: T) => number | undefined,
-  toMistake: (item: T) => YamlMistake,
-): YamlMistake[] {
-  const shown = all.slice(0, MAX_SHOWN).map(toMistake);
+  const all = ofSyntax.length > 0 ? ofSyntax : structureMistakes(document);
+  const shown = all.slice(0, MAX_SHOWN).map((one) => ("pos" in one ? describeError(one, text) : one));
   const next = all[MAX_SHOWN];
-  return next === undefined
-    ? shown
-    : [...shown, { offset: offsetOf(next), message: `and ${all.length - MAX_SHOWN} more` }];
+  if (next === undefined) return shown;
+  const offset = "pos" in next ? next.pos[0] : next.offset;
+  return [...shown, { offset, message: `and ${all.length - MAX_SHOWN} more` }];
 }
 
 function describeError({ code, message, pos: [offset, end] }: YAMLError, text: string): YamlMistake {

@@ -139,14 +139,19 @@ function link(staged: string, path: string): boolean {
   }
 }
 
-function stagedIn(folder: string): string[] {
+/** Sorted; empty if the folder cannot be read. */
+export function namesIn(folder: string): string[] {
   try {
-    return readdirSync(folder)
-      .filter((name) => STAGED.test(name))
-      .map((name) => join(folder, name));
+    return readdirSync(folder).toSorted();
   } catch {
     return [];
   }
+}
+
+function stagedIn(folder: string): string[] {
+  return namesIn(folder)
+    .filter((name) => STAGED.test(name))
+    .map((name) => join(folder, name));
 }
 
 function isStagedFor(staged: string, path: string): boolean {

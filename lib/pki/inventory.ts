@@ -1,5 +1,5 @@
 import type { X509Certificate } from "node:crypto";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import {
   beginOf,
@@ -24,6 +24,7 @@ import {
   type PkiContext,
   type PkiOptions,
 } from "./examine";
+import { namesIn } from "./files";
 import { clientPlan, planPki, type Clusters, type LeafPlan, type PkiPlan, type Plane } from "./plan";
 
 /** Replacing a CA takes two rollouts to all members and clients. In its last year, certificates expire with the CA. */
@@ -47,48 +48,35 @@ export const hasExpired = ({ problems }: Authority): boolean =>
 
 /** The CAs that have signed certificates. */
 export function planesInUse(plan: PkiPlan, context: PkiContext): Plane[] {
-  return [...plan.leaves, ...applicationPlans(plan, context)]
+  return allLeaves(plan, context)
     .filter(({ certFile, keyFile }) => fileExists(certFile, context) || fileExists(keyFile, context))
     .map(({ plane }) => plane);
 }
 
-/** Whether there are no certificates, apart from temporary files of an interrupted run. */
-export function isEmpty(plan: PkiPlan, context: PkiContext): boolean {
-  return (
-    planesInUse(plan, context).length === 0 && Object.values(authoritiesOf(plan, context)).every(isAbsent)
-  );
-}
-
-/** @throws {ExternalError} if there are no certificates */
+/** @throws {ExternalError} if there are no certificates, apart from temporary files of an interrupted run */
 export function assertNotEmpty(plan: PkiPlan, context: PkiContext): void {
-  if (!isEmpty(plan, context)) return;
+  if (planesInUse(plan, context).length > 0 || !Object.values(authoritiesOf(plan, context)).every(isAbsent))
+    return;
   throw new ExternalError(`no certificates for ${plan.clusterName} yet`, {
     remedy: plan.advice.init,
   });
 }
 
-/** Client certificates of applications. */
-export function applicationPlans({ layout, leaves }: PkiPlan, { projectDir }: PkiContext): LeafPlan[] {
+/** The certificates that the cluster needs, and the client certificates of applications. */
+export function allLeaves({ layout, leaves }: PkiPlan, { projectDir }: PkiContext): LeafPlan[] {
   const known = leaves.map(({ certFile }) => certFile);
   const folder = dirname(layout.client("any").certFile);
   const owners = namesIn(join(projectDir, folder)).flatMap(
     (name) => /^([^.].*)\.(?:crt|key)$/.exec(name)?.[1] ?? [],
   );
-  return [...new Set(owners)]
+  const applications = [...new Set(owners)]
     .map((owner) => clientPlan(layout, owner))
     .filter(({ certFile }) => !known.includes(certFile));
+  return [...leaves, ...applications];
 }
 
 export function fileExists(file: string, { projectDir }: PkiContext): boolean {
   return existsSync(join(projectDir, file));
-}
-
-function namesIn(folder: string): string[] {
-  try {
-    return readdirSync(folder).toSorted();
-  } catch {
-    return [];
-  }
 }
 
 /** A certificate and its key. */
@@ -149,7 +137,7 @@ export function listCertificates(clusters: Clusters, options: PkiOptions = {}): 
     ...Object.values(authorities).map((authority) =>
       listed(plan.clusterName, `${authority.plan.plane} CA`, authority, authority),
     ),
-    ...[...plan.leaves, ...applicationPlans(plan, context)].map((leaf) => {
+    ...allLeaves(plan, context).map((leaf) => {
       const authority = authorities[leaf.plane];
       return listed(leaf.owner, leaf.purpose, examineLeaf(leaf, authority, context), authority);
     }),

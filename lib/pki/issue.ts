@@ -24,7 +24,7 @@ import {
   restrictToOwner,
 } from "./files";
 import {
-  applicationPlans,
+  allLeaves,
   assertNotEmpty,
   authoritiesOf,
   fileExists,
@@ -163,7 +163,7 @@ export async function renewCertificates(
   const plan = planPki(clusters);
   const context = contextOf(options);
   assertNotEmpty(plan, context);
-  const every = [...plan.leaves, ...applicationPlans(plan, context)];
+  const every = allLeaves(plan, context);
   const owners = [...new Set(every.map(({ owner }) => owner))];
   const unknown = names.filter((name) => !owners.includes(name));
   if (unknown.length > 0) {
@@ -258,9 +258,10 @@ async function issueAll(plan: PkiPlan, work: Work, options: PkiWriteOptions): Pr
   }
   for (const leaf of leaves) {
     options.signal?.throwIfAborted();
-    take(
-      mustIssue(leaf, work) ? await issue(leaf, authorities[leaf.plan.plane], context) : keep(leaf, context),
-    );
+    if (mustIssue(leaf, work)) {
+      const change = changeOf(leaf, context);
+      take({ ...change, endsAt: await writeLeaf(leaf.plan, authorities[leaf.plan.plane], context) });
+    } else take(keep(leaf, context));
   }
   return steps;
 }
@@ -317,10 +318,6 @@ function finishedAuthorities(plan: PkiPlan, context: PkiContext): Authorities {
 
 function mustIssue(leaf: Leaf, { replaceValid }: Work): boolean {
   return replaceValid || leaf.problems.length > 0;
-}
-
-async function issue(leaf: Leaf, authority: Authority, context: PkiContext): Promise<PkiStep> {
-  return { ...changeOf(leaf, context), endsAt: await writeLeaf(leaf.plan, authority, context) };
 }
 
 function changeOf(leaf: Leaf, context: PkiContext): PkiChange {

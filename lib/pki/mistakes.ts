@@ -1,11 +1,11 @@
 import { formatDay } from "../certificates/facts";
 import type { FileProblem } from "../certificates/files";
-import type { Cluster } from "../cluster/cluster";
+import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import { counted } from "../common/messages";
 import { PKI_ADVICE } from "./advice";
 import { contextOf, examineLeaf, modeProblems, type Authority, type Leaf, type PkiOptions } from "./examine";
 import { authoritiesOf, listCertificates, planesInUse } from "./inventory";
-import { hasManagedPki, planPki, type Clusters, type PkiPlan } from "./plan";
+import { planPki, type Clusters, type PkiPlan } from "./plan";
 import { rotationOf } from "./rotation-state";
 
 /**

@@ -10,8 +10,6 @@ export const PLANES = ["client", "peer"] as const;
 
 export interface AuthorityPlan extends KeyPairFiles {
   readonly plane: Plane;
-  /** Title in messages: `client CA`. */
-  readonly title: string;
   readonly commonName: string;
 }
 
@@ -41,11 +39,6 @@ export interface PkiPlan {
 
 /** A cluster, or the same definition for each target: one set of certificates is valid on all of them. */
 export type Clusters = Cluster | readonly Cluster[];
-
-/** Whether `cdktf-etcd pki` manages the certificates of this cluster. */
-export function hasManagedPki(cluster: Cluster): boolean {
-  return cluster.tls?.pkiFolder !== undefined;
-}
 
 /** @throws {UsageError} if the cluster has no certificates, or its own */
 export function planPki(clusters: Clusters): PkiPlan {
@@ -83,7 +76,7 @@ export function clientPlan(layout: PkiLayout, owner: string): LeafPlan {
 }
 
 function authority(clusterName: string, plane: Plane, files: KeyPairFiles): AuthorityPlan {
-  return { ...files, plane, title: `${plane} CA`, commonName: `etcd ${plane} CA of ${clusterName}` };
+  return { ...files, plane, commonName: `etcd ${plane} CA of ${clusterName}` };
 }
 
 function assertManagedPki(cluster: Cluster): void {

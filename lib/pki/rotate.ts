@@ -8,7 +8,7 @@ import { OPERATOR } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../common/errors";
 import { contextOf, examineLeaf, type PkiContext } from "./examine";
 import { replaceLeaf, replacePem } from "./files";
-import { applicationPlans, assertNotEmpty, authoritiesOf, fileExists, hasExpired } from "./inventory";
+import { allLeaves, assertNotEmpty, authoritiesOf, fileExists, hasExpired } from "./inventory";
 import { absolute, refuse, renewCertificates, validity, type PkiWriteOptions } from "./issue";
 import { createAuthority, createLeaf } from "./make-certificate";
 import { authorityProblems } from "./mistakes";
@@ -70,8 +70,7 @@ export async function rotateCas(clusters: Clusters, options: RotateOptions = {})
     await renewCertificates(clusters, { all: true }, options);
   }
   if (isExpired) {
-    for (const leaf of [...plan.leaves, ...applicationPlans(plan, context)])
-      await issueWithNewCa(leaf, newCas, plan, context);
+    for (const leaf of allLeaves(plan, context)) await issueWithNewCa(leaf, newCas, plan, context);
     for (const { plane, pem } of signers) installKey(plane, pem, plan, context);
   } else if (step === 3) refuseOldCertificates(newCas, plan, context);
 
@@ -157,7 +156,7 @@ function installKey(plane: Plane, pem: Buffer, { authorities, layout }: PkiPlan,
 function refuseOldCertificates(newCas: NewCas, plan: PkiPlan, context: PkiContext): void {
   const authorities = authoritiesOf(plan, context);
   refuse(
-    [...plan.leaves, ...applicationPlans(plan, context)].flatMap((leaf) => {
+    allLeaves(plan, context).flatMap((leaf) => {
       const { certificate } = examineLeaf(leaf, authorities[leaf.plane], context);
       if (certificate === undefined || isSignedBy(certificate, newCas[leaf.plane])) return [];
       return {

@@ -2,9 +2,9 @@ import { initialCluster, tlsFilesOf, type Cluster, type Member } from "../cluste
 import { compareReleases } from "../cluster/etcd-release";
 import { plainHttpSettings } from "../cluster/plain-http";
 import { settingVariables } from "../cluster/settings";
+import { TRAITS } from "../cluster/traits";
 import { quoteValue, refuseUnwritable } from "./quoting";
 import { renderTemplate } from "./template";
-import { TRAITS } from "../cluster/traits";
 
 export interface EnvFileOptions {
   /** Release of etcd, e.g. `3.6.14`. Names of settings depend on it. */
@@ -54,21 +54,35 @@ export function envVariables(
 }
 
 function groupsOf(cluster: Cluster, member: Member, options: EnvFileOptions): Group[] {
+  const { release, dataDir, existingCluster } = options;
+  const settings = { ...plainHttpSettings(cluster, member), ...cluster.etcd.settings };
   return [
-    identity(member, options),
+    { title: "Identity", variables: { ETCD_NAME: member.name, ETCD_DATA_DIR: dataDir } },
     ...platform(options),
-    listeners(cluster, member),
-    formation(cluster, options),
+    {
+      title: "Listen and advertised URLs",
+      variables: {
+        ETCD_LISTEN_PEER_URLS: member.peerUrl,
+        ETCD_LISTEN_CLIENT_URLS: clientListeners(cluster, member).join(","),
+        ETCD_INITIAL_ADVERTISE_PEER_URLS: member.peerUrl,
+        ETCD_ADVERTISE_CLIENT_URLS: member.clientUrl,
+        ...(member.metricsUrl === undefined ? {} : { ETCD_LISTEN_METRICS_URLS: member.metricsUrl }),
+      },
+    },
+    {
+      title: "Initial cluster; ignored once the member has data",
+      variables: {
+        ETCD_INITIAL_CLUSTER: existingCluster ?? initialCluster(cluster.members),
+        ETCD_INITIAL_CLUSTER_STATE: existingCluster === undefined ? "new" : "existing",
+        ETCD_INITIAL_CLUSTER_TOKEN: cluster.etcd.initialClusterToken,
+      },
+    },
     ...tls(cluster, member),
-    settingsOf(cluster, member, options),
+    {
+      title: `Settings for etcd ${release}`,
+      variables: Object.fromEntries(settingVariables(settings, release, cluster.target)),
+    },
   ];
-}
-
-function identity(member: Member, { dataDir }: EnvFileOptions): Group {
-  return {
-    title: "Identity",
-    variables: { ETCD_NAME: member.name, ETCD_DATA_DIR: dataDir },
-  };
 }
 
 /**
@@ -80,36 +94,12 @@ function platform({ release, architecture = process.arch }: EnvFileOptions): Gro
   return [{ title: "Lets etcd 3.4 start on arm64", variables: { ETCD_UNSUPPORTED_ARCH: "arm64" } }];
 }
 
-function listeners(cluster: Cluster, member: Member): Group {
-  return {
-    title: "Listen and advertised URLs",
-    variables: {
-      ETCD_LISTEN_PEER_URLS: member.peerUrl,
-      ETCD_LISTEN_CLIENT_URLS: clientListeners(cluster, member).join(","),
-      ETCD_INITIAL_ADVERTISE_PEER_URLS: member.peerUrl,
-      ETCD_ADVERTISE_CLIENT_URLS: member.clientUrl,
-      ...(member.metricsUrl === undefined ? {} : { ETCD_LISTEN_METRICS_URLS: member.metricsUrl }),
-    },
-  };
-}
-
 /** On their own machines, members also listen on loopback, where etcdctl connects by default. */
 function clientListeners(cluster: Cluster, member: Member): string[] {
   if (TRAITS[cluster.target].isOnThisMachine) return [member.clientUrl];
   const loopback = new URL(member.clientUrl);
   loopback.hostname = "127.0.0.1";
   return [member.clientUrl, loopback.origin];
-}
-
-function formation(cluster: Cluster, { existingCluster }: EnvFileOptions): Group {
-  return {
-    title: "Initial cluster; ignored once the member has data",
-    variables: {
-      ETCD_INITIAL_CLUSTER: existingCluster ?? initialCluster(cluster.members),
-      ETCD_INITIAL_CLUSTER_STATE: existingCluster === undefined ? "new" : "existing",
-      ETCD_INITIAL_CLUSTER_TOKEN: cluster.etcd.initialClusterToken,
-    },
-  };
 }
 
 function tls(cluster: Cluster, member: Member): Group[] {
@@ -131,12 +121,4 @@ function tls(cluster: Cluster, member: Member): Group[] {
       },
     },
   ];
-}
-
-function settingsOf(cluster: Cluster, member: Member, { release }: EnvFileOptions): Group {
-  const settings = { ...plainHttpSettings(cluster, member), ...cluster.etcd.settings };
-  return {
-    title: `Settings for etcd ${release}`,
-    variables: Object.fromEntries(settingVariables(settings, release, cluster.target)),
-  };
 }

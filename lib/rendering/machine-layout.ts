@@ -1,4 +1,3 @@
-import type { Cluster } from "../cluster/cluster";
 import { MACHINE_TLS_FOLDER } from "../cluster/pki-layout";
 
 const MOUNT_POINT = "/var/lib/etcd";
@@ -76,9 +75,4 @@ export interface MachineFile {
   readonly path: string;
   readonly content: string;
   readonly mode: "0644" | "0755";
-}
-
-/** Whether the member's certificates and keys come from the bucket. */
-export function fetchesKeys({ tls }: Pick<Cluster, "tls">): boolean {
-  return tls?.pkiFolder !== undefined;
 }

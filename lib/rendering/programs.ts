@@ -10,11 +10,11 @@ import {
   RESTORE_POLL_SECONDS,
   tarballKey,
 } from "../cluster/bucket";
-import type { AwsCluster } from "../cluster/cluster";
+import { hasManagedPki, type AwsCluster } from "../cluster/cluster";
 import { tarballName, tarballUrl } from "../cluster/etcd-release";
 import { DefinitionError } from "../common/errors";
 import { renderBackupFiles } from "./backup-files";
-import { fetchesKeys, MACHINE } from "./machine-layout";
+import { MACHINE } from "./machine-layout";
 import { pythonText, quoteValue } from "./quoting";
 import { renderTemplate } from "./template";
 
@@ -109,7 +109,7 @@ export function renderSetupScript(
   return renderTemplate("scripts/etcd-setup.sh", {
     programPrefix: PROGRAM_PREFIX,
     takesBackups: cluster.etcd.backup !== undefined,
-    fetchesKeys: fetchesKeys(cluster),
+    fetchesKeys: hasManagedPki(cluster),
     deadlineSeconds,
     pauseSeconds,
   });

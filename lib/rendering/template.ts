@@ -41,11 +41,8 @@ const compiled = new Map<TemplateName, CompiledTemplate>();
  * are not escaped: the caller quotes them for their place in the text.
  */
 export function renderTemplate(name: TemplateName, context: object): string {
-  let template = compiled.get(name);
-  if (template === undefined) {
-    template = compile(name);
-    compiled.set(name, template);
-  }
+  const template = compiled.get(name) ?? compile(name);
+  compiled.set(name, template);
   return template({ ...MACHINE, ...context });
 }
 

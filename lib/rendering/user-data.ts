@@ -1,8 +1,15 @@
-import { tlsFilesOf, type AwsCluster, type Cluster, type Member, type SshCluster } from "../cluster/cluster";
+import {
+  hasManagedPki,
+  tlsFilesOf,
+  type AwsCluster,
+  type Cluster,
+  type Member,
+  type SshCluster,
+} from "../cluster/cluster";
 import { DefinitionError } from "../common/errors";
 import { backupFolderOf, renderBackupFiles } from "./backup-files";
 import { renderEnvFile, type EnvFileOptions } from "./env-file";
-import { fetchesKeys, MACHINE, type MachineFile } from "./machine-layout";
+import { MACHINE, type MachineFile } from "./machine-layout";
 import {
   programs,
   renderBucketProgram,
@@ -57,7 +64,7 @@ function needsTimeServer({ aws: { image, amiId } }: AwsCluster): boolean {
 const text = (path: string, content: string): MachineFile => ({ path, content, mode: "0644" });
 const program = (path: string, content: string): MachineFile => ({ path, content, mode: "0755" });
 const unit = (name: TemplateName, context: object = {}): MachineFile =>
-  text(`/etc/systemd/system/${name}`, renderTemplate(name, context));
+  text(`${MACHINE.unitFolder}/${name}`, renderTemplate(name, context));
 
 /**
  * All files on the machine, from user data and from the bucket.
@@ -95,7 +102,7 @@ export function renderUserDataFiles(cluster: AwsCluster, member: Member): Machin
     unit("etcd.service", { clusterName: escapeUnitValue(name), isAws: true, clientUrls }),
     unit(MACHINE.mountUnit),
     unit("etcd-data-volume.service"),
-    unit("etcd-sync.service", { fetchesKeys: fetchesKeys(cluster) }),
+    unit("etcd-sync.service", { fetchesKeys: hasManagedPki(cluster) }),
     unit("etcd-sync.timer"),
     unit(MACHINE.setupUnit),
     program(MACHINE.setupScript, renderSetupScript(cluster)),

@@ -30,7 +30,6 @@ export interface StateLocation {
  */
 interface State {
   readonly outputs?: Outputs;
-  readonly resources?: readonly { readonly name: string }[];
 }
 
 type Outputs = Readonly<Record<string, { readonly value?: unknown } | undefined>>;
@@ -55,7 +54,7 @@ export function stateInFile(file: string): StateLocation {
  * @returns undefined if the file does not exist
  * @throws {ExternalError} if it cannot be read
  */
-export async function readStateFile(file: string): Promise<State | undefined> {
+async function readStateFile(file: string): Promise<State | undefined> {
   let text = "";
   const isComplete = (): boolean => {
     text = existsSync(file) ? readText(file) : "null";

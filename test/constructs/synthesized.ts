@@ -1,10 +1,9 @@
-import { Testing, TerraformStack } from "cdktf";
+import { TerraformStack, Testing } from "cdktf";
 import type { IConstruct } from "constructs";
 import { relative, resolve } from "node:path";
 import { parse } from "yaml";
-import type { Cluster } from "../../lib/cluster/cluster";
+import { hasManagedPki, type Cluster } from "../../lib/cluster/cluster";
 import { ensurePki } from "../../lib/pki/issue";
-import { hasManagedPki } from "../../lib/pki/plan";
 import { buildApp } from "../../lib/targets/synthesize";
 
 const REPOSITORY = resolve(".");

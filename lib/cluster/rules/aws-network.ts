@@ -1,7 +1,7 @@
 import type { ParsedDefinition } from "../definition";
-import { containsRange, formatCidr, isPrivate, overlap, parseCidr, parseIpv4, type Ipv4Range } from "../ipv4";
+import { containsRange, formatCidr, isPrivate, overlap, parseIpv4, validRange } from "../ipv4";
 import { natSubnetCidr, newVpcCidr, SMALLEST_SUBNET_PREFIX } from "../members";
-import { mistakeAt, repeated, type Rule } from "./rule";
+import { duplicatesAt, mistakeAt, repeated, type Rule } from "./rule";
 
 /** AWS's own bounds. https://docs.aws.amazon.com/vpc/latest/userguide/subnet-sizing.html */
 const LARGEST_NETWORK = 16;
@@ -32,12 +32,9 @@ export const awsNetworkRules: readonly Rule[] = [
     needs: ["aws.network.vpcId"],
     *check({ aws }) {
       const { cidr, vpcId } = aws?.network ?? {};
-      const range = rangeOf(cidr);
-      if (range === undefined) return;
-      const special = SPECIAL_RANGES.find((candidate) => {
-        const specialRange = rangeOf(candidate);
-        return specialRange !== undefined && overlap(specialRange, range);
-      });
+      if (cidr === undefined) return;
+      const range = validRange(cidr);
+      const special = SPECIAL_RANGES.find((candidate) => overlap(validRange(candidate), range));
       const at = (message: string, remedy?: string) =>
         mistakeAt("aws.network.cidr", `${message}, got "${cidr}"`, remedy);
       if (vpcId !== undefined)
@@ -56,16 +53,16 @@ export const awsNetworkRules: readonly Rule[] = [
     needs: ["aws.network.vpcId", "aws.network.cidr", "aws.network.internet", "aws.network.subnets[].cidr"],
     *check({ aws }) {
       if (aws === undefined) return;
-      const vpc = rangeOf(newVpcCidr(aws));
+      const vpcCidr = newVpcCidr(aws);
+      const vpc = vpcCidr === undefined ? undefined : validRange(vpcCidr);
       const nat =
         aws.network?.internet === "nat" && vpc !== undefined && vpc.prefixLength <= SMALLEST_NEW_VPC
-          ? rangeOf(natSubnetCidr(formatCidr(vpc)))
+          ? validRange(natSubnetCidr(formatCidr(vpc)))
           : undefined;
       const subnets = aws.network?.subnets ?? [];
-      const ranges = subnets.map(({ cidr }) => rangeOf(cidr));
+      const ranges = subnets.map(({ cidr }) => validRange(cidr));
       for (const [index, { cidr }] of subnets.entries()) {
-        const range = ranges[index];
-        if (range === undefined) continue;
+        const range = validRange(cidr);
         const at = (message: string, remedy?: string) =>
           mistakeAt(`aws.network.subnets.${index}.cidr`, `${message}, got "${cidr}"`, remedy);
         if (range.prefixLength < LARGEST_NETWORK || range.prefixLength > SMALLEST_SUBNET_PREFIX)
@@ -80,9 +77,7 @@ export const awsNetworkRules: readonly Rule[] = [
             `overlaps the NAT gateway's subnet ${formatCidr(nat)}`,
             "leave the last /28 of the VPC free",
           );
-        const other = ranges.findIndex(
-          (candidate, before) => before < index && candidate !== undefined && overlap(candidate, range),
-        );
+        const other = ranges.findIndex((candidate, before) => before < index && overlap(candidate, range));
         if (other >= 0) yield at(`overlaps subnets[${other}] (${subnets[other]?.cidr})`);
       }
     },
@@ -156,13 +151,7 @@ export const awsNetworkRules: readonly Rule[] = [
           "applies only to an existing VPC",
           "remove routeTableIds, or set aws.network.vpcId",
         );
-      else
-        for (const { index, item, first } of repeated(routeTableIds ?? []))
-          yield mistakeAt(
-            `aws.network.routeTableIds.${index}`,
-            `is a duplicate of routeTableIds[${first}], got "${item}"`,
-            "list each route table once",
-          );
+      else yield* duplicatesAt("aws.network.routeTableIds", routeTableIds, "list each route table once");
     },
   },
   {
@@ -218,12 +207,7 @@ export const awsNetworkRules: readonly Rule[] = [
     *check({ aws }) {
       // EC2 rejects duplicate rules, but only during the deploy.
       for (const key of ["cidrs", "securityGroupIds"] as const)
-        for (const { index, item, first } of repeated(aws?.clientAccess?.[key] ?? []))
-          yield mistakeAt(
-            `aws.clientAccess.${key}.${index}`,
-            `is a duplicate of ${key}[${first}], got "${item}"`,
-            "remove it",
-          );
+        yield* duplicatesAt(`aws.clientAccess.${key}`, aws?.clientAccess?.[key], "remove it");
     },
   },
   {
@@ -267,11 +251,6 @@ export const awsNetworkRules: readonly Rule[] = [
   },
 ];
 
-function rangeOf(cidr: string | undefined): Ipv4Range | undefined {
-  const range = cidr === undefined ? undefined : parseCidr(cidr);
-  return range?.ok === true ? range.value : undefined;
-}
-
 /** Whether the URL has a private address. Host names do not count, because they are resolved inside the VPC. */
 function isNear(downloadBaseUrl: string | undefined): boolean {
   if (downloadBaseUrl === undefined) return false;
@@ -282,8 +261,6 @@ function isNear(downloadBaseUrl: string | undefined): boolean {
 /** Ranges that are larger than any private one. For example, 0.0.0.0/1 and 128.0.0.0/1 have all addresses. */
 function openCidrs({ aws }: ParsedDefinition): { readonly index: number; readonly cidr: string }[] {
   return (aws?.clientAccess?.cidrs ?? []).flatMap((cidr, index) =>
-    (rangeOf(cidr)?.prefixLength ?? LARGEST_PRIVATE_NETWORK) < LARGEST_PRIVATE_NETWORK
-      ? [{ index, cidr }]
-      : [],
+    validRange(cidr).prefixLength < LARGEST_PRIVATE_NETWORK ? [{ index, cidr }] : [],
   );
 }

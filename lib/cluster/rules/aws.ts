@@ -4,7 +4,7 @@ import { BYTES_PER_GIB, GP3, ROOT_VOLUME_SIZE_BYTES } from "../definition-aws";
 import { DEFAULT_INSTANCE_TYPE, runsOnXen } from "../instance-types";
 import { namedMembers } from "../members";
 import { formatSize } from "../units";
-import { mistakeAt, repeated, type Rule } from "./rule";
+import { duplicatesAt, mistakeAt, type Rule } from "./rule";
 
 /** Valid in certificates and for all resolvers. https://www.rfc-editor.org/rfc/rfc1123#section-2.1 */
 const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -144,12 +144,7 @@ export const awsRules: readonly Rule[] = [
   {
     id: "unique-policies",
     *check({ aws }) {
-      for (const { index, item, first } of repeated(aws?.rolePolicyArns ?? []))
-        yield mistakeAt(
-          `aws.rolePolicyArns.${index}`,
-          `is a duplicate of rolePolicyArns[${first}], got "${item}"`,
-          "list each policy once",
-        );
+      yield* duplicatesAt("aws.rolePolicyArns", aws?.rolePolicyArns, "list each policy once");
     },
   },
   {

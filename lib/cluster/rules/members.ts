@@ -1,5 +1,5 @@
 import { MEMBER_COUNTS, type ParsedDefinition } from "../definition";
-import { contains, formatIpv4, isReservedByAws, parseCidr, parseIpv4, type Ipv4Range } from "../ipv4";
+import { contains, formatIpv4, isReservedByAws, parseIpv4, validRange } from "../ipv4";
 import { DEFAULT_MEMBER_COUNT, localPorts, namedMembers, placedMembers } from "../members";
 import { mistakeAt, repeated, type Rule } from "./rule";
 
@@ -108,9 +108,8 @@ export const memberRules: readonly Rule[] = [
   {
     id: "local-address-is-loopback",
     *check({ local }) {
-      const loopback = parseCidr("127.0.0.0/8");
       const address = local?.address === undefined ? undefined : parseIpv4(local.address);
-      if (address?.ok !== true || !loopback.ok || contains(loopback.value, address.value)) return;
+      if (address?.ok !== true || contains(validRange("127.0.0.0/8"), address.value)) return;
       yield mistakeAt(
         "local.address",
         `must be a loopback address (127.0.0.0/8), got "${local?.address}"`,
@@ -156,16 +155,8 @@ function namesOf(definition: ParsedDefinition): string[] {
   return namedMembers(definition).map(({ name }) => name);
 }
 
-interface GivenAddress {
-  readonly address: number;
-  readonly text: string;
-  readonly subnet: string;
-  readonly range: Ipv4Range;
-  readonly place: string;
-}
-
 /** The members' addresses. Defaults are always valid: even the smallest subnet has room for seven members. */
-function givenAddresses(definition: ParsedDefinition): GivenAddress[] {
+function givenAddresses(definition: ParsedDefinition) {
   if (definition.aws === undefined) return [];
   return placedMembers(definition, definition.aws).flatMap(({ address: text, subnet, range }, index) => {
     const address = text === undefined ? undefined : parseIpv4(text);

@@ -25,6 +25,18 @@ export function mistakeAt(place: string, message: string, remedy?: string): Plac
   return { path, atKey: false, message, remedy };
 }
 
+/** A mistake for each item of the list at `place` that repeats an earlier one. */
+export function duplicatesAt(
+  place: string,
+  items: readonly string[] | undefined,
+  remedy: string,
+): PlacedMistake[] {
+  const key = place.split(".").at(-1);
+  return repeated(items ?? []).map(({ index, item, first }) =>
+    mistakeAt(`${place}.${index}`, `is a duplicate of ${key}[${first}], got "${item}"`, remedy),
+  );
+}
+
 /** Items that occur earlier in the list, with the index of the first occurrence. */
 export function repeated<T>(items: readonly T[]): { index: number; item: T; first: number }[] {
   return items.flatMap((item, index) => {

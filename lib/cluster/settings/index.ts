@@ -1,10 +1,10 @@
 import type * as z from "zod";
 import type { Target } from "../cluster";
-import { parseReleaseOrLine, RELEASE_LINES, type ReleaseLine } from "../etcd-release";
+import { minorVersion, parseReleaseOrLine, RELEASE_LINES, type ReleaseLine } from "../etcd-release";
+import { TRAITS } from "../traits";
 import { keys, optional } from "../value-types";
 import { knows, type EtcdName, type SettingRow } from "./row";
 import { SETTINGS, type EtcdSettings } from "./table";
-import { TRAITS } from "../traits";
 
 export { SETTINGS };
 
@@ -50,9 +50,10 @@ export function settingVariables(
   const variables: [string, string][] = [];
   const gates: string[] = [];
   for (const key of SETTING_KEYS) {
-    const written = write(key, effective);
+    const value = effective[key];
     const name = nameFor(key, release);
-    if (written === undefined || name === undefined) continue;
+    if (value === undefined || name === undefined) continue;
+    const written = SETTINGS[key].type.toEtcdEnv(value as never);
     if ("gate" in name) gates.push(`${name.gate}=${written}`);
     else variables.push([name.variable, written]);
   }
@@ -106,14 +107,9 @@ export function releasesThatKnow(key: SettingKey): string {
   const last = RELEASE_LINES.at(-1);
   const open = isKnownTo(key, newerThanAllKnown());
   return [
-    ...firsts.slice(0, start).map((first) => `${first} and later ${lineOf(first)} releases`),
+    ...firsts.slice(0, start).map((first) => `${first} and later ${minorVersion(first)} releases`),
     `${firsts[start]} ${open ? "and later" : `to ${last}`}`,
   ].join(", ");
-}
-
-function write(key: SettingKey, settings: Readonly<Partial<EtcdSettings>>): string | undefined {
-  const value = settings[key];
-  return value === undefined ? undefined : SETTINGS[key].type.toEtcdEnv(value as never);
 }
 
 function nameFor(key: SettingKey, release: string): EtcdName | undefined {
@@ -122,14 +118,9 @@ function nameFor(key: SettingKey, release: string): EtcdName | undefined {
 
 /** The first release of a line that has one of the names. */
 function firstIn(line: ReleaseLine, names: readonly EtcdName[]): string | undefined {
-  const named = names.flatMap((name) => name.since).find((first) => lineOf(first) === line);
+  const named = names.flatMap((name) => name.since).find((first) => minorVersion(first) === line);
   if (named !== undefined) return named;
   return names.some((name) => knows(name, `${line}.0`)) ? `${line}.0` : undefined;
-}
-
-function lineOf(release: string): string {
-  const { major, minor } = parseReleaseOrLine(release);
-  return `${major}.${minor}`;
 }
 
 function newerThanAllKnown(): string {

@@ -1,4 +1,4 @@
-import { compareReleases, type ReleaseLine } from "../etcd-release";
+import { compareReleases, minorVersion, type ReleaseLine } from "../etcd-release";
 import type { ValueType } from "../value-types";
 
 /** An etcd setting. */
@@ -74,12 +74,8 @@ export function variableThenGate(
  */
 export function knows(name: EtcdName, release: string): boolean {
   if (name.until !== undefined && compareReleases(release, name.until) > 0) return false;
-  const inTheSameLine = name.since.find((first) => lineText(first) === lineText(release));
+  // Not `releaseLine`, which returns the newest known line for newer releases.
+  const inTheSameLine = name.since.find((first) => minorVersion(first) === minorVersion(release));
   if (inTheSameLine !== undefined) return compareReleases(release, inTheSameLine) >= 0;
   return name.since.every((first) => compareReleases(release, first) > 0);
-}
-
-// Not `releaseLine`, which returns the newest known line for newer releases.
-function lineText(release: string): string {
-  return release.split(".", 2).join(".");
 }

@@ -2,9 +2,9 @@ import { once } from "node:events";
 import type { ChildProcess } from "node:child_process";
 import { chmod, copyFile, readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AwsCluster, AwsMember } from "../../../lib/cluster/cluster";
+import { hasManagedPki, type AwsCluster, type AwsMember } from "../../../lib/cluster/cluster";
 import type { ProgramResult } from "../../../lib/common/run-program";
-import { fetchesKeys, MACHINE } from "../../../lib/rendering/machine-layout";
+import { MACHINE } from "../../../lib/rendering/machine-layout";
 import { renderMemberFiles } from "../../../lib/rendering/user-data";
 import type { TestEtcd } from "../../support/etcd";
 import type { Ec2Surroundings } from "./ec2-surroundings";
@@ -158,7 +158,7 @@ exec setpriv --reuid=${ETCD_UID} --regid=${ETCD_UID} --clear-groups /usr/local/b
   }
 
   private sync(): string {
-    return `${WITH_VARIABLES}\n${MACHINE.syncProgram}${fetchesKeys(this.cluster) ? " keys" : ""}`;
+    return `${WITH_VARIABLES}\n${MACHINE.syncProgram}${hasManagedPki(this.cluster) ? " keys" : ""}`;
   }
 }
 
