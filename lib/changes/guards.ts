@@ -104,12 +104,11 @@ function smallQuota({
   const text = wanted[0]?.settings[QUOTA];
   const parsed = parseSize(text ?? "0");
   const quotaBytes = (parsed.ok ? parsed.value : Infinity) || DEFAULT_QUOTA_BYTES;
-  const tooLarge = listed.find(({ id, name }) => {
-    const machine = actual.find((one) => one.name === name);
-    const sizeBytes =
-      statuses?.find(({ memberId }) => memberId === id)?.dbSizeBytes ??
-      (machine?.databaseBytes ?? 0) - PREALLOCATED_BYTES;
-    return machine !== undefined && machine.settings[QUOTA] !== text && sizeBytes >= quotaBytes;
+  const tooLarge = actual.find(({ name, settings, databaseBytes = 0 }) => {
+    const id = listed.find((one) => one.name === name)?.id;
+    const status = statuses?.find(({ memberId }) => memberId === id);
+    const sizeBytes = status?.dbSizeBytes ?? databaseBytes - PREALLOCATED_BYTES;
+    return id !== undefined && settings[QUOTA] !== text && sizeBytes >= quotaBytes;
   });
   if (tooLarge === undefined) return undefined;
   return new UsageError(
