@@ -50,12 +50,10 @@ async function onAllTargets(cluster: Cluster, options: DefinitionOptions): Promi
   const others = await Promise.all(
     TARGETS.filter((target) => target !== cluster.target).map((target) => clusterOn(target, options)),
   );
-  return [
-    cluster,
-    ...others.filter(
-      (other) => other !== undefined && other.name === cluster.name && other.tls?.pkiFolder !== undefined,
-    ),
-  ] as Cluster[];
+  const sharing = others.filter(
+    (other): other is Cluster => other?.name === cluster.name && other.tls?.pkiFolder !== undefined,
+  );
+  return [cluster, ...sharing];
 }
 
 /** One line for all new certificates, and one for each that was changed. */

@@ -2,9 +2,10 @@ import { readFileSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { TARGETS, type Cluster, type Target } from "../cluster/cluster";
 import { CdktfEtcdError, UsageError } from "../common/errors";
-import { joinOr, quoteForShell, reasonOf } from "../common/messages";
+import { quoteForShell, reasonOf } from "../common/messages";
 import { sshRecordFile, stateDirOf } from "./folders";
 import { readLocalRecord } from "./local-record";
+import { oneOf } from "./options";
 
 const DEFAULT_DEFINITION_FILE = "cluster.yaml";
 
@@ -20,15 +21,20 @@ export interface DefinitionOptions {
 }
 
 export function definitionFile(options: DefinitionOptions): string {
-  return options.cluster ?? nonEmpty(process.env["CLUSTER"]) ?? DEFAULT_DEFINITION_FILE;
+  return options.cluster ?? (process.env["CLUSTER"] || DEFAULT_DEFINITION_FILE);
 }
 
 /** A command for the same cluster, to be printed as advice. */
 export function commandFor(command: string, { cluster, target }: DefinitionOptions): string {
-  const options = Object.entries({ cluster, target }).flatMap(([name, value]) =>
+  return commandWith(command, { cluster, target });
+}
+
+/** A command with those of the options that have a value. */
+export function commandWith(command: string, options: Readonly<Record<string, string | undefined>>): string {
+  const words = Object.entries(options).flatMap(([name, value]) =>
     value === undefined ? [] : [`--${name}`, quoteForShell(value)],
   );
-  return ["cdktf-etcd", command, ...options].join(" ");
+  return ["cdktf-etcd", command, ...words].join(" ");
 }
 
 /**
@@ -37,14 +43,9 @@ export function commandFor(command: string, { cluster, target }: DefinitionOptio
  * @throws {UsageError} if it is unknown
  */
 export function selectedTarget(options: DefinitionOptions): Target | undefined {
-  const name = options.target ?? nonEmpty(process.env["TARGET"]);
+  const name = options.target ?? (process.env["TARGET"] || undefined);
   if (name === undefined) return undefined;
-  const target = TARGETS.find((known) => known === name);
-  if (target === undefined) {
-    const origin = options.target === undefined ? "the environment variable TARGET" : "--target";
-    throw new UsageError(`${origin} must be ${joinOr(TARGETS)}, got "${name}"`);
-  }
-  return target;
+  return oneOf(options.target === undefined ? "the environment variable TARGET" : "--target", name, TARGETS);
 }
 
 /**
@@ -132,8 +133,4 @@ function readDefinition(file: string, alternative: string | undefined): string {
       cause: error,
     });
   }
-}
-
-function nonEmpty(text: string | undefined): string | undefined {
-  return text === "" ? undefined : text;
 }

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { parseDuration } from "../cluster/units";
 import { UsageError } from "../common/errors";
 import { joinAnd, joinOr } from "../common/messages";
@@ -13,11 +14,14 @@ export function oneOf<T extends string>(option: string, text: string, known: rea
 export function durationMs(option: string, text: string): number {
   const parsed = parseDuration(text);
   if (parsed.ok) return parsed.value;
-  throw new UsageError(
-    `${option} ${parsed.message}`,
-    parsed.remedy === undefined ? {} : { remedy: parsed.remedy },
-  );
+  throw new UsageError(`${option} ${parsed.message}`, { remedy: parsed.remedy });
 }
+
+/** Not `process.stdin.fd`, which makes a pipe non-blocking, so that reading it fails. */
+const STANDARD_INPUT = 0;
+
+/** Reads the file that an option names; `-` is standard input. */
+export const readInput = (file: string): string => readFileSync(file === "-" ? STANDARD_INPUT : file, "utf8");
 
 /** Splits a comma-separated list, and removes spaces and empty items. */
 export function splitList(text: string): string[] {

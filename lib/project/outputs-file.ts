@@ -1,11 +1,8 @@
-import { readFileSync } from "node:fs";
 import { parseOutputs, type ClusterOutputs } from "../cluster/outputs";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd, reasonOf } from "../common/messages";
 import { parseOutputJson } from "../terraform/state";
-
-/** Not `process.stdin.fd`, which makes a pipe non-blocking, so that reading it fails. */
-const STANDARD_INPUT = 0;
+import { readInput } from "./options";
 
 /** The Terraform output of a cluster, not validated. */
 interface OutputInFile {
@@ -95,12 +92,9 @@ export function selectCluster(
 
 function readText(file: string, origin = "--outputs", remedy?: string): string {
   try {
-    return readFileSync(file === "-" ? STANDARD_INPUT : file, "utf8");
+    return readInput(file);
   } catch (error) {
-    throw new UsageError(`cannot read ${origin} ${file}: ${reasonOf(error)}`, {
-      ...(remedy && { remedy }),
-      cause: error,
-    });
+    throw new UsageError(`cannot read ${origin} ${file}: ${reasonOf(error)}`, { remedy, cause: error });
   }
 }
 

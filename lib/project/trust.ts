@@ -55,11 +55,8 @@ export function trustInFiles(caFiles: readonly string[]): string | undefined {
 
 /** Whether members with the old and the new CAs can connect to each other: for peers and clients, one CA stays. */
 export function keepsTrust(old: string, now: string): boolean {
-  const [before, after] = [old, now].map((trust) => trust.split(" ").map((plane) => plane.split(","))) as [
-    string[][],
-    string[][],
-  ];
-  return before.every((hashes, plane) => hashes.some((hash) => after[plane]?.includes(hash)));
+  const planesOf = (trust: string): string[][] => trust.split(" ").map((plane) => plane.split(","));
+  return planesOf(old).every((hashes, plane) => hashes.some((hash) => planesOf(now)[plane]?.includes(hash)));
 }
 
 /** The operator's certificate; undefined without TLS, or if a file is missing. */
