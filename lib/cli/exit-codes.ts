@@ -18,5 +18,5 @@ export const EXIT = {
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
-/** Runs the body of a command, which resolves to the exit code: one of ours, or that of a program that it ran. */
-export type Run = (body: (signal: AbortSignal) => Promise<number>) => Promise<void>;
+/** Runs the body of a command. It can resolve to an exit code: one of ours, or that of a program that it ran. */
+export type Run = (body: (signal: AbortSignal) => Promise<number> | Promise<void>) => Promise<void>;

@@ -28,7 +28,8 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
     checkNode(process.versions.node);
     const { program } = await import("./program.js");
     const commands = await program(argv, async (body) => {
-      result = await body(signal);
+      const code = await body(signal);
+      if (typeof code === "number") result = code;
     });
     await commands.parseAsync([...argv], { from: "user" });
     return result;

@@ -1,8 +1,9 @@
-import { Command } from "commander";
+import type { Command } from "commander";
 import { UsageError } from "../common/errors";
 import { escapeText, joinAnd } from "../common/messages";
 import { packageVersion } from "../common/package-root";
 import { isStep } from "../terraform/step-error";
+import { CliCommand } from "./common-options";
 import { EXIT, type Run } from "./exit-codes";
 import { terminalOf } from "./output/terminal";
 
@@ -42,7 +43,7 @@ const TERRAFORM_STEPS = ["aws", () => import("./commands/terraform-steps.js")] a
  * running most of them.
  */
 export async function program(argv: readonly string[], run: Run): Promise<Command> {
-  const root = new Command("cdktf-etcd")
+  const root = new CliCommand("cdktf-etcd")
     .description("Deploy and check etcd clusters on AWS, over SSH or on this machine.")
     .version(packageVersion(), "-V, --version", "print the version")
     .helpOption("-h, --help", "print this help")

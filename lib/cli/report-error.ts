@@ -7,7 +7,7 @@ import { EXIT, type ExitCode } from "./exit-codes";
 
 /** Prints the error to stderr, with a stack trace only for bugs of this program, and returns the exit code. */
 export function reportError(error: unknown): ExitCode {
-  if (isInterruption(error)) {
+  if (error instanceof Error && error.name === "AbortError") {
     printNotice("interrupted");
     return EXIT.interrupted;
   }
@@ -82,8 +82,4 @@ function describeSystemError(error: unknown): { message: string; remedy: string 
   const remedy = SYSTEM_ERRORS[code ?? ""];
   if (remedy === undefined || syscall === undefined) return undefined;
   return { message: `${syscall}${path === undefined ? "" : ` ${path}`}: ${reasonOf(error)}`, remedy };
-}
-
-function isInterruption(error: unknown): boolean {
-  return error instanceof Error && error.name === "AbortError";
 }

@@ -1,4 +1,3 @@
-import type { Command } from "commander";
 import { backupName } from "../../backups/backup";
 import { formatTime } from "../../backups/select";
 import { renderColumns } from "../../common/columns";
@@ -7,51 +6,46 @@ import type { BackupOptions } from "../../operations/backups";
 import type { Io } from "../../project/io";
 import { oneOf } from "../../project/options";
 import { humanizeBytes } from "../../verification/printers/text";
-import {
-  addExamples,
-  addRootOptions,
-  AT_OPTION,
-  CLUSTER_OPTION,
-  MACHINE_OPTION,
-  TARGET_OPTION,
-} from "../common-options";
-import { EXIT, type Run } from "../exit-codes";
+import type { CliCommand } from "../common-options";
+import type { Run } from "../exit-codes";
 import { terminalIo } from "../output/confirm-plan";
 
 type Operations = typeof import("../../operations/backups.js");
 
 const NAME_ARGUMENT = ["[name]", "name of the backup (default: the latest one)"] as const;
 
-export function declare(program: Command, run: Run): void {
-  const backup = program.command("backup").description("List, take, download and test backups");
-  addExamples(backup, ["backup", "backup take", "backup drill --target aws"]);
-  const subcommand = (name: string, description: string, example: string): Command =>
-    addExamples(backup.command(name, { isDefault: name === "list" }), [`backup ${name} ${example}`])
+export function declare(program: CliCommand, run: Run): void {
+  const backup = program
+    .command("backup")
+    .description("List, take, download and test backups")
+    .examples(["backup", "backup take", "backup drill --target aws"]);
+  const subcommand = (name: string, description: string, example: string): CliCommand =>
+    backup
+      .command(name, { isDefault: name === "list" })
+      .examples([`backup ${name} ${example}`])
       .description(description)
-      .option(...CLUSTER_OPTION)
-      .option(...TARGET_OPTION);
+      .commonOptions("cluster", "target");
   const perform = (work: (operations: Operations, io: Io) => Promise<unknown>): Promise<void> =>
     run(async (signal) => {
       await work(await import("../../operations/backups.js"), terminalIo({}, signal));
-      return EXIT.ok;
     });
 
   subcommand("list", "List the backups, oldest first (default)", "--output json")
     .option("-o, --output <format>", "table or json", "table")
     // Misspelled commands end up here, because this is the default command.
     .allowExcessArguments()
-    .action((options: { output: string }, { args: [word] }: Command) =>
+    .action((options: { output: string }, { args: [word] }: CliCommand) =>
       word === undefined
         ? perform((operations, io) => printList(operations, options, io))
         : backup.error(`error: unknown command '${word}'`),
     );
-  addRootOptions(subcommand("take", "Take a backup now", "--target aws"))
+  subcommand("take", "Take a backup now", "--target aws")
+    .commonOptions("user", "cert", "key", "callTimeout")
     .option("--without-quorum", "if the quorum is lost, save the data of the most recent member")
     .action((options: object) => perform((operations, io) => operations.backup(options, io)));
   subcommand("get", "Download a backup, and print its path", "--at 14:05 --to backup.db.gz")
     .argument(...NAME_ARGUMENT)
-    .option(...AT_OPTION)
-    .option(...MACHINE_OPTION)
+    .commonOptions("at", "machine")
     .option("--to <path>", "new file, or a folder", ".")
     .action((name: string | undefined, options: { to: string }) =>
       perform(async ({ getBackup }, io) =>
@@ -60,8 +54,7 @@ export function declare(program: Command, run: Run): void {
     );
   subcommand("drill", "Test a backup by restoring it into a temporary etcd on this machine", "--target aws")
     .argument(...NAME_ARGUMENT)
-    .option(...AT_OPTION)
-    .option(...MACHINE_OPTION)
+    .commonOptions("at", "machine")
     .action((name: string | undefined, options: object) =>
       perform(({ drillBackup }, io) => drillBackup({ ...options, name }, io)),
     );

@@ -1,30 +1,27 @@
-import type { Command } from "commander";
 import type { DefragOptions } from "../../operations/defrag";
-import { addConnectionOptions, NO_LOCK_OPTION } from "../common-options";
-import { EXIT, type Run } from "../exit-codes";
+import type { CliCommand } from "../common-options";
+import type { Run } from "../exit-codes";
 import { terminalIo } from "../output/confirm-plan";
 
-export function declare(program: Command, run: Run): void {
-  const command = program
+export function declare(program: CliCommand, run: Run): void {
+  program
     .command("defrag")
-    .description("Defragment the database of every member, one at a time");
-  addConnectionOptions(
-    command,
-    ["defrag", "defrag --target aws --via ssm"],
-    `
+    .description("Defragment the database of every member, one at a time")
+    .connectionOptions(
+      ["defrag", "defrag --target aws --via ssm"],
+      `
 etcd reuses the space of deleted and compacted keys, but its files only shrink when they are
 defragmented. A member does not respond during this time, so the leader comes last, and hands over
 to another member first. Members with little free space are skipped. With --endpoints, only these
 members are checked and defragmented. A load balancer leads to only one, so the command fails.
 `,
-  )
+    )
     .option("--timeout <duration>", "how long to wait before each member until all are healthy", "60s")
-    .option(...NO_LOCK_OPTION)
+    .commonOptions("noLock")
     .action((options: DefragOptions) =>
       run(async (signal) => {
         const { defrag } = await import("../../operations/defrag.js");
         await defrag(options, terminalIo({}, signal));
-        return EXIT.ok;
       }),
     );
 }

@@ -1,7 +1,7 @@
-import { existsSync, readFileSync } from "node:fs";
-import { Option, type Command } from "commander";
+import { existsSync } from "node:fs";
+import { Option } from "commander";
 import { ensureMemberUsers } from "../../changes/member-users";
-import { prefixRange, ROOT, type ClusterClient, type KeyRange } from "../../client";
+import { prefixRange, ROOT, type KeyRange } from "../../client";
 import { pkiLayout, rejectSharedNames } from "../../cluster/pki-layout";
 import { renderColumns } from "../../common/columns";
 import { allOf, UsageError } from "../../common/errors";
@@ -20,14 +20,13 @@ import {
   type Permission,
   type Role,
 } from "../../operations/grant";
-import { oneOf } from "../../project/options";
-import type { ClusterConnection } from "../../verification";
-import { addConnectionOptions, repeated } from "../common-options";
-import { EXIT, type ExitCode, type Run } from "../exit-codes";
+import { oneOf, readInput } from "../../project/options";
+import { repeated, type CliCommand } from "../common-options";
+import type { Run } from "../exit-codes";
 import { warnAboutDisabledAuth } from "../output/disabled-auth";
 
-export function declare(program: Command, run: Run): void {
-  const command = program
+export function declare(program: CliCommand, run: Run): void {
+  program
     .command("grant [user]")
     .description("Grant, revoke and list the permissions of etcd users")
     .option("-p, --prefix <prefix>", "key prefix; can be repeated", repeated)
@@ -48,18 +47,17 @@ export function declare(program: Command, run: Run): void {
     .option("-o, --output <format>", "table or json", "table")
     .action((user: string | undefined, options: GrantOptions) =>
       run((signal) => (options.members === true ? grantMembers : grant)(user, options, signal)),
-    );
-  addConnectionOptions(
-    command,
-    [
-      "grant my-app --prefix /micro/user-srv/ --read --write",
-      "grant dashboard --prefix /micro/ --read",
-      "grant my-app --prefix /micro/user-srv/ --write --revoke",
-      "grant my-app",
-      "grant --members --target aws",
-      "grant --output json",
-    ],
-    `
+    )
+    .connectionOptions(
+      [
+        "grant my-app --prefix /micro/user-srv/ --read --write",
+        "grant dashboard --prefix /micro/ --read",
+        "grant my-app --prefix /micro/user-srv/ --write --revoke",
+        "grant my-app",
+        "grant --members --target aws",
+        "grant --output json",
+      ],
+      `
 To grant access, use --prefix or --all-keys, with --read, --write or both. This creates the user,
 and a role of the same name with the permissions. Without these options, the command only lists
 the permissions of the user, or of all users. If authentication is enabled, you must connect as a
@@ -68,7 +66,7 @@ user with the root role.
 A user without a password logs in with a client certificate whose common name is the user name
 (pki issue --client). This works with gRPC only, not with etcd's HTTP gateway.
 `,
-  );
+    );
 }
 
 interface GrantOptions extends ConnectionOptions {
@@ -86,9 +84,9 @@ async function grantMembers(
   user: string | undefined,
   options: GrantOptions,
   signal: AbortSignal,
-): Promise<ExitCode> {
+): Promise<void> {
   if (user !== undefined) throw new UsageError("--members cannot be combined with a user name");
-  return withMembers(options, signal, async (client, { expectation }) => {
+  await withMembers(options, signal, async (client, { expectation }) => {
     const { memberUsers: names, clusterName = "" } = expectation ?? {};
     if (names === undefined)
       throw new UsageError(
@@ -107,20 +105,15 @@ async function grantMembers(
     else
       for (const name of names)
         printLine(`${granted.includes(name) ? "granted  " : "unchanged"} role root to user ${name}`);
-    return EXIT.ok;
   });
 }
 
-async function grant(
-  name: string | undefined,
-  options: GrantOptions,
-  signal: AbortSignal,
-): Promise<ExitCode> {
+async function grant(name: string | undefined, options: GrantOptions, signal: AbortSignal): Promise<void> {
   const { format, request } = allOf({
     format: () => oneOf("--output", options.output, ["table", "json"]),
     request: () => parseGrantRequest(name, options),
   });
-  const apply = async (client: ClusterClient, { tls }: ClusterConnection): Promise<ExitCode> => {
+  await withMembers(options, signal, async (client, { tls }) => {
     const report = await (request === undefined
       ? listPermissions(client, name, signal)
       : changePermissions(client, request, signal));
@@ -128,9 +121,7 @@ async function grant(
     const etcdctl = etcdctlCommand(options);
     if (request?.kind === "grant") warnAboutRequest(request, report, etcdctl);
     if (!report.isAuthEnabled) warnAboutDisabledAuth(tls, etcdctl);
-    return EXIT.ok;
-  };
-  return withMembers(options, signal, apply);
+  });
 }
 
 /**
@@ -175,16 +166,13 @@ function parseGrantRequest(name: string | undefined, options: GrantOptions): Gra
   };
 }
 
-/** Not `process.stdin.fd`, which makes a pipe non-blocking, so that reading it fails. */
-const STANDARD_INPUT = 0;
-
 /**
  * Returns the first line of the file. Passwords are not accepted as arguments, which every user of the machine can see.
  */
 function readPassword(file: string): string {
   let text: string;
   try {
-    text = readFileSync(file === "-" ? STANDARD_INPUT : file, "utf8");
+    text = readInput(file);
   } catch (error) {
     throw new UsageError(`--password-file: cannot read ${file}: ${reasonOf(error)}`, { cause: error });
   }

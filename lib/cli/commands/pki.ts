@@ -1,4 +1,3 @@
-import type { Command } from "commander";
 import { DAY_MS, formatDay } from "../../certificates/facts";
 import { isAuthEnabled, ROOT } from "../../client";
 import { parseDuration } from "../../cluster/units";
@@ -14,35 +13,25 @@ import { listCertificates, type ListedCertificate } from "../../pki/inventory";
 import { ensurePki, issueCertificates, renewCertificates, type PkiStep } from "../../pki/issue";
 import { pkiWarnings } from "../../pki/mistakes";
 import { loadForAllTargets } from "../../project/certificates";
-import { commandFor } from "../../project/definition-file";
+import { commandFor, type DefinitionOptions } from "../../project/definition-file";
 import { oneOf } from "../../project/options";
-import {
-  addExamples,
-  ALLOW_DOWNTIME_OPTION,
-  CLUSTER_OPTION,
-  NO_LOCK_OPTION,
-  repeated,
-  TARGET_OPTION,
-  USER_OPTION,
-  VERBOSE_OPTION,
-} from "../common-options";
+import { repeated, type CliCommand } from "../common-options";
 import { EXIT, type ExitCode, type Run } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 import { warnAboutDisabledAuth } from "../output/disabled-auth";
 
 /** Declares the commands that create, list and renew certificates. */
-export function declare(program: Command, run: Run): void {
+export function declare(program: CliCommand, run: Run): void {
   const pki = program
     .command("pki")
     .description("Create, list and renew the certificates in pki/<cluster>")
-    .helpCommand(false);
-  addExamples(
-    pki,
-    ["pki init", "pki list", "pki issue --client my-app", "pki renew --within 60d"],
-    "\nThe certificates are valid for all targets in the definition. Git ignores the private keys.\n",
-  );
-  const command = (usage: string, description: string, examples: readonly string[]): Command =>
-    addExamples(pki.command(usage).description(description), examples).option(...CLUSTER_OPTION);
+    .helpCommand(false)
+    .examples(
+      ["pki init", "pki list", "pki issue --client my-app", "pki renew --within 60d"],
+      "\nThe certificates are valid for all targets in the definition. Git ignores the private keys.\n",
+    );
+  const command = (usage: string, description: string, examples: readonly string[]): CliCommand =>
+    pki.command(usage).description(description).examples(examples).commonOptions("cluster");
 
   command("init", "Create all missing certificates: two CAs, and those of the members and the operator", [
     "pki init",
@@ -77,13 +66,9 @@ export function declare(program: Command, run: Run): void {
     "pki rotate-ca",
     "pki rotate-ca --target aws",
   ])
-    .option(...TARGET_OPTION)
-    .option("--timeout <duration>", "how long to wait until members are healthy (default: 60s; 10m on AWS)")
-    .option(...USER_OPTION)
-    .option(...ALLOW_DOWNTIME_OPTION)
+    .commonOptions("target", "timeout", "user", "allowDowntime")
     .option("-y, --yes", "start and deploy the step without asking for confirmation")
-    .option(...VERBOSE_OPTION)
-    .option(...NO_LOCK_OPTION)
+    .commonOptions("verbose", "noLock")
     .action((options: UpOptions & ConfirmOptions) => run((signal) => rotateCa(options, signal)));
 }
 
@@ -99,11 +84,9 @@ async function rotateCa(options: UpOptions & ConfirmOptions, signal: AbortSignal
   return exitCode;
 }
 
-interface PkiOptions {
-  readonly cluster?: string | undefined;
-}
+type PkiOptions = Pick<DefinitionOptions, "cluster">;
 
-async function init(options: PkiOptions, signal: AbortSignal): Promise<ExitCode> {
+async function init(options: PkiOptions, signal: AbortSignal): Promise<void> {
   const clusters = await loadForAllTargets(options);
   const steps = await ensurePki(clusters, { onStep: printStep, signal });
   const newCas = steps.filter(({ kind, certFile }) => kind === "created" && certFile.endsWith("-ca.crt"));
@@ -114,18 +97,13 @@ async function init(options: PkiOptions, signal: AbortSignal): Promise<ExitCode>
     );
   }
   pkiWarnings(clusters).forEach(printWarning);
-  return EXIT.ok;
 }
 
 interface IssueOptions extends PkiOptions {
   readonly client?: readonly string[] | undefined;
 }
 
-async function issue(
-  members: readonly string[],
-  options: IssueOptions,
-  signal: AbortSignal,
-): Promise<ExitCode> {
+async function issue(members: readonly string[], options: IssueOptions, signal: AbortSignal): Promise<void> {
   const clusters = await loadForAllTargets(options);
   const clients = options.client ?? [];
   if (members.length === 0 && clients.length === 0)
@@ -137,7 +115,6 @@ async function issue(
   pkiWarnings(clusters).forEach(printWarning);
   const applications = clients.filter((name) => name !== "operator" && name !== ROOT);
   if (applications.length > 0) await warnWithoutAuth(applications, options, signal);
-  return EXIT.ok;
 }
 
 /** Warns if the new certificates give access to all keys, or if that is not known. */
@@ -165,13 +142,12 @@ interface ListOptions extends PkiOptions {
   readonly output: string;
 }
 
-async function list(options: ListOptions): Promise<ExitCode> {
+async function list(options: ListOptions): Promise<void> {
   const format = oneOf("--output", options.output, ["table", "json"]);
   const clusters = await loadForAllTargets(options);
   const listed = listCertificates(clusters);
   printLine(format === "json" ? renderJson(clusters[0].name, listed) : renderTable(listed));
   pkiWarnings(clusters).forEach(printWarning);
-  return EXIT.ok;
 }
 
 interface RenewOptions extends PkiOptions {
@@ -179,11 +155,7 @@ interface RenewOptions extends PkiOptions {
   readonly all?: boolean | undefined;
 }
 
-async function renew(
-  names: readonly string[],
-  options: RenewOptions,
-  signal: AbortSignal,
-): Promise<ExitCode> {
+async function renew(names: readonly string[], options: RenewOptions, signal: AbortSignal): Promise<void> {
   const { all = false, within } = options;
   if (all && names.length > 0)
     throw new UsageError(`--all cannot be combined with names (${names.join(", ")})`);
@@ -213,7 +185,6 @@ async function renew(
   }
   if (steps.length === 0) printLine(`nothing to renew: no certificate expires within ${within}`);
   pkiWarnings(clusters).forEach(printWarning);
-  return EXIT.ok;
 }
 
 const STEPS: Readonly<Record<PkiStep["kind"], string>> = {

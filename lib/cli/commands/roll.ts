@@ -1,16 +1,6 @@
-import type { Command } from "commander";
 import { UsageError } from "../../common/errors";
 import type { RollOptions } from "../../operations/up";
-import {
-  addExamples,
-  ALLOW_DOWNTIME_OPTION,
-  CLUSTER_OPTION,
-  NO_LOCK_OPTION,
-  TARGET_OPTION,
-  USER_OPTION,
-  VERBOSE_OPTION,
-  YES_OPTION,
-} from "../common-options";
+import type { CliCommand } from "../common-options";
 import { EXIT, type Run } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 
@@ -18,34 +8,26 @@ interface RollCommandOptions extends RollOptions, ConfirmOptions {
   readonly all?: boolean | undefined;
 }
 
-export function declare(program: Command, run: Run): void {
-  const command = program
+export function declare(program: CliCommand, run: Run): void {
+  program
     .command("roll")
     .description("Restart members one at a time; on AWS, replace their instances")
     .argument("[members...]", "members to restart even if they are up to date")
     .option("--all", "all members")
-    .option(...CLUSTER_OPTION)
-    .option(...TARGET_OPTION)
+    .commonOptions("cluster", "target")
     .option("--stack <folder>", "synthesized stack with your own EtcdCluster; NAME=FOLDER if it has several")
-    .option("--timeout <duration>", "how long to wait until members are healthy (default: 60s; 10m on AWS)")
-    .option(...USER_OPTION)
-    .option("--dry-run", "only print what would change")
-    .option(...ALLOW_DOWNTIME_OPTION)
-    .option(...NO_LOCK_OPTION)
-    .option(...YES_OPTION)
-    .option(...VERBOSE_OPTION)
+    .commonOptions("timeout", "user", "dryRun", "allowDowntime", "noLock", "yes", "verbose")
     .action((members: string[], options: RollCommandOptions) =>
       run((signal) => roll(members, options, signal)),
-    );
-  addExamples(
-    command,
-    ["roll etcd-1", "roll --all", "roll --target aws", "roll --stack cdktf.out/stacks/platform"],
-    `
+    )
+    .examples(
+      ["roll etcd-1", "roll --all", "roll --target aws", "roll --stack cdktf.out/stacks/platform"],
+      `
 Locally and over SSH, this also applies changes in the definition, like \`cdktf-etcd up\`.
 On AWS, it does what \`cdktf deploy\` leaves out: it promotes new members, replaces outdated
 instances, and removes members that are no longer defined.
 `,
-  );
+    );
 }
 
 async function roll(

@@ -1,18 +1,17 @@
 import definitionSchema from "../../cluster/cluster.schema.json";
-import type { Command } from "commander";
 import { printLine } from "../../common/print";
-import { addExamples } from "../common-options";
-import { EXIT, type Run } from "../exit-codes";
+import type { CliCommand } from "../common-options";
+import type { Run } from "../exit-codes";
 
-export function declare(program: Command, run: Run): void {
-  const command = program
+export function declare(program: CliCommand, run: Run): void {
+  program
     .command("schema")
     .description("Print the JSON Schema of cluster.yaml, for editors")
     .action(() =>
       run(() => {
         printLine(JSON.stringify(definitionSchema, null, 2));
-        return Promise.resolve(EXIT.ok);
+        return Promise.resolve();
       }),
-    );
-  addExamples(command, ["schema > cluster.schema.json"]);
+    )
+    .examples(["schema > cluster.schema.json"]);
 }

@@ -1,7 +1,6 @@
-import type { Command } from "commander";
 import { untilAborted } from "../../client";
 import { allOf, ExternalError, UsageError } from "../../common/errors";
-import { joinAnd, oneLine } from "../../common/messages";
+import { joinAnd, oneLine, reasonOf } from "../../common/messages";
 import { printLine, printNotice } from "../../common/print";
 import type { ConnectionOptions } from "../../connection/connect";
 import {
@@ -17,7 +16,7 @@ import {
 import { runCommand } from "../../operations/run-command";
 import { followServices, withRegistry, type WatchRecord } from "../../operations/services";
 import { durationMs, oneOf } from "../../project/options";
-import { addConnectionOptions, addExamples, repeated } from "../common-options";
+import { repeated, type CliCommand } from "../common-options";
 import { EXIT, type ExitCode, type Run } from "../exit-codes";
 import {
   logRegistration,
@@ -30,23 +29,25 @@ import {
 import { terminalOf, untilOutputCloses } from "../output/terminal";
 
 /** Declares the commands that register services in the cluster and find them there. */
-export function declare(program: Command, run: Run): void {
+export function declare(program: CliCommand, run: Run): void {
   const services = program
     .command("services")
     .description("Register, list and watch services")
-    .helpCommand(false);
-  addExamples(
-    services,
-    [
-      "services register user-srv/login --endpoint http://10.0.3.7:8080",
-      "services list",
-      "services get user-srv/login --one",
-      "services watch",
-    ],
-    "\nEach instance of a service is a key with a lease. If the process dies, the lease expires and the\nkey is deleted.\n",
-  );
-  const command = (usage: string, description: string, examples: readonly string[], details = ""): Command =>
-    addConnectionOptions(services.command(usage).description(description), examples, details)
+    .helpCommand(false)
+    .examples(
+      [
+        "services register user-srv/login --endpoint http://10.0.3.7:8080",
+        "services list",
+        "services get user-srv/login --one",
+        "services watch",
+      ],
+      "\nEach instance of a service is a key with a lease. If the process dies, the lease expires and the\nkey is deleted.\n",
+    );
+  const command = (usage: string, description: string, examples: readonly string[], details = "") =>
+    services
+      .command(usage)
+      .description(description)
+      .connectionOptions(examples, details)
       .option(
         "--layout <name>",
         "key layout: micro, or go (as written by etcd's Go package naming/endpoints)",
@@ -192,11 +193,7 @@ function checkNames(services: readonly string[], below: string | undefined, layo
   }
 }
 
-async function list(
-  services: readonly string[],
-  options: ListOptions,
-  signal: AbortSignal,
-): Promise<ExitCode> {
+async function list(services: readonly string[], options: ListOptions, signal: AbortSignal): Promise<void> {
   const { format, layout, selection } = parseListOptions(services, options, ["table", "json"]);
   const snapshot = await withRegistry(options, layout, signal, (registry) =>
     untilAborted(registry.list(selection), signal),
@@ -206,13 +203,10 @@ async function list(
   printLine(
     format === "json" ? renderInstancesJson({ ...snapshot, instances }) : renderInstances(instances, columns),
   );
-  return EXIT.ok;
 }
 
-interface GetOptions extends LayoutOptions {
-  readonly leased?: boolean | undefined;
+interface GetOptions extends Omit<ListOptions, "below"> {
   readonly one?: boolean | undefined;
-  readonly output: string;
 }
 
 /** @returns exit code 1 if no instance is registered */
@@ -297,7 +291,7 @@ async function register(
     },
   });
   const { instance, endpoint, retake = false } = options;
-  const publish = (registry: ServiceRegistry): Promise<number> => {
+  return withRegistry(options, layout, signal, (registry): Promise<number> => {
     const registration = registry.register({
       service,
       instance,
@@ -312,8 +306,7 @@ async function register(
     return command.length === 0
       ? untilInterrupted(registration, signal)
       : whileRunning(command, registration, signal);
-  };
-  return withRegistry(options, layout, signal, publish);
+  });
 }
 
 /**
@@ -345,7 +338,7 @@ function parseEntries(text: string): readonly (readonly [string, unknown])[] | s
     try {
       return Object.entries(JSON.parse(text) as object);
     } catch (error) {
-      return `--metadata ${JSON.stringify(text)} is not JSON: ${error instanceof Error ? error.message : String(error)}`;
+      return `--metadata ${JSON.stringify(text)} is not JSON: ${reasonOf(error)}`;
     }
   }
   const equals = text.indexOf("=");

@@ -1,4 +1,3 @@
-import type { Command } from "commander";
 import { UsageError } from "../../common/errors";
 import { printLine } from "../../common/print";
 import { withEndpoints, type ConnectionOptions } from "../../connection/connect";
@@ -11,17 +10,15 @@ import {
   type ClusterConnection,
   type EndpointStatus,
 } from "../../verification";
-import { addConnectionOptions } from "../common-options";
+import type { CliCommand } from "../common-options";
 import { EXIT, type ExitCode, type Run } from "../exit-codes";
 import { LiveLines, terminalOf, untilOutputCloses } from "../output/terminal";
 
-export function declare(program: Command, run: Run): void {
-  const command = program.command("status").description("Print the status of every member");
-  addConnectionOptions(command, [
-    "status",
-    "status --watch",
-    "status --endpoints http://127.0.0.1:2379 --output json",
-  ])
+export function declare(program: CliCommand, run: Run): void {
+  program
+    .command("status")
+    .description("Print the status of every member")
+    .connectionOptions(["status", "status --watch", "status --endpoints http://127.0.0.1:2379 --output json"])
     .option("-o, --output <format>", "table or json", "table")
     .option("-w, --watch [interval]", "repeat until Ctrl-C (default: every 2s)")
     .action((options: StatusOptions) => run((signal) => status(options, signal)));

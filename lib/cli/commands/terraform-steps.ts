@@ -1,9 +1,9 @@
-import type { Command } from "commander";
 import { printLine } from "../../common/print";
-import { EXIT, type Run } from "../exit-codes";
+import type { CliCommand } from "../common-options";
+import type { Run } from "../exit-codes";
 
 /** Declares the hidden command that Terraform's provisioners run. */
-export function declare(program: Command, run: Run): void {
+export function declare(program: CliCommand, run: Run): void {
   program
     .command("aws", { hidden: true })
     .description("Steps of a deploy on AWS, run by Terraform")
@@ -12,7 +12,6 @@ export function declare(program: Command, run: Run): void {
       run(async (signal) => {
         const { fetchRequestedTarball } = await import("../../binaries/fetch-tarball.js");
         await fetchRequestedTarball({ signal, onLine: printLine });
-        return EXIT.ok;
       }),
     );
 }

@@ -1,53 +1,33 @@
-import type { Command } from "commander";
 import { UsageError } from "../../common/errors";
 import { printLine, printNotice } from "../../common/print";
 import type { UpOptions } from "../../operations/up";
 import { oneOf } from "../../project/options";
-import {
-  addExamples,
-  ALLOW_DOWNTIME_OPTION,
-  CLUSTER_OPTION,
-  NO_LOCK_OPTION,
-  TARGET_OPTION,
-  USER_OPTION,
-  VERBOSE_OPTION,
-  YES_OPTION,
-} from "../common-options";
+import type { CliCommand } from "../common-options";
 import { EXIT, type Run } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 
-export function declare(program: Command, run: Run): void {
-  const command = program
+export function declare(program: CliCommand, run: Run): void {
+  program
     .command("up")
     .description("Deploy the cluster and verify it; runs locally by default")
-    .option(...CLUSTER_OPTION)
-    .option(...TARGET_OPTION)
+    .commonOptions("cluster", "target")
     .option(
       "--timeout <duration>",
       "how long to wait until the cluster is healthy (default: 60s; 10m for new AWS instances)",
     )
-    .option(...USER_OPTION)
-    .option("--dry-run", "only print what would change")
+    .commonOptions("user", "dryRun")
     .option("-o, --output <format>", "with --dry-run: text or json", "text")
-    .option(...ALLOW_DOWNTIME_OPTION)
-    .option(...NO_LOCK_OPTION)
-    .option(...YES_OPTION)
-    .option(...VERBOSE_OPTION)
-    .action((options: UpCommandOptions) => run((signal) => up(options, signal)));
-  addExamples(command, [
-    "up",
-    "up --cluster examples/single.yaml",
-    "up --dry-run --output json",
-    "up --target aws",
-  ]);
+    .commonOptions("allowDowntime", "noLock", "yes", "verbose")
+    .action((options: UpCommandOptions) => run((signal) => up(options, signal)))
+    .examples(["up", "up --cluster examples/single.yaml", "up --dry-run --output json", "up --target aws"]);
 }
 
 interface UpCommandOptions extends UpOptions, ConfirmOptions {
-  readonly output?: string | undefined;
+  readonly output: string;
 }
 
 async function up(options: UpCommandOptions, signal: AbortSignal): Promise<number> {
-  const isJson = oneOf("--output", options.output ?? "text", ["text", "json"]) === "json";
+  const isJson = oneOf("--output", options.output, ["text", "json"]) === "json";
   if (isJson && options.dryRun !== true)
     throw new UsageError("--output json can only be used with --dry-run");
   const operation = await import("../../operations/up.js");

@@ -1,11 +1,10 @@
 import { accessSync, constants, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { Option, type Command } from "commander";
+import { Option } from "commander";
 import { ExternalError, UsageError } from "../../common/errors";
 import { reasonOf } from "../../common/messages";
 import { printLine } from "../../common/print";
 import { replaceFile } from "../../common/replace-file";
-import type { ConnectionOptions } from "../../connection/connect";
 import { verifyCluster, type VerifyClusterOptions } from "../../operations/verify";
 import { durationMs, oneOf, splitList } from "../../project/options";
 import { TIMEOUT_VARIABLE } from "../../terraform/deploy-variables";
@@ -18,20 +17,22 @@ import {
   type VerificationReport,
   type VerifyOptions,
 } from "../../verification";
-import { addConnectionOptions, repeated } from "../common-options";
+import { repeated, type CliCommand } from "../common-options";
 import { EXIT, type ExitCode, type Run } from "../exit-codes";
 import { printVerification, producedBy, showWait } from "../output/verification";
 
-export function declare(program: Command, run: Run): void {
-  const command = program.command("verify").description("Check the health of every member");
-  addConnectionOptions(command, [
-    "verify",
-    "verify --wait 2m --output json",
-    "verify --target aws --via ssm",
-    "verify --strict --report junit=etcd.xml --report html=etcd.html",
-    "verify --skip lease-expires",
-    "verify --list-checks",
-  ])
+export function declare(program: CliCommand, run: Run): void {
+  program
+    .command("verify")
+    .description("Check the health of every member")
+    .connectionOptions([
+      "verify",
+      "verify --wait 2m --output json",
+      "verify --target aws --via ssm",
+      "verify --strict --report junit=etcd.xml --report html=etcd.html",
+      "verify --skip lease-expires",
+      "verify --list-checks",
+    ])
     .option(
       "--wait [duration]",
       "keep retrying until the cluster is healthy, for up to this long (60s if no duration is given; 10m on AWS)",
@@ -57,19 +58,15 @@ export function declare(program: Command, run: Run): void {
     .action((options: VerifyCommandOptions) => run((signal) => verify(options, signal)));
 }
 
-interface VerifyCommandOptions extends ConnectionOptions {
-  /** Run by Terraform at the end of a deploy. */
-  readonly postDeploy?: boolean | undefined;
+interface VerifyCommandOptions extends Omit<VerifyClusterOptions, "checks" | "skip" | "waitMs"> {
   /** `true` without a duration. */
   readonly wait?: string | true | undefined;
-  readonly strict?: boolean | undefined;
   readonly checks?: string | undefined;
   readonly skip?: string | undefined;
   readonly listChecks?: boolean | undefined;
-  readonly output?: string | undefined;
+  readonly output: string;
   readonly verbose?: boolean | undefined;
   readonly report?: readonly string[] | undefined;
-  readonly allowUnreachable?: boolean | undefined;
 }
 
 async function verify(options: VerifyCommandOptions, signal: AbortSignal): Promise<ExitCode> {
@@ -77,7 +74,7 @@ async function verify(options: VerifyCommandOptions, signal: AbortSignal): Promi
   // `up` and `roll` verify the cluster themselves, after the last member.
   if (postDeploy === true && isStep()) return EXIT.ok;
   if (options.listChecks === true) return listChecks();
-  const format = oneOf("--output", options.output ?? "table", formats);
+  const format = oneOf("--output", options.output, formats);
   const files = parseReportFiles(options.report ?? []);
   const verification = await verifyCluster(
     {

@@ -28,7 +28,7 @@ export function terminalIo(options: ConfirmOptions, signal: AbortSignal): Io {
  * @param expected the text to type instead of yes
  * @throws {UsageError} if the answer is different, or there is no terminal to ask on
  */
-export async function ask(
+async function ask(
   question: string,
   { yes = false }: ConfirmOptions,
   signal: AbortSignal,

@@ -1,16 +1,14 @@
 import { joinAnd } from "../../common/messages";
 import { packageVersion } from "../../common/package-root";
 import { printLine, printStyled } from "../../common/print";
-import type { Verification, WaitDisplay } from "../../operations/verify";
-import { printers, type ClusterConnection, type Format, type PrinterOptions } from "../../verification";
+import type { Verification } from "../../operations/verify";
+import { printers, type Format, type PrinterOptions } from "../../verification";
 import { EXIT, type ExitCode } from "../exit-codes";
 import { terminalOf } from "./terminal";
-import { showProgress } from "./wait-progress";
+
+export { showWait } from "./wait-progress";
 
 export const producedBy = { name: "cdktf-etcd", version: packageVersion() } as const;
-
-export const showWait = (connection: ClusterConnection, timeoutMs: number): WaitDisplay =>
-  showProgress(connection, timeoutMs, process.stderr);
 
 interface PrintOptions extends Pick<PrinterOptions, "verbose" | "verdictFirst"> {
   /** @default "table" */

@@ -9,11 +9,8 @@ const FRAMES = ["⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "
 const FRAME_MS = 80;
 
 /** One line per member, redrawn in place on a terminal; otherwise one line per change. */
-export function showProgress(
-  connection: ClusterConnection,
-  waitMs: number,
-  stream: NodeJS.WriteStream,
-): WaitDisplay {
+export function showWait(connection: ClusterConnection, waitMs: number): WaitDisplay {
+  const stream = process.stderr;
   const terminal = terminalOf(stream);
   if (!terminal.canRedraw) {
     const reported = new Set<string>();
