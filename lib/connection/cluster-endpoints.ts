@@ -9,7 +9,7 @@ import { TRAITS } from "../cluster/traits";
 import { clientFiles, readTlsFiles } from "../project/credentials";
 import { clusterOn, commandFor, definitionFile, loadCluster } from "../project/definition-file";
 import { deployedOn } from "../targets";
-import type { ClusterExpectation, TlsOptions } from "../verification";
+import type { ClusterExpectation, ExpectedMember, TlsOptions } from "../verification";
 import { deployedOutputs } from "./deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
 
@@ -25,7 +25,9 @@ export async function fromDefinition(options: EndpointOptions): Promise<ClusterE
       expectation: {
         clusterName: name,
         certificateRemedies: certificateRemedies(options, cluster, clientTls),
-        members: membersOf(cluster),
+        members: cluster.members.map(({ name, clientUrl, peerUrl }) =>
+          expectedMember(name, clientUrl, peerUrl),
+        ),
         release: etcd.release,
         learners,
         memberUsers: memberUsers(cluster, tls?.operator, cluster.members),
@@ -122,15 +124,7 @@ function readClusterTls(
   return tls && hasPeerCa ? { ...tls, peerCa: readFileSync(peerCa.certFile) } : tls;
 }
 
-function membersOf({ members }: Cluster): ClusterExpectation["members"] {
-  return members.map(({ name, clientUrl, peerUrl }) => expectedMember(name, clientUrl, peerUrl));
-}
-
-function expectedMember(
-  name: string,
-  endpoint: string,
-  peerUrl: string,
-): ClusterExpectation["members"][number] {
+function expectedMember(name: string, endpoint: string, peerUrl: string): ExpectedMember {
   return { name, endpoint, peerUrls: [peerUrl], clientUrls: [endpoint] };
 }
 

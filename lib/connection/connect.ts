@@ -1,4 +1,5 @@
-import { ClusterClient, EndpointProblem } from "../client";
+import { ClusterClient, EndpointProblem, type ProblemKind } from "../client";
+import type { ClusterClientOptions } from "../client/cluster-client";
 import { TARGETS } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { TRAITS } from "../cluster/traits";
@@ -52,14 +53,11 @@ export async function withEndpoints<T>(
   const user = resolved.user && parseUser(resolved.user, variables.password);
   const connection: ClusterConnection = { ...cluster, tls, user, privateNetwork, callTimeoutMs, signal };
   const tunnels = await tunnelsIfNeeded(options.via, outputs, connection, signal);
-  if (tunnels === undefined) return use(connection, outputs);
+  const route = tunnels && { connectTo: tunnels.connectTo, tunnelFailure: tunnels.tunnelFailure };
   try {
-    return await use(
-      { ...connection, connectTo: tunnels.connectTo, tunnelFailure: tunnels.tunnelFailure },
-      outputs,
-    );
+    return await use({ ...connection, ...route }, outputs);
   } finally {
-    await tunnels.close();
+    await tunnels?.close();
   }
 }
 
@@ -93,17 +91,21 @@ export function withMembers<T>(
     outputs: ClusterOutputs | undefined,
   ) => Promise<T>,
 ): Promise<T> {
-  return withEndpoints(options, signal, async (connection, outputs) => {
-    const { tls, user, connectTo, callTimeoutMs = defaultCallTimeoutMs } = connection;
-    const endpoints = clientUrls(connection);
-    return ClusterClient.with({ endpoints, tls, user, connectTo, callTimeoutMs }, async (client) => {
+  return withEndpoints(options, signal, (connection, outputs) =>
+    ClusterClient.with(clientOptions(connection), async (client) => {
       try {
         return await use(client, connection, outputs);
       } catch (error) {
         throw await explainFailure(error, connection, options);
       }
-    });
-  });
+    }),
+  );
+}
+
+/** The options of a client for all members. */
+export function clientOptions(connection: ClusterConnection): ClusterClientOptions {
+  const { tls, user, connectTo, callTimeoutMs = defaultCallTimeoutMs } = connection;
+  return { endpoints: clientUrls(connection), tls, user, connectTo, callTimeoutMs };
 }
 
 /** For a denied request, a rejected certificate, a wrong port or stopped local members, adds the details. */
@@ -112,37 +114,30 @@ export async function explainFailure(
   connection: ClusterConnection,
   options: ConnectionOptions,
 ): Promise<unknown> {
+  if (!(error instanceof EndpointProblem)) return error;
   const { tls, user, expectation } = connection;
+  const explained = (kind: ProblemKind, message: string, remedy: string | undefined): EndpointProblem =>
+    new EndpointProblem(kind, message, { remedy, detail: error.detail, cause: error });
   // A tunnel that leads nowhere closes connections, like a member without TLS.
-  if (error instanceof EndpointProblem && error.kind === "speaks-plain-text") {
-    const [tunnelFailure] = clientUrls(connection).flatMap((url) => connection.tunnelFailure?.(url) ?? []);
-    if (tunnelFailure !== undefined)
-      return new EndpointProblem(tunnelFailure.kind ?? "unreachable", tunnelFailure.message, {
-        remedy: tunnelFailure.remedy,
-        detail: error.detail,
-        cause: error,
-      });
+  if (error.kind === "speaks-plain-text") {
+    const [tunnel] = clientUrls(connection).flatMap((url) => connection.tunnelFailure?.(url) ?? []);
+    if (tunnel !== undefined) return explained(tunnel.kind ?? "unreachable", tunnel.message, tunnel.remedy);
   }
-  if (error instanceof EndpointProblem && error.kind === "refused" && expectation?.startMembers !== undefined)
-    return new EndpointProblem(error.kind, error.message, {
-      remedy: expectation.startMembers,
-      detail: error.detail,
-      cause: error,
-    });
+  if (error.kind === "refused" && expectation?.startMembers !== undefined)
+    return explained(error.kind, error.message, expectation.startMembers);
   // Without `user`, the problem is that the certificate's user does not exist.
-  const isDenied = (kind: string): boolean =>
-    kind === "permission-denied" || (kind === "wrong-password" && user === undefined);
-  if (!(error instanceof EndpointProblem) || !isDenied(error.kind)) return withDiagnosis(error, connection);
-  const { message, remedy } = explainDenied(options, { tls, user: user?.name });
-  return new EndpointProblem(error.kind, message, { remedy, detail: error.detail, cause: error });
+  if (error.kind === "permission-denied" || (error.kind === "wrong-password" && user === undefined)) {
+    const { message, remedy } = explainDenied(options, { tls, user: user?.name });
+    return explained(error.kind, message, remedy);
+  }
+  return GUESSED.test(error.kind) ? withDiagnosis(error, connection) : error;
 }
 
 /** Kinds of problems whose cause a client can only guess. */
 const GUESSED = /certificate|^(?:tls|not-etcd|speaks-tls|speaks-plain-text|disconnected)$/;
 
 /** Returns the error of `status`, which probes the endpoint, and names a rejected certificate and its CA. */
-async function withDiagnosis(error: unknown, connection: ClusterConnection): Promise<unknown> {
-  if (!(error instanceof EndpointProblem) || !GUESSED.test(error.kind)) return error;
+async function withDiagnosis(error: EndpointProblem, connection: ClusterConnection): Promise<unknown> {
   const rows = await status(connection);
   const row =
     rows.find(({ problem }) => problem?.kind.includes("certificate") === true) ??

@@ -145,16 +145,13 @@ export async function alsoDeployedOn(
 }
 
 async function otherDeployments(cluster: Cluster, options: DefinitionOptions): Promise<OtherDeployment[]> {
-  const targets = TARGETS.filter((target) => target !== cluster.target);
-  const found = await Promise.all(
-    targets.map(async (target) => {
-      const other = await loadLeniently({ ...options, target }).catch(ignoreOwnError);
-      return other === undefined
-        ? []
-        : { target, state: (await targetOf(other.cluster)).state, error: other.error };
-    }),
-  );
-  return found.flat();
+  const found: OtherDeployment[] = [];
+  for (const target of TARGETS.filter((known) => known !== cluster.target)) {
+    const other = await loadLeniently({ ...options, target }).catch(ignoreOwnError);
+    if (other === undefined) continue;
+    found.push({ target, state: (await targetOf(other.cluster)).state, error: other.error });
+  }
+  return found;
 }
 
 /** The cluster on a target, even if the definition is invalid; undefined if it does not identify one. */

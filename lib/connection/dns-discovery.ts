@@ -38,13 +38,12 @@ export async function discoverEndpoints(
     scheme,
     record: `_${service}${suffix}._tcp.${domain}`,
   }));
-  const replies = await Promise.allSettled(queries.map(({ record }) => resolve(record)));
-  const found = queries.flatMap(({ scheme }, index) => {
-    const reply = replies[index];
-    return reply?.status === "fulfilled"
-      ? reply.value.map(({ name, port }) => `${scheme}://${name.replace(/\.$/, "")}:${port}`)
-      : [];
-  });
+  const replies = await Promise.allSettled(
+    queries.map(async ({ scheme, record }) =>
+      (await resolve(record)).map(({ name, port }) => `${scheme}://${name.replace(/\.$/, "")}:${port}`),
+    ),
+  );
+  const found = replies.flatMap((reply) => (reply.status === "fulfilled" ? reply.value : []));
   if (found.length > 0) return [...new Set(found)];
   const [failure] = replies.flatMap((reply) =>
     reply.status === "rejected" && !isNotFound(reply.reason) ? [String(reply.reason)] : [],

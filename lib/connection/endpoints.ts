@@ -2,10 +2,10 @@ import { isIPv6 } from "node:net";
 import { TARGETS } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
 import { UsageError } from "../common/errors";
-import { joinAnd, quoteForShell } from "../common/messages";
+import { joinAnd } from "../common/messages";
 import { printNotice } from "../common/print";
 import { readTlsFiles, type GivenUser } from "../project/credentials";
-import { definitionFile } from "../project/definition-file";
+import { commandWith, definitionFile } from "../project/definition-file";
 import { oneOf } from "../project/options";
 import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
 import { discoverEndpoints } from "./dns-discovery";
@@ -140,34 +140,26 @@ const IGNORED_VARIABLES = [
   ["token", "ETCDCTL_AUTH_JWT_TOKEN"],
 ] as const;
 
-const CLUSTER_OPTIONS = [
-  "cluster",
-  "target",
-  "from",
-  "outputs",
-  "via",
-  "client",
-  "cacert",
-  "cert",
-  "key",
-] as const;
-
 /**
  * The command that runs etcdctl for the same cluster, for advice in messages. Without the options, it can reach another
  * cluster.
  */
 export function etcdctlCommand(options: EndpointOptions): string {
-  const { discoverySrv, discoverySrvName, endpoints, ...others } = options;
-  const flags = {
+  const { endpoints, cluster, target, from, outputs, via, client, cacert, cert, key } = options;
+  return commandWith("etcdctl", {
     endpoints: endpoints && splitEndpoints(endpoints).join(","),
-    "discovery-srv": discoverySrv,
-    "discovery-srv-name": discoverySrvName,
-    ...Object.fromEntries(CLUSTER_OPTIONS.map((name) => [name, others[name]])),
-  };
-  const words = Object.entries(flags).flatMap(([name, value]) =>
-    value === undefined ? [] : [`--${name}`, quoteForShell(value)],
-  );
-  return ["cdktf-etcd etcdctl", ...words].join(" ");
+    "discovery-srv": options.discoverySrv,
+    "discovery-srv-name": options.discoverySrvName,
+    cluster,
+    target,
+    from,
+    outputs,
+    via,
+    client,
+    cacert,
+    cert,
+    key,
+  });
 }
 
 async function fromDns(

@@ -20,15 +20,9 @@ export function withRegistry<T>(
 ): Promise<T> {
   return withEndpoints(options, signal, async (connection) => {
     const { tls, user, connectTo, callTimeoutMs } = connection;
+    const endpoints = clientUrls(connection);
     const timing = callTimeoutMs === undefined ? {} : { callTimeoutMs };
-    const registry = new ServiceRegistry({
-      endpoints: clientUrls(connection),
-      tls,
-      user,
-      connectTo,
-      layout,
-      timing,
-    });
+    const registry = new ServiceRegistry({ endpoints, tls, user, connectTo, layout, timing });
     try {
       return await use(registry);
     } catch (error) {

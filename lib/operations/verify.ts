@@ -1,8 +1,8 @@
 /** Checks a cluster, for `verify` and at the end of a deploy. */
-import { isOutOfReach } from "../client";
+import { ClusterClient, isOutOfReach, settle } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
 import type { Progress } from "../common/print";
-import { withEndpoints, type ConnectionOptions } from "../connection/connect";
+import { clientOptions, withEndpoints, type ConnectionOptions } from "../connection/connect";
 import { MissingCredentials } from "../project/credentials";
 import { deployedOn } from "../targets";
 import {
@@ -14,8 +14,8 @@ import {
   type VerificationReport,
   type VerifyOptions,
 } from "../verification";
+import { listMembers } from "../verification/probes/member-status";
 import { backupsToVerify } from "./backup-report";
-import { withoutJoiningMembers } from "./joining-members";
 
 export interface Verification {
   /** Whether the command succeeds. This includes a deploy from a machine that is not meant to verify the cluster. */
@@ -111,6 +111,25 @@ export async function verifyCluster(
     const notVerified = `cluster not verified: ${error.message}`;
     return { isHealthy: true, notVerified, joining: [], consoleCommands: [] };
   }
+}
+
+/**
+ * A deploy to AWS creates the machines of new members, but does not promote them. Excludes learners, and members that
+ * are not in the member list yet, from the checks. Excludes none if no member responds, as at the first deploy.
+ */
+async function withoutJoiningMembers(connection: ClusterConnection): Promise<ClusterConnection> {
+  const { expectation, signal } = connection;
+  if (expectation === undefined || connection.privateNetwork !== true) return connection;
+  const answer = await ClusterClient.with(clientOptions(connection), (client) =>
+    settle(client.hedged(listMembers, { signal })),
+  );
+  const voters = answer.ok ? answer.value.value.filter(({ isLearner }) => !isLearner) : [];
+  const members = expectation.members.filter(({ name, peerUrls }) =>
+    voters.some((voter) => voter.name === name || voter.peerUrls.some((url) => peerUrls.includes(url))),
+  );
+  if (members.length === 0) return connection;
+  const joining = expectation.members.filter((member) => !members.includes(member));
+  return { ...connection, expectation: { ...expectation, members, joining } };
 }
 
 async function consoleCommands(
