@@ -14,16 +14,24 @@ export type EtcdOrigin = "given" | "members" | "path" | "cache" | "release" | "p
 /** Programs in etcd's releases. Debian and Ubuntu do not package etcdutl. */
 export type EtcdProgram = "etcd" | "etcdctl" | "etcdutl";
 
+/** The etcd that the members run, or ran last. */
+export interface MemberEtcd {
+  /** A release, or a minor version (`3.6`) if any patch release can be used. */
+  readonly release: string;
+  /** Path of the binary, if known. The file may no longer exist. */
+  readonly etcd: string | undefined;
+  /** Release of this binary. @default - asks the binary */
+  readonly knownRelease?: string | undefined;
+}
+
 /** The etcd to find, and where to download it. */
 export interface EtcdSearch {
   /** Must be in the same folder as etcd. */
   readonly program: EtcdProgram;
   /** A release, or a minor version (`3.6`). @default - any supported release */
   readonly release: string | undefined;
-  /** Path of the binary that the members run, or ran last. */
-  readonly memberEtcd: string | undefined;
-  /** Its release, if known. */
-  readonly memberRelease: string | undefined;
+  /** Undefined if the cluster is new. */
+  readonly members: MemberEtcd | undefined;
   /** SHA-256 of the release's tarball, from the definition. */
   readonly sha256: Readonly<Partial<Record<Architecture, string>>>;
   readonly downloadBaseUrl: string;
@@ -45,10 +53,16 @@ export interface FoundEtcd {
   readonly detail: string;
 }
 
+/** @param source where it came from, for the user */
+export function foundEtcd(etcd: string, release: string, origin: EtcdOrigin, source: string): FoundEtcd {
+  return { etcd, release, origin, detail: `etcd ${release} from ${source}: ${etcd}` };
+}
+
 /** The result of one source. `misses` explains why binaries were not used. */
-export type SourceAnswer =
-  | { readonly found: FoundEtcd; readonly misses: readonly string[] }
-  | { readonly found?: undefined; readonly misses: readonly string[] };
+export interface SourceAnswer {
+  readonly found?: FoundEtcd;
+  readonly misses: readonly string[];
+}
 
 export type EtcdSource = (search: EtcdSearch) => Promise<SourceAnswer>;
 
@@ -97,6 +111,22 @@ export async function readRelease(
   if (release !== undefined) return { problem: `is etcd "${release}", which is not a final release` };
   if (result.failure !== undefined) return { problem: `does not run on this machine: ${result.failure}` };
   return { problem: `is not etcd: "--version" does not print "etcd Version: ..."` };
+}
+
+/**
+ * Like {@link readRelease}, but a release that does not match the search is a problem, too.
+ *
+ * @param known the release of the binary. @default - asks the binary
+ */
+export async function matchingRelease(
+  etcd: string,
+  search: EtcdSearch,
+  known?: string,
+): Promise<ReleaseAnswer> {
+  const answer: ReleaseAnswer =
+    known === undefined ? await readRelease(etcd, search.signal) : { release: known };
+  const problem = answer.release === undefined ? undefined : releaseMismatch(answer.release, search.release);
+  return problem === undefined ? answer : { problem };
 }
 
 // e_machine of elf(5) for what Node calls process.arch.

@@ -2,11 +2,18 @@ import { resolve } from "node:path";
 import { TARBALL_VARIABLE, type TarballRequest } from "../cluster/bucket";
 import { ExternalError, UsageError } from "../common/errors";
 import type { Progress } from "../common/print";
-import type { CachedTarball } from "../downloads/tarball";
+import { defaultCacheDir, placeFile } from "../downloads/cache";
+import { cachedTarball, sha256OfFile, tarballPath, type CachedTarball } from "../downloads/tarball";
 
 /** Downloads the tarball that Terraform is about to upload. Does nothing if `up` has already done it. */
 export async function fetchRequestedTarball(options: Progress): Promise<void> {
-  await fetchTarball(readTarballRequest(), options);
+  const text = process.env[TARBALL_VARIABLE];
+  if (text === undefined)
+    throw new UsageError("this command is a step of a deploy on AWS, and is run by Terraform", {
+      remedy: "run cdktf-etcd up --target aws",
+    });
+  const request = JSON.parse(text) as TarballRequest;
+  await fetchTarball({ ...request, sha256: request.sha256.toLowerCase() }, options);
 }
 
 /**
@@ -18,8 +25,6 @@ export async function fetchTarball(
   { url, sha256, file }: TarballRequest,
   { signal, onLine }: Progress,
 ): Promise<void> {
-  const { placeFile } = await import("../downloads/cache.js");
-  const { sha256OfFile } = await import("../downloads/tarball.js");
   const target = resolve(file);
   if ((await sha256OfFile(target)) === sha256) {
     onLine(`${file}: already downloaded`);
@@ -41,8 +46,6 @@ export async function downloadTarball(
   { url, sha256 }: Omit<TarballRequest, "file">,
   { signal, onLine }: Progress,
 ): Promise<CachedTarball> {
-  const { defaultCacheDir } = await import("../downloads/cache.js");
-  const { cachedTarball, tarballPath } = await import("../downloads/tarball.js");
   const cacheDir = resolve(defaultCacheDir());
   return cachedTarball({ url, sha256, cacheDir, signal, say: onLine }).catch((error: unknown) => {
     if (!(error instanceof ExternalError) || signal.aborted) throw error;
@@ -51,15 +54,4 @@ export async function downloadTarball(
       cause: error,
     });
   });
-}
-
-function readTarballRequest(): TarballRequest {
-  const text = process.env[TARBALL_VARIABLE];
-  if (text === undefined) {
-    throw new UsageError("this command is a step of a deploy on AWS, and is run by Terraform", {
-      remedy: "run cdktf-etcd up --target aws",
-    });
-  }
-  const request = JSON.parse(text) as TarballRequest;
-  return { ...request, sha256: request.sha256.toLowerCase() };
 }

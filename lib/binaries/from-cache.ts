@@ -1,15 +1,10 @@
 import { createHash } from "node:crypto";
-import { access, readdir, rm } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { readdir, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { compareReleases, parseRelease, pinnedSha256 } from "../cluster/etcd-release";
 import { protectFolder } from "../common/private-folder";
-import {
-  readRelease,
-  releaseMismatch,
-  type EtcdSearch,
-  type FoundEtcd,
-  type SourceAnswer,
-} from "./etcd-source";
+import { foundEtcd, readRelease, releaseMismatch, type EtcdSearch, type SourceAnswer } from "./etcd-source";
 
 /** Sources of cached binaries. */
 const CACHED_ORIGINS = {
@@ -59,10 +54,11 @@ export async function fromCache(search: EtcdSearch): Promise<SourceAnswer> {
   for (const { origin, release } of await entriesOf(cacheDir)) {
     const folder = cacheEntry(search, origin, release);
     const etcd = join(folder, "etcd");
-    if (!(await exists(join(folder, search.program)))) continue;
+    if (!existsSync(join(folder, search.program))) continue;
     const problem =
       releaseMismatch(release, search.release) ?? (await deleteIfDamaged(etcd, release, search));
-    if (problem === undefined) return { found: foundIn(folder, origin, release), misses };
+    if (problem === undefined)
+      return { found: foundEtcd(etcd, release, "cache", `the cache (${CACHED_ORIGINS[origin]})`), misses };
     misses.push(`cache: ${etcd} ${problem}`);
   }
   return { misses: misses.length > 0 ? misses : [`cache: ${cacheDir} is empty`] };
@@ -79,31 +75,12 @@ async function deleteIfDamaged(
   return `${answer.problem ?? `is etcd ${answer.release}, not ${release}`}; deleted`;
 }
 
-function foundIn(folder: string, origin: CachedOrigin, release: string): FoundEtcd {
-  const etcd = join(folder, "etcd");
-  return {
-    etcd,
-    release,
-    origin: "cache",
-    detail: `etcd ${release} from the cache (${CACHED_ORIGINS[origin]}): ${etcd}`,
-  };
-}
-
 async function entriesOf(cacheDir: string): Promise<{ origin: CachedOrigin; release: string }[]> {
-  const origins = Object.keys(CACHED_ORIGINS) as CachedOrigin[];
-  const lists = await Promise.all(
-    origins.map(async (origin) => {
-      protectFolder(join(cacheDir, origin));
-      const names = await readdir(join(cacheDir, origin)).catch(() => []);
-      return names.filter((name) => parseRelease(name) !== undefined).map((release) => ({ origin, release }));
-    }),
-  );
-  return lists.flat().sort((a, b) => compareReleases(b.release, a.release));
-}
-
-function exists(file: string): Promise<boolean> {
-  return access(file).then(
-    () => true,
-    () => false,
-  );
+  const entries = [];
+  for (const origin of Object.keys(CACHED_ORIGINS) as CachedOrigin[]) {
+    protectFolder(join(cacheDir, origin));
+    for (const release of await readdir(join(cacheDir, origin)).catch(() => []))
+      if (parseRelease(release) !== undefined) entries.push({ origin, release });
+  }
+  return entries.sort((a, b) => compareReleases(b.release, a.release));
 }

@@ -8,10 +8,10 @@ import { publishFolder, withScratchFolder } from "../downloads/cache";
 import { distributionSuites, type Suite } from "./debian/apt-sources";
 import { PrivateApt } from "./debian/private-apt";
 import {
-  readRelease,
+  foundEtcd,
+  matchingRelease,
   releaseMismatch,
   type EtcdSearch,
-  type FoundEtcd,
   type SourceAnswer,
 } from "./etcd-source";
 import { cacheEntry } from "./from-cache";
@@ -21,11 +21,8 @@ import { cacheEntry } from "./from-cache";
  * suite may have an unsupported etcd, so newer suites are tried first. Their binaries usually run here, too.
  */
 export async function fromPackage(search: EtcdSearch): Promise<SourceAnswer> {
-  if (search.architecture === undefined || !hasApt()) {
-    return {
-      misses: ["package: apt not found (only Debian and Ubuntu are supported)"],
-    };
-  }
+  if (search.architecture === undefined || !hasApt())
+    return { misses: ["package: apt not found (only Debian and Ubuntu are supported)"] };
   const suites = await distributionSuites();
   if (suites.length === 0) return { misses: ["package: apt has no sources for this distribution"] };
   const misses: string[] = [];
@@ -69,7 +66,7 @@ async function takePackage(
   apt: PrivateApt,
   work: string,
 ): Promise<SuiteAnswer> {
-  const { signal, onProgress } = search;
+  const { onProgress } = search;
   onProgress(`searching for the etcd package in ${suite}`);
   const packages = await etcdPackages(apt);
   const offer = releaseMismatch(packages.release, search.release);
@@ -80,24 +77,14 @@ async function takePackage(
   const unpacked = join(work, "etcd");
   await mkdir(unpacked, { recursive: true });
   await unpackEtcdPackages(apt, packages, work, unpacked);
-  const answer = await readRelease(join(unpacked, "etcd"), signal);
-  const problem = answer.problem ?? releaseMismatch(answer.release, search.release);
-  if (problem !== undefined) return { misses: [`package: the etcd of ${suite} ${problem}`] };
-  return { found: await publish(unpacked, search, answer.release!), misses: [] };
-}
-
-async function publish(unpacked: string, search: EtcdSearch, release: string): Promise<FoundEtcd> {
+  const { release, problem } = await matchingRelease(join(unpacked, "etcd"), search);
+  if (release === undefined) return { misses: [`package: the etcd of ${suite} ${problem}`] };
   const folder = cacheEntry(search, "package", release);
   await publishFolder(folder, async (into) => {
     for (const program of ["etcd", "etcdctl"]) await rename(join(unpacked, program), join(into, program));
   });
   const etcd = join(folder, "etcd");
-  return {
-    etcd,
-    release,
-    origin: "package",
-    detail: `etcd ${release} from the distribution package: ${etcd}`,
-  };
+  return { found: foundEtcd(etcd, release, "package", "the distribution package"), misses: [] };
 }
 
 function hasApt(): boolean {

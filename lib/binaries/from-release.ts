@@ -1,18 +1,12 @@
 import { chmod, mkdir, readdir, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
-import {
-  checksumsUrl,
-  DEFAULT_RELEASE,
-  tarballName,
-  tarballUrl,
-  type Architecture,
-} from "../cluster/etcd-release";
+import { checksumsUrl, DEFAULT_RELEASE, tarballName, tarballUrl } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
 import { runProgram } from "../common/run-program";
 import { publishFolder, withScratchFolder } from "../downloads/cache";
 import { fetchChecksums } from "../downloads/download";
 import { cachedTarball } from "../downloads/tarball";
-import { readRelease, type EtcdSearch, type FoundEtcd, type SourceAnswer } from "./etcd-source";
+import { foundEtcd, readRelease, type EtcdSearch, type FoundEtcd, type SourceAnswer } from "./etcd-source";
 import { cacheEntry, expectedSha256 } from "./from-cache";
 
 /** Release 3.4 does not have etcdutl. */
@@ -21,7 +15,6 @@ const PROGRAMS: readonly string[] = ["etcd", "etcdctl", "etcdutl"];
 /** A file of a release: a tarball for Linux, a zip file for macOS. */
 interface Archive {
   readonly release: string;
-  readonly architecture: Architecture;
   readonly name: string;
   readonly url: string;
 }
@@ -29,11 +22,8 @@ interface Archive {
 /** Downloads etcd's release for this machine, and verifies the checksum before unpacking it. */
 export async function fromRelease(search: EtcdSearch): Promise<SourceAnswer> {
   const archive = archiveFor(search);
-  if (archive === undefined) {
-    return {
-      misses: [`release: not available for ${process.platform} on ${process.arch}`],
-    };
-  }
+  if (archive === undefined)
+    return { misses: [`release: not available for ${process.platform} on ${process.arch}`] };
   try {
     const sha256 = await checksumOf(archive, search);
     if (sha256 === undefined) return { misses: [`release: no checksum for ${archive.name}`] };
@@ -54,7 +44,7 @@ function archiveFor({
   const name =
     process.platform === "darwin" ? tarball.replace(/-linux-(.*)\.tar\.gz$/, "-darwin-$1.zip") : tarball;
   const url = tarballUrl(release, architecture, downloadBaseUrl).replace(tarball, name);
-  return { release, architecture, name, url };
+  return { release, name, url };
 }
 
 /** Checksums are only pinned for Linux. On macOS, they are downloaded with the release. */
@@ -89,13 +79,7 @@ async function fetchRelease(search: EtcdSearch, archive: Archive, sha256: string
       for (const program of programs) await rename(join(unpacked, program), join(into, program));
     });
   });
-  const etcd = join(folder, "etcd");
-  return {
-    etcd,
-    release,
-    origin: "release",
-    detail: `etcd ${release} from ${from === "cache" ? "the cache" : url}: ${etcd}`,
-  };
+  return foundEtcd(join(folder, "etcd"), release, "release", from === "cache" ? "the cache" : url);
 }
 
 async function unpackTarball(tarball: string, into: string): Promise<void> {

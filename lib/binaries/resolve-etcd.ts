@@ -7,9 +7,7 @@ import {
   OLDEST_MAINTAINED_RELEASE,
   OLDEST_SUPPORTED_RELEASE,
   PINNED_RELEASES,
-  pinnedSha256,
   pinningAdvice,
-  type Architecture,
 } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
 import { explainSystemError, joinOr } from "../common/messages";
@@ -24,8 +22,9 @@ import {
   type EtcdSearch,
   type EtcdSource,
   type FoundEtcd,
+  type MemberEtcd,
 } from "./etcd-source";
-import { fromCache, hasDifferentChecksum } from "./from-cache";
+import { expectedSha256, fromCache, hasDifferentChecksum } from "./from-cache";
 import { fromPackage } from "./from-package";
 import { fromMembers, fromPath, givenEtcd } from "./from-path";
 import { fromRelease } from "./from-release";
@@ -36,7 +35,7 @@ export interface ResolveEtcdOptions {
   /** The etcd that the members run, or ran last. @default - the cluster is new */
   readonly members?: MemberEtcd | undefined;
   /** SHA-256 of that release's tarball. @default - the checksum in this package */
-  readonly sha256?: Readonly<Partial<Record<Architecture, string>>> | undefined;
+  readonly sha256?: EtcdSearch["sha256"] | undefined;
   /** @default - etcd's own releases */
   readonly downloadBaseUrl?: string | undefined;
   /** @default - `defaultCacheDir()` */
@@ -55,15 +54,6 @@ export interface ResolveEtcdOptions {
   readonly hasDefinition?: boolean;
   readonly onProgress?: (line: string) => void;
   readonly signal?: AbortSignal | undefined;
-}
-
-interface MemberEtcd {
-  /** A release, or a minor version (`3.6`) if any patch release can be used. */
-  readonly release: string;
-  /** Path of the binary, if known. The file may no longer exist. */
-  readonly etcd: string | undefined;
-  /** Release of this binary. @default - asks the binary */
-  readonly knownRelease?: string | undefined;
 }
 
 /** Sources in order: installed binaries first, downloads last. */
@@ -96,8 +86,7 @@ function searchFor(options: ResolveEtcdOptions, program: EtcdProgram): EtcdSearc
   return {
     program,
     release: options.release ?? (options.path === undefined ? options.members?.release : undefined),
-    memberEtcd: options.members?.etcd,
-    memberRelease: options.members?.knownRelease,
+    members: options.members,
     sha256: (options.release && options.sha256) || {},
     downloadBaseUrl: options.downloadBaseUrl ?? DEFAULT_DOWNLOAD_BASE_URL,
     cacheDir: resolve(options.cacheDir ?? defaultCacheDir()),
@@ -194,9 +183,9 @@ async function remedyFor(search: EtcdSearch, options: ResolveEtcdOptions): Promi
 
 /** Advice for a release that can only be downloaded with a checksum. */
 async function adviceToPin(search: EtcdSearch, release: string): Promise<string> {
-  const { architecture, sha256, downloadBaseUrl, signal } = search;
+  const { architecture, downloadBaseUrl, signal } = search;
   if (process.platform !== "linux" || architecture === undefined) return "";
-  if ((sha256[architecture] ?? pinnedSha256(release, architecture)) !== undefined) return "";
+  if (expectedSha256(search, release) !== undefined) return "";
   const advice = pinningAdvice(release, [architecture], downloadBaseUrl);
   return `\nto download etcd ${release}, ${await fillInChecksums(advice, { signal })}`;
 }

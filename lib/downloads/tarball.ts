@@ -4,7 +4,7 @@ import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { withScratchFolder } from "./cache";
-import { download } from "./download";
+import { download, type DownloadOptions } from "./download";
 
 export interface TarballRequest {
   readonly url: string;
@@ -26,11 +26,8 @@ export interface CachedTarball {
 const PROGRESS_EVERY_MS = 5_000;
 
 /** Path of a tarball or zip file in the cache. It depends on the checksum only, not on the mirror. */
-export function tarballPath({
-  cacheDir,
-  sha256,
-  url,
-}: Pick<TarballRequest, "cacheDir" | "sha256"> & Partial<TarballRequest>): string {
+export function tarballPath(request: { cacheDir: string; sha256: string; url?: string }): string {
+  const { cacheDir, sha256, url } = request;
   return join(cacheDir, "tarballs", `${sha256.toLowerCase()}${url?.endsWith(".zip") ? ".zip" : ".tar.gz"}`);
 }
 
@@ -58,9 +55,7 @@ export async function cachedTarball(request: TarballRequest): Promise<CachedTarb
   return { file, from: "download" };
 }
 
-function reportProgress(
-  say: (line: string) => void,
-): (receivedBytes: number, totalBytes: number | undefined) => void {
+function reportProgress(say: TarballRequest["say"]): NonNullable<DownloadOptions["onProgress"]> {
   let last = performance.now();
   const megabytes = (bytes: number): string => (bytes / 1e6).toFixed(1);
   return (receivedBytes, totalBytes) => {

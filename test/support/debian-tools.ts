@@ -64,7 +64,10 @@ async function unpackClosure(name: ToolName, codename: string, root: string): Pr
       const apt = await PrivateApt.create(aptRoot, sources, { dpkgStatus: "/var/lib/dpkg/status" });
       await apt.update();
       const wanted = TOOLS[name].package;
-      const packages = new Set([wanted, ...(await apt.missingPackages([wanted]))]);
+      // The packages that apt would install, including missing dependencies.
+      const plan = await apt.run(["install", "--no-install-recommends", "--simulate", "-qq", wanted]);
+      const missing = [...plan.matchAll(/^Inst (\S+)/gm)].map((match) => match[1]!);
+      const packages = new Set([wanted, ...missing]);
       const files = await apt.download([...packages], join(scratch, "debs"));
       await publishFolder(root, async (folder) => {
         for (const file of files) await apt.unpack(file, folder);

@@ -78,19 +78,14 @@ export class PrivateApt {
     return (await readdir(into)).filter((name) => name.endsWith(".deb")).map((name) => join(into, name));
   }
 
-  /** Returns the packages that apt would install, including missing dependencies. */
-  async missingPackages(packages: readonly string[]): Promise<string[]> {
-    const output = await this.run(["install", "--no-install-recommends", "--simulate", "-qq", ...packages]);
-    return [...output.matchAll(/^Inst (\S+)/gm)].map((match) => match[1]!);
-  }
-
   /** Extracts the files of a package to `root`, without running its scripts. */
   async unpack(debFile: string, root: string): Promise<void> {
     const result = await runProgram("dpkg-deb", ["-x", debFile, root], this.options());
     if (result.failure !== undefined) throw new ExternalError(`cannot unpack ${debFile}: ${result.failure}`);
   }
 
-  private async run(args: readonly string[], cwd = this.folder): Promise<string> {
+  /** Runs apt-get, and returns its output. */
+  async run(args: readonly string[], cwd = this.folder): Promise<string> {
     const result = await runProgram("apt-get", ["-c", join(this.folder, "apt.conf"), ...args], {
       ...this.options(),
       cwd,
