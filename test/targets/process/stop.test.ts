@@ -2,10 +2,10 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { isRunning, readRecord, writeRecord } from "../../../lib/targets/local/process/record";
 import { memberFolder } from "../../../lib/targets/local/process/member-folder";
-import { stopMember } from "../../../lib/targets/local/process/stop";
 import { startTimeOf } from "../../../lib/targets/local/process/process-identity";
+import { isRunning, readRecord, writeRecord } from "../../../lib/targets/local/process/record";
+import { stopMember } from "../../../lib/targets/local/process/stop";
 import { localMembers, type LocalMembers } from "../local-members";
 
 let members: LocalMembers;
@@ -19,7 +19,6 @@ test("stopMember: stops the process and keeps the data", async () => {
   const record = await members.start(await members.optionsFor("a"));
   const result = await stopMember({ folder, memberName: "a" });
 
-  expect(result).toMatchObject({ outcome: "stopped", pid: record.pid });
   expect(result.message).toBe(`process ${record.pid} stopped`);
   expect(result.data).toMatch(/^data kept in .*\/members\/a\/data \(\d+ MiB\)$/);
   expect(isRunning(record)).toBe(false);
@@ -43,7 +42,7 @@ test("stopMember: stops a paused process without SIGKILL", async () => {
   const record = await members.start(await members.optionsFor("a"));
   process.kill(record.pid, "SIGSTOP");
   const result = await stopMember({ folder: memberFolder(members.stateDir, "a"), memberName: "a" });
-  expect(result.outcome).toBe("stopped");
+  expect(result.message).toBe(`process ${record.pid} stopped`);
 });
 
 test("stopMember: kills a process that does not exit after SIGTERM", async () => {
@@ -55,7 +54,7 @@ test("stopMember: kills a process that does not exit after SIGTERM", async () =>
   const record = { ...etcd, pid: hanging.pid!, startTime: startTimeOf(hanging.pid!)! };
   writeRecord(folder, record);
   const result = await stopMember({ folder, memberName: "a", timeoutMs: 500 });
-  expect(result.outcome).toBe("killed");
+  expect(result.message).toBe(`process ${record.pid} killed, because it did not exit after SIGTERM`);
   expect(isRunning(record)).toBe(false);
 });
 
@@ -65,7 +64,6 @@ test("stopMember: deletes the record of a process that has exited", async () => 
   const folder = memberFolder(members.stateDir, "a");
   while (isRunning(record)) await new Promise((resolve) => setTimeout(resolve, 10));
   const result = await stopMember({ folder, memberName: "a" });
-  expect(result.outcome).toBe("not-running");
   expect(result.message).toBe(`process ${record.pid} was not running`);
   expect(existsSync(folder.recordFile)).toBe(false);
   expect(existsSync(folder.dataDir)).toBe(true);
@@ -78,7 +76,9 @@ test("stopMember: does not stop another process with the recorded PID", async ()
   const other = spawn("sleep", ["60"]);
   try {
     writeRecord(folder, { ...record, pid: other.pid! });
-    expect((await stopMember({ folder, memberName: "a" })).outcome).toBe("not-running");
+    expect((await stopMember({ folder, memberName: "a" })).message).toBe(
+      `process ${other.pid!} was not running`,
+    );
     expect(startTimeOf(other.pid!)).toBeDefined();
   } finally {
     other.kill("SIGKILL");

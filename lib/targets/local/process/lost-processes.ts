@@ -1,10 +1,10 @@
-import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { readRelease } from "../../../binaries/etcd-source";
 import { makePrivateFolder } from "../../../common/private-folder";
 import { hasLog, memberFolder, writeDataRelease } from "./member-folder";
-import { startTimeOf } from "./process-identity";
-import { readRecord, readRecords, writeRecord } from "./record";
+import { numbersInProc, procLink, readProc, startTimeOf } from "./process-identity";
+import { readRecord, readRecords, recordOf, writeRecord } from "./record";
 
 /**
  * Members keep running for up to 30 s when their files are deleted: then etcd looks for old files, and ends because the
@@ -16,31 +16,20 @@ import { readRecord, readRecords, writeRecord } from "./record";
  */
 export async function recordLostProcesses(stateDir: string): Promise<string[]> {
   const found: string[] = [];
-  const pids = process.platform === "linux" ? readdirSync("/proc").filter((name) => /^\d+$/.test(name)) : [];
-  for (const pid of pids) {
+  for (const pid of process.platform === "linux" ? numbersInProc() : []) {
     const variables = environmentOf(pid);
-    const name = variables?.get("ETCD_NAME");
-    if (variables === undefined || name === undefined) continue;
+    const name = variables.get("ETCD_NAME");
+    if (name === undefined) continue;
     const folder = memberFolder(stateDir, name);
     // A member of a project that was moved away from here runs in its new folder.
-    if (linkOf(pid, "cwd") !== `${folder.path} (deleted)` || readRecord(folder).kind !== "none") continue;
-    const etcd = linkOf(pid, "exe") ?? "";
+    if (procLink(`${pid}/cwd`) !== `${folder.path} (deleted)` || readRecord(folder).kind !== "none") continue;
+    const etcd = procLink(`${pid}/exe`) ?? "";
     const { release } = existsSync(etcd) ? await readRelease(etcd) : {};
     const startTime = startTimeOf(Number(pid));
     if (release === undefined || startTime === undefined) continue;
     makePrivateFolder(folder.path);
-    const record = {
-      member: name,
-      pid: Number(pid),
-      startTime,
-      etcd,
-      release,
-      trust: "",
-      startedAt: new Date().toISOString(),
-      clientUrl: variables.get("ETCD_ADVERTISE_CLIENT_URLS") ?? "",
-      peerUrl: variables.get("ETCD_INITIAL_ADVERTISE_PEER_URLS") ?? "",
-      logOffset: 0,
-    };
+    const known = { member: name, pid: Number(pid), startTime, etcd, release, trust: "", logOffset: 0 };
+    const record = recordOf(known, variables);
     writeRecord(folder, record);
     // When the process has ended, this shows that the member had data.
     writeDataRelease(folder, record);
@@ -54,26 +43,13 @@ export async function recordLostProcesses(stateDir: string): Promise<string[]> {
   return found;
 }
 
-/** @returns undefined for processes of other users, and for those that have ended */
-function linkOf(pid: string, name: "cwd" | "exe"): string | undefined {
-  try {
-    return readlinkSync(`/proc/${pid}/${name}`);
-  } catch {
-    return undefined;
-  }
-}
-
-/** @returns undefined for processes of other users, and for those that have ended */
-function environmentOf(pid: string): Map<string, string> | undefined {
-  try {
-    const variables = readFileSync(`/proc/${pid}/environ`, "utf8").split("\0");
-    return new Map(
-      variables.map((text) => {
-        const at = text.indexOf("=");
-        return [text.slice(0, at), text.slice(at + 1)];
-      }),
-    );
-  } catch {
-    return undefined;
-  }
+/** Empty for processes of other users, and for those that have ended. */
+function environmentOf(pid: string): Map<string, string> {
+  const variables = readProc(`${pid}/environ`)?.split("\0") ?? [];
+  return new Map(
+    variables.map((text) => {
+      const at = text.indexOf("=");
+      return [text.slice(0, at), text.slice(at + 1)];
+    }),
+  );
 }

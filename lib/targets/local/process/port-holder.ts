@@ -1,6 +1,5 @@
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { createServer } from "node:net";
-import { commandOf } from "./process-identity";
+import { numbersInProc, procLink, readProc } from "./process-identity";
 
 /** Tries to listen on a port. Returns the error code, or undefined if the port is free. */
 export function listenProblem(host: string, port: number): Promise<string | undefined> {
@@ -18,30 +17,27 @@ export interface PortHolder {
 
 /** Returns the process that listens on an IPv4 address and port, if this user has permission to see it. Linux only. */
 export function findPortHolder(host: string, port: number): PortHolder | undefined {
-  const inodes = new Set([
-    ...listeningInodes("/proc/net/tcp", port, host),
-    ...listeningInodes("/proc/net/tcp6", port),
-  ]);
+  const inodes = new Set([...listeningInodes("net/tcp", port, host), ...listeningInodes("net/tcp6", port)]);
   if (inodes.size === 0) return undefined;
-  for (const name of namesIn("/proc")) {
-    if (!/^\d+$/.test(name)) continue;
-    for (const descriptor of namesIn(`/proc/${name}/fd`)) {
-      const inode = /^socket:\[(\d+)\]$/.exec(linkTarget(`/proc/${name}/fd/${descriptor}`))?.[1];
-      if (inode !== undefined && inodes.has(inode))
-        return { pid: Number(name), command: commandOf(Number(name)) };
+  for (const pid of numbersInProc()) {
+    for (const descriptor of numbersInProc(`${pid}/fd`)) {
+      const inode = /^socket:\[(\d+)\]$/.exec(procLink(`${pid}/fd/${descriptor}`) ?? "")?.[1];
+      if (inode !== undefined && inodes.has(inode)) return { pid: Number(pid), command: commandOf(pid) };
     }
   }
   return undefined;
 }
 
+/** The command line of a process; undefined if this user has no permission to see it. */
+function commandOf(pid: string): string | undefined {
+  const line = readProc(`${pid}/cmdline`)?.replaceAll("\0", " ").trim();
+  if (line) return line.length > 120 ? `${line.slice(0, 117)}...` : line;
+  return procLink(`${pid}/exe`);
+}
+
 // Columns of /proc/net/tcp: local_address in 2, st in 4 (0A = LISTEN), inode in 10; proc_net(5).
 function listeningInodes(file: string, port: number, host?: string): string[] {
-  let text: string;
-  try {
-    text = readFileSync(file, "utf8");
-  } catch {
-    return [];
-  }
+  const text = readProc(file) ?? "";
   const hexPort = port.toString(16).toUpperCase().padStart(4, "0");
   const addresses = host === undefined ? undefined : ["00000000", littleEndianHex(host)];
   return text.split("\n").flatMap((line) => {
@@ -59,20 +55,4 @@ function littleEndianHex(ipv4: string): string {
     .reverse()
     .map((byte) => Number(byte).toString(16).toUpperCase().padStart(2, "0"))
     .join("");
-}
-
-function namesIn(folder: string): string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
-}
-
-function linkTarget(file: string): string {
-  try {
-    return readlinkSync(file);
-  } catch {
-    return "";
-  }
 }

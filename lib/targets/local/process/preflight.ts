@@ -1,5 +1,4 @@
 import { randomBytes } from "node:crypto";
-import { readlinkSync } from "node:fs";
 import { rm, stat, statfs, writeFile } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { ExternalError } from "../../../common/errors";
@@ -7,7 +6,8 @@ import { getVersion } from "../../../common/etcd-version";
 import { reasonOf } from "../../../common/messages";
 import { hasData, memberFolder } from "./member-folder";
 import { findPortHolder, listenProblem, type PortHolder } from "./port-holder";
-import { readRecord, readRecords, type ProcessRecord } from "./record";
+import { procLink } from "./process-identity";
+import { readRecord, runningMembers, type ProcessRecord } from "./record";
 
 /**
  * etcd preallocates 64 MB for each segment of the write-ahead log, and creates the next one in advance:
@@ -40,12 +40,9 @@ export async function preflight(options: PreflightOptions): Promise<void> {
   const portProblems = await Promise.all(options.members.map((member) => portProblemsOf(member, options)));
   const problems = [...(folderProblem === undefined ? [] : [folderProblem.message]), ...portProblems.flat()];
   if (problems.length === 0) return;
-  const remedies = [
-    ...(folderProblem === undefined ? [] : [folderProblem.remedy]),
-    ...(portProblems.flat().length === 0
-      ? []
-      : ["free the ports, or set others in the definition (local.clientPort, local.peerPort)"]),
-  ];
+  const remedies = folderProblem === undefined ? [] : [folderProblem.remedy];
+  if (portProblems.flat().length > 0)
+    remedies.push("free the ports, or set others in the definition (local.clientPort, local.peerPort)");
   throw new ExternalError(
     ["the members cannot start:", ...problems.map((problem) => `  - ${problem}`)].join("\n"),
     { remedy: [...remedies, "no member was started"].join("\n") },
@@ -117,8 +114,7 @@ async function foreignHolder(
   const own = readRecord(memberFolder(stateDir, member.memberName));
   if (own.kind === "running" && holds(own.record, holder)) return undefined;
   // Another member of the cluster stops before this one starts.
-  for (const state of readRecords(stateDir).values())
-    if (state.kind === "running" && holder?.pid === state.record.pid) return undefined;
+  if (runningMembers(stateDir).some(({ pid }) => pid === holder?.pid)) return undefined;
   const pid = holder === undefined ? "" : ` (pid ${holder.pid})`;
   const neighbor = memberOfOtherCluster(holder?.pid);
   if (neighbor !== undefined) return `${neighbor}${pid}`;
@@ -130,14 +126,10 @@ async function foreignHolder(
 
 /** A member of another cluster, in this project or another one: each member runs in its own folder. */
 function memberOfOtherCluster(pid: number | undefined): string | undefined {
-  try {
-    const folder = readlinkSync(`/proc/${pid}/cwd`);
-    const [, project, cluster, member] =
-      /^(.+?)(?:\/\.cdktf-etcd)?\/([^/]+)\/members\/([^/]+)$/.exec(folder) ?? [];
-    return member && `${member} of the cluster ${cluster} in ${project}`;
-  } catch {
-    return undefined;
-  }
+  const folder = procLink(`${pid}/cwd`) ?? "";
+  const [, project, cluster, member] =
+    /^(.+?)(?:\/\.cdktf-etcd)?\/([^/]+)\/members\/([^/]+)$/.exec(folder) ?? [];
+  return member && `${member} of the cluster ${cluster} in ${project}`;
 }
 
 // On other systems than Linux, the holder of a port is unknown. It is then most likely the member itself.

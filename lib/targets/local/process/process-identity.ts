@@ -1,5 +1,5 @@
+import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { spawnSync } from "node:child_process";
-import { readFileSync, readlinkSync } from "node:fs";
 
 /**
  * Returns the start time of a process, which identifies it together with its PID, because the system reuses PIDs.
@@ -10,7 +10,7 @@ export function startTimeOf(pid: number): string | undefined {
 }
 
 function startTimeFromProc(pid: number): string | undefined {
-  const stat = readOrUndefined(`/proc/${pid}/stat`);
+  const stat = readProc(`${pid}/stat`);
   if (stat === undefined) return undefined;
   // proc_pid_stat(5): the command in field 2 can contain spaces and parentheses, so fields are counted from the last
   // ")".
@@ -19,7 +19,7 @@ function startTimeFromProc(pid: number): string | undefined {
   // The state is that of the main thread. Ports and files stay open until the other threads (field 20) have exited.
   if ((state === "Z" || state === "X") && Number(fields[17]) <= 1) return undefined;
   // Field 22 is in ticks since boot, so the boot ID makes it unique.
-  const boot = readOrUndefined("/proc/sys/kernel/random/boot_id")?.trim() ?? "";
+  const boot = readProc("sys/kernel/random/boot_id")?.trim() ?? "";
   return `${boot}/${fields[19]}`;
 }
 
@@ -34,20 +34,21 @@ function startTimeFromPs(pid: number): string | undefined {
   return match === null || match[1]!.startsWith("Z") ? undefined : match[2];
 }
 
-/** The command line of a process; undefined if this user has no permission to see it. */
-export function commandOf(pid: number): string | undefined {
-  const line = readOrUndefined(`/proc/${pid}/cmdline`)?.replaceAll("\0", " ").trim();
-  if (line) return line.length > 120 ? `${line.slice(0, 117)}...` : line;
-  try {
-    return readlinkSync(`/proc/${pid}/exe`);
-  } catch {
-    return undefined;
-  }
-}
+/** Reads a file in /proc; undefined for processes of other users, for those that have ended, and on other systems. */
+export const readProc = (path: string): string | undefined =>
+  orUndefined(() => readFileSync(`/proc/${path}`, "utf8"));
 
-function readOrUndefined(file: string): string | undefined {
+/** Like {@link readProc}, for the target of a link. */
+export const procLink = (path: string): string | undefined =>
+  orUndefined(() => readlinkSync(`/proc/${path}`));
+
+/** Like {@link readProc}, for the numbers in a folder: the PIDs at the top, or the descriptors in `PID/fd`. */
+export const numbersInProc = (path = ""): string[] =>
+  orUndefined(() => readdirSync(`/proc/${path}`))?.filter((name) => /^\d+$/.test(name)) ?? [];
+
+function orUndefined<T>(read: () => T): T | undefined {
   try {
-    return readFileSync(file, "utf8");
+    return read();
   } catch {
     return undefined;
   }

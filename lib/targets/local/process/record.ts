@@ -1,5 +1,6 @@
 /** Records of the members' processes. */
 import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { isJson } from "../../../common/parse-json";
 import { replaceFile } from "../../../common/replace-file";
 import { memberFolder, membersFolder, type MemberFolder } from "./member-folder";
 import { startTimeOf } from "./process-identity";
@@ -22,6 +23,8 @@ export interface ProcessRecord {
   readonly logOffset: number;
 }
 
+export type ProcessIdentity = Pick<ProcessRecord, "pid" | "startTime">;
+
 /** State of a member's process. */
 export type RecordState =
   | { readonly kind: "none" }
@@ -30,6 +33,19 @@ export type RecordState =
   | { readonly kind: "stale"; readonly record: ProcessRecord }
   /** The file is invalid. */
   | { readonly kind: "unknown"; readonly problem: string };
+
+/** The record of a process that has these `ETCD_*` variables. */
+export function recordOf(
+  known: Omit<ProcessRecord, "startedAt" | "clientUrl" | "peerUrl">,
+  variables: ReadonlyMap<string, string>,
+): ProcessRecord {
+  return {
+    ...known,
+    startedAt: new Date().toISOString(),
+    clientUrl: variables.get("ETCD_ADVERTISE_CLIENT_URLS") ?? "",
+    peerUrl: variables.get("ETCD_INITIAL_ADVERTISE_PEER_URLS") ?? "",
+  };
+}
 
 /** Reads a member's record and checks if the process is running. */
 export function readRecord(folder: MemberFolder): RecordState {
@@ -70,7 +86,7 @@ export function runningMembers(stateDir: string): ProcessRecord[] {
 }
 
 /** Whether the recorded process is still running. */
-export function isRunning(record: Pick<ProcessRecord, "pid" | "startTime">): boolean {
+export function isRunning(record: ProcessIdentity): boolean {
   return startTimeOf(record.pid) === record.startTime;
 }
 
@@ -95,12 +111,7 @@ const TEXT_FIELDS = [
 ] as const satisfies readonly (keyof ProcessRecord)[];
 
 function parseRecord(text: string): ProcessRecord | undefined {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  const value: unknown = isJson(text) ? JSON.parse(text) : undefined;
   if (typeof value !== "object" || value === null) return undefined;
   const fields = value as Record<string, unknown>;
   const positive = (field: unknown): boolean => Number.isSafeInteger(field) && (field as number) > 0;

@@ -1,17 +1,6 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import {
-  accessSync,
-  chmodSync,
-  closeSync,
-  constants,
-  existsSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { accessSync, chmodSync, closeSync, constants, existsSync, openSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { lastErrors } from "../../../changes/log-errors";
@@ -26,8 +15,8 @@ import { parseEnvFile } from "../../../rendering/parse-env-file";
 import { exitError, upgradedFrom } from "./exit";
 import { hasData, writeDataRelease, type MemberFolder } from "./member-folder";
 import { startTimeOf } from "./process-identity";
-import { isRunning, readRecord, removeRecord, writeRecord, type ProcessRecord } from "./record";
-import { removeData, stopProcess } from "./stop";
+import { isRunning, readRecord, recordOf, removeRecord, writeRecord, type ProcessRecord } from "./record";
+import { stopProcess } from "./stop";
 
 const READY_TIMEOUT_MS = 30_000;
 const POLL_MS = 50;
@@ -79,7 +68,7 @@ export async function startMember(options: ProcessOptions): Promise<ProcessRecor
 }
 
 async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
-  const { folder } = options;
+  const { folder, memberName: member, etcd, release, trust } = options;
   const hadData = hasData(folder);
   const lastEnv = hadData && existsSync(folder.envFile) ? readFileSync(folder.envFile) : undefined;
   const environment = writeEnvironment(options);
@@ -87,11 +76,14 @@ async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
   const child = launch(options, environment);
   try {
     if (child.pid === undefined) await once(child, "spawn");
-    const record = recordOf(options, environment, child.pid!, logOffset);
+    const pid = child.pid!;
+    // If etcd has already exited, waiting for it reports the error.
+    const startTime = startTimeOf(pid) ?? "ended";
+    const record = recordOf({ member, pid, startTime, etcd, release, trust, logOffset }, environment);
     writeRecord(folder, record);
     child.stdin?.on("error", () => undefined).end("\n");
     await waitUntilServing(record, child, options);
-    if (upgradedFrom(folder, options.release) !== undefined) {
+    if (upgradedFrom(folder, release) !== undefined) {
       // If the new version does not support an entry of the log, etcd exits only after it has responded to its peers.
       await sleep(REPLAY_MS);
       await waitUntilServing(record, child, options);
@@ -102,7 +94,8 @@ async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
     await endChild(child);
     removeRecord(folder);
     // Until it was interrupted, it may have accepted writes.
-    if (!hadData && options.signal?.aborted !== true) removeData(folder);
+    if (!hadData && options.signal?.aborted !== true)
+      rmSync(folder.dataDir, { recursive: true, force: true });
     // If the member is taken out of the definition next, it needs settings that work until it has left.
     if (lastEnv !== undefined) writeFileSync(folder.envFile, lastEnv);
     throw error;
@@ -168,30 +161,9 @@ function launch(options: ProcessOptions, environment: Map<string, string>): Chil
   }
 }
 
-function recordOf(
-  { memberName, etcd, release, trust }: ProcessOptions,
-  environment: ReadonlyMap<string, string>,
-  pid: number,
-  logOffset: number,
-): ProcessRecord {
-  return {
-    member: memberName,
-    pid,
-    // If etcd has already exited, waiting for it reports the error.
-    startTime: startTimeOf(pid) ?? "ended",
-    etcd,
-    release,
-    trust,
-    startedAt: new Date().toISOString(),
-    clientUrl: environment.get("ETCD_ADVERTISE_CLIENT_URLS") ?? "",
-    peerUrl: environment.get("ETCD_INITIAL_ADVERTISE_PEER_URLS") ?? "",
-    logOffset,
-  };
-}
-
 async function waitUntilServing(
   record: ProcessRecord,
-  child: ChildProcess | undefined,
+  child: ChildProcess,
   options: ProcessOptions,
 ): Promise<void> {
   const { memberName, folder, signal } = options;
@@ -202,22 +174,15 @@ async function waitUntilServing(
     if (!isRunning(record)) throw exitError(memberName, folder, { ...record, how: await endingOf(child) });
     return servesPeers(record.peerUrl, connection);
   };
-  if (!(await pollUntil(isServing, { timeoutMs, intervalMs: POLL_MS }))) {
-    throw new ExternalError(
-      `member "${memberName}": etcd does not respond on ${record.peerUrl} after ${timeoutMs / 1000} s${reasons()}`,
-      { remedy: `see ${relative("", folder.logFile)}` },
-    );
-  }
-
-  function reasons(): string {
-    return lastErrors(folder.logFile, record.logOffset)
-      .map((line) => `\n    ${line}`)
-      .join("");
-  }
+  if (await pollUntil(isServing, { timeoutMs, intervalMs: POLL_MS })) return;
+  const reasons = lastErrors(folder.logFile, record.logOffset).map((line) => `\n    ${line}`);
+  throw new ExternalError(
+    `member "${memberName}": etcd does not respond on ${record.peerUrl} after ${timeoutMs / 1000} s${reasons.join("")}`,
+    { remedy: `see ${relative("", folder.logFile)}` },
+  );
 }
 
-async function endingOf(child: ChildProcess | undefined): Promise<string> {
-  if (child === undefined) return "unexpectedly";
+async function endingOf(child: ChildProcess): Promise<string> {
   if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
   return child.signalCode === null ? `with code ${child.exitCode}` : `after ${child.signalCode}`;
 }

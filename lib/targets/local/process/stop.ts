@@ -1,10 +1,10 @@
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { lstat } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { ExternalError } from "../../../common/errors";
 import { pollUntil } from "../../../common/poll";
 import { hasData, writeDataRelease, type MemberFolder } from "./member-folder";
-import { isRunning, readRecord, removeRecord, type ProcessRecord } from "./record";
+import { isRunning, readRecord, removeRecord, type ProcessIdentity } from "./record";
 
 /**
  * The default of systemd. After SIGTERM, etcd waits for open requests and the next leader, which takes longer with a
@@ -15,9 +15,6 @@ const KILL_TIMEOUT_MS = 5_000;
 const POLL_MS = 25;
 
 export interface StopResult {
-  /** `killed`: it did not exit after SIGTERM. */
-  readonly outcome: "stopped" | "killed" | "not-running";
-  readonly pid: number | undefined;
   /** Where the data is, and its size, for the user; undefined if there is none. */
   readonly data: string | undefined;
   /** The result, for the user. */
@@ -47,37 +44,38 @@ export async function stopMember(options: StopOptions): Promise<StopResult> {
         remedy: `stop the etcd that uses ${folder.path} (see "ps -ef"), and delete ${folder.recordFile}`,
       });
     case "none":
-      return notRunning("not running", await dataOf(folder));
+      return { message: "not running", data: await dataOf(folder) };
     case "stale":
       removeRecord(folder);
-      return notRunning(`process ${state.record.pid} was not running`, await dataOf(folder));
+      return { message: `process ${state.record.pid} was not running`, data: await dataOf(folder) };
     case "running": {
-      const outcome = await stopProcess(state.record, options.timeoutMs ?? TERM_TIMEOUT_MS);
+      const outcome = await stopProcess(state.record, options.timeoutMs);
       removeRecord(folder);
       const how = outcome === "killed" ? "killed, because it did not exit after SIGTERM" : "stopped";
-      const message = `process ${state.record.pid} ${how}`;
-      return { outcome, pid: state.record.pid, data: await dataOf(folder), message };
+      return { message: `process ${state.record.pid} ${how}`, data: await dataOf(folder) };
     }
   }
 }
 
 /** Stops the recorded process with SIGTERM, and with SIGKILL if it does not exit. */
 export async function stopProcess(
-  record: Pick<ProcessRecord, "pid" | "startTime">,
+  record: ProcessIdentity,
   timeoutMs: number = TERM_TIMEOUT_MS,
 ): Promise<"stopped" | "killed"> {
+  const exitsWithin = (ms: number): Promise<boolean> =>
+    pollUntil(() => !isRunning(record), { timeoutMs: ms, intervalMs: POLL_MS });
   signalProcess(record, "SIGTERM");
   // A paused process cannot handle the signal.
   signalProcess(record, "SIGCONT");
-  if (await hasExited(record, timeoutMs)) return "stopped";
+  if (await exitsWithin(timeoutMs)) return "stopped";
   signalProcess(record, "SIGKILL");
-  if (await hasExited(record, KILL_TIMEOUT_MS)) return "killed";
+  if (await exitsWithin(KILL_TIMEOUT_MS)) return "killed";
   throw new ExternalError(`process ${record.pid} did not exit after SIGKILL`, {
     remedy: "it is probably waiting for a disk that does not respond; check the disk",
   });
 }
 
-function signalProcess(record: Pick<ProcessRecord, "pid" | "startTime">, signal: NodeJS.Signals): void {
+function signalProcess(record: ProcessIdentity, signal: NodeJS.Signals): void {
   if (!isRunning(record)) return;
   try {
     process.kill(record.pid, signal);
@@ -89,17 +87,6 @@ function signalProcess(record: Pick<ProcessRecord, "pid" | "startTime">, signal:
       remedy: "run the command as the user who started the member",
     });
   }
-}
-
-async function hasExited(
-  record: Pick<ProcessRecord, "pid" | "startTime">,
-  timeoutMs: number,
-): Promise<boolean> {
-  return pollUntil(() => !isRunning(record), { timeoutMs, intervalMs: POLL_MS });
-}
-
-function notRunning(message: string, data: StopResult["data"]): StopResult {
-  return { outcome: "not-running", pid: undefined, data, message };
 }
 
 async function dataOf(folder: MemberFolder): Promise<StopResult["data"]> {
@@ -114,11 +101,6 @@ async function sizeOf(path: string): Promise<number> {
   let bytes = 0;
   for (const name of readdirSync(path)) bytes += await sizeOf(join(path, name));
   return bytes;
-}
-
-/** Deletes the data. Only for data that a failed start has created. */
-export function removeData(folder: MemberFolder): void {
-  rmSync(folder.dataDir, { recursive: true, force: true });
 }
 
 /** Uses binary units, like the definition. */
