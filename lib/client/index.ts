@@ -7,7 +7,7 @@ export { openSnapshot, requestStatus } from "./etcd3-fixes";
 export { keyValueOf, prefixRange, type KeyRange, type KeyValue } from "./key-value";
 export type { UserCredentials } from "./login";
 export { MemberClient, type CallOptions } from "./member-client";
-export { ClusterClient } from "./cluster-client";
+export { ClusterClient, type ClusterClientOptions } from "./cluster-client";
 export { continues, positionOf, readPosition, type Position } from "./position";
 export { openEtcd3 } from "./open-etcd3";
 export { EndpointProblem, isAboutUser, isOutOfReach, restate, settle } from "./problem";

@@ -1,5 +1,4 @@
-import { ClusterClient, EndpointProblem, type ProblemKind } from "../client";
-import type { ClusterClientOptions } from "../client/cluster-client";
+import { ClusterClient, EndpointProblem, type ClusterClientOptions, type ProblemKind } from "../client";
 import { TARGETS } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { TRAITS } from "../cluster/traits";
