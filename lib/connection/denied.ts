@@ -25,12 +25,7 @@ export function explainDenied(
     (option) => option === undefined,
   );
   if (name === OPERATOR && isOwnCertificate) {
-    // These commands need no password: the user root always exists, and a certificate with its name logs in as it.
-    const commands = [
-      `${commandFor("pki issue", { cluster: options.cluster })} --client root`,
-      `${etcdctl} --client root user add ${OPERATOR} --no-password`,
-      `${etcdctl} --client root user grant-role ${OPERATOR} root`,
-    ];
+    const commands = grantRootToOperator(options);
     return {
       message: `permission denied for user ${name}, which needs the role root`,
       remedy: ["to grant it, log in as root:", ...commands.map((command) => `  ${command}`)].join("\n  "),
@@ -41,4 +36,14 @@ export function explainDenied(
     message: `permission denied for user ${name}`,
     remedy: `to list the permissions of this user, run: ${etcdctl}${login} user get ${quoteForShell(name)} --detail`,
   };
+}
+
+/** Commands that need no password: the user root always exists, and a certificate with its name logs in as it. */
+export function grantRootToOperator(options: EndpointOptions, userExists = false): string[] {
+  const etcdctl = `${etcdctlCommand(options)} --client root`;
+  return [
+    `${commandFor("pki issue", { cluster: options.cluster })} --client root`,
+    ...(userExists ? [] : [`${etcdctl} user add ${OPERATOR} --no-password`]),
+    `${etcdctl} user grant-role ${OPERATOR} root`,
+  ];
 }
