@@ -115,7 +115,7 @@ export async function explainFailure(
 ): Promise<unknown> {
   if (!(error instanceof EndpointProblem)) return error;
   const { tls, user, expectation } = connection;
-  const explained = (kind: ProblemKind, message: string, remedy: string | undefined): EndpointProblem =>
+  const explained = (kind: ProblemKind, message: string, remedy: string): EndpointProblem =>
     new EndpointProblem(kind, message, { remedy, detail: error.detail, cause: error });
   // A tunnel that leads nowhere closes connections, like a member without TLS.
   if (error.kind === "speaks-plain-text") {
