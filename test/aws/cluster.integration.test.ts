@@ -123,7 +123,7 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
       expect(output).toContain("would create 4 certificates in pki/demo");
       expect(output).toContain("would renew pki/demo/members/etcd-0/peer.crt");
       expect(output).toContain("etcd-4: add, new member");
-      expect(output).toMatch(/Plan: \d+ to add, 2 to change/);
+      expect(output).toMatch(/^change +aws_s3_object +etcd-0_peer_crt, etcd-0_peer_key$/m);
     });
 
     test("plan: is empty after the deploy, and does not need private keys unless it uploads them", async () => {
