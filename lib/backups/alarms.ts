@@ -1,3 +1,4 @@
+import { decimal } from "../changes/membership";
 import type { MemberClient } from "../client";
 import { getStatus, listMembers } from "../verification/probes/member-status";
 import { readBucket } from "./database-format";
@@ -21,7 +22,7 @@ export async function disarmRestoredAlarms(
   for (const { memberId, type } of (await getStatus(member)).alarms) {
     if ((await listMembers(member)).some(({ id }) => id === memberId)) continue;
     const alarm = type === "CORRUPT" ? "Corrupt" : "Nospace";
-    const request = { action: "Deactivate", memberID: String(BigInt(`0x${memberId}`)), alarm } as const;
+    const request = { action: "Deactivate", memberID: decimal(memberId), alarm } as const;
     await member.call(({ maintenance }, options) => maintenance.alarm(request, options));
     const advice = type === "CORRUPT" ? "; check the restored data" : "";
     onLine(`warning: disarmed the alarm ${type}, which was active when the backup was taken${advice}`);

@@ -19,7 +19,7 @@ import type { Backup, BackupFacts, Restore, RestoreMachines } from "./backup";
 import { drill } from "./drill";
 import { formatCount, formatTime } from "./select";
 import { defragment, type Snapshot } from "./snapshot-file";
-import { AccessDeniedError, mostRecentMember, type BackupContext, type SourceMember } from "./take";
+import { AccessDeniedError, sourceMembers, type BackupContext, type SourceMember } from "./take";
 
 export interface RestoreContext extends BackupContext {
   readonly cluster: Cluster;
@@ -41,11 +41,6 @@ export interface Source {
 interface Review extends Source {
   /** The cluster's revision, or 0 if it cannot be read. */
   readonly presentRevision: number;
-}
-
-interface PresentState {
-  readonly member: SourceMember;
-  readonly authentication: Authentication | undefined;
 }
 
 /** Checks that the cluster can use the backup, and prints what will change. */
@@ -105,10 +100,10 @@ async function readPresentState(
   { kind }: BackupFacts,
   last: Restore | undefined,
   context: RestoreContext,
-): Promise<PresentState | undefined> {
+): Promise<{ member: SourceMember; authentication: Authentication | undefined } | undefined> {
   try {
     return await context.withClient(async (client) => {
-      const member = await mostRecentMember(client);
+      const [member] = await sourceMembers(client);
       const authentication = await presentAuthentication(member, context).catch((error: unknown) => {
         if (!(error instanceof EndpointProblem)) throw error;
         if (isAboutUser(error.kind)) throw new AccessDeniedError(error.message);

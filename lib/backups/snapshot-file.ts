@@ -13,6 +13,7 @@ import { initialCluster } from "../cluster/cluster";
 import { compareReleases, minorVersion, parseRelease } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
 import { explainSystemError, reasonOf } from "../common/messages";
+import type { Progress } from "../common/print";
 import { runProgram, type ProgramResult } from "../common/run-program";
 import { checksumState, firstBytes, isDamagedGzip, isDatabase, isGzip } from "./checksum";
 import { storageVersion, usedBytes } from "./database-format";
@@ -20,12 +21,10 @@ import { storageVersion, usedBytes } from "./database-format";
 /** For the largest databases. */
 const FILE_TIMEOUT_MS = 3_600_000;
 
-export interface Workspace {
+export interface Workspace extends Progress {
   readonly tools: EtcdTools;
   /** A private folder for temporary files. */
   readonly folder: string;
-  readonly signal: AbortSignal;
-  readonly onLine: (line: string) => void;
 }
 
 /** A checked snapshot that has a checksum and is not compressed. */

@@ -57,16 +57,7 @@ export class AccessDeniedError extends ExternalError {}
 export const PROBE_KEY = Buffer.from("health");
 
 /**
- * Finds the member with the most recent data, among those that are not suspect if there are any.
- *
- * @throws {EndpointProblem | AccessDeniedError}
- */
-export async function mostRecentMember(client: ClusterClient): Promise<SourceMember> {
-  return (await sourceMembers(client))[0];
-}
-
-/**
- * The members that respond, the best source first.
+ * The members that respond, the best source first: it has the most recent data, and is not suspect unless all are.
  *
  * @throws {EndpointProblem} if no member responds
  * @throws {AccessDeniedError}
@@ -147,7 +138,7 @@ export async function backUpFirst(
   context: Omit<StoreContext, "folder">,
 ): Promise<Backup> {
   try {
-    const member = await mostRecentMember(client);
+    const [member] = await sourceMembers(client);
     const backup = await withTemporaryFolder((folder) =>
       takeBackup(member, member.hasQuorum ? kind : "no-quorum", { ...context, folder }),
     );

@@ -1,24 +1,18 @@
 import { failureTolerance } from "../cluster/cluster";
 import { ExternalError } from "../common/errors";
-import type { Progress } from "../common/print";
 import { compare, describe, isWanted, restartCostsQuorum, type Step, type StepKind } from "./compare";
 import { isUndecided, repairOf } from "./corruption";
 import type { EtcdApi } from "./etcd-api";
 import { downtimeError } from "./guards";
+import type { WaitOptions } from "./health";
 import { DamagedDataError, LostDataError, SituationChangedError, type Machines } from "./machines";
 import { abandonedDowngradeIn } from "./releases";
 import { isAway, votersOf, type Corruption, type Situation } from "./situation";
 import { carryOut, noQuorum, setDamagedDataAside, untilObserved } from "./steps";
 
-export interface ApplyOptions extends Progress {
-  /** How long to wait before each step until the members are healthy. */
-  readonly timeoutMs: number;
-  /** Names of members to restart even if nothing has changed. @default - none */
-  readonly restart?: Iterable<string> | undefined;
+export interface ApplyOptions extends WaitOptions, Pick<Situation, "restart" | "corruption"> {
   /** Whether a restart may cost the quorum. @default false */
   readonly allowDowntime?: boolean;
-  /** The result of `findCorruption`. @default - none */
-  readonly corruption?: Corruption | undefined;
   /** @default - steps of all kinds */
   readonly only?: StepKind | undefined;
 }

@@ -1,10 +1,9 @@
 /** Finds members with corrupt data. Pages of the database have no checksums, so only a comparison shows the damage. */
-import { pause, settle, type ClusterClient, type MemberClient } from "../client";
+import { pause, settle, type MemberClient } from "../client";
 import { MAX_HASHED_BYTES } from "../cluster/bucket";
 import { quorum } from "../cluster/cluster";
 import { hashKv } from "../verification/checks/same-data";
 import { getStatus, listMembers, type MemberStatus } from "../verification/probes/member-status";
-import { ask, decimal, untilAccepted, type MembershipOptions } from "./membership";
 import type { Corruption } from "./situation";
 
 /** Allows for a disk that reads 20 MB/s. */
@@ -120,17 +119,4 @@ export function repairOf({ members, majority, alarms, voterIds }: DataComparison
     return alarms.includes(id) || (member?.hash !== undefined && hasSameRelease);
   });
   return memberIds.length + alarms.length === 0 ? undefined : { memberIds, alarms };
-}
-
-export async function disarm(
-  client: ClusterClient,
-  memberIds: readonly string[],
-  options: MembershipOptions,
-): Promise<void> {
-  for (const id of memberIds) {
-    const request = { action: "Deactivate", memberID: decimal(id), alarm: "Corrupt" } as const;
-    await untilAccepted("disarm the alarm CORRUPT", options, () =>
-      ask(client, ({ maintenance }, call) => maintenance.alarm(request, call)),
-    );
-  }
 }

@@ -1,18 +1,12 @@
 import { EndpointProblem, type ClusterClient, type MemberClient } from "../client";
 import { ExternalError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
-import type { Progress } from "../common/print";
 import type { ClusterConnection, ListedMember } from "../verification";
 import { haveSameAddress } from "../verification/addresses";
 import { humanizeBytes, humanizeDuration } from "../verification/printers/text";
 import { getStatus, listMembers, type MemberStatus } from "../verification/probes/member-status";
-import { untilHealthy } from "./health";
+import { untilHealthy, type WaitOptions } from "./health";
 import { decimal } from "./membership";
-
-interface DefragmentOptions extends Progress {
-  /** How long to wait before each member until all are healthy. */
-  readonly timeoutMs: number;
-}
 
 export interface DefragmentedMember {
   readonly name: string;
@@ -37,7 +31,7 @@ const MIN_FREE_PERCENT = 5;
 export async function defragment(
   client: ClusterClient,
   connection: ClusterConnection,
-  { signal, onLine, timeoutMs }: DefragmentOptions,
+  { signal, onLine, timeoutMs }: WaitOptions,
 ): Promise<DefragmentedMember[]> {
   const results: DefragmentedMember[] = [];
   const problem = "members can only be defragmented while all of them are healthy";
@@ -86,7 +80,7 @@ export async function defragment(
 function reportMissed(
   listed: readonly ListedMember[],
   reached: ReadonlyMap<string, string>,
-  onLine: DefragmentOptions["onLine"],
+  onLine: WaitOptions["onLine"],
 ): void {
   const voters = listed.filter(({ isLearner, name }) => !isLearner && name !== "");
   const missed = voters.filter(({ id }) => !reached.has(id));
@@ -113,12 +107,8 @@ function reportMissed(
   );
 }
 
-function reasonToSkip({
-  isLearner,
-  dbSizeBytes,
-  dbSizeInUseBytes,
-  alarms,
-}: MemberStatus): string | undefined {
+function reasonToSkip(status: MemberStatus): string | undefined {
+  const { isLearner, dbSizeBytes, dbSizeInUseBytes, alarms } = status;
   if (isLearner) return "a learner cannot be defragmented";
   if (dbSizeInUseBytes === undefined) return undefined;
   const freePercent = (100 * (dbSizeBytes - dbSizeInUseBytes)) / dbSizeBytes;

@@ -2,20 +2,17 @@ import { settle, type ClusterClient } from "../client";
 import { ExternalError } from "../common/errors";
 import { pollUntil } from "../common/poll";
 import { getStatus } from "../verification/probes/member-status";
-import { ask, unlessDone, untilAccepted, type EtcdClient } from "./membership";
-
-interface DowngradeOptions {
-  /** The minor version to return to, for example `3.5`. */
-  readonly version: string;
-  readonly signal: AbortSignal;
-  /** How long to wait until all members have changed their data. */
-  readonly timeoutMs: number;
-}
+import type { WaitOptions } from "./health";
+import { send, type EtcdRequest } from "./membership";
 
 /** The names in the types of etcd3 differ from those in its messages. */
 const ENABLE = 1;
 const CANCEL = 2;
-type DowngradeRequest = Parameters<EtcdClient["maintenance"]["downgrade"]>[0];
+
+const downgrade =
+  (request: object): EtcdRequest["call"] =>
+  ({ maintenance }, call) =>
+    maintenance.downgrade(request, call);
 
 const POLL_MS = 200;
 
@@ -23,23 +20,24 @@ const POLL_MS = 200;
  * Lets etcd change the data of all members to the format of the previous minor version. After that, they can be
  * restarted with it one at a time: https://etcd.io/docs/v3.7/downgrades/downgrade_3_6/
  *
+ * @param version the minor version to return to, for example `3.5`
  * @throws {ExternalError} if etcd rejects this, or takes too long
  */
 export async function prepareDowngrade(
   client: ClusterClient,
-  { version, signal, timeoutMs }: DowngradeOptions,
+  version: string,
+  { signal, timeoutMs }: Omit<WaitOptions, "onLine">,
 ): Promise<void> {
-  const request = { action: ENABLE, version } as unknown as DowngradeRequest;
+  const enable: EtcdRequest = {
+    purpose: `prepare the data for etcd ${version}`,
+    call: downgrade({ action: ENABLE, version }),
+    // The cluster has the old version after an interrupted run, but also for some seconds after an upgrade or a
+    // canceled downgrade. So this is repeated until the members report the downgrade.
+    done: /downgrade job in progress|invalid downgrade target version/,
+  };
   const isWanted = (reported = ""): boolean => reported.startsWith(`${version}.`);
   const isPrepared = async (): Promise<boolean> => {
-    await untilAccepted(`prepare the data for etcd ${version}`, { signal }, () =>
-      unlessDone(
-        ask(client, ({ maintenance }, call) => maintenance.downgrade(request, call)),
-        // The cluster has the old version after an interrupted run, but also for some seconds after an upgrade or a
-        // canceled downgrade. So this is repeated until the members report the downgrade.
-        /downgrade job in progress|invalid downgrade target version/,
-      ),
-    );
+    await send(client, enable, signal);
     const answers = await Promise.all(client.all.map((member) => settle(getStatus(member))));
     return answers.every(
       (answer) =>
@@ -58,16 +56,10 @@ export async function prepareDowngrade(
 /**
  * Ends a return to the previous minor version that was interrupted. Otherwise, etcd would keep the cluster at that
  * version, and no member with a later one could join.
- *
- * @throws {ExternalError} if etcd rejects this
  */
-export async function cancelDowngrade(client: ClusterClient, signal: AbortSignal): Promise<void> {
-  const request = { action: CANCEL } as unknown as DowngradeRequest;
-  await untilAccepted("cancel the downgrade", { signal }, () =>
-    unlessDone(
-      ask(client, ({ maintenance }, call) => maintenance.downgrade(request, call)),
-      // etcd 3.4 does not know the request.
-      /no inflight downgrade job|unknown method/,
-    ),
-  );
-}
+export const CANCEL_DOWNGRADE: EtcdRequest = {
+  purpose: "cancel the downgrade",
+  call: downgrade({ action: CANCEL }),
+  // etcd 3.4 does not know the request.
+  done: /no inflight downgrade job|unknown method/,
+};

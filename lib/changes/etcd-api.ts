@@ -2,11 +2,11 @@
 import { ClusterClient } from "../client";
 import type { Progress } from "../common/print";
 import { defaultCallTimeoutMs, type ClusterConnection, type ListedMember } from "../verification";
-import { compareData, disarm, type DataComparison } from "./corruption";
-import { cancelDowngrade, prepareDowngrade } from "./downgrade";
+import { compareData, type DataComparison } from "./corruption";
+import { CANCEL_DOWNGRADE, prepareDowngrade } from "./downgrade";
 import { untilHealthy, type HealthOptions } from "./health";
 import { updateUsers, type MemberUsers } from "./member-users";
-import { addLearner, promote, removeMember, updatePeerUrl, type NewMember } from "./membership";
+import { addLearner, decimal, send, type EtcdRequest, type NewMember } from "./membership";
 
 export type Credentials = Pick<ClusterConnection, "tls" | "user" | "connectTo">;
 
@@ -17,9 +17,10 @@ type Via = readonly ListedMember[];
 export interface EtcdApi {
   /** @returns `ETCD_INITIAL_CLUSTER` for the start of the learner */
   addLearner(via: Via, member: NewMember): Promise<string>;
-  /** @param onWait is called while the learner catches up, and can throw to stop waiting */
+  /** Waits until a learner has all data, and gives it a vote. `onWait` is called meanwhile, and can throw to stop. */
   promote(via: Via, member: ListedMember, onWait: () => Promise<void>): Promise<void>;
   remove(via: Via, member: ListedMember): Promise<void>;
+  /** Announces another peer URL of a member, before it restarts with it. */
   updatePeerUrl(via: Via, member: ListedMember, peerUrl: string): Promise<void>;
   untilHealthy(members: Via, options: HealthOptions): Promise<void>;
   compareData(members: Via): Promise<DataComparison>;
@@ -40,20 +41,42 @@ export function etcdApi(credentials: () => Credentials, { signal, onLine }: Prog
   };
   const withClient: EtcdApi["withClient"] = (via, use) =>
     ClusterClient.with({ ...connect(via), callTimeoutMs: defaultCallTimeoutMs }, use);
+  const sendVia = (via: Via, ...requests: EtcdRequest[]): Promise<void> =>
+    withClient(via, async (client) => {
+      for (const request of requests) await send(client, request, signal);
+    });
   return {
     withClient,
-    addLearner: (via, member) => withClient(via, (client) => addLearner(client, member, { signal })),
-    promote: (via, member, onWait) =>
-      withClient(via, (client) => promote(client, member, { signal, onWait })),
-    remove: (via, member) => withClient(via, (client) => removeMember(client, member, { signal })),
-    updatePeerUrl: (via, member, peerUrl) =>
-      withClient(via, (client) => updatePeerUrl(client, { ...member, peerUrl }, { signal })),
+    addLearner: (via, member) => withClient(via, (client) => addLearner(client, member, signal)),
+    promote: (via, { id, name }, onWait) =>
+      sendVia(via, {
+        purpose: `give ${name} a vote`,
+        call: ({ cluster }, call) => cluster.memberPromote({ ID: decimal(id) }, call),
+        done: /can only promote a learner member$/,
+        onWait,
+      }),
+    remove: (via, { id, name }) =>
+      sendVia(via, {
+        purpose: `remove ${name} from the cluster`,
+        call: ({ cluster }, call) => cluster.memberRemove({ ID: decimal(id) }, call),
+        done: /member not found/,
+      }),
+    updatePeerUrl: (via, { id, name }, peerUrl) =>
+      sendVia(via, {
+        purpose: `change the peer URL of ${name}`,
+        call: ({ cluster }, call) => cluster.memberUpdate({ ID: decimal(id), peerURLs: [peerUrl] }, call),
+      }),
     untilHealthy: (members, options) => untilHealthy(connect(members), { ...options, signal, onLine }),
     compareData: (members) => withClient(members, ({ all }) => compareData(all)),
-    disarm: (via, memberIds) => withClient(via, (client) => disarm(client, memberIds, { signal })),
+    disarm: (via, memberIds) => sendVia(via, ...memberIds.map(disarmRequest)),
     prepareDowngrade: (members, version, timeoutMs) =>
-      withClient(members, (client) => prepareDowngrade(client, { version, signal, timeoutMs })),
-    cancelDowngrade: (via) => withClient(via, (client) => cancelDowngrade(client, signal)),
+      withClient(members, (client) => prepareDowngrade(client, version, { signal, timeoutMs })),
+    cancelDowngrade: (via) => sendVia(via, CANCEL_DOWNGRADE),
     updateUsers: (via, users) => withClient(via, (client) => updateUsers(client, users, { signal, onLine })),
   };
+}
+
+function disarmRequest(id: string): EtcdRequest {
+  const request = { action: "Deactivate", memberID: decimal(id), alarm: "Corrupt" } as const;
+  return { purpose: "disarm the alarm CORRUPT", call: (etcd, call) => etcd.maintenance.alarm(request, call) };
 }

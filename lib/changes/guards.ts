@@ -2,7 +2,7 @@
 import { quorum } from "../cluster/cluster";
 import { canDowngrade } from "../cluster/etcd-release";
 import { formatSize, parseSize } from "../cluster/units";
-import { ExternalError, UsageError, type CdktfEtcdError } from "../common/errors";
+import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { describe, isWanted, restartCostsQuorum, type Step } from "./compare";
 import { LostDataError } from "./machines";
@@ -15,9 +15,7 @@ export interface GuardContext {
   readonly allowDowntime: boolean;
 }
 
-type Guard = (context: GuardContext) => CdktfEtcdError | undefined;
-
-const GUARDS: readonly Guard[] = [
+const GUARDS = [
   otherScheme,
   unsupportedRelease,
   unannouncedPorts,

@@ -14,6 +14,11 @@ const POLL_MS = 100;
 /** Members often need this long after a restart. */
 const REPORT_AFTER_MS = 5000;
 
+export interface WaitOptions extends Progress {
+  /** How long to wait, each time, until the members are ready for the next change. */
+  readonly timeoutMs: number;
+}
+
 export interface HealthOptions {
   readonly timeoutMs: number;
   /** Begins the error message, for example `the other members are not healthy, so etcd-1 is not changed`. */

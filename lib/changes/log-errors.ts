@@ -1,4 +1,5 @@
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { isJson } from "../common/parse-json";
 
 const TAIL_BYTES = 256 * 1024;
 const MAX_LINES = 5;
@@ -93,10 +94,6 @@ function parseEntry(line: string): Record<string, unknown> | undefined {
 }
 
 function parseJson(line: string): Record<string, unknown> | undefined {
-  try {
-    const value: unknown = JSON.parse(line);
-    return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : undefined;
-  } catch {
-    return undefined;
-  }
+  const value: unknown = isJson(line) ? JSON.parse(line) : undefined;
+  return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : undefined;
 }

@@ -37,7 +37,7 @@ export async function updateUsers(
   { wanted, former }: MemberUsers,
   { signal, onLine }: Progress,
 ): Promise<void> {
-  const granted = await untilAccepted("update the users of the members", { signal }, async () => {
+  const granted = await untilAccepted({ purpose: "update the users of the members" }, signal, async () => {
     if (former.length > 0) await deleteMemberUsers(client, former, signal);
     return ensureMemberUsers(client, wanted, signal);
   });

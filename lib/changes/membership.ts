@@ -1,7 +1,7 @@
 /** Changes of etcd's member list. Each request can be repeated. */
 import { ClusterClient, EndpointProblem, isAboutUser, pause, settle } from "../client";
 import { ExternalError } from "../common/errors";
-import { defaultCallTimeoutMs, type ClusterConnection, type ListedMember } from "../verification";
+import { defaultCallTimeoutMs, type ClusterConnection } from "../verification";
 import { getStatus, listMembers } from "../verification/probes/member-status";
 import type { MembersAnswer } from "./situation";
 
@@ -17,14 +17,20 @@ const RETRY_MS = 200;
 export const NEEDS_ROOT =
   "the cluster has authentication: use --user with a user who has the role root, and set ETCDCTL_PASSWORD";
 
-export type EtcdClient = Parameters<Parameters<ClusterClient["all"][number]["call"]>[0]>[0];
+/** Makes a call with the client of one member. */
+type Call<T> = (etcd: EtcdClient, options: { deadline: number }) => Promise<T>;
+type EtcdClient = Parameters<Parameters<ClusterClient["all"][number]["call"]>[0]>[0];
 
 /** IDs in `ListedMember` are hexadecimal. */
 export const decimal = (id: string): string => BigInt(`0x${id}`).toString();
 
-export interface MembershipOptions {
-  readonly signal: AbortSignal;
-  /** Is called before a request is repeated. Can throw to stop waiting. */
+export interface EtcdRequest {
+  /** Follows `cannot` in the error message. */
+  readonly purpose: string;
+  readonly call: Call<unknown>;
+  /** The error if an earlier attempt has already carried it out, without a response in time. */
+  readonly done?: RegExp;
+  /** Is called before the request is repeated. Can throw to stop waiting. */
   readonly onWait?: () => Promise<void>;
 }
 
@@ -64,9 +70,9 @@ export async function askMembers(
 export async function addLearner(
   client: ClusterClient,
   { name, peerUrl }: NewMember,
-  options: MembershipOptions,
+  signal: AbortSignal,
 ): Promise<string> {
-  const members = await untilAccepted(`add ${name} to the cluster`, options, async () => {
+  const members = await untilAccepted({ purpose: `add ${name} to the cluster` }, signal, async () => {
     const { members: listed } = await ask(client, (etcd, call) =>
       etcd.cluster.memberList({ linearizable: true }, call),
     );
@@ -88,63 +94,24 @@ export async function addLearner(
     .join(",");
 }
 
-/** Waits until a learner has all data, and gives it a vote. */
-export async function promote(
-  client: ClusterClient,
-  { id, name }: Pick<ListedMember, "id" | "name">,
-  options: MembershipOptions,
-): Promise<void> {
-  await untilAccepted(`give ${name} a vote`, options, () =>
-    unlessDone(
-      ask(client, (etcd, call) => etcd.cluster.memberPromote({ ID: decimal(id) }, call)),
-      /can only promote a learner member$/,
-    ),
-  );
-}
-
-export async function removeMember(
-  client: ClusterClient,
-  { id, name }: Pick<ListedMember, "id" | "name">,
-  options: MembershipOptions,
-): Promise<void> {
-  await untilAccepted(`remove ${name} from the cluster`, options, () =>
-    unlessDone(
-      ask(client, (etcd, call) => etcd.cluster.memberRemove({ ID: decimal(id) }, call)),
-      /member not found/,
-    ),
-  );
-}
-
-/** Accepts the error of a request that an earlier attempt has already carried out, without a response in time. */
-export async function unlessDone(request: Promise<unknown>, done: RegExp): Promise<void> {
-  await request.catch((error: unknown) => {
-    if (!isAbout(error, done)) throw error;
-  });
-}
-
-/** Announces another peer URL of a member, before it restarts with it. */
-export async function updatePeerUrl(
-  client: ClusterClient,
-  { id, name, peerUrl }: { readonly id: string; readonly name: string; readonly peerUrl: string },
-  options: MembershipOptions,
-): Promise<void> {
-  await untilAccepted(`change the peer URL of ${name}`, options, () =>
-    ask(client, (etcd, call) => etcd.cluster.memberUpdate({ ID: decimal(id), peerURLs: [peerUrl] }, call)),
+/** Sends a request until the members accept it, or report that it is done. */
+export async function send(client: ClusterClient, request: EtcdRequest, signal: AbortSignal): Promise<void> {
+  await untilAccepted(request, signal, () =>
+    ask(client, request.call).catch((error: unknown) => {
+      if (request.done === undefined || !isAbout(error, request.done)) throw error;
+    }),
   );
 }
 
 /** Sends a request to any member that answers. */
-export async function ask<T>(
-  client: ClusterClient,
-  request: (etcd: EtcdClient, options: { deadline: number }) => Promise<T>,
-): Promise<T> {
+async function ask<T>(client: ClusterClient, request: Call<T>): Promise<T> {
   return (await client.hedged((member) => member.call(request))).value;
 }
 
 /** Repeats a request until the members accept it. A learner may need long to get all data. */
 export async function untilAccepted<T>(
-  purpose: string,
-  { signal, onWait }: MembershipOptions,
+  { purpose, onWait }: Pick<EtcdRequest, "purpose" | "onWait">,
+  signal: AbortSignal,
   request: () => Promise<T>,
 ): Promise<T> {
   const began = performance.now();

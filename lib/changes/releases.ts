@@ -7,8 +7,8 @@ import {
   releaseChangeProblem,
 } from "../cluster/etcd-release";
 import { UsageError } from "../common/errors";
-import type { Progress } from "../common/print";
 import type { EtcdApi } from "./etcd-api";
+import type { WaitOptions } from "./health";
 import { isAway, type Situation } from "./situation";
 
 /** The oldest release among the members determines the format of the data. Undefined for a new cluster. */
@@ -52,7 +52,7 @@ export interface ReleaseChange {
   readonly summary: readonly string[];
   /** Whether the members change to another minor version, which a backup must be able to undo. */
   readonly needsBackup: boolean;
-  run(etcd: EtcdApi, options: Progress & { readonly timeoutMs: number }): Promise<void>;
+  run(etcd: EtcdApi, options: WaitOptions): Promise<void>;
 }
 
 /** The minor version of a downgrade that is enabled, although the definition no longer asks for it. */

@@ -2,10 +2,9 @@
 import { failureTolerance, initialCluster, quorum } from "../cluster/cluster";
 import { ExternalError } from "../common/errors";
 import { pollUntil } from "../common/poll";
-import type { Progress } from "../common/print";
 import type { ListedMember } from "../verification";
 import { isCorrupt, isWanted, type Step } from "./compare";
-import { SEE_VERIFY } from "./health";
+import { SEE_VERIFY, type WaitOptions } from "./health";
 import {
   LostDataError,
   RemovedMemberError,
@@ -16,12 +15,7 @@ import {
 } from "./machines";
 import { isAway, votersOf, type Situation } from "./situation";
 
-interface WaitOptions {
-  readonly signal: AbortSignal;
-  readonly timeoutMs: number;
-}
-
-interface StepContext extends Progress, WaitOptions, Pick<StartOptions, "withAllOthers"> {
+interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOthers"> {
   readonly situation: Situation;
   readonly machines: Machines;
 }

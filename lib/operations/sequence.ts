@@ -16,14 +16,11 @@ import { CdktfEtcdError, ExternalError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
 import { APPLY_QUESTION, type Io } from "../project/io";
 import { selectMembers } from "../project/options";
-import type { ChangeableCluster, Preparation, Survey, SurveyRequest } from "../targets/target";
+import type { ChangeableCluster, OpenOptions, Preparation, Survey, SurveyRequest } from "../targets/target";
 import type { PlannedChange } from "../terraform/json-output";
 
-export interface ChangeContext extends Io {
+export interface ChangeContext extends OpenOptions {
   readonly traits: Traits;
-  /** How long to wait before each step until the members are healthy. */
-  readonly timeoutMs: number;
-  readonly allowDowntime?: boolean | undefined;
   /** Formats a command with the options that select this cluster. */
   readonly command: (words: string) => string;
   /** @returns the certificates that it has issued, or in a dry run would issue */

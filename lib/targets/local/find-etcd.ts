@@ -1,5 +1,5 @@
 import type { FoundEtcd } from "../../binaries/etcd-source";
-import { resolveEtcd } from "../../binaries/resolve-etcd";
+import { resolveEtcd, type ResolveEtcdOptions } from "../../binaries/resolve-etcd";
 import { withEtcdutl, type EtcdTools } from "../../binaries/tools";
 import { releaseRefusal } from "../../changes/releases";
 import type { LocalCluster } from "../../cluster/cluster";
@@ -11,14 +11,9 @@ import { stateDirOf } from "../../project/folders";
 import { currentEtcd, type CurrentEtcd } from "./current-etcd";
 import type { PreflightMember } from "./process/preflight";
 
-interface FindEtcdOptions {
+interface FindEtcdOptions extends Pick<ResolveEtcdOptions, "offline" | "signal" | "onProgress"> {
   /** The etcd that the members run, or ran last. @default - the cluster is new */
   readonly current?: CurrentEtcd | undefined;
-  /** Do not download anything. @default false */
-  readonly offline?: boolean;
-  readonly signal?: AbortSignal | undefined;
-  /** Prints progress messages. @default - none */
-  readonly onProgress?: ((line: string) => void) | undefined;
 }
 
 /**
@@ -29,7 +24,7 @@ interface FindEtcdOptions {
  * @throws UsageError if it is not compatible with the members' data or settings
  */
 export async function findEtcd(cluster: LocalCluster, options: FindEtcdOptions): Promise<FoundEtcd> {
-  const { current, offline, signal, onProgress } = options;
+  const { current, ...search } = options;
   const { release, sha256, downloadBaseUrl } = cluster.etcd;
   // Before the download.
   if (release !== undefined) checkReleaseChange(current, release);
@@ -44,10 +39,8 @@ export async function findEtcd(cluster: LocalCluster, options: FindEtcdOptions):
       etcd: release === undefined || release === current.release ? current.etcd : undefined,
       knownRelease: current.isUnchanged ? current.release : undefined,
     },
-    offline,
     preferMaintained: true,
-    signal,
-    ...(onProgress === undefined ? {} : { onProgress }),
+    ...search,
   });
   checkReleaseChange(current, found.release);
   checkSettings(cluster, found.release);

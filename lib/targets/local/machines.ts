@@ -7,12 +7,11 @@ import type { Machines, StartOptions } from "../../changes/machines";
 import { askMembers } from "../../changes/membership";
 import { membershipOf, unaskedMember, type ActualMember, type Situation } from "../../changes/situation";
 import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
-import { addressOf, type UserCredentials } from "../../client";
+import { addressOf } from "../../client";
 import type { LocalCluster, Member } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
 import { namedSettings } from "../../cluster/settings/named";
 import { ExternalError } from "../../common/errors";
-import type { Progress } from "../../common/print";
 import { stateDirOf } from "../../project/folders";
 import {
   readLocalRecord,
@@ -24,6 +23,7 @@ import { keepsTrust, operatorTls, trustOf, withAbsoluteTls } from "../../project
 import { renderEnvFile } from "../../rendering/env-file";
 import { parseEnvFile, readEnvFile } from "../../rendering/parse-env-file";
 import type { ListedMember } from "../../verification";
+import type { OpenOptions } from "../target";
 import { lastRunOf } from "./current-etcd";
 import {
   databaseIn,
@@ -38,10 +38,9 @@ import { readRecord, readRecords, runningMembers } from "./process/record";
 import { startMember } from "./process/start";
 import { stopMember, type StopResult } from "./process/stop";
 
-interface LocalMachinesOptions extends Progress {
+interface LocalMachinesOptions extends Pick<OpenOptions, "signal" | "onLine" | "user"> {
   /** The etcd to run. */
   readonly etcd: FoundEtcd;
-  readonly user?: UserCredentials | undefined;
 }
 
 /** The members of a local cluster, which are processes on this machine. A member is identified by its name. */
@@ -262,13 +261,7 @@ function settingsOf(
 }
 
 /** What only a running process has loaded. */
-const ofProcess = ({
-  etcd,
-  trust,
-}: {
-  readonly etcd: string;
-  readonly trust: string;
-}): Record<string, string> => ({
+const ofProcess = ({ etcd, trust }: { etcd: string; trust: string }): Record<string, string> => ({
   "etcd binary": etcd,
   "CA certificates": trust,
 });
