@@ -194,7 +194,8 @@ export class NewNetwork extends Construct implements Network {
   }
 
   /**
-   * A NAT gateway in its own small public subnet. One is sufficient for all zones, because members need the internet only
+   * A NAT gateway in its own small public subnet. One is sufficient for all zones, because members need the internet
+   * only
    * during setup.
    */
   private addNatGateway(internetGateway: InternetGateway, vpcCidr: string): NatGateway {
