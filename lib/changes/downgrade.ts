@@ -31,7 +31,7 @@ export async function prepareDowngrade(
   const enable: EtcdRequest = {
     purpose: `prepare the data for etcd ${version}`,
     call: downgrade({ action: ENABLE, version }),
-    // The cluster has the old version after an interrupted run, but also for some seconds after an upgrade or a
+    // The cluster has the old version after an interrupted run, and for some seconds after an upgrade or a
     // canceled downgrade. So this is repeated until the members report the downgrade.
     done: /downgrade job in progress|invalid downgrade target version/,
   };

@@ -145,7 +145,7 @@ async function remove({ member: name }: Step, context: StepContext): Promise<voi
     await machines.etcd.remove(othersThan(name, situation.listed), own);
     onLine(`${name}: removed from the member list`);
     await machines.stop?.(name);
-    // As long as the saved member list has it, a start without a quorum would miss its data.
+    // While the saved member list has it, a start without a quorum would miss its data.
     const isSaved = ({ hasQuorum, listed }: Situation): boolean =>
       hasQuorum && !listed.some(({ id }) => id === own.id);
     if (!(await untilObserved(machines, context, isSaved))) throw noQuorum();

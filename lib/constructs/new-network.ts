@@ -195,8 +195,7 @@ export class NewNetwork extends Construct implements Network {
 
   /**
    * A NAT gateway in its own small public subnet. One is sufficient for all zones, because members need the internet
-   * only
-   * during setup.
+   * only during setup.
    */
   private addNatGateway(internetGateway: InternetGateway, vpcCidr: string): NatGateway {
     const { vpcId } = this;

@@ -13,7 +13,7 @@ import { defaultCallTimeoutMs } from "../verification";
 import { openOptions, type ClusterOptions } from "./options";
 
 export interface DownOptions extends Omit<ClusterOptions, "timeout"> {
-  /** Also delete the data of the members. On AWS, it is always deleted. @default false */
+  /** Delete the data of the members. On AWS, it is always deleted. @default false */
   readonly deleteData?: boolean | undefined;
   /** @default false */
   readonly deleteBackups?: boolean | undefined;

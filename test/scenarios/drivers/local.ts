@@ -10,7 +10,7 @@ const TIMEOUT_MS = 600_000;
 
 /** Creates a project that is deleted at the end of the test. */
 export async function localDriver(): Promise<Driver> {
-  // The number reserves ports, also for members that replace others.
+  // The number reserves ports, including those of members that replace others.
   const project = await CliProject.create({ members: 12 });
   const { folder, name, firstPort } = project;
   const { clientCa, client } = pkiLayout(name);
