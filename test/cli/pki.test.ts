@@ -3,6 +3,8 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { ensurePki } from "../../lib/pki/issue";
 import { daysFromNow, onLocal } from "../pki/pki-project";
+import { defaultEtcd } from "../support/etcd";
+import { freePortRange } from "../support/free-ports";
 import { cli, inEmptyFolder, writeState } from "./in-process";
 
 const ONE = "name: demo\nmembers: 1\n";
@@ -234,7 +236,9 @@ describe("pki rotate-ca", () => {
     ["locally if AWS uses the same CAs", ON_BOTH, ["local", "aws"], "pki rotate-ca --target aws"],
     ["without confirmation", ONE, ["local"], "cannot ask for confirmation"],
   ])("does not start %s", async (_title, definition, targets, message) => {
-    define(definition);
+    // The command plans the change before it asks, for which it needs etcd and free ports.
+    const [{ etcd: etcdPath }, port] = [await defaultEtcd(), await freePortRange(2)];
+    define(`${definition}local: ${JSON.stringify({ etcdPath, clientPort: port, peerPort: port + 1 })}\n`);
     await cli("pki", "init");
     for (const target of targets) writeState(target, { name: "demo" });
     const { code, stderr } = await cli("pki", "rotate-ca");
