@@ -15,7 +15,7 @@ const DELETE_DATA = "rm -r member";
 /** `up` issues the certificates of new members before it checks the edit, so even a refusal leaves them in `pki/`. */
 const ISSUE_CERTIFICATES = ["pki", "init"];
 
-const LOCKED = /is being changed by|already changing/;
+const LOCKED = /is being changed by/;
 const TOO_LARGE = /quotaBackendBytes is .*, but the database of \S+ is larger/;
 
 const NO_NEW_MAJORITY = "members leave before new ones join, so all of them cannot be replaced in one edit";

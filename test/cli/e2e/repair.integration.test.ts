@@ -175,7 +175,8 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     }
     const { code, stderr } = await run("up");
     expect(code).toBe(4);
-    expect(stderr).toContain("the data of etcd-0 and etcd-1 is missing in .cdktf-etcd/e2e/members");
+    expect(stderr).toContain("the data of etcd-0 and etcd-1 is missing or not reachable");
+    expect(stderr).toContain(".cdktf-etcd/e2e/members/etcd-0/data");
     expect(project.pids()).toEqual({ "etcd-2": before["etcd-2"] });
   });
 });
