@@ -97,10 +97,12 @@ describe("lock", { timeout: TEST_MS }, () => {
 
   test("names the permissions that it lacks and --no-lock, both of which help", async () => {
     await deployedWith("private");
+    await encrypted("private");
     const defragAs = async (role: string, ...options: string[]): Promise<string> => {
       const env = project.emulator.env(await project.emulator.roleCredentials(role));
       const credentials = Object.entries(env).filter(([name]) => name.startsWith("AWS_"));
-      return (await project.run(["defrag", ...options], Object.fromEntries(credentials))).output;
+      return (await project.run(["defrag", "--timeout", "1s", ...options], Object.fromEntries(credentials)))
+        .output;
     };
     const allow = (Action: readonly string[]) => [{ Effect: "Allow", Action, Resource: "*" }];
     await makeRole(project.emulator, "stranger", []);

@@ -4,6 +4,7 @@
  *
  * Arguments: the cluster's outputs before and after the replacement, as JSON.
  */
+import { unaskedMember } from "../../../lib/changes/situation";
 import type { ClusterOutputs } from "../../../lib/cluster/outputs";
 import { printLine, printNotice } from "../../../lib/common/print";
 import { AwsAccess } from "../../../lib/targets/aws/access";
@@ -24,13 +25,15 @@ async function main(before: ClusterOutputs, after: ClusterOutputs): Promise<void
     },
   });
   const observe = async (): Promise<object> => {
-    const { hasQuorum, actual, listed } = await machines.observe();
-    // The requests of the steps go through the same tunnels.
-    await machines.etcd.untilHealthy(
-      listed.filter(({ name }) => actual.some((one) => one.name === name && one.isRunning)),
-      { timeoutMs: 60_000, problem: "the running members are not healthy" },
+    const { hasQuorum, actual } = await machines.observe();
+    // The requests of the steps go through the same tunnels. These members advertise other URLs than the outputs have.
+    const { members } = await machines.etcd.compareData(
+      before.members.map(({ name, peerUrl, endpoint }) => ({
+        ...unaskedMember(name, peerUrl),
+        clientUrls: [endpoint],
+      })),
     );
-    return { hasQuorum, running: actual.map(({ isRunning }) => isRunning) };
+    return { hasQuorum, running: actual.map(({ isRunning }) => isRunning), compared: members.length };
   };
   try {
     await access.connect();

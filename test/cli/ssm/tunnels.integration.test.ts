@@ -349,8 +349,8 @@ describe("without --via", { timeout: TEST_MS }, () => {
     const { code, stdout, output } = await run([...program, before, after]);
     expect(code, output).toBe(0);
     expect(JSON.parse(stdout)).toMatchObject({
-      connected: { running: [true, false, true] },
-      reconnected: { hasQuorum: true, running: [true, true, true] },
+      connected: { running: [true, false, true], compared: 2 },
+      reconnected: { hasQuorum: true, running: [true, true, true], compared: 3 },
     });
     expect(log().match(/^terminated /gm)).toHaveLength(processes().length);
   });
