@@ -8,13 +8,15 @@ import type { WaitOptions } from "./health";
 import { DamagedDataError, LostDataError, SituationChangedError, type Machines } from "./machines";
 import { abandonedDowngradeIn } from "./releases";
 import { isAway, votersOf, type Corruption, type Situation } from "./situation";
-import { carryOut, noQuorum, setDamagedDataAside, untilObserved } from "./steps";
+import { carryOut, discardFirstAttempt, noQuorum, setDamagedDataAside, untilObserved } from "./steps";
 
 export interface ApplyOptions extends WaitOptions, Pick<Situation, "restart" | "corruption"> {
   /** Whether a restart may cost the quorum. @default false */
   readonly allowDowntime?: boolean;
   /** @default - steps of all kinds */
   readonly only?: StepKind | undefined;
+  /** Is called whenever steps are due. */
+  readonly beforeSteps?: (situation: Situation) => Promise<void>;
 }
 
 /**
@@ -36,7 +38,11 @@ export async function applyChanges(machines: Machines, options: ApplyOptions): P
       (step) => step.kind !== "start" || isWanted(step.member, situation) || !done.has(describe(step)),
     );
   const untilLeaderOrWork = (): Promise<boolean> =>
-    untilObserved(machines, options, (now) => now.hasQuorum || dueSteps(compare(now), now).length > 0);
+    untilObserved(
+      machines,
+      options,
+      (now) => now.hasQuorum || dueSteps(compare({ ...now, corruption }), now).length > 0,
+    );
   for (;;) {
     signal.throwIfAborted();
     const observed = await machines.observe();
@@ -69,10 +75,9 @@ export async function applyChanges(machines: Machines, options: ApplyOptions): P
       if (isWithoutQuorum && !steps.some(({ kind }) => kind === "restart")) throw noQuorum();
       continue;
     }
-    // The plan may have counted on a member that has failed since.
-    if (next[0]?.kind === "restart" && options.allowDowntime !== true && restartCostsQuorum(situation))
-      throw downtimeError(describe(next[0]));
+    if (options.allowDowntime !== true) refuseOutage(next, situation);
     await machines.checkLock?.();
+    await options.beforeSteps?.(situation);
     for (const step of next) {
       if (done.has(describe(step)))
         throw new ExternalError(`${describe(step)}: this has been done, but is needed again`, {
@@ -121,6 +126,18 @@ export async function findCorruption(situation: Situation, etcd: EtcdApi): Promi
   return repairOf(comparison);
 }
 
+/** The plan may have counted on a member that has failed since. */
+function refuseOutage(steps: readonly Step[], situation: Situation): void {
+  const step = steps.find(({ kind }) => kind === "restart");
+  if (step === undefined) return;
+  if (restartCostsQuorum(situation)) throw downtimeError(describe(step));
+  // From here, a firewall looks like members that are down.
+  if (!situation.hasQuorum)
+    throw new ExternalError(`${step.member} is not restarted, because no quorum responds`, {
+      remedy: "see `cdktf-etcd verify`; if the cluster is down anyway, use --allow-downtime",
+    });
+}
+
 /** Without a quorum, there is no service to interrupt, and members can only become healthy together. */
 function nextSteps(steps: readonly Step[], { hasQuorum, mustRestartTogether }: Situation): readonly Step[] {
   if (mustRestartTogether === true)
@@ -141,6 +158,7 @@ async function carryOutAll(
       ({ name, isRunning }) => !isRunning || steps.some(({ member }) => member === name),
     );
   const context = { ...options, situation, machines, withAllOthers };
+  for (const step of steps) await discardFirstAttempt(step, context);
   const results = await Promise.allSettled(steps.map((step) => carryOut(step, context)));
   const errors: unknown[] = [];
   for (const [index, result] of results.entries()) {

@@ -6,7 +6,7 @@ import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { describe, isWanted, restartCostsQuorum, type Step } from "./compare";
 import { LostDataError } from "./machines";
-import { dataReleaseIn, dataReleasesIn, releaseRefusal, wantedReleaseIn } from "./releases";
+import { dataReleasesIn, releaseRefusal, wantedReleaseIn } from "./releases";
 import { votersOf, type ActualMember, type Situation } from "./situation";
 
 export interface GuardContext {
@@ -53,8 +53,11 @@ function otherScheme({ situation: { wanted, listed } }: GuardContext): UsageErro
 }
 
 function unsupportedRelease({ situation }: GuardContext): UsageError | undefined {
-  const [from, to] = [dataReleaseIn(situation), wantedReleaseIn(situation)];
-  return from === undefined || to === undefined ? undefined : releaseRefusal(from, to, situation.hasQuorum);
+  const [releases, to] = [dataReleasesIn(situation), wantedReleaseIn(situation)];
+  const [oldest, latest] = [releases[0], releases.at(-1)];
+  if (oldest === undefined || latest === undefined || to === undefined) return undefined;
+  // An unfinished upgrade can be undone without a quorum, but not together with a further downgrade.
+  return releaseRefusal(oldest, to, situation.hasQuorum) ?? releaseRefusal(latest, to, true);
 }
 
 /** No member could start: `allowedVersionRange` in etcd's server/etcdserver/cluster_util.go. */
@@ -135,8 +138,12 @@ function lostData({ situation: { listed, actual, hasQuorum } }: GuardContext): E
   const voters = votersOf(listed);
   // Members that run with deleted files can be replaced one after another.
   if (hasQuorum && voters.length > 1) return undefined;
-  const lost = actual.filter(({ name, data }) => data !== "kept" && voters.some((one) => one.name === name));
-  if (lost.length === 0 || voters.length - lost.length >= quorum(voters.length)) return undefined;
+  const lostOf = (members: Situation["listed"]): ActualMember[] =>
+    actual.filter(({ name, data }) => data !== "kept" && members.some((one) => one.name === name));
+  const lost = lostOf(voters);
+  // A member that is saved as a learner may have a vote, if its promotion or its removal was interrupted.
+  const canElect = [voters, listed].some((all) => all.length - lostOf(all).length >= quorum(all.length));
+  if (lost.length === 0 || canElect) return undefined;
   const names = (members: readonly ActualMember[]): string =>
     joinAnd(members.map(({ name }) => name).toSorted());
   const running = lost.filter(({ isRunning }) => isRunning);

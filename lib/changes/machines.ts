@@ -19,6 +19,8 @@ export interface Machines {
   readonly etcd: EtcdApi;
   /** Looks at the machines and asks the members. With a quorum, it saves their list for times without one. */
   observe(): Promise<Situation>;
+  /** Saves the member list for times without a quorum. @default - the target needs no saved list */
+  save?(listed: Situation["listed"]): Promise<void> | void;
   /** Starts a member, with its data if it has any. Resolves when etcd responds to the other members. */
   start(step: Step, options?: StartOptions): Promise<void>;
   /** Does nothing if it is not running. @default - {@link start} and {@link setDataAside} stop it */

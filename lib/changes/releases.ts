@@ -17,7 +17,8 @@ export const dataReleaseIn = (situation: Situation): string | undefined => dataR
 /** The oldest first. */
 export function dataReleasesIn({ actual, listed }: Situation): string[] {
   return actual
-    .filter(({ name, data }) => data === "kept" && listed.some((one) => one.name === name))
+    .filter(({ name }) => listed.some((one) => one.name === name))
+    .filter(({ data, isRunning }) => data === "kept" || isRunning)
     .flatMap(({ dataRelease }) => dataRelease ?? [])
     .sort(compareReleases);
 }
@@ -61,6 +62,12 @@ export function abandonedDowngradeIn(situation: Situation): string | undefined {
   const wanted = wantedReleaseIn(situation);
   if (target === undefined || wanted === undefined || !situation.hasQuorum) return undefined;
   return minorVersion(target) === minorVersion(wanted) ? undefined : minorVersion(target);
+}
+
+/** Whether the members change to a later minor version, or have yet to finish that. */
+export function isUpgrade(situation: Situation): boolean {
+  const [from, to] = [dataReleaseIn(situation), wantedReleaseIn(situation)];
+  return from !== undefined && to !== undefined && compareReleases(minorVersion(to), minorVersion(from)) > 0;
 }
 
 /** @returns undefined if there is nothing to do, or the members have no quorum */

@@ -44,13 +44,20 @@ export function carryOut(step: Step, context: StepContext): Promise<void> {
   return { create, start, restart, add, remove, replace: remove, disarm }[step.kind](step, context);
 }
 
-async function create(step: Step, { situation, machines }: StepContext): Promise<void> {
-  // The members were changed after a first deploy in which they never had a quorum.
-  const machine = situation.actual.find(({ name }) => name === step.member);
-  if (machine?.data === "kept" && machine.initialCluster !== initialCluster(situation.wanted))
-    await stopAndSetAside(step.member, machines);
-  await machines.start(step);
+/**
+ * If the members were changed after a first deploy in which they never had a quorum, their data belongs to a different
+ * cluster. It must be gone from all machines before any member starts.
+ */
+export async function discardFirstAttempt(
+  { kind, member }: Step,
+  { situation, machines }: StepContext,
+): Promise<void> {
+  const machine = situation.actual.find(({ name }) => name === member);
+  if (kind !== "create" || machine?.data !== "kept") return;
+  if (machine.initialCluster !== initialCluster(situation.wanted)) await stopAndSetAside(member, machines);
 }
+
+const create = (step: Step, { machines }: StepContext): Promise<void> => machines.start(step);
 
 async function start(step: Step, context: StepContext): Promise<void> {
   const { situation, machines, withAllOthers = false, signal, onLine } = context;
@@ -59,12 +66,10 @@ async function start(step: Step, context: StepContext): Promise<void> {
   } catch (error) {
     if (!(error instanceof ExternalError) || signal.aborted) throw error;
     // A member that leaves is only started in case the others need it. A removed one joins again if they do not.
-    const isSpare =
-      !isWanted(step.member, situation) ||
-      (error instanceof RemovedMemberError &&
-        (await untilObserved(machines, context, (now) => now.hasQuorum)));
-    if (!isSpare) throw error;
+    const isNeeded = isWanted(step.member, situation);
+    if (isNeeded && !(error instanceof RemovedMemberError)) throw error;
     onLine(error.message);
+    if (isNeeded && !(await untilObserved(machines, context, (now) => now.hasQuorum))) throw noQuorum();
   }
 }
 
@@ -142,10 +147,12 @@ async function remove({ member: name }: Step, context: StepContext): Promise<voi
   if (own !== undefined) {
     // While it still runs, its vote counts for its own removal.
     if (!isAway(name, situation)) await untilOthersHealthy(name, context);
+    // If the run is killed, the next one must not count on its vote.
+    await machines.save?.(situation.listed.map((one) => (one === own ? { ...own, isLearner: true } : one)));
     await machines.etcd.remove(othersThan(name, situation.listed), own);
     onLine(`${name}: removed from the member list`);
     await machines.stop?.(name);
-    // While the saved member list has it, a start without a quorum would miss its data.
+    // While the saved member list has it, a start without a quorum may need its data.
     const isSaved = ({ hasQuorum, listed }: Situation): boolean =>
       hasQuorum && !listed.some(({ id }) => id === own.id);
     if (!(await untilObserved(machines, context, isSaved))) throw noQuorum();

@@ -7,7 +7,7 @@ import { compare, describe, type Step } from "../changes/compare";
 import type { EtcdApi } from "../changes/etcd-api";
 import { checkGuards } from "../changes/guards";
 import { LostDataError } from "../changes/machines";
-import { planReleaseChange, type ReleaseChange } from "../changes/releases";
+import { isUpgrade, planReleaseChange, type ReleaseChange } from "../changes/releases";
 import type { Situation } from "../changes/situation";
 import { checkV2Data } from "../changes/v2-data";
 import type { ClusterOutputs } from "../cluster/outputs";
@@ -58,6 +58,8 @@ interface Plan {
   readonly preparation: Preparation;
   readonly release: ReleaseChange | undefined;
   readonly backupKind: BackupKind | undefined;
+  /** Whether the backup before an upgrade has to wait until stopped members have brought the quorum back. */
+  readonly backsUpLater: boolean;
 }
 
 /**
@@ -75,7 +77,8 @@ export async function change(
   const plan = await planChange(deployment, request, context);
   showPlan(plan, request, context);
   if (request.dryRun === true) return plan.changes;
-  if (needsConsent(plan, context.traits)) await context.ask(APPLY_QUESTION);
+  if (needsConsent(plan, context.traits))
+    await afterIssuing(plan.changes.certificates, context.ask(APPLY_QUESTION));
   return withRestoreAdvice(deployment, plan.survey, context, () => runChange(plan, context));
 }
 
@@ -106,6 +109,16 @@ export async function planChange(
   refuseDuringRestore(await deployment.readRestore());
   await deployment.preflight();
   const certificates = await context.ensureCertificates(dryRun);
+  return afterIssuing(dryRun ? [] : certificates, planSteps(deployment, request, context, certificates));
+}
+
+async function planSteps(
+  deployment: ChangeableCluster,
+  request: ChangeRequest,
+  context: ChangeContext,
+  certificates: readonly string[],
+): Promise<Plan> {
+  const { dryRun = false } = request;
   const survey = await deployment.survey({ ...request, plannedCertificates: dryRun ? certificates : [] });
   const { machines, only } = survey;
   const restart = new Set(selectMembers({ members: survey.situation.wanted }, request.restart ?? []));
@@ -116,22 +129,25 @@ export async function planChange(
   const allowDowntime = allowsDowntime(context) || dryRun || !machines;
   await withRestoreAdvice(deployment, survey, context, () =>
     checkGuards({ situation, steps, allowDowntime }),
-  ).catch((error: unknown) => {
-    if (!dryRun && certificates.length > 0) admitCertificates(error);
-    throw error;
-  });
+  );
   const v2Notes = await checkV2Data(situation, survey.checkV2Store);
   const preparation = await survey.prepare(steps, situation);
   const notes = [...v2Notes, ...(preparation.notes ?? [])];
   const release = machines === undefined || only !== undefined ? undefined : planReleaseChange(situation);
   const backupKind = release?.needsBackup === true ? "before-upgrade" : rescueKind(situation);
+  const backsUpLater =
+    machines !== undefined &&
+    !situation.hasQuorum &&
+    isUpgrade(situation) &&
+    steps.some(({ kind }) => kind === "restart");
   const work = [
     ...(backupKind === undefined ? [] : ["take a backup"]),
+    ...(backsUpLater ? ["take a backup when the members have a quorum"] : []),
     ...(release?.summary ?? []),
     ...preparation.summary,
   ];
   const changes = { steps, work, certificates, resources: preparation.resources };
-  return { changes, notes, survey, situation, preparation, release, backupKind };
+  return { changes, notes, survey, situation, preparation, release, backupKind, backsUpLater };
 }
 
 /** Throws a refusal with a true message after files in `pki/` were changed. */
@@ -141,6 +157,9 @@ export function admitCertificates(error: unknown): never {
     Object.assign(error, { message: correct(error.message), remedy: error.remedy && correct(error.remedy) });
   throw error;
 }
+
+const afterIssuing = <T>(certificates: readonly string[], work: Promise<T>): Promise<T> =>
+  certificates.length > 0 ? work.catch(admitCertificates) : work;
 
 const allowsDowntime = ({ allowDowntime = false, traits }: ChangeContext): boolean =>
   allowDowntime || !traits.asks;
@@ -172,11 +191,11 @@ function needsConsent({ changes }: Plan, { asks, startsWithoutAsking }: Traits):
 }
 
 async function runChange(plan: Plan, context: ChangeContext): Promise<ChangeResult> {
-  const { changes, survey, preparation, release, backupKind } = plan;
+  const { changes, survey, preparation, release, backupKind, backsUpLater } = plan;
   const { machines, users, only, accessAdvice } = survey;
   let { situation } = plan;
   const { restart, corruption } = situation;
-  const backup = machines && backupKind && (await context.backUp(backupKind, machines.etcd, situation));
+  let backup = machines && backupKind && (await context.backUp(backupKind, machines.etcd, situation));
   await preparation.run();
   if (machines !== undefined) {
     await release?.run(machines.etcd, context);
@@ -193,13 +212,17 @@ async function runChange(plan: Plan, context: ChangeContext): Promise<ChangeResu
         restart,
         corruption,
         only,
+        beforeSteps: async (now) => {
+          if (backsUpLater && now.hasQuorum)
+            backup ??= await context.backUp("before-upgrade", machines.etcd, now);
+        },
       });
     await updateUsers(users?.former ?? []);
   } else if (accessAdvice !== undefined) {
     const pending = changes.steps.filter(({ kind }) => kind !== "remove").map(({ member }) => member);
     if (pending.length > 0)
       context.onLine(
-        `the steps for ${joinAnd(pending)} remain, because the members are not reachable: ${accessAdvice}`,
+        `the steps for ${joinAnd(pending)} remain, because the members were not reachable: ${accessAdvice}`,
       );
   }
   return { ...changes, backup, outputs: await preparation.finish(situation) };

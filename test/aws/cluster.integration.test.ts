@@ -223,7 +223,7 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
       /^etcd-0: replace its instance, CA certificates \w+ → \w+, heartbeatInterval 100ms → 150ms$/m,
     );
     expect(output).toContain(
-      "the steps for etcd-0 and etcd-2 remain, because the members are not reachable: run `cdktf-etcd roll",
+      "the steps for etcd-0 and etcd-2 remain, because the members were not reachable: run `cdktf-etcd roll",
     );
     expect(instanceIds(await life.readBack())).toEqual(instanceIds(state));
   });

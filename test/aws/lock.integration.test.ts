@@ -11,6 +11,7 @@ const REGION = "us-east-1";
 const TEST_MS = 240_000;
 /** `defrag` only gets this far if the lock has not stopped it. */
 const PAST_THE_LOCK = "127.0.0.1:1";
+const DEFRAG = ["defrag", "--timeout", "1s"];
 
 let project: AwsProject;
 beforeAll(async () => {
@@ -84,7 +85,7 @@ describe("lock", { timeout: TEST_MS }, () => {
     await deployedWith("killed");
     await encrypted("killed");
     await writeLock("killed", "a killed run");
-    const { output } = await project.run(["defrag"]);
+    const { output } = await project.run(DEFRAG);
     expect(output).toContain("the cluster is locked by a killed run");
     expect(output).toContain(PAST_THE_LOCK);
     expect(await holderIn("killed")).toBeUndefined();
@@ -92,7 +93,7 @@ describe("lock", { timeout: TEST_MS }, () => {
 
   test("is not needed if the bucket is lost", async () => {
     await deployedWith("lost", { exists: false });
-    expect((await project.run(["defrag"])).output).toContain(PAST_THE_LOCK);
+    expect((await project.run(DEFRAG)).output).toContain(PAST_THE_LOCK);
   });
 
   test("names the permissions that it lacks and --no-lock, both of which help", async () => {
@@ -101,8 +102,7 @@ describe("lock", { timeout: TEST_MS }, () => {
     const defragAs = async (role: string, ...options: string[]): Promise<string> => {
       const env = project.emulator.env(await project.emulator.roleCredentials(role));
       const credentials = Object.entries(env).filter(([name]) => name.startsWith("AWS_"));
-      return (await project.run(["defrag", "--timeout", "1s", ...options], Object.fromEntries(credentials)))
-        .output;
+      return (await project.run([...DEFRAG, ...options], Object.fromEntries(credentials))).output;
     };
     const allow = (Action: readonly string[]) => [{ Effect: "Allow", Action, Resource: "*" }];
     await makeRole(project.emulator, "stranger", []);

@@ -270,6 +270,22 @@ export const REPAIRS: readonly Scenario[] = [
       await bed.converges();
     },
   },
+  {
+    title: "up: starts no empty members if the first deploy was killed, and a majority loses its files",
+    from: THREE,
+    isNew: true,
+    notOn: {
+      ssh: "the lab cannot wipe a running machine",
+      aws: "the members form the cluster by themselves",
+    },
+    async run(bed) {
+      await bed.interrupt(bed.up, "SIGKILL", /(: started[^]*){3}/);
+      await bed.startWriting();
+      await bed.stopWriting();
+      for (const member of ["b", "c"] as const) await bed.driver.destroy(member);
+      expect(await bed.refuses(bed.up)).toMatch(/data of .* is missing/);
+    },
+  },
   replacedMember("has lost its data", ({ driver }) => driver.damage("c", DELETE_DATA)),
   replacedMember("has lost all its files", ({ driver }) => driver.destroy("c")),
   replacedMember("is frozen", ({ driver }) => driver.freeze("c")),

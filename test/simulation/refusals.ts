@@ -21,7 +21,7 @@ const wantedMinor = ({ definition }: Project): number => minorOf(definition.sett
 
 /** The releases that have last opened the data of the members. */
 function dataMinors({ network }: Project): number[] {
-  const hosts = [...network.hosts.values()].filter(({ disk }) => disk !== undefined);
+  const hosts = [...network.hosts.values()].filter(({ disk, process }) => (disk ?? process) !== undefined);
   return hosts.map(({ folder }) => minorOf(folder!.dataRelease!));
 }
 
@@ -64,8 +64,8 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
     follow: removeSetting(QUOTA),
   },
   downtime: {
-    pattern: /the cluster is down during the restart/,
-    isTrue: ({ definition }) => definition.members.length < 3,
+    pattern: /the cluster is down during the restart|no quorum responds/,
+    isTrue: (project) => project.definition.members.length < 3 || !isServing(project),
     follow: (user) => (user.allowsDowntime = true),
   },
   "upgrade by two versions": {
@@ -98,7 +98,7 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
     },
   },
   "frozen members": {
-    pattern: /no quorum, so|not healthy.*does not respond|unhealthy cluster/,
+    pattern: /no quorum, so|not healthy.*does not respond|unhealthy cluster|its data is damaged/,
     isTrue: (project) => frozenHosts(project).length > 0 && !isServing(project),
     follow: ({ project }) => frozenHosts(project).forEach(({ process }) => (process!.isFrozen = false)),
   },

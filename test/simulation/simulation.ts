@@ -77,14 +77,15 @@ export class Simulation implements User {
   async repair(): Promise<void> {
     for (let attempt = 0; attempt < Object.keys(REFUSALS).length; attempt += 1) {
       const wasServing = this.network.current !== undefined && this.network.isServing(this.network.current);
+      const hadAllMembers = this.network.current?.entries.every((one) => this.network.isConnected(one));
       const error = await this.up();
       // Data can only be compared while the members run. The check at the end of `up` reports it, and advises `up`.
       const mayBeCorruption = error === undefined || error.message.endsWith("CORRUPT");
       const hasAlarm = (this.network.current?.alarms.length ?? 0) > 0;
       if (mayBeCorruption && hasAlarm && !wasServing) continue;
-      // Stopped members cannot report a downgrade either. The next run refuses the join, and gives advice.
-      const isDowngrading = this.network.current?.downgradeTo !== undefined;
-      if (error?.message.includes("incompatible") === true && isDowngrading && !wasServing) continue;
+      // Stopped members cannot report a downgrade either, and the removal of a damaged member can complete an upgrade.
+      // The next run refuses the join, and gives advice.
+      if (error?.message.includes("incompatible") === true && hadAllMembers === false) continue;
       if (error === undefined) {
         expectAsDefined(this.project);
         return;

@@ -8,6 +8,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
  */
 const LONGEST = [
   "test/machines/deployed.integration.test.ts",
+  "test/machines/scenarios",
   "test/aws/cluster.integration.test.ts",
   "test/machines/ssh.integration.test.ts",
   "test/verification/fault-matrix/",

@@ -46,6 +46,7 @@ export class AwsChange {
     const { plan, machines } = this;
     const { access, changesMembers, membersOnly = false, dryRun = false } = this.options;
     machines.noteCorruption(situation);
+    this.checkExchange();
     if (!dryRun) this.checkRemovals();
     if (this.onlyRemoves) return this.prepareRemoval(compare(situation).length > steps.length);
     if (membersOnly) this.refuseInfrastructure();
@@ -105,6 +106,16 @@ export class AwsChange {
       throw new UsageError(
         `${joinAnd(names)} is the only member, so the cluster is down for minutes while its instance is replaced`,
         { remedy: "to accept this, run the same command with --allow-downtime" },
+      );
+  }
+
+  /** Members leave before the new ones exist, so the data would have fewer copies than either definition asks for. */
+  private checkExchange(): void {
+    const { wanted, staying, instanceCount } = this.planned;
+    if (this.leaving.length > 0 && staying.length < quorum(Math.min(instanceCount, wanted.length)))
+      throw new UsageError(
+        `cannot exchange ${joinAnd(this.leaving)} for new members at once: too few members would have the data`,
+        { remedy: "first add the new members and deploy, then remove the old ones; nothing was changed" },
       );
   }
 

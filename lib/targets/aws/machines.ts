@@ -2,15 +2,14 @@ import { isDeepStrictEqual } from "node:util";
 import { compare, describe, isCorrupt, type Step } from "../../changes/compare";
 import { etcdApi, type EtcdApi } from "../../changes/etcd-api";
 import { SituationChangedError, type Machines } from "../../changes/machines";
-import { NEEDS_ROOT } from "../../changes/membership";
-import { membershipOf, unaskedMember, type MembersAnswer, type Situation } from "../../changes/situation";
-import { ClusterClient, isAboutUser, pause, settle } from "../../client";
+import { askMembers, NEEDS_ROOT } from "../../changes/membership";
+import { membershipOf, unaskedMember, type Situation } from "../../changes/situation";
+import { isAboutUser, pause } from "../../client";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
-import { defaultCallTimeoutMs, status, type EndpointStatus, type ListedMember } from "../../verification";
+import { status, type EndpointStatus, type ListedMember } from "../../verification";
 import { humanizeDuration } from "../../verification/printers/text";
-import { listMembers } from "../../verification/probes/member-status";
 import type { OpenOptions } from "../target";
 import type { AwsAccess } from "./access";
 import { consoleCommand } from "./deployed";
@@ -66,7 +65,8 @@ export class AwsMachines implements Machines {
     const denied = rows.find(({ problem }) => isAboutUser(problem?.kind))?.problem;
     if (denied !== undefined && rows.every((row) => row.status === undefined))
       throw new ExternalError(denied.message, { remedy: NEEDS_ROOT });
-    const answer = await this.ask();
+    const endpoints = rows.flatMap((row) => (row.status === undefined ? [] : row.endpoint));
+    const answer = await askMembers(endpoints, this.options.access.connection);
     const situation = this.assume((name) => this.responds(name));
     const membership = membershipOf(situation.actual, answer, this.listed);
     this.listed = membership.listed;
@@ -155,23 +155,6 @@ export class AwsMachines implements Machines {
       if (compare(situation)[0]?.member !== step.member) throw new SituationChangedError();
       return false;
     });
-  }
-
-  /** Asks the leader for the member list, because followers may not have applied the last change yet. */
-  private async ask(): Promise<MembersAnswer | undefined> {
-    const leader = this.rows.find((row) => row.status?.isLeader === true);
-    if (leader?.status === undefined) return undefined;
-    const { tls, user, connectTo } = this.options.access.connection;
-    const connection = {
-      endpoints: [leader.endpoint],
-      tls,
-      user,
-      connectTo,
-      callTimeoutMs: defaultCallTimeoutMs,
-    };
-    const list = await settle(ClusterClient.with(connection, ({ all }) => listMembers(all[0]!)));
-    const statuses = this.rows.flatMap((row) => row.status ?? []);
-    return list.ok ? { leaderId: leader.status.memberId, listed: list.value, statuses } : undefined;
   }
 
   /** @returns false if the instance is up to date, or cannot be replaced safely now */

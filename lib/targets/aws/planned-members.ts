@@ -1,6 +1,5 @@
 /** What a Terraform plan means for the members of a deployed cluster. */
 import type { WantedMember } from "../../changes/situation";
-import { quorum } from "../../cluster/cluster";
 import type { MemberOutput } from "../../cluster/outputs";
 import { UsageError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
@@ -38,6 +37,8 @@ export interface PlannedMembers {
   /** Those of wanted members that the plan keeps. */
   readonly staying: readonly DeployedInstance[];
   readonly leaving: readonly LeavingMember[];
+  /** How many members have an instance before the plan. */
+  readonly instanceCount: number;
 }
 
 /** The cluster's output in a plan, which omits the values that are not known yet. */
@@ -52,7 +53,7 @@ export interface PlannedOutput {
 /** Resources that a member cannot lose, and those that the whole cluster depends on. */
 const ESSENTIAL = ["aws_ebs_volume", "aws_network_interface", "aws_s3_bucket", "aws_kms_key"];
 
-/** @throws {UsageError} if the plan deletes data of a member that stays, or replaces too many members at once */
+/** @throws {UsageError} if the plan deletes data of a member that stays */
 export function plannedMembers(plan: PlanJson, output: PlannedOutput): PlannedMembers {
   const changes = plan.resource_changes ?? [];
   const own = changes.filter(({ change }) => change.before?.tags?.[CLUSTER_TAG] === output.name);
@@ -96,12 +97,6 @@ export function plannedMembers(plan: PlanJson, output: PlannedOutput): PlannedMe
             );
       return { name, guard: guard?.address };
     });
-  // Members leave before the new ones exist, so the data would have fewer copies than either definition asks for.
-  if (leaving.length > 0 && staying.length < quorum(Math.min(instances.length, output.members.length)))
-    throw new UsageError(
-      `cannot exchange ${joinAnd(leaving.map(({ name }) => name))} for new members at once: too few members would have the data`,
-      { remedy: "first add the new members and deploy, then remove the old ones; nothing was changed" },
-    );
 
   const wanted = output.members.map(({ name, peerUrl, aws }) => ({
     name,
@@ -110,7 +105,7 @@ export function plannedMembers(plan: PlanJson, output: PlannedOutput): PlannedMe
     settings: aws.definedSettings ?? {},
     actualSettings: (aws.instanceId === undefined ? aws.definedSettings : aws.settings) ?? {},
   }));
-  return { wanted, learners: output.learners, staying, leaving };
+  return { wanted, learners: output.learners, staying, leaving, instanceCount: instances.length };
 }
 
 /** The changes of a plan that do more than finish an interrupted replacement, or clean up after an upgrade. */

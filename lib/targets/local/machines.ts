@@ -30,6 +30,7 @@ import {
   dataReleaseOf,
   hasData,
   hasLog,
+  wasReady,
   logStartOf,
   memberFolder,
   setDataAside,
@@ -78,7 +79,7 @@ export class LocalMachines implements Machines {
     // A member's whole folder may be lost.
     const names = [...cluster.members, ...(record?.indexes ?? [])].map(({ name }) => name);
     const actual = [...new Set([...readRecords(stateDir).keys(), ...names])].map((name) =>
-      this.actualMember(name),
+      this.actualMember(name, (record?.members.length ?? 0) === 0),
     );
     // etcd lists a new member without its name until the member has published it.
     const listed = answer?.listed.map((one) => {
@@ -125,7 +126,8 @@ export class LocalMachines implements Machines {
     return this.cluster.members.find((one) => one.name === name);
   }
 
-  private actualMember(name: string): ActualMember {
+  /** @param readsLog only matters without a saved member list */
+  private actualMember(name: string, readsLog: boolean): ActualMember {
     const folder = memberFolder(this.stateDir, name);
     const state = readRecord(folder);
     const isRunning = state.kind === "running";
@@ -144,6 +146,7 @@ export class LocalMachines implements Machines {
       dataDir: relative("", folder.dataDir),
       dataId: logStartOf(folder),
       databaseBytes: statSync(databaseIn(folder.dataDir), { throwIfNoEntry: false })?.size,
+      wasReady: readsLog && wasReady(folder),
       initialCluster: variables.get("ETCD_INITIAL_CLUSTER"),
     };
   }

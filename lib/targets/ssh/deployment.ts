@@ -88,7 +88,7 @@ export class SshDeployment implements Deployment {
         receivers.length === 0 ? [] : [`copy etcd ${fleet.cluster.etcd.release} to ${joinAnd(receivers)}`],
       run: async () => {
         await machines.stageEtcd();
-        await fleet.save({ members: listed });
+        await machines.save(listed);
       },
       finish: async () => {
         await machines.finish();

@@ -92,8 +92,12 @@ export class SshMachines implements Machines {
   async observe(): Promise<Situation> {
     await this.fleet.inspect();
     const situation = await this.situation();
-    if (situation.hasQuorum) await this.fleet.save({ members: situation.listed });
+    if (situation.hasQuorum) await this.save(situation.listed);
     return situation;
+  }
+
+  save(members: readonly ListedMember[]): Promise<void> {
+    return this.fleet.save({ members });
   }
 
   /** Asks the members that were running when the machines were last inspected. Changes nothing. */
@@ -190,11 +194,7 @@ export class SshMachines implements Machines {
     { existingCluster, withAllOthers = false }: StartOptions = {},
   ): Promise<void> {
     const { fleet } = this;
-    const { onLine, signal, allowDowntime = false } = this.options;
-    if (kind === "restart" && !this.hasQuorum && !allowDowntime)
-      throw new ExternalError(`${name} is not restarted, because no quorum responds`, {
-        remedy: "see `cdktf-etcd verify`; if the cluster is down anyway, use --allow-downtime",
-      });
+    const { onLine, signal } = this.options;
     const host = fleet.hosts.find(({ label }) => label === name)!;
     const installed = fleet.installedOn(host);
     const timeoutMs = Math.max(this.options.timeoutMs, kind === "add" ? CATCH_UP_TIMEOUT_MS : 0);

@@ -61,6 +61,8 @@ export interface Host {
   disk?: Data | undefined;
   /** The files beside the data directory. */
   folder?: { settings: Settings; initialCluster: string; dataRelease?: string | undefined } | undefined;
+  /** Whether its log says that it has joined a quorum. */
+  wasReady?: boolean;
 }
 
 export class Cluster {
@@ -211,6 +213,7 @@ export class Network {
       if (!entry.hasJoined && cluster.leader?.data.isCorrupt === true) data.isCorrupt = true;
       Object.assign(data, { revision: cluster.revision, version: cluster.version });
       Object.assign(entry, { hasName: true, hasJoined: true });
+      this.host(entry.host).wasReady = true;
     }
   }
 

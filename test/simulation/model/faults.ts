@@ -8,7 +8,10 @@ const FAULTS = {
   thaw: ({ process }) => process && (process.isFrozen = false),
   "delete the data while it runs": (host) => (host.disk = undefined),
   "lose the data": (host) => (host.process = host.disk = undefined),
-  "lose the folder": (host) => (host.process = host.disk = host.folder = undefined),
+  "lose the folder": (host) => {
+    host.process = host.disk = host.folder = undefined;
+    host.wasReady = false;
+  },
   "damage the data": (host) => {
     host.process = undefined;
     if (host.disk !== undefined) host.disk.isDamaged = true;

@@ -40,6 +40,16 @@ export class Project {
 
   constructor(public definition: Definition) {}
 
+  /** If a first deploy was killed, and all files of the members that had joined are lost, nothing is left to protect. */
+  forgetLostCluster(): void {
+    const { network } = this;
+    const hasTrace = this.savedMembers.length > 0 || [...network.hosts.values()].some((one) => one.wasReady);
+    if (hasTrace || network.current?.token !== "") return;
+    for (const entry of network.current.entries) entry.hasJoined = false;
+    Object.assign(network.current, { revision: 0, version: 0, leader: undefined });
+    network.current = undefined;
+  }
+
   /** etcd derives the IDs from the initial members and the token. */
   clusterOf(members: readonly string[], token = "", revision = 0): Cluster {
     const key = members.toSorted().join("") + token;
@@ -69,12 +79,17 @@ export class ModelMachines implements Machines {
     });
   }
 
+  save(listed: readonly ListedMember[]): Promise<void> {
+    return this.run.read("save the member list", () => void (this.project.savedMembers = listed));
+  }
+
   /** Like {@link observe}, but saves nothing. */
   look(): Situation {
     const { project, network, run } = this;
     run.hasUnseenFault = run.hasUnobservedFault = false;
     const { members, settings } = project.definition;
     members.forEach((name) => network.host(name));
+    project.forgetLostCluster();
     const actual = [...network.hosts.values()].map(actualMemberOf);
     const answer = askMembers(network);
     // etcd lists a new member without its name until the member has published it.
@@ -156,7 +171,7 @@ export class ModelMachines implements Machines {
   }
 }
 
-function actualMemberOf({ name, process, disk, folder }: Host): ActualMember {
+function actualMemberOf({ name, process, disk, folder, wasReady }: Host): ActualMember {
   const data = disk !== undefined ? "kept" : (process ?? folder?.dataRelease) !== undefined ? "lost" : "none";
   return {
     name,
@@ -166,6 +181,7 @@ function actualMemberOf({ name, process, disk, folder }: Host): ActualMember {
     settings: process?.settings ?? folder?.settings ?? {},
     dataRelease: folder?.dataRelease,
     databaseBytes: disk && DATABASE_BYTES,
+    wasReady,
     initialCluster: folder?.initialCluster,
   };
 }

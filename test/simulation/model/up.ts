@@ -42,8 +42,13 @@ function deploymentOf(project: Project, run: Run): Deployment {
       prepare: (_, { listed }) =>
         Promise.resolve({
           summary: [],
-          run: () => run.read("save the member list", () => void (project.savedMembers = listed)),
-          finish: () => Promise.resolve(undefined),
+          run: () => machines.save(listed),
+          // Like the targets, it stops former members that an interrupted run has left.
+          finish: async (last) => {
+            for (const { name } of project.network.running)
+              if (last.hasQuorum && !last.listed.some((one) => one.name === name)) await machines.stop(name);
+            return undefined;
+          },
         }),
     }),
     restoreMachines: notModelled,

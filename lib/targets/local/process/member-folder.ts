@@ -87,6 +87,10 @@ export function hasLog(folder: MemberFolder): boolean {
   return logFilesOf(folder).some((name) => name.endsWith(".wal"));
 }
 
+/** Whether etcd has logged that it has joined a quorum: `serve` in etcd's server/embed/serve.go. */
+export const wasReady = ({ logFile }: MemberFolder): boolean =>
+  existsSync(logFile) && readFileSync(logFile).includes("ready to serve client requests");
+
 /**
  * The beginning of the write-ahead log, which differs between members: etcd writes the IDs of the member and its
  * cluster there (`Create` in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/wal/wal.go).

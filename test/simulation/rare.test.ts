@@ -1,0 +1,98 @@
+/** Sequences that the random ones reach about once in 3,000. Most are killed at every point. */
+import { expect, test } from "vitest";
+import { resetClock, useSimulatedClock } from "./model/clock";
+import { RELEASES } from "./model/cluster";
+import { firstDefinition, withSetting } from "./model/edits";
+import type { FaultKind } from "./model/faults";
+import { Killed } from "./model/run";
+import { Simulation } from "./simulation";
+
+useSimulatedClock();
+
+const [V3_5, V3_6, V3_7] = RELEASES;
+
+/** @param sequence returns the outcome of the run that is killed at `at` */
+async function killedAnywhere(
+  size: number,
+  sequence: (simulation: Simulation, at: number) => Promise<Error | undefined>,
+): Promise<void> {
+  for (let at = 0, isKilled = true; isKilled; at += 1) {
+    resetClock();
+    const trace: string[] = [];
+    const simulation = new Simulation(firstDefinition(size, V3_6), trace, new Set());
+    try {
+      isKilled = (await sequence(simulation, at)) instanceof Killed;
+      simulation.endFaults();
+      await simulation.repair();
+    } catch (cause) {
+      throw new Error(`${String(cause)}\n${trace.join("\n")}`, { cause });
+    }
+  }
+}
+
+const fail = (simulation: Simulation, ...faults: [FaultKind, machine: number][]): void =>
+  simulation.change({ edits: [], faults: faults.map(([fault, machine]) => ({ fault, machine })) });
+
+function setRelease({ project }: Simulation, release: string): void {
+  project.definition = withSetting(project.definition, "etcd.release", release);
+}
+
+test("up: starts no member under its old ID if files are lost after a killed first deploy", () =>
+  killedAnywhere(3, async (simulation, at) => {
+    const outcome = await simulation.up({ at });
+    fail(simulation, ["lose the folder", 1], ["delete the data while it runs", 0]);
+    return outcome;
+  }));
+
+test("up: leaves no data of a first attempt with different members", () =>
+  killedAnywhere(4, async (simulation, at) => {
+    const firstTwoStarted = 9;
+    await simulation.up({ at: firstTwoStarted });
+    fail(simulation, ["down", 0], ["lose the data", 1]);
+    simulation.change({ edits: [{ edit: "new name", choice: 2 }], faults: [] });
+    return simulation.up({ at });
+  }));
+
+test("up: does not miss the data of a member that a killed run has removed", () =>
+  killedAnywhere(4, async (simulation, at) => {
+    await simulation.up();
+    fail(simulation, ["lose the data", 1]);
+    const outcome = await simulation.up({ at });
+    fail(simulation, ["lose the folder", 0], ["down", 0]);
+    return outcome;
+  }));
+
+test("up: refuses etcd 3.5 if a member already has 3.7", () =>
+  killedAnywhere(3, async (simulation, at) => {
+    await simulation.up();
+    setRelease(simulation, V3_7);
+    const outcome = await simulation.up({ at });
+    const releases = [...simulation.network.hosts.values()].map(({ folder }) => folder?.dataRelease);
+    setRelease(simulation, V3_5);
+    if (releases.includes(V3_7)) expect((await simulation.up())?.message).toContain("directly");
+    return outcome;
+  }));
+
+test("up: ends if the members stop while one is corrupt", async () => {
+  resetClock();
+  const simulation = new Simulation(firstDefinition(4, V3_6), [], new Set());
+  await simulation.up();
+  fail(simulation, ["delete the data while it runs", 0], ["corrupt the data", 2]);
+
+  const afterBackup = 5;
+  const error = await simulation.up({ at: afterBackup, fault: { fault: "down", machine: 0 } });
+
+  expect(error?.message).toContain("no quorum");
+});
+
+test("up: takes the backup before an upgrade as soon as the quorum is back", async () => {
+  resetClock();
+  const simulation = new Simulation(firstDefinition(3, V3_6), [], new Set());
+  await simulation.up();
+  fail(simulation, ["crash", 0], ["crash", 1]);
+  setRelease(simulation, V3_7);
+
+  expect(await simulation.up()).toBeUndefined();
+
+  expect(simulation.project.backups.map(({ kind }) => kind)).toEqual(["before-upgrade"]);
+});
