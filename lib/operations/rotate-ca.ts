@@ -4,8 +4,7 @@ import type { Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
 import { ExternalError, UsageError } from "../common/errors";
 import { alsoDeployedOn } from "../connection/deployed";
-import { contextOf } from "../pki/examine";
-import { planPki, type PkiPlan } from "../pki/plan";
+import { planPki, type Pki } from "../pki/plan";
 import { endRotation, hasExpiredCa, nextStep, rotateCas } from "../pki/rotate";
 import { rotationOf, type Rotation } from "../pki/rotation-state";
 import { loadForAllTargets } from "../project/certificates";
@@ -30,7 +29,7 @@ export interface RotationResult {
 export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationResult> {
   const cluster = await loadCluster(options, "local");
   const pki = planPki(cluster);
-  const isExpired = hasExpiredCa(pki, contextOf({}));
+  const isExpired = hasExpiredCa(pki);
   await checkTarget(cluster, options, isExpired ? pki.layout.folder : undefined);
   if (isExpired && options.allowDowntime !== true)
     throw new UsageError("a CA has expired, so all members have to restart at once; nothing was changed", {
@@ -63,15 +62,14 @@ interface LockedCluster {
 }
 
 async function rotate(
-  pki: PkiPlan,
+  pki: Pki,
   isExpired: boolean,
   { deployment, hasPendingMembers, deploy }: LockedCluster,
   options: UpOptions,
   { signal, onLine, ask }: Io,
 ): Promise<RotationResult> {
   const { folder } = pki.layout;
-  const context = contextOf({});
-  const rotation = rotationOf(pki, context);
+  const rotation = rotationOf(pki);
   // A run that fails after the last member has not told the user what applications need before the next step.
   const doneFile = join(folder, "finished-rotation-step");
   const done = existsSync(doneFile) ? Number(readFileSync(doneFile, "utf8")) : undefined;
@@ -97,13 +95,13 @@ async function rotate(
       remedy: `${again} on a machine that can reach them`,
     });
   rmSync(doneFile, { force: true });
-  if (step === 3) endRotation(pki, context);
+  if (step === 3) endRotation(pki);
   else writeFileSync(doneFile, `${step}\n`);
   return { step, verification, next };
 }
 
 /** Whether the CA files went from the old CAs directly to the new ones. */
-function hasSkippedSteps({ step, newCas }: Rotation, { layout: { previousCasFile } }: PkiPlan): boolean {
+function hasSkippedSteps({ step, newCas }: Rotation, { layout: { previousCasFile } }: Pki): boolean {
   return (
     step === 3 &&
     existsSync(previousCasFile) &&
@@ -114,7 +112,7 @@ function hasSkippedSteps({ step, newCas }: Rotation, { layout: { previousCasFile
 const rotateCommand = (allowDowntime = false): string =>
   `pki rotate-ca${allowDowntime ? " --allow-downtime" : ""}`;
 
-function stepTexts({ clusterName, layout: { folder, clientCa } }: PkiPlan, again: string) {
+function stepTexts({ clusterName, layout: { folder, clientCa } }: Pki, again: string) {
   return {
     1: {
       title: "create new CAs, and trust both the old and the new ones",

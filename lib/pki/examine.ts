@@ -1,6 +1,5 @@
 /** Certificates and keys as they are on disk, and what is wrong with them. */
-import type { KeyObject, X509Certificate } from "node:crypto";
-import { statSync } from "node:fs";
+import type { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { endOf, isSignedBy } from "../certificates/facts";
 import {
@@ -11,24 +10,10 @@ import {
   type FileProblem,
 } from "../certificates/files";
 import { certificatesIn, privateKeyIn } from "../certificates/pem";
-import type { AuthorityPlan, LeafPlan } from "./plan";
+import { isOpenToOthers } from "./files";
+import type { Signer } from "./make-certificate";
+import type { AuthorityPlan, LeafPlan, Pki } from "./plan";
 import { usagesOf } from "./profile";
-
-export interface PkiOptions {
-  /** Folder that contains `pki/`. @default - the current folder */
-  readonly projectDir?: string | undefined;
-  /** @default - the current time */
-  readonly now?: Date | undefined;
-}
-
-export interface PkiContext {
-  readonly projectDir: string;
-  readonly now: Date;
-}
-
-export function contextOf({ projectDir = process.cwd(), now = new Date() }: PkiOptions): PkiContext {
-  return { projectDir, now };
-}
 
 /** A CA. */
 export interface Authority {
@@ -38,7 +23,7 @@ export interface Authority {
   /** The certificate that belongs to its key, or the first one. */
   readonly certificate: X509Certificate | undefined;
   /** Undefined if the key is kept elsewhere, or does not belong to a certificate. */
-  readonly signer: { readonly certificate: X509Certificate; readonly key: KeyObject } | undefined;
+  readonly signer: Signer | undefined;
   readonly problems: readonly FileProblem[];
   /** Why the key cannot be read. This is only a problem if the CA has to sign certificates. */
   readonly keyProblem: FileProblem | undefined;
@@ -51,7 +36,7 @@ export interface Leaf {
   readonly problems: readonly FileProblem[];
 }
 
-export function examineAuthority(plan: AuthorityPlan, { projectDir, now }: PkiContext): Authority {
+export function examineAuthority(plan: AuthorityPlan, { projectDir, now }: Pki): Authority {
   const { certFile, keyFile } = plan;
   const [ca, keyContent] = [certFile, keyFile].map((file) => readPemFile(file, undefined, projectDir));
   const [keyProblem] = tlsProblems({ key: keyContent });
@@ -88,7 +73,7 @@ export function examineAuthority(plan: AuthorityPlan, { projectDir, now }: PkiCo
 }
 
 /** @param authority the CA that must have signed the certificate. Problems of the CA itself are not repeated. */
-export function examineLeaf(plan: LeafPlan, authority: Authority, { projectDir, now }: PkiContext): Leaf {
+export function examineLeaf(plan: LeafPlan, authority: Authority, { projectDir, now }: Pki): Leaf {
   const [cert, key] = [plan.certFile, plan.keyFile].map((file) => readPemFile(file, undefined, projectDir));
   const problems = tlsProblems({ cert, key });
   if (!isPemFile(cert)) return { plan, certificate: undefined, problems };
@@ -119,18 +104,8 @@ export function reasons(certFile: string, problems: readonly FileProblem[]): str
 }
 
 /** Keys that other users can read. `up` and `pki init` restrict them; plans and lists only report them. */
-export function modeProblems(
-  { keyFile }: AuthorityPlan | LeafPlan,
-  { projectDir }: PkiContext,
-): FileProblem[] {
-  const mode = statSync(join(projectDir, keyFile), { throwIfNoEntry: false })?.mode ?? 0;
-  return (mode & 0o077) === 0
-    ? []
-    : [
-        {
-          kind: "unsuitable",
-          message: `${keyFile} is accessible to other users`,
-          remedy: `run chmod 600 ${keyFile}`,
-        },
-      ];
+export function modeProblems({ keyFile }: AuthorityPlan | LeafPlan, { projectDir }: Pki): FileProblem[] {
+  if (!isOpenToOthers(join(projectDir, keyFile))) return [];
+  const message = `${keyFile} is accessible to other users`;
+  return [{ kind: "unsuitable", message, remedy: `run chmod 600 ${keyFile}` }];
 }

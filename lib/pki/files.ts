@@ -60,7 +60,8 @@ export function publishAuthority(files: KeyPairFiles, pem: PemPair): boolean {
 /** Publishes the certificate of a CA if a run was interrupted after it had published the key. */
 export function finishAuthority({ certFile, keyFile }: KeyPairFiles): void {
   if (existsSync(certFile) || !existsSync(keyFile)) return;
-  for (const staged of stagedIn(dirname(certFile)).filter((path) => isStagedFor(path, certFile))) {
+  for (const staged of stagedIn(dirname(certFile))) {
+    if (!basename(staged).startsWith(`.${basename(certFile)}.`)) continue;
     try {
       const key = createPrivateKey(readFileSync(keyFile));
       if (new X509Certificate(readFileSync(staged)).checkPrivateKey(key)) link(staged, certFile);
@@ -86,11 +87,15 @@ export function replacePem(path: string, content: string | Buffer): void {
   explained(() => replaceFile(path, content, path.endsWith(".crt") ? CERTIFICATE_MODE : KEY_MODE));
 }
 
+export function isOpenToOthers(keyFile: string): boolean {
+  const mode = statSync(keyFile, { throwIfNoEntry: false })?.mode ?? 0;
+  return (mode & 0o077) !== 0;
+}
+
 /** Makes a key readable for its owner only. Returns whether others could access it. */
 export function restrictToOwner(keyFile: string): boolean {
   return explained(() => {
-    const mode = statSync(keyFile, { throwIfNoEntry: false })?.mode ?? 0;
-    if ((mode & 0o077) === 0) return false;
+    if (!isOpenToOthers(keyFile)) return false;
     chmodSync(keyFile, KEY_MODE);
     return true;
   });
@@ -152,10 +157,6 @@ function stagedIn(folder: string): string[] {
   return namesIn(folder)
     .filter((name) => STAGED.test(name))
     .map((name) => join(folder, name));
-}
-
-function isStagedFor(staged: string, path: string): boolean {
-  return basename(staged).startsWith(`.${basename(path)}.`);
 }
 
 /** Explains errors of the operating system. */

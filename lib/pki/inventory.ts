@@ -14,28 +14,33 @@ import {
 import type { FileProblem } from "../certificates/files";
 import { ExternalError } from "../common/errors";
 import {
-  contextOf,
   endsWithItsCa,
   examineAuthority,
   examineLeaf,
   modeProblems,
   type Authority,
   type Leaf,
-  type PkiContext,
-  type PkiOptions,
 } from "./examine";
 import { namesIn } from "./files";
-import { clientPlan, planPki, type Clusters, type LeafPlan, type PkiPlan, type Plane } from "./plan";
+import {
+  clientPlan,
+  planPki,
+  type Clusters,
+  type LeafPlan,
+  type Pki,
+  type PkiOptions,
+  type Plane,
+} from "./plan";
 
 /** Replacing a CA takes two rollouts to all members and clients. In its last year, certificates expire with the CA. */
 const CA_ENDS_SOON_MS = 180 * DAY_MS;
 
 export type Authorities = Readonly<Record<Plane, Authority>>;
 
-export function authoritiesOf({ authorities }: PkiPlan, context: PkiContext): Authorities {
+export function authoritiesOf(pki: Pki): Authorities {
   return {
-    client: examineAuthority(authorities.client, context),
-    peer: examineAuthority(authorities.peer, context),
+    client: examineAuthority(pki.authorities.client, pki),
+    peer: examineAuthority(pki.authorities.peer, pki),
   };
 }
 
@@ -47,23 +52,22 @@ export const hasExpired = ({ problems }: Authority): boolean =>
   problems.some(({ kind }) => kind === "expired");
 
 /** The CAs that have signed certificates. */
-export function planesInUse(plan: PkiPlan, context: PkiContext): Plane[] {
-  return allLeaves(plan, context)
-    .filter(({ certFile, keyFile }) => fileExists(certFile, context) || fileExists(keyFile, context))
+export function planesInUse(pki: Pki): Plane[] {
+  return allLeaves(pki)
+    .filter(({ certFile, keyFile }) => fileExists(certFile, pki) || fileExists(keyFile, pki))
     .map(({ plane }) => plane);
 }
 
 /** @throws {ExternalError} if there are no certificates, apart from temporary files of an interrupted run */
-export function assertNotEmpty(plan: PkiPlan, context: PkiContext): void {
-  if (planesInUse(plan, context).length > 0 || !Object.values(authoritiesOf(plan, context)).every(isAbsent))
-    return;
-  throw new ExternalError(`no certificates for ${plan.clusterName} yet`, {
-    remedy: plan.advice.init,
+export function assertNotEmpty(pki: Pki): void {
+  if (planesInUse(pki).length > 0 || !Object.values(authoritiesOf(pki)).every(isAbsent)) return;
+  throw new ExternalError(`no certificates for ${pki.clusterName} yet`, {
+    remedy: pki.advice.init,
   });
 }
 
 /** The certificates that the cluster needs, and the client certificates of applications. */
-export function allLeaves({ layout, leaves }: PkiPlan, { projectDir }: PkiContext): LeafPlan[] {
+export function allLeaves({ layout, leaves, projectDir }: Pki): LeafPlan[] {
   const known = leaves.map(({ certFile }) => certFile);
   const folder = dirname(layout.client("any").certFile);
   const owners = namesIn(join(projectDir, folder)).flatMap(
@@ -75,7 +79,7 @@ export function allLeaves({ layout, leaves }: PkiPlan, { projectDir }: PkiContex
   return [...leaves, ...applications];
 }
 
-export function fileExists(file: string, { projectDir }: PkiContext): boolean {
+export function fileExists(file: string, { projectDir }: Pki): boolean {
   return existsSync(join(projectDir, file));
 }
 
@@ -116,9 +120,8 @@ export interface CertificateFacts {
  * @throws {UsageError} if `cdktf-etcd pki` does not manage the certificates of this cluster
  */
 export function listCertificates(clusters: Clusters, options: PkiOptions = {}): ListedCertificate[] {
-  const plan = planPki(clusters);
-  const context = contextOf(options);
-  const authorities = authoritiesOf(plan, context);
+  const pki = planPki(clusters, options);
+  const authorities = authoritiesOf(pki);
   const listed = (
     owner: string,
     purpose: ListedCertificate["purpose"],
@@ -129,22 +132,22 @@ export function listCertificates(clusters: Clusters, options: PkiOptions = {}): 
     purpose,
     certFile: pair.certFile,
     keyFile: pair.keyFile,
-    hasKey: fileExists(pair.keyFile, context),
-    certificate: certificate && factsOf(certificate, authority, context),
-    problems: [...problems, ...modeProblems(pair, context)],
+    hasKey: fileExists(pair.keyFile, pki),
+    certificate: certificate && factsOf(certificate, authority, pki),
+    problems: [...problems, ...modeProblems(pair, pki)],
   });
   return [
     ...Object.values(authorities).map((authority) =>
-      listed(plan.clusterName, `${authority.plan.plane} CA`, authority, authority),
+      listed(pki.clusterName, `${authority.plan.plane} CA`, authority, authority),
     ),
-    ...allLeaves(plan, context).map((leaf) => {
+    ...allLeaves(pki).map((leaf) => {
       const authority = authorities[leaf.plane];
-      return listed(leaf.owner, leaf.purpose, examineLeaf(leaf, authority, context), authority);
+      return listed(leaf.owner, leaf.purpose, examineLeaf(leaf, authority, pki), authority);
     }),
   ];
 }
 
-function factsOf(certificate: X509Certificate, authority: Authority, { now }: PkiContext): CertificateFacts {
+function factsOf(certificate: X509Certificate, authority: Authority, { now }: Pki): CertificateFacts {
   const notAfter = endOf(certificate);
   return {
     issuer: issuerOf(certificate),

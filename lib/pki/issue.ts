@@ -4,7 +4,6 @@ import { summarize, type FileProblem } from "../certificates/files";
 import { checkClientNames, rejectSharedNames, type KeyPairFiles } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../common/errors";
 import {
-  contextOf,
   endsWithItsCa,
   examineAuthority,
   examineLeaf,
@@ -12,8 +11,6 @@ import {
   reasons,
   type Authority,
   type Leaf,
-  type PkiContext,
-  type PkiOptions,
 } from "./examine";
 import {
   finishAuthority,
@@ -33,7 +30,7 @@ import {
   planesInUse,
   type Authorities,
 } from "./inventory";
-import { createAuthority, createLeaf, type Validity } from "./make-certificate";
+import { createAuthority, createLeaf, validityFrom } from "./make-certificate";
 import { authorityProblems, leafProblems } from "./mistakes";
 import {
   clientPlan,
@@ -42,10 +39,11 @@ import {
   type AuthorityPlan,
   type Clusters,
   type LeafPlan,
-  type PkiPlan,
+  type Pki,
+  type PkiOptions,
   type Plane,
 } from "./plan";
-import { BACKDATED_MS, CA_LIFE_MS, LEAF_LIFE_MS } from "./profile";
+import { LEAF_LIFE_MS } from "./profile";
 import { rotationOf, withOldCaProblem } from "./rotation-state";
 
 /** What was done with a certificate and its key. */
@@ -79,17 +77,17 @@ export interface PkiWriteOptions extends PkiOptions {
  * @throws {ExternalError} if a CA is incomplete, or its key is needed and missing; nothing was changed in this case
  */
 export async function ensurePki(clusters: Clusters, options: PkiWriteOptions = {}): Promise<PkiStep[]> {
-  const plan = planPki(clusters);
-  return issueAll(plan, { leaves: plan.leaves, replaceValid: false, authorities: true }, options);
+  const pki = planPki(clusters, options);
+  return issueAll(pki, { leaves: pki.leaves, replaceValid: false, authorities: true }, options);
 }
 
 /** What {@link ensurePki} would change. It writes nothing, and throws the same errors. */
-export function previewPki(clusters: Clusters, options: PkiOptions = {}): PkiChange[] {
-  const [plan, context] = [planPki(clusters), contextOf(options)];
-  const work = { leaves: plan.leaves, replaceValid: false, authorities: true };
-  const { authorities, leaves, mustCreate } = examineAll(plan, work, context, authoritiesOf);
+export function previewPki(clusters: Clusters): PkiChange[] {
+  const pki = planPki(clusters);
+  const work = { leaves: pki.leaves, replaceValid: false, authorities: true };
+  const { authorities, leaves, mustCreate } = examineAll(pki, work, authoritiesOf);
   const restriction = ({ plan: files }: Authority | Leaf): PkiChange[] =>
-    modeProblems(files, context).map(() => ({
+    modeProblems(files, pki).map(() => ({
       kind: "restricted",
       certFile: files.certFile,
       reason: undefined,
@@ -100,7 +98,7 @@ export function previewPki(clusters: Clusters, options: PkiOptions = {}): PkiCha
         ? [{ kind: "created", certFile: one.plan.certFile, reason: undefined }]
         : restriction(one),
     ),
-    ...leaves.flatMap((leaf) => (mustIssue(leaf, work) ? changeOf(leaf, context) : restriction(leaf))),
+    ...leaves.flatMap((leaf) => (mustIssue(leaf, work) ? changeOf(leaf, pki) : restriction(leaf))),
   ];
 }
 
@@ -122,20 +120,20 @@ export async function issueCertificates(
   { members = [], clients = [] }: IssueRequest,
   options: PkiWriteOptions = {},
 ): Promise<PkiStep[]> {
-  const plan = planPki(clusters);
-  const unknown = members.filter((name) => !plan.memberNames.includes(name));
+  const pki = planPki(clusters, options);
+  const unknown = members.filter((name) => !pki.memberNames.includes(name));
   if (unknown.length > 0) {
     throw new UsageError(
-      `member ${unknown.join(", ")} not found in the definition; its members are ${plan.memberNames.join(", ")}`,
-      { remedy: `for an application's certificate, ${plan.advice.issueClient("NAME")}` },
+      `member ${unknown.join(", ")} not found in the definition; its members are ${pki.memberNames.join(", ")}`,
+      { remedy: `for an application's certificate, ${pki.advice.issueClient("NAME")}` },
     );
   }
   checkClientNames(clients);
   const leaves = [
-    ...plan.leaves.filter(({ purpose, owner }) => purpose !== "client" && members.includes(owner)),
-    ...[...new Set(clients)].map((name) => clientPlan(plan.layout, name)),
+    ...pki.leaves.filter(({ purpose, owner }) => purpose !== "client" && members.includes(owner)),
+    ...[...new Set(clients)].map((name) => clientPlan(pki.layout, name)),
   ];
-  return issueAll(plan, { leaves, replaceValid: false, authorities: false }, options);
+  return issueAll(pki, { leaves, replaceValid: false, authorities: false }, options);
 }
 
 export interface RenewRequest {
@@ -160,34 +158,33 @@ export async function renewCertificates(
   { names = [], all = false, withinMs = ENDS_SOON_MS }: RenewRequest = {},
   options: PkiWriteOptions = {},
 ): Promise<PkiStep[]> {
-  const plan = planPki(clusters);
-  const context = contextOf(options);
-  assertNotEmpty(plan, context);
-  const every = allLeaves(plan, context);
+  const pki = planPki(clusters, options);
+  assertNotEmpty(pki);
+  const every = allLeaves(pki);
   const owners = [...new Set(every.map(({ owner }) => owner))];
   const unknown = names.filter((name) => !owners.includes(name));
   if (unknown.length > 0) {
     throw new UsageError(
       `no certificate found for ${unknown.join(", ")}; there are certificates for ${owners.join(", ")}`,
       {
-        remedy: `to issue one for an application, ${plan.advice.issueClient("NAME")}`,
+        remedy: `to issue one for an application, ${pki.advice.issueClient("NAME")}`,
       },
     );
   }
-  const authorities = authoritiesOf(plan, context);
+  const authorities = authoritiesOf(pki);
   const expired = names.length > 0 ? [] : Object.values(authorities).filter(hasExpired);
-  refuse(expired.flatMap((authority) => authorityProblems(authority, true, plan)));
+  refuse(expired.flatMap((authority) => authorityProblems(authority, true, pki)));
   const endsInTime = (leaf: LeafPlan): boolean => {
     const authority = authorities[leaf.plane];
-    const { certificate } = examineLeaf(leaf, authority, context);
+    const { certificate } = examineLeaf(leaf, authority, pki);
     if (certificate === undefined || endsWithItsCa(certificate, authority)) return false;
-    return endOf(certificate).getTime() - context.now.getTime() <= withinMs;
+    return endOf(certificate).getTime() - pki.now.getTime() <= withinMs;
   };
   const leaves = every.filter(
     (leaf) => all || (names.length > 0 ? names.includes(leaf.owner) : endsInTime(leaf)),
   );
   if (leaves.length === 0) return [];
-  return issueAll(plan, { leaves, replaceValid: true, authorities: false }, { ...options, ...context });
+  return issueAll(pki, { leaves, replaceValid: true, authorities: false }, options);
 }
 
 /** The certificates to check, and to issue if they are missing or invalid. */
@@ -204,15 +201,15 @@ interface Work {
  *
  * @throws {ExternalError} if the user has to fix something
  */
-function examineAll(plan: PkiPlan, work: Work, context: PkiContext, readAuthorities: typeof authoritiesOf) {
-  if (!work.authorities) assertNotEmpty(plan, context);
-  rejectSharedNames(work.leaves.filter((leaf) => sharesName(leaf, plan, context)).map(({ owner }) => owner));
+function examineAll(pki: Pki, work: Work, readAuthorities: typeof authoritiesOf) {
+  if (!work.authorities) assertNotEmpty(pki);
+  rejectSharedNames(work.leaves.filter((leaf) => sharesName(leaf, pki)).map(({ owner }) => owner));
   // Read before the CAs: another run writes both CAs before it writes the first certificate.
-  const inUse = planesInUse(plan, context);
-  const authorities: Record<Plane, Authority> = readAuthorities(plan, context);
-  const needsNewCa = work.authorities && rotationOf(plan, context)?.step === 2;
+  const inUse = planesInUse(pki);
+  const authorities: Record<Plane, Authority> = readAuthorities(pki);
+  const needsNewCa = work.authorities && rotationOf(pki)?.step === 2;
   const leaves = work.leaves
-    .map((leaf) => examineLeaf(leaf, authorities[leaf.plane], context))
+    .map((leaf) => examineLeaf(leaf, authorities[leaf.plane], pki))
     .map((leaf) => (needsNewCa ? withOldCaProblem(leaf, authorities[leaf.plan.plane]) : leaf));
   const planes = PLANES.filter(
     (plane) => work.authorities || work.leaves.some((leaf) => leaf.plane === plane),
@@ -221,12 +218,10 @@ function examineAll(plan: PkiPlan, work: Work, context: PkiContext, readAuthorit
     work.authorities && isAbsent(authority) && !inUse.includes(authority.plan.plane);
   refuse([
     ...planes.flatMap((plane) =>
-      mustCreate(authorities[plane])
-        ? []
-        : authorityProblems(authorities[plane], inUse.includes(plane), plan),
+      mustCreate(authorities[plane]) ? [] : authorityProblems(authorities[plane], inUse.includes(plane), pki),
     ),
     // Such a file may belong to something else, so it is not replaced.
-    ...leaves.flatMap((leaf) => leafProblems(leaf, plan)).filter(({ kind }) => kind === "unreadable"),
+    ...leaves.flatMap((leaf) => leafProblems(leaf, pki)).filter(({ kind }) => kind === "unreadable"),
     ...planes.flatMap((plane) =>
       missingSigner(
         authorities[plane],
@@ -237,44 +232,40 @@ function examineAll(plan: PkiPlan, work: Work, context: PkiContext, readAuthorit
   return { authorities, leaves, planes, mustCreate };
 }
 
-async function issueAll(plan: PkiPlan, work: Work, options: PkiWriteOptions): Promise<PkiStep[]> {
-  const context = contextOf(options);
-  const { authorities, leaves, planes, mustCreate } = examineAll(plan, work, context, finishedAuthorities);
+async function issueAll(pki: Pki, work: Work, options: PkiWriteOptions): Promise<PkiStep[]> {
+  const { authorities, leaves, planes, mustCreate } = examineAll(pki, work, finishedAuthorities);
   const steps: PkiStep[] = [];
   const take = (step: PkiStep): void => {
     steps.push(step);
     options.onStep?.(step);
   };
-  makePkiFolder(join(context.projectDir, plan.layout.folder));
-  foldersOf(plan, context).forEach(removeAbandoned);
+  makePkiFolder(join(pki.projectDir, pki.layout.folder));
+  foldersOf(pki).forEach(removeAbandoned);
   for (const plane of planes) {
     options.signal?.throwIfAborted();
     if (mustCreate(authorities[plane])) {
-      const isOurs = await writeAuthority(plan.authorities[plane], context);
-      const authority = (authorities[plane] = examineAuthority(plan.authorities[plane], context));
-      refuse(authorityProblems(authority, false, plan));
-      take({ ...keep(authority, context), ...(isOurs ? { kind: "created" } : {}) });
-    } else if (work.authorities) take(keep(authorities[plane], context));
+      const isOurs = await writeAuthority(pki.authorities[plane], pki);
+      const authority = (authorities[plane] = examineAuthority(pki.authorities[plane], pki));
+      refuse(authorityProblems(authority, false, pki));
+      take({ ...keep(authority, pki), ...(isOurs ? { kind: "created" } : {}) });
+    } else if (work.authorities) take(keep(authorities[plane], pki));
   }
   for (const leaf of leaves) {
     options.signal?.throwIfAborted();
     if (mustIssue(leaf, work)) {
-      const change = changeOf(leaf, context);
-      take({ ...change, endsAt: await writeLeaf(leaf.plan, authorities[leaf.plan.plane], context) });
-    } else take(keep(leaf, context));
+      const change = changeOf(leaf, pki);
+      take({ ...change, endsAt: await writeLeaf(leaf.plan, authorities[leaf.plan.plane], pki) });
+    } else take(keep(leaf, pki));
   }
   return steps;
 }
 
 /** Includes former members, whose users may still exist. */
-function sharesName(
-  { purpose, owner }: LeafPlan,
-  { layout, memberNames }: PkiPlan,
-  context: PkiContext,
-): boolean {
+function sharesName({ purpose, owner }: LeafPlan, pki: Pki): boolean {
+  const { layout, memberNames } = pki;
   return purpose === "client"
-    ? memberNames.includes(owner) || fileExists(layout.server(owner).certFile, context)
-    : fileExists(layout.client(owner).certFile, context);
+    ? memberNames.includes(owner) || fileExists(layout.server(owner).certFile, pki)
+    : fileExists(layout.client(owner).certFile, pki);
 }
 
 /** @throws {ExternalError} with all problems, if there are any */
@@ -308,27 +299,27 @@ function missingSigner(
 }
 
 /** The CAs. Completes one whose creation was interrupted. */
-function finishedAuthorities(plan: PkiPlan, context: PkiContext): Authorities {
-  const found = authoritiesOf(plan, context);
+function finishedAuthorities(pki: Pki): Authorities {
+  const found = authoritiesOf(pki);
   if (!Object.values(found).some(({ problems }) => problems.some(({ kind }) => kind === "missing")))
     return found;
-  Object.values(found).forEach((authority) => finishAuthority(absolute(authority.plan, context)));
-  return authoritiesOf(plan, context);
+  Object.values(found).forEach((authority) => finishAuthority(absolute(authority.plan, pki)));
+  return authoritiesOf(pki);
 }
 
 function mustIssue(leaf: Leaf, { replaceValid }: Work): boolean {
   return replaceValid || leaf.problems.length > 0;
 }
 
-function changeOf(leaf: Leaf, context: PkiContext): PkiChange {
+function changeOf(leaf: Leaf, pki: Pki): PkiChange {
   const { certFile, keyFile } = leaf.plan;
-  const isFirst = !fileExists(certFile, context) && !fileExists(keyFile, context);
+  const isFirst = !fileExists(certFile, pki) && !fileExists(keyFile, pki);
   const reason = isFirst || leaf.problems.length === 0 ? undefined : reasons(certFile, leaf.problems);
   return { kind: isFirst ? "created" : "reissued", certFile, reason };
 }
 
 /** Keeps a valid certificate, and makes its key readable for its owner only. */
-function keep({ plan, certificate }: Authority | Leaf, { projectDir }: PkiContext): PkiStep {
+function keep({ plan, certificate }: Authority | Leaf, { projectDir }: Pki): PkiStep {
   const { certFile, keyFile } = plan;
   if (certificate === undefined) throw new TypeError(`${certFile} is missing`);
   const isRestricted = restrictToOwner(join(projectDir, keyFile));
@@ -340,15 +331,15 @@ function keep({ plan, certificate }: Authority | Leaf, { projectDir }: PkiContex
   };
 }
 
-function foldersOf(plan: PkiPlan, context: PkiContext): Set<string> {
-  const files = [...Object.values(plan.authorities), ...plan.leaves];
-  return new Set(files.map((pair) => dirname(absolute(pair, context).certFile)));
+function foldersOf(pki: Pki): Set<string> {
+  const files = [...Object.values(pki.authorities), ...pki.leaves];
+  return new Set(files.map((pair) => dirname(absolute(pair, pki).certFile)));
 }
 
 /** @returns false if another run has created the CA in the meantime */
-async function writeAuthority(plan: AuthorityPlan, context: PkiContext): Promise<boolean> {
-  const files = absolute(plan, context);
-  const pem = await createAuthority(plan.commonName, validity(context.now, CA_LIFE_MS));
+async function writeAuthority(plan: AuthorityPlan, pki: Pki): Promise<boolean> {
+  const files = absolute(plan, pki);
+  const pem = await createAuthority(plan.commonName, pki.now);
   const isOurs = publishAuthority(files, pem);
   // The other run may have written only one of the two files.
   if (!isOurs) finishAuthority(files);
@@ -359,13 +350,13 @@ async function writeAuthority(plan: AuthorityPlan, context: PkiContext): Promise
 const ATTEMPTS = 5;
 
 /** @returns when the new certificate expires */
-async function writeLeaf(plan: LeafPlan, authority: Authority, context: PkiContext): Promise<Date> {
+async function writeLeaf(plan: LeafPlan, authority: Authority, pki: Pki): Promise<Date> {
   const { signer } = authority;
   if (signer === undefined) throw new TypeError(`no CA key to sign ${plan.certFile}`);
-  const life = validity(context.now, LEAF_LIFE_MS, endOf(signer.certificate));
+  const life = validityFrom(pki.now, LEAF_LIFE_MS, endOf(signer.certificate));
   for (let attempt = 1; ; attempt += 1) {
-    replaceLeaf(absolute(plan, context), await createLeaf(plan, life, signer));
-    const written = examineLeaf(plan, authority, context);
+    replaceLeaf(absolute(plan, pki), await createLeaf(plan, life, signer));
+    const written = examineLeaf(plan, authority, pki);
     if (written.problems.length === 0 && written.certificate !== undefined) return endOf(written.certificate);
     if (attempt === ATTEMPTS) {
       throw new ExternalError(
@@ -378,16 +369,6 @@ async function writeLeaf(plan: LeafPlan, authority: Authority, context: PkiConte
   }
 }
 
-export function absolute({ certFile, keyFile }: KeyPairFiles, { projectDir }: PkiContext): KeyPairFiles {
+export function absolute({ certFile, keyFile }: KeyPairFiles, { projectDir }: Pki): KeyPairFiles {
   return { certFile: join(projectDir, certFile), keyFile: join(projectDir, keyFile) };
-}
-
-/** Certificates have no fractions of seconds. */
-export function validity(now: Date, lifeMs: number, noLongerThan?: Date): Validity {
-  const seconds = (ms: number): Date => new Date(Math.floor(ms / 1000) * 1000);
-  const end = now.getTime() + lifeMs;
-  return {
-    notBefore: seconds(now.getTime() - BACKDATED_MS),
-    notAfter: seconds(Math.min(end, noLongerThan?.getTime() ?? end)),
-  };
 }

@@ -5,7 +5,7 @@ import { CURVES } from "../certificates/facts";
 import { ExternalError } from "../common/errors";
 import { lazyRequire } from "../common/lazy-require";
 import type { LeafPlan } from "./plan";
-import { usagesOf } from "./profile";
+import { BACKDATED_MS, CA_LIFE_MS, usagesOf } from "./profile";
 
 export interface PemPair {
   readonly certificate: string;
@@ -23,7 +23,7 @@ export interface Signer {
 }
 
 /** A self-signed CA with a new EC P-256 key. It cannot sign other CAs. */
-export async function createAuthority(commonName: string, validity: Validity): Promise<PemPair> {
+export async function createAuthority(commonName: string, now: Date): Promise<PemPair> {
   const x509 = loadX509();
   const keys = await newKeys();
   const name = [{ CN: [commonName] }];
@@ -31,7 +31,7 @@ export async function createAuthority(commonName: string, validity: Validity): P
     serialNumber: newSerialNumber(),
     subject: name,
     issuer: name,
-    ...validity,
+    ...validityFrom(now, CA_LIFE_MS),
     publicKey: keys.publicKey,
     signingKey: keys.privateKey,
     extensions: [
@@ -76,6 +76,16 @@ export async function createLeaf(plan: LeafPlan, validity: Validity, signer: Sig
     ],
   });
   return { certificate: `${certificate.toString("pem")}\n`, key: keys.pem };
+}
+
+/** Certificates have no fractions of seconds. */
+export function validityFrom(now: Date, lifeMs: number, noLongerThan?: Date): Validity {
+  const seconds = (ms: number): Date => new Date(Math.floor(ms / 1000) * 1000);
+  const end = now.getTime() + lifeMs;
+  return {
+    notBefore: seconds(now.getTime() - BACKDATED_MS),
+    notAfter: seconds(Math.min(end, noLongerThan?.getTime() ?? end)),
+  };
 }
 
 type X509 = typeof import("@peculiar/x509");

@@ -3,9 +3,9 @@ import type { FileProblem } from "../certificates/files";
 import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import { counted } from "../common/messages";
 import { PKI_ADVICE } from "./advice";
-import { contextOf, examineLeaf, modeProblems, type Authority, type Leaf, type PkiOptions } from "./examine";
+import { examineLeaf, modeProblems, type Authority, type Leaf } from "./examine";
 import { authoritiesOf, listCertificates, planesInUse } from "./inventory";
-import { planPki, type Clusters, type PkiPlan } from "./plan";
+import { planPki, type Clusters, type Pki, type PkiOptions } from "./plan";
 import { rotationOf } from "./rotation-state";
 
 /**
@@ -14,23 +14,22 @@ import { rotationOf } from "./rotation-state";
  */
 export function pkiMistakes(cluster: Cluster, options: PkiOptions = {}): FileProblem[] {
   if (!hasManagedPki(cluster)) return [];
-  const plan = planPki(cluster);
-  const context = contextOf(options);
-  const authorities = authoritiesOf(plan, context);
-  const inUse = planesInUse(plan, context);
+  const pki = planPki(cluster, options);
+  const authorities = authoritiesOf(pki);
+  const inUse = planesInUse(pki);
   // Instances that were created with such CA files would match neither this step nor the previous one.
   const split: FileProblem = {
     kind: "unsuitable",
-    message: `an interrupted CA rotation has changed only one of the CA files in ${plan.layout.folder}`,
-    remedy: plan.advice.rotate,
+    message: `an interrupted CA rotation has changed only one of the CA files in ${pki.layout.folder}`,
+    remedy: pki.advice.rotate,
   };
   return [
-    ...(rotationOf(plan, context)?.isSplit === true ? [split] : []),
+    ...(rotationOf(pki)?.isSplit === true ? [split] : []),
     ...Object.values(authorities).flatMap((authority) =>
-      authorityProblems(authority, inUse.includes(authority.plan.plane), plan),
+      authorityProblems(authority, inUse.includes(authority.plan.plane), pki),
     ),
-    ...plan.leaves.flatMap((leaf) => leafProblems(examineLeaf(leaf, authorities[leaf.plane], context), plan)),
-    ...[...Object.values(plan.authorities), ...plan.leaves].flatMap((pair) => modeProblems(pair, context)),
+    ...pki.leaves.flatMap((leaf) => leafProblems(examineLeaf(leaf, authorities[leaf.plane], pki), pki)),
+    ...[...Object.values(pki.authorities), ...pki.leaves].flatMap((pair) => modeProblems(pair, pki)),
   ];
 }
 
@@ -38,7 +37,7 @@ export function pkiMistakes(cluster: Cluster, options: PkiOptions = {}): FilePro
 export function authorityProblems(
   { plan: { certFile }, problems, keyProblem }: Authority,
   hasLeaves: boolean,
-  { layout, advice }: PkiPlan,
+  { layout, advice }: Pki,
 ): FileProblem[] {
   const canCreate = keyProblem?.kind === "missing" && !hasLeaves;
   const restore = `restore it from a member or a backup; for a new CA, move ${layout.folder} away and ${advice.init}; all members and clients then need new certificates at the same time`;
@@ -53,7 +52,7 @@ export function authorityProblems(
 }
 
 /** The problems of a certificate with their remedies. */
-export function leafProblems({ problems }: Leaf, { advice }: PkiPlan): FileProblem[] {
+export function leafProblems({ problems }: Leaf, { advice }: Pki): FileProblem[] {
   return problems.map((problem) => ({
     ...problem,
     remedy:

@@ -26,8 +26,17 @@ export interface LeafPlan extends KeyPairFiles {
   readonly names: readonly string[];
 }
 
-/** All certificates that a cluster needs. */
-export interface PkiPlan {
+export interface PkiOptions {
+  /** Folder that contains `pki/`. @default - the current folder */
+  readonly projectDir?: string | undefined;
+  /** @default - the current time */
+  readonly now?: Date | undefined;
+}
+
+/** All certificates that a cluster needs, and the folder and time for which they are checked and issued. */
+export interface Pki {
+  readonly projectDir: string;
+  readonly now: Date;
   readonly clusterName: string;
   readonly advice: PkiAdvice;
   readonly layout: PkiLayout;
@@ -41,7 +50,8 @@ export interface PkiPlan {
 export type Clusters = Cluster | readonly Cluster[];
 
 /** @throws {UsageError} if the cluster has no certificates, or its own */
-export function planPki(clusters: Clusters): PkiPlan {
+export function planPki(clusters: Clusters, options: PkiOptions = {}): Pki {
+  const { projectDir = process.cwd(), now = new Date() } = options;
   const all: readonly Cluster[] = "name" in clusters ? [clusters] : clusters;
   const [first] = all;
   if (first === undefined) throw new TypeError("no cluster given");
@@ -50,6 +60,8 @@ export function planPki(clusters: Clusters): PkiPlan {
   const layout = pkiLayout(clusterName);
   const memberNames = first.members.map(({ name }) => name);
   return {
+    projectDir,
+    now,
     clusterName,
     advice: PKI_ADVICE[first.definedIn],
     layout,
@@ -94,7 +106,7 @@ function assertManagedPki(cluster: Cluster): void {
 }
 
 /** The subject alternative names of a member on all targets: IP addresses first, then DNS names. */
-export function subjectNames(clusters: readonly Cluster[], memberName: string): string[] {
+function subjectNames(clusters: readonly Cluster[], memberName: string): string[] {
   const names = clusters.flatMap((cluster) => {
     const domain = cluster.target === "aws" ? cluster.aws.dns?.domain : undefined;
     return [

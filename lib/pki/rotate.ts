@@ -6,14 +6,14 @@ import { endOf, isSignedBy } from "../certificates/facts";
 import { privateKeyIn } from "../certificates/pem";
 import { OPERATOR } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../common/errors";
-import { contextOf, examineLeaf, type PkiContext } from "./examine";
+import { examineLeaf } from "./examine";
 import { replaceLeaf, replacePem } from "./files";
 import { allLeaves, assertNotEmpty, authoritiesOf, fileExists, hasExpired } from "./inventory";
-import { absolute, refuse, renewCertificates, validity, type PkiWriteOptions } from "./issue";
-import { createAuthority, createLeaf } from "./make-certificate";
+import { absolute, refuse, renewCertificates, type PkiWriteOptions } from "./issue";
+import { createAuthority, createLeaf, validityFrom, type Signer } from "./make-certificate";
 import { authorityProblems } from "./mistakes";
-import { clientPlan, PLANES, planPki, type Clusters, type LeafPlan, type PkiPlan, type Plane } from "./plan";
-import { CA_LIFE_MS, LEAF_LIFE_MS } from "./profile";
+import { clientPlan, PLANES, planPki, type Clusters, type LeafPlan, type Pki, type Plane } from "./plan";
+import { LEAF_LIFE_MS } from "./profile";
 import { rotationOf, type Rotation, type RotationStep } from "./rotation-state";
 
 type NewCas = Rotation["newCas"];
@@ -38,20 +38,19 @@ export interface RotateOptions extends PkiWriteOptions {
  * @throws {ExternalError} if the key of a new CA is missing, or a certificate still needs an old CA
  */
 export async function rotateCas(clusters: Clusters, options: RotateOptions = {}): Promise<RotationStep> {
-  const plan = planPki(clusters);
-  const context = contextOf(options);
-  assertNotEmpty(plan, context);
-  const rotation = rotationOf(plan, context);
-  const isExpired = hasExpiredCa(plan, context);
+  const pki = planPki(clusters, options);
+  assertNotEmpty(pki);
+  const rotation = rotationOf(pki);
+  const isExpired = hasExpiredCa(pki);
   if (!isExpired && rotation?.isWritten === true && rotation.step === options.step) return rotation.step;
   const step = isExpired ? 3 : nextStep(rotation);
   if (options.step !== undefined && options.step !== step)
     throw new UsageError(`cannot write step ${options.step} of the CA rotation: step ${step} is next`, {
       remedy: `write and deploy step ${step} first`,
     });
-  const authorities = authoritiesOf(plan, context);
+  const authorities = authoritiesOf(pki);
   refuse(
-    PLANES.flatMap((plane) => authorityProblems(authorities[plane], true, plan)).filter(
+    PLANES.flatMap((plane) => authorityProblems(authorities[plane], true, pki)).filter(
       // An interrupted run may have installed the new key.
       ({ kind }) => !isExpired || (kind !== "expired" && kind !== "wrong-key"),
     ),
@@ -60,35 +59,35 @@ export async function rotateCas(clusters: Clusters, options: RotateOptions = {})
   const isNew =
     rotation === undefined ||
     (rotation.step === 3 && step === 1) ||
-    PLANES.some((plane) => endOf(rotation.newCas[plane]) < context.now);
-  const newCas = isNew ? await createCas(plan, context) : rotation.newCas;
+    PLANES.some((plane) => endOf(rotation.newCas[plane]) < pki.now);
+  const newCas = isNew ? await createCas(pki) : rotation.newCas;
   // No step may continue towards CAs whose keys are lost.
-  const signers = PLANES.map((plane) => ({ plane, ...newSigner(plane, newCas, plan, context) }));
-  if (step === 1 && authorities.client.signer === undefined) await ensureOperator(newCas, plan, context);
+  const signers = { client: newSigner("client", newCas, pki), peer: newSigner("peer", newCas, pki) };
+  if (step === 1 && authorities.client.signer === undefined) await ensureOperator(signers.client, pki);
   if (step === 2) {
-    for (const { plane, pem } of signers) installKey(plane, pem, plan, context);
+    for (const plane of PLANES) installKey(plane, signers[plane].pem, pki);
     await renewCertificates(clusters, { all: true }, options);
   }
   if (isExpired) {
-    for (const leaf of allLeaves(plan, context)) await issueWithNewCa(leaf, newCas, plan, context);
-    for (const { plane, pem } of signers) installKey(plane, pem, plan, context);
-  } else if (step === 3) refuseOldCertificates(newCas, plan, context);
+    for (const leaf of allLeaves(pki)) await issueWithNewCa(leaf, signers[leaf.plane], pki);
+    for (const plane of PLANES) installKey(plane, signers[plane].pem, pki);
+  } else if (step === 3) refuseOldCertificates(newCas, pki);
 
   if (rotation?.isSplit !== true) {
-    const previous = PLANES.map((plane) => read(plan.authorities[plane].certFile, context));
-    write(plan.layout.previousCasFile, Buffer.concat(previous), context);
+    const previous = PLANES.map((plane) => read(pki.authorities[plane].certFile, pki));
+    write(pki.layout.previousCasFile, Buffer.concat(previous), pki);
   }
   for (const plane of PLANES) {
     const ca = newCas[plane];
     const old = authorities[plane].trusted.filter(({ raw }) => !raw.equals(ca.raw));
     const trusted = { 1: [...old, ca], 2: [ca, ...old], 3: [ca] }[step];
-    write(plan.authorities[plane].certFile, trusted.join(""), context);
+    write(pki.authorities[plane].certFile, trusted.join(""), pki);
   }
   return step;
 }
 
-export function hasExpiredCa(plan: PkiPlan, context: PkiContext): boolean {
-  return Object.values(authoritiesOf(plan, context)).some(hasExpired);
+export function hasExpiredCa(pki: Pki): boolean {
+  return Object.values(authoritiesOf(pki)).some(hasExpired);
 }
 
 /** The step that `rotateCas` writes, unless a CA has expired. */
@@ -98,80 +97,74 @@ export function nextStep(rotation: Rotation | undefined): RotationStep {
 }
 
 /** Deletes the old keys and the record of the rotation. Call it when all members have step 3. */
-export function endRotation({ layout }: PkiPlan, { projectDir }: PkiContext): void {
+export function endRotation({ layout, projectDir }: Pki): void {
   for (const file of [...PLANES.map(layout.oldCaKeyFile), layout.newCasFile])
     rmSync(join(projectDir, file), { force: true });
 }
 
-async function createCas({ authorities, layout }: PkiPlan, context: PkiContext): Promise<NewCas> {
+async function createCas(pki: Pki): Promise<NewCas> {
   const create = async (plane: Plane): Promise<X509Certificate> => {
-    const pem = await createAuthority(authorities[plane].commonName, validity(context.now, CA_LIFE_MS));
-    write(layout.newCaKeyFile(plane), pem.key, context);
+    const pem = await createAuthority(pki.authorities[plane].commonName, pki.now);
+    write(pki.layout.newCaKeyFile(plane), pem.key, pki);
     return new X509Certificate(pem.certificate);
   };
   const [client, peer] = [await create("client"), await create("peer")];
-  write(layout.newCasFile, [client, peer].join(""), context);
+  write(pki.layout.newCasFile, [client, peer].join(""), pki);
   return { client, peer };
 }
 
 /** Finds the key of a new CA, before or after step 2 has installed it. */
-function newSigner(plane: Plane, newCas: NewCas, { authorities, layout }: PkiPlan, context: PkiContext) {
+function newSigner(plane: Plane, newCas: NewCas, pki: Pki) {
   const certificate = newCas[plane];
-  const files = [layout.newCaKeyFile(plane), authorities[plane].keyFile];
-  for (const file of files.filter((each) => fileExists(each, context))) {
-    const pem = read(file, context);
+  const files = [pki.layout.newCaKeyFile(plane), pki.authorities[plane].keyFile];
+  for (const file of files.filter((each) => fileExists(each, pki))) {
+    const pem = read(file, pki);
     const key = privateKeyIn(pem);
     if (key !== undefined && certificate.checkPrivateKey(key)) return { certificate, key, pem };
   }
   throw new ExternalError(`key of the new ${plane} CA not found in ${files.join(" or ")}`, {
-    remedy: `copy it from the machine that ran the last step; if it is lost, delete ${layout.newCasFile} to start again with step 1`,
+    remedy: `copy it from the machine that ran the last step; if it is lost, delete ${pki.layout.newCasFile} to start again with step 1`,
   });
 }
 
 /** A folder that was restored from the bucket has no certificate for the operator, and only the new CA can sign one. */
-async function ensureOperator(newCas: NewCas, plan: PkiPlan, context: PkiContext): Promise<void> {
-  const operator = clientPlan(plan.layout, OPERATOR);
-  if (!fileExists(operator.certFile, context)) await issueWithNewCa(operator, newCas, plan, context);
+async function ensureOperator(signer: Signer, pki: Pki): Promise<void> {
+  const operator = clientPlan(pki.layout, OPERATOR);
+  if (!fileExists(operator.certFile, pki)) await issueWithNewCa(operator, signer, pki);
 }
 
-async function issueWithNewCa(
-  leaf: LeafPlan,
-  newCas: NewCas,
-  plan: PkiPlan,
-  context: PkiContext,
-): Promise<void> {
-  const signer = newSigner(leaf.plane, newCas, plan, context);
-  replaceLeaf(absolute(leaf, context), await createLeaf(leaf, validity(context.now, LEAF_LIFE_MS), signer));
+async function issueWithNewCa(leaf: LeafPlan, signer: Signer, pki: Pki): Promise<void> {
+  replaceLeaf(absolute(leaf, pki), await createLeaf(leaf, validityFrom(pki.now, LEAF_LIFE_MS), signer));
 }
 
 /** Lets the new CA sign all certificates from now on, and keeps a copy of the old key. */
-function installKey(plane: Plane, pem: Buffer, { authorities, layout }: PkiPlan, context: PkiContext): void {
-  const { keyFile } = authorities[plane];
-  if (fileExists(keyFile, context) && !read(keyFile, context).equals(pem))
-    write(layout.oldCaKeyFile(plane), read(keyFile, context), context);
-  write(keyFile, pem, context);
-  rmSync(join(context.projectDir, layout.newCaKeyFile(plane)), { force: true });
+function installKey(plane: Plane, pem: Buffer, pki: Pki): void {
+  const { keyFile } = pki.authorities[plane];
+  if (fileExists(keyFile, pki) && !read(keyFile, pki).equals(pem))
+    write(pki.layout.oldCaKeyFile(plane), read(keyFile, pki), pki);
+  write(keyFile, pem, pki);
+  rmSync(join(pki.projectDir, pki.layout.newCaKeyFile(plane)), { force: true });
 }
 
-function refuseOldCertificates(newCas: NewCas, plan: PkiPlan, context: PkiContext): void {
-  const authorities = authoritiesOf(plan, context);
+function refuseOldCertificates(newCas: NewCas, pki: Pki): void {
+  const authorities = authoritiesOf(pki);
   refuse(
-    allLeaves(plan, context).flatMap((leaf) => {
-      const { certificate } = examineLeaf(leaf, authorities[leaf.plane], context);
+    allLeaves(pki).flatMap((leaf) => {
+      const { certificate } = examineLeaf(leaf, authorities[leaf.plane], pki);
       if (certificate === undefined || isSignedBy(certificate, newCas[leaf.plane])) return [];
       return {
         kind: "unknown-ca",
         message: `${leaf.certFile} still needs the old CA`,
-        remedy: `${plan.advice.renew(leaf.owner)}, deploy the new certificate, then try again`,
+        remedy: `${pki.advice.renew(leaf.owner)}, deploy the new certificate, then try again`,
       };
     }),
   );
 }
 
-function read(file: string, { projectDir }: PkiContext): Buffer {
+function read(file: string, { projectDir }: Pki): Buffer {
   return readFileSync(join(projectDir, file));
 }
 
-function write(file: string, content: string | Buffer, { projectDir }: PkiContext): void {
+function write(file: string, content: string | Buffer, { projectDir }: Pki): void {
   replacePem(join(projectDir, file), content);
 }

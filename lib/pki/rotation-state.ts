@@ -3,9 +3,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isSignedBy } from "../certificates/facts";
 import { certificatesIn } from "../certificates/pem";
-import type { Authority, Leaf, PkiContext } from "./examine";
+import type { Authority, Leaf } from "./examine";
 import { authoritiesOf, fileExists } from "./inventory";
-import { PLANES, type PkiPlan, type Plane } from "./plan";
+import { PLANES, type Pki, type Plane } from "./plan";
 
 /** The CA files contain: 1, the old and the new CA; 2, the new and the old CA; 3, the new CA. */
 export type RotationStep = 1 | 2 | 3;
@@ -21,13 +21,13 @@ export interface Rotation {
 }
 
 /** Reads the progress of a CA rotation from the files. Returns undefined if there is no rotation. */
-export function rotationOf(plan: PkiPlan, context: PkiContext): Rotation | undefined {
-  const { newCasFile } = plan.layout;
-  if (!fileExists(newCasFile, context)) return undefined;
-  const [client, peer] = certificatesIn(readFileSync(join(context.projectDir, newCasFile)));
+export function rotationOf(pki: Pki): Rotation | undefined {
+  const { newCasFile } = pki.layout;
+  if (!fileExists(newCasFile, pki)) return undefined;
+  const [client, peer] = certificatesIn(readFileSync(join(pki.projectDir, newCasFile)));
   if (client === undefined || peer === undefined) return undefined;
   const newCas = { client, peer };
-  const authorities = authoritiesOf(plan, context);
+  const authorities = authoritiesOf(pki);
   const written = PLANES.map((plane) => {
     const { trusted } = authorities[plane];
     const index = trusted.findIndex(({ raw }) => raw.equals(newCas[plane].raw));
