@@ -2,7 +2,7 @@ import { BACKUP_KEYS, KEPT_BACKUPS, MAX_HASHED_BYTES, MAX_INSPECTED_KEYS } from 
 import { DEFAULT_BACKUP, type EtcdConfig, type SshCluster } from "../cluster/cluster";
 import { MACHINE, type MachineFile } from "./machine-layout";
 import { escapeUnitValue, quoteValue, refuseUnwritable } from "./quoting";
-import { renderTemplate } from "./template";
+import { programFile, renderTemplate, unitFile } from "./template";
 
 /** Memory limit of a backup, including the page cache. */
 export const BACKUP_MEMORY_MIB = 160;
@@ -28,12 +28,8 @@ export function renderBackupFiles(store: NonNullable<EtcdConfig["backup"]> | "bu
     folder: isFolder && escapeUnitValue(quoteValue(store.folder)),
     memoryMiB: BACKUP_MEMORY_MIB,
   };
-  const units = (["etcd-backup.service", "etcd-backup.timer"] as const).map((name): MachineFile => ({
-    path: `${MACHINE.unitFolder}/${name}`,
-    content: renderTemplate(name, context),
-    mode: "0644",
-  }));
-  return [{ path: MACHINE.backupProgram, content: program, mode: "0755" }, ...units];
+  const units = ["etcd-backup.service", "etcd-backup.timer"].map((name) => unitFile(name, context));
+  return [programFile(MACHINE.backupProgram, program), ...units];
 }
 
 /** Clusters can share `etcd.backup.folder`. `backup take` and `restore` need a folder even without hourly backups. */

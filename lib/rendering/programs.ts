@@ -14,21 +14,18 @@ import { hasManagedPki, type AwsCluster } from "../cluster/cluster";
 import { tarballName, tarballUrl } from "../cluster/etcd-release";
 import { DefinitionError } from "../common/errors";
 import { renderBackupFiles } from "./backup-files";
-import { MACHINE } from "./machine-layout";
+import { MACHINE, type MachineFile } from "./machine-layout";
 import { pythonText, quoteValue } from "./quoting";
-import { renderTemplate } from "./template";
+import { programFile, renderTemplate, unitFile } from "./template";
 
 /**
  * A program or unit that machines download from the cluster's bucket, because user data is limited to 16 KiB. It is the
  * same for all clusters; user data has its checksum.
  */
-export interface Program {
+export interface Program extends MachineFile {
   readonly name: string;
   /** Key in the bucket. */
   readonly key: string;
-  /** Path on the machine. */
-  readonly path: string;
-  readonly content: string;
   /** 64 hexadecimal digits. */
   readonly sha256: string;
 }
@@ -42,7 +39,7 @@ export function programs(): Program[] {
   const allJoinedKeys = pythonText(joinedKey(cluster, { name: "*" }));
   return [
     // Downloads the member's files from the bucket, and records there that the member has joined.
-    asProgram(
+    programFile(
       MACHINE.syncProgram,
       renderTemplate("scripts/etcd-sync.py", {
         tlsFiles: MEMBER_TLS_FILES,
@@ -50,13 +47,13 @@ export function programs(): Program[] {
       }),
     ),
     // Decides before each start whether etcd starts a new cluster or joins the existing one.
-    asProgram(
+    programFile(
       MACHINE.joinProgram,
       renderTemplate("scripts/etcd-join.py", { python: { joinedKey: joined, allJoinedKeys } }),
     ),
-    asProgram(MACHINE.dataVolumeScript, renderDataVolumeScript()),
-    ...renderBackupFiles("bucket").map(({ path, content }) => asProgram(path, content)),
-    asProgram(
+    programFile(MACHINE.dataVolumeScript, renderDataVolumeScript()),
+    ...renderBackupFiles("bucket"),
+    programFile(
       MACHINE.restoreProgram,
       renderTemplate("scripts/etcd-restore.py", {
         keys: RESTORE_KEYS,
@@ -64,14 +61,14 @@ export function programs(): Program[] {
         pollSeconds: RESTORE_POLL_SECONDS,
       }),
     ),
-    asProgram(`${MACHINE.unitFolder}/etcd-restore.service`, renderTemplate("etcd-restore.service", {})),
-  ];
+    unitFile("etcd-restore.service"),
+  ].map(asProgram);
 }
 
-function asProgram(path: string, content: string): Program {
-  const name = path.slice(path.lastIndexOf("/") + 1);
-  const sha256 = createHash("sha256").update(content).digest("hex");
-  return { name, key: `${PROGRAM_PREFIX}${name}`, path, content, sha256 };
+function asProgram(file: MachineFile): Program {
+  const name = file.path.slice(file.path.lastIndexOf("/") + 1);
+  const sha256 = createHash("sha256").update(file.content).digest("hex");
+  return { ...file, name, key: `${PROGRAM_PREFIX}${name}`, sha256 };
 }
 
 /**

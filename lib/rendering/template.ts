@@ -3,50 +3,33 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { lazyRequire } from "../common/lazy-require";
 import { packageRoot } from "../common/package-root";
-import { MACHINE } from "./machine-layout";
-
-export type TemplateName =
-  | "etcd.env"
-  | "etcd.service"
-  | "etcd-setup.service"
-  | "etcd-sync.service"
-  | "etcd-sync.timer"
-  | "etcd-backup.service"
-  | "etcd-backup.timer"
-  | "scripts/etcd-backup.sh"
-  | "etcd-restore.service"
-  | "scripts/etcd-restore.py"
-  | "var-lib-etcd.mount"
-  | "etcd-data-volume.service"
-  | "etcdctl-profile.sh"
-  | "cloud-config.yaml"
-  | "scripts/ssh-machine.bash"
-  | "scripts/etcd-check-data.sh"
-  | "scripts/etcd-setup.sh"
-  | "scripts/etcd-install.sh"
-  | "scripts/etcd-data-volume.sh"
-  | "scripts/etcd-bucket.py"
-  | "scripts/etcd-sync.py"
-  | "scripts/etcd-join.py";
+import { MACHINE, type MachineFile } from "./machine-layout";
 
 /** A function in several programs. */
 const SHARED_FUNCTION = "shake-hands.py";
 
 type CompiledTemplate = (context: object) => string;
 
-const compiled = new Map<TemplateName, CompiledTemplate>();
+const compiled = new Map<string, CompiledTemplate>();
 
 /**
  * Renders a file of `templates/` with the values of `context` and {@link MACHINE}. Missing values are errors. Values
  * are not escaped: the caller quotes them for their place in the text.
  */
-export function renderTemplate(name: TemplateName, context: object): string {
+export function renderTemplate(name: string, context: object = {}): string {
   const template = compiled.get(name) ?? compile(name);
   compiled.set(name, template);
   return template({ ...MACHINE, ...context });
 }
 
-function compile(name: TemplateName): CompiledTemplate {
+export const textFile = (path: string, content: string): MachineFile => ({ path, content, mode: "0644" });
+export const programFile = (path: string, content: string): MachineFile => ({ path, content, mode: "0755" });
+
+/** A systemd unit, from the template of the same name. */
+export const unitFile = (name: string, context?: object): MachineFile =>
+  textFile(`${MACHINE.unitFolder}/${name}`, renderTemplate(name, context));
+
+function compile(name: string): CompiledTemplate {
   // Loaded on demand, because most commands do not need it.
   const Handlebars = lazyRequire("handlebars") as typeof HandlebarsModule;
   const read = (file: string): string =>

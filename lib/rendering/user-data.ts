@@ -18,7 +18,7 @@ import {
   renderSetupScript,
 } from "./programs";
 import { escapeUnitValue, quoteValue, refuseUnwritable } from "./quoting";
-import { renderTemplate, type TemplateName } from "./template";
+import { programFile, renderTemplate, textFile, unitFile } from "./template";
 
 /**
  * Limit of EC2 in bytes, before base64 encoding.
@@ -61,21 +61,13 @@ function needsTimeServer({ aws: { image, amiId } }: AwsCluster): boolean {
   return amiId === undefined && image !== "amazon-linux-2023";
 }
 
-const text = (path: string, content: string): MachineFile => ({ path, content, mode: "0644" });
-const program = (path: string, content: string): MachineFile => ({ path, content, mode: "0755" });
-const unit = (name: TemplateName, context: object = {}): MachineFile =>
-  text(`${MACHINE.unitFolder}/${name}`, renderTemplate(name, context));
-
 /**
  * All files on the machine, from user data and from the bucket.
  *
  * @throws DefinitionError with each value that cannot be written safely
  */
 export function renderMemberFiles(cluster: AwsCluster, member: Member): MachineFile[] {
-  return [
-    ...renderUserDataFiles(cluster, member),
-    ...programs().map(({ path, content }) => (content.startsWith("#!") ? program : text)(path, content)),
-  ];
+  return [...renderUserDataFiles(cluster, member), ...programs()];
 }
 
 /** The files that user data writes. */
@@ -91,7 +83,7 @@ export function renderUserDataFiles(cluster: AwsCluster, member: Member): Machin
   ]);
   const clientUrls = cluster.members.map(({ clientUrl }) => escapeUnitValue(clientUrl));
   return [
-    text(
+    textFile(
       MACHINE.envFile,
       renderEnvFile(cluster, member, {
         release: etcd.release,
@@ -99,17 +91,17 @@ export function renderUserDataFiles(cluster: AwsCluster, member: Member): Machin
         architecture: aws.architecture,
       }),
     ),
-    unit("etcd.service", { clusterName: escapeUnitValue(name), isAws: true, clientUrls }),
-    unit(MACHINE.mountUnit),
-    unit("etcd-data-volume.service"),
-    unit("etcd-sync.service", { fetchesKeys: hasManagedPki(cluster) }),
-    unit("etcd-sync.timer"),
-    unit(MACHINE.setupUnit),
-    program(MACHINE.setupScript, renderSetupScript(cluster)),
-    program(MACHINE.installScript, renderInstallScript(cluster)),
-    program(MACHINE.bucketProgram, renderBucketProgram(cluster)),
-    text(MACHINE.checksumFile, renderChecksums()),
-    text("/etc/profile.d/etcdctl.sh", renderEtcdctlProfile(cluster, member)),
+    unitFile("etcd.service", { clusterName: escapeUnitValue(name), isAws: true, clientUrls }),
+    unitFile(MACHINE.mountUnit),
+    unitFile("etcd-data-volume.service"),
+    unitFile("etcd-sync.service", { fetchesKeys: hasManagedPki(cluster) }),
+    unitFile("etcd-sync.timer"),
+    unitFile(MACHINE.setupUnit),
+    programFile(MACHINE.setupScript, renderSetupScript(cluster)),
+    programFile(MACHINE.installScript, renderInstallScript(cluster)),
+    programFile(MACHINE.bucketProgram, renderBucketProgram(cluster)),
+    textFile(MACHINE.checksumFile, renderChecksums()),
+    renderEtcdctlProfile(cluster, member),
   ];
 }
 
@@ -121,26 +113,27 @@ export function renderSshFiles(
 ): MachineFile[] {
   const { name, etcd } = cluster;
   return [
-    text(
+    textFile(
       MACHINE.envFile,
       renderEnvFile(cluster, member, { ...options, release: etcd.release, dataDir: MACHINE.dataDir }),
     ),
-    program(MACHINE.checkDataScript, renderTemplate("scripts/etcd-check-data.sh", {})),
-    unit("etcd.service", { clusterName: name, isAws: false }),
+    programFile(MACHINE.checkDataScript, renderTemplate("scripts/etcd-check-data.sh")),
+    unitFile("etcd.service", { clusterName: name, isAws: false }),
     ...renderBackupFiles(backupFolderOf(cluster)),
-    text("/etc/profile.d/etcdctl.sh", renderEtcdctlProfile(cluster, member)),
+    renderEtcdctlProfile(cluster, member),
   ];
 }
 
 /** For login shells, so that `etcdctl endpoint health` connects to the member on this machine with its certificate. */
-function renderEtcdctlProfile({ tls }: Pick<Cluster, "tls">, member: Member): string {
+function renderEtcdctlProfile({ tls }: Pick<Cluster, "tls">, member: Member): MachineFile {
   const variables = [["ETCDCTL_ENDPOINTS", member.clientUrl]];
   if (tls !== undefined) {
     const { caFile, certFile, keyFile } = tlsFilesOf(tls.client, member.name);
     variables.push(["ETCDCTL_CACERT", caFile], ["ETCDCTL_CERT", certFile], ["ETCDCTL_KEY", keyFile]);
   }
-  return renderTemplate("etcdctl-profile.sh", {
+  const profile = renderTemplate("etcdctl-profile.sh", {
     tls: tls !== undefined,
     variables: variables.map(([name, value = ""]) => ({ name, value: quoteValue(value) })),
   });
+  return textFile("/etc/profile.d/etcdctl.sh", profile);
 }
