@@ -45,21 +45,15 @@ export function casDigest(scope: Construct, { name, tls }: AwsCluster): string {
  * The plan itself looks for the files, so that a stack can be synthesized before they exist, or on another machine.
  * Terraform cannot read certificates, so expired and unsuitable ones are found at synthesis.
  */
-export function addCertificateCheck(scope: Construct, cluster: AwsCluster, checked: CheckedMembers): void {
-  const [first] = checked.members.values();
-  if (first === undefined || cluster.tls?.pkiFolder === undefined) return;
-  // An object that all deployed clusters have, so that their plan stays empty, and that the conditions do not refer to.
-  // Preconditions of an output would also fail `destroy`.
-  objectOf(first, "data_volume").lifecycle = { precondition: preconditions(scope, cluster, checked) };
-}
-
-function preconditions(
+export function addCertificateCheck(
   scope: Construct,
   cluster: AwsCluster,
   { members, deployedCas }: CheckedMembers,
-): Precondition[] {
+): void {
   const { name, tls } = cluster;
-  const restore = `copy ${tls?.pkiFolder ?? ""} from the machine that deployed ${name}, or from a backup`;
+  const [first] = members.values();
+  if (first === undefined || tls?.pkiFolder === undefined) return;
+  const restore = `copy ${tls.pkiFolder} from the machine that deployed ${name}, or from a backup`;
   /** Fails the plan if any of the Terraform expressions returns a string that is not empty. */
   const expectNone = (
     id: string,
@@ -80,7 +74,7 @@ function preconditions(
   // A real run would have fixed these mistakes.
   const mistakes = plannedFiles(scope).length > 0 ? [] : pkiMistakes(cluster);
   const unusable = mistakes.filter(({ kind }) => kind !== "missing");
-  return [
+  const precondition = [
     ...expectNone(
       "missing_certificates",
       missing,
@@ -106,6 +100,9 @@ function preconditions(
         `${name} cannot run with these certificates:\n${texts}\n\nFix them, then run cdktf synth again.`,
     ),
   ];
+  // An object that all deployed clusters have, so that their plan stays empty, and that the conditions do not refer to.
+  // Preconditions of an output would also fail `destroy`.
+  objectOf(first, "data_volume").lifecycle = { precondition };
 }
 
 /** Terraform expressions that return the name of a file if it has a problem, and an empty string otherwise. */

@@ -155,7 +155,7 @@ export class EtcdCluster extends Construct {
     this.outputs = outputsOf(cluster, {
       region: cluster.aws.region,
       vpcId: network.vpcId,
-      subnetIds: cluster.aws.network.subnets.map((subnet) => network.subnetId(subnet)),
+      subnetIds: cluster.aws.network.subnets.map((subnet) => network.subnet(subnet).id),
       routeTableIds: this.routeTableIds,
       securityGroupId: securityGroup.id,
       bucket: storage.bucketName,

@@ -57,5 +57,5 @@ function oneSubnetPerZone({ aws }: AwsCluster, network: NewNetwork): string[] {
       ({ availabilityZone }, index) =>
         subnets.findIndex((other) => other.availabilityZone === availabilityZone) === index,
     )
-    .map((subnet) => network.subnetId(subnet));
+    .map((subnet) => network.subnet(subnet).id);
 }

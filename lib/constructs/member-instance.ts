@@ -9,7 +9,7 @@ import { PlacementGroup } from "@cdktf/provider-aws/lib/placement-group";
 import { VolumeAttachment } from "@cdktf/provider-aws/lib/volume-attachment";
 import { Lazy, Token, type ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
-import type { AwsCluster, AwsMember, Image } from "../cluster/cluster";
+import type { AwsCluster, Image } from "../cluster/cluster";
 import type { Architecture } from "../cluster/etcd-release";
 import type { MemberOutput } from "../cluster/outputs";
 import { MACHINE } from "../rendering/machine-layout";
@@ -28,8 +28,6 @@ import { CAS_TAG, memberTags, REPLACES_TAG, tagsFor } from "./tags";
 const SNAPSHOT_TIMEOUT = "60m";
 
 export interface MemberInstanceProps extends MemberRoleProps {
-  readonly cluster: AwsCluster;
-  readonly member: AwsMember;
   readonly deployed: DeployedMembers;
   readonly securityGroup: SecurityGroup;
   readonly amiId: string;
@@ -55,22 +53,20 @@ export class MemberInstance extends Construct {
     super(scope, id);
     const { cluster, member, network, storage, placementGroupName } = props;
     const { aws } = cluster;
-    const name = `${cluster.name}-${member.name}`;
-    const tagsOf = (suffix = "") => memberTags(cluster, member, `${name}${suffix}`);
     const encryption = {
       encrypted: true,
       ...(aws.dataVolume.kmsKeyId === undefined ? {} : { kmsKeyId: aws.dataVolume.kmsKeyId }),
     };
 
     const replaces = { [REPLACES_TAG]: `\${${props.deployed.instanceIdOf(member)}}` };
-    const checks = network.subnetChecks(member.subnet);
+    const subnet = network.subnet(member.subnet);
     const networkInterface = new NetworkInterface(this, "interface", {
       description: `etcd member ${member.name} of ${cluster.name}`,
-      subnetId: network.subnetId(member.subnet),
+      subnetId: subnet.id,
       privateIps: [member.address],
       securityGroups: [props.securityGroup.id],
-      tags: { ...tagsOf(), ...replaces },
-      ...(checks.length === 0 ? {} : { dependsOn: checks }),
+      tags: { ...memberTags(cluster, member), ...replaces },
+      ...(subnet.checks.length === 0 ? {} : { dependsOn: subnet.checks }),
       lifecycle: {
         // The address is part of the member list.
         preventDestroy: aws.preventDestroy,
@@ -78,12 +74,12 @@ export class MemberInstance extends Construct {
         postcondition: [props.deployed.keepsInterface(member)],
       },
     });
-    const routes = [...network.routes(member.subnet), ...this.publicAddress(props, networkInterface)];
+    const routes = [...subnet.routes, ...this.publicAddress(props, networkInterface)];
 
     const volume = new EbsVolume(this, "data", {
       // Not the instance's zone: otherwise, a new instance would also replace the volume.
       // https://github.com/hashicorp/terraform/issues/3104
-      availabilityZone: network.availabilityZone(member.subnet),
+      availabilityZone: subnet.availabilityZone,
       type: "gp3",
       size: aws.dataVolume.sizeGiB,
       iops: aws.dataVolume.iops,
@@ -91,11 +87,11 @@ export class MemberInstance extends Construct {
       ...encryption,
       finalSnapshot: aws.dataVolume.finalSnapshot,
       timeouts: { delete: SNAPSHOT_TIMEOUT },
-      tags: tagsOf("-data"),
+      tags: memberTags(cluster, member, "-data"),
       lifecycle: { preventDestroy: aws.preventDestroy },
     });
 
-    const { role, instanceProfile, policies } = memberRole(this, cluster, member, props);
+    const { role, instanceProfile, policies } = memberRole(this, props);
     this.role = role;
     const objects = memberObjects(this, cluster, member, { storage, dataVolumeId: volume.id });
 
@@ -115,11 +111,11 @@ export class MemberInstance extends Construct {
       },
       // Not `tags` of the root volume: the provider adds them after the launch, which policies can forbid.
       // https://github.com/hashicorp/terraform-provider-aws/issues/41653
-      volumeTags: tagsOf("-root"),
+      volumeTags: memberTags(cluster, member, "-root"),
       ebsOptimized: true,
       userData: `\${${userData}}`,
       tags: {
-        ...tagsOf(),
+        ...memberTags(cluster, member),
         [CAS_TAG]: `\${${casDigest(this, cluster)}}`,
         ...replaces,
       },
@@ -156,7 +152,7 @@ export class MemberInstance extends Construct {
       instanceId: this.instance.id,
       networkInterfaceId: networkInterface.id,
       dataVolumeId: volume.id,
-      availabilityZone: network.availabilityZone(member.subnet),
+      availabilityZone: subnet.availabilityZone,
       resource: `aws_instance.${this.instance.friendlyUniqueId}`,
       settings: Token.asStringMap(`\${${settings.actual}}`),
       definedSettings: Token.asStringMap(`\${${settings.defined}}`),
@@ -181,8 +177,8 @@ export class MemberInstance extends Construct {
       domain: "vpc",
       networkInterface: networkInterface.id,
       associateWithPrivateIp: member.address,
-      tags: memberTags(cluster, member, `${cluster.name}-${member.name}`),
-      dependsOn: network.routes(member.subnet),
+      tags: memberTags(cluster, member),
+      dependsOn: network.subnet(member.subnet).routes,
     });
     return [address];
   }

@@ -25,6 +25,8 @@ import type { Network } from "./network";
 import { iamName, memberTags } from "./tags";
 
 export interface MemberRoleProps {
+  readonly cluster: AwsCluster;
+  readonly member: AwsMember;
   readonly network: Network;
   /** Policy documents for the role, by the CIDR of the member's subnet. */
   readonly restrictions: ReadonlyMap<string, string[]>;
@@ -74,11 +76,9 @@ export function instancesOnly(scope: Construct, id: string, account: Account): D
 /** The role of one member. It can only read its own part of the bucket, the programs and the tarball. */
 export function memberRole(
   scope: Construct,
-  cluster: AwsCluster,
-  member: AwsMember,
-  { network, restrictions, storage, trust }: MemberRoleProps,
+  { cluster, member, network, restrictions, storage, trust }: MemberRoleProps,
 ): MemberRole {
-  const tags = memberTags(cluster, member, `${cluster.name}-${member.name}`);
+  const tags = memberTags(cluster, member);
   // Roles are global, so the region prevents conflicts between clusters with the same name.
   const name = iamName("etcd", cluster.name, member.name, cluster.aws.region);
   const { permissionsBoundary, rolePath } = cluster.aws;
@@ -108,7 +108,7 @@ export function memberRole(
     }).json,
     lifecycle: { replaceTriggeredBy },
     // Without the VPC endpoint, the restriction would block the member.
-    dependsOn: network.routes(member.subnet),
+    dependsOn: network.subnet(member.subnet).routes,
   });
   const profile = new IamInstanceProfile(scope, "profile", {
     name,

@@ -11,21 +11,25 @@ import { hclString } from "./hcl-string";
 import { tagsFor } from "./tags";
 import type { ZoneChecks } from "./zone-checks";
 
+/** A subnet of the definition, for members. */
+export interface MemberSubnet {
+  readonly id: string;
+  /** Zone in which the subnet was created. */
+  readonly availabilityZone: string;
+  /** Checks that the subnet matches the definition. Resources in the subnet depend on them. */
+  readonly checks: ITerraformDependable[];
+  /** Routes that instances in the subnet depend on, because they need S3 to start. */
+  readonly routes: ITerraformDependable[];
+}
+
 /** The VPC and the subnets of the members. */
 export interface Network {
   readonly vpcId: string;
-  /** ID of a subnet in the definition, for members. */
-  subnetId(subnet: AwsSubnet): string;
+  subnet(definition: AwsSubnet): MemberSubnet;
   /** IDs of the subnets for other resources, which do not get the address of a member. */
   readonly sharedSubnetIds: readonly string[];
   /** Route tables of the subnets, as far as they are known. */
   readonly routeTableIds: readonly string[];
-  /** Zone in which the subnet was created. */
-  availabilityZone(subnet: AwsSubnet): string;
-  /** Checks that the subnet matches the definition. Resources in the subnet depend on them. */
-  subnetChecks(subnet: AwsSubnet): ITerraformDependable[];
-  /** Routes that instances in the subnet depend on, because they need S3 to start. */
-  routes(subnet: AwsSubnet): ITerraformDependable[];
   /** ID of the prefix list for S3. */
   readonly s3PrefixListId: string;
 }
@@ -49,7 +53,7 @@ export class ExistingNetwork extends Construct implements Network {
     const { subnets, routeTableIds } = cluster.aws.network;
     this.vpcId = vpcId;
     this.routeTableIds = routeTableIds;
-    this.sharedSubnetIds = subnets.map((subnet) => this.subnetId(subnet));
+    this.sharedSubnetIds = subnets.map(idOf);
     this.subnets = new Map(
       subnets.map((subnet, index) => [subnet.cidr, this.findSubnet(`subnet_${index}`, subnet, zoneChecks)]),
     );
@@ -63,28 +67,14 @@ export class ExistingNetwork extends Construct implements Network {
       new DataAwsPrefixList(this, "s3_addresses", { name: s3ServiceName(cluster) }).id;
   }
 
-  /**
-   * Not the ID from the data source: if that was unknown during the plan, Terraform would replace the network
-   * interfaces.
-   */
-  subnetId({ id, cidr }: AwsSubnet): string {
-    if (id === undefined)
-      throw new TypeError(`the definition was not validated: no ID for the subnet ${cidr}`);
-    return id;
-  }
-
-  availabilityZone({ availabilityZone }: AwsSubnet): string {
-    return availabilityZone;
-  }
-
-  subnetChecks({ cidr }: AwsSubnet): ITerraformDependable[] {
-    const subnet = this.subnets.get(cidr);
-    if (subnet === undefined) throw new TypeError(`the subnet ${cidr} is not part of this network`);
-    return [subnet];
-  }
-
-  routes(): ITerraformDependable[] {
-    return this.endpoint === undefined ? [] : [this.endpoint];
+  subnet(definition: AwsSubnet): MemberSubnet {
+    const { cidr, availabilityZone } = definition;
+    const found = this.subnets.get(cidr);
+    if (found === undefined) throw new TypeError(`the subnet ${cidr} is not part of this network`);
+    const routes = this.endpoint === undefined ? [] : [this.endpoint];
+    // Not the ID from the data source: if that was unknown during the plan, Terraform would replace the network
+    // interfaces.
+    return { id: idOf(definition), availabilityZone, checks: [found], routes };
   }
 
   /** Reads the subnet and compares it with the definition, which determines addresses and volumes. */
@@ -94,7 +84,7 @@ export class ExistingNetwork extends Construct implements Network {
       errorMessage: `Subnet \${self.id} has the ${key} \${self.${attribute}}, but the definition has ${expected}. Fix ${key} or id in aws.network.subnets.`,
     });
     return new DataAwsSubnet(this, id, {
-      id: this.subnetId(subnet),
+      id: idOf(subnet),
       lifecycle: {
         postcondition: [
           postcondition("availability_zone", "availabilityZone", subnet.availabilityZone),
@@ -108,6 +98,11 @@ export class ExistingNetwork extends Construct implements Network {
       },
     });
   }
+}
+
+function idOf({ id, cidr }: AwsSubnet): string {
+  if (id === undefined) throw new TypeError(`the definition was not validated: no ID for the subnet ${cidr}`);
+  return id;
 }
 
 interface S3EndpointProps {

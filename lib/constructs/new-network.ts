@@ -9,21 +9,19 @@ import { RouteTableAssociation } from "@cdktf/provider-aws/lib/route-table-assoc
 import { Subnet } from "@cdktf/provider-aws/lib/subnet";
 import { Vpc } from "@cdktf/provider-aws/lib/vpc";
 import type { VpcEndpoint } from "@cdktf/provider-aws/lib/vpc-endpoint";
-import type { ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import type { AwsCluster, AwsSubnet } from "../cluster/cluster";
 import { memberAddresses, natSubnetCidr } from "../cluster/members";
 import type { Account } from "./account";
 import type { Storage } from "./bucket";
-import { s3Endpoint, s3EndpointPolicy, type Network } from "./network";
+import { s3Endpoint, s3EndpointPolicy, type MemberSubnet, type Network } from "./network";
 import { tagsFor } from "./tags";
 import type { ZoneChecks } from "./zone-checks";
 
 const ANYWHERE = "0.0.0.0/0";
 
-interface MemberSubnet {
-  readonly id: string;
-  readonly availabilityZone: string;
+interface CreatedSubnet {
+  readonly subnet: Subnet;
   readonly association: RouteTableAssociation;
   readonly reservation: Ec2SubnetCidrReservation;
 }
@@ -33,7 +31,7 @@ export class NewNetwork extends Construct implements Network {
   readonly vpcId: string;
   readonly s3PrefixListId: string;
   readonly routeTableIds: readonly string[];
-  private readonly subnets: ReadonlyMap<string, MemberSubnet>;
+  private readonly subnets: ReadonlyMap<string, CreatedSubnet>;
   private readonly endpoint: VpcEndpoint;
   private readonly internetRoute: Route | undefined;
 
@@ -93,37 +91,21 @@ export class NewNetwork extends Construct implements Network {
     return this.reservations.map(({ subnetId }) => subnetId);
   }
 
-  subnetId(subnet: AwsSubnet): string {
-    return this.memberSubnet(subnet).id;
-  }
-
-  availabilityZone(subnet: AwsSubnet): string {
-    return this.memberSubnet(subnet).availabilityZone;
-  }
-
-  subnetChecks(): ITerraformDependable[] {
-    return [];
-  }
-
-  routes(subnet: AwsSubnet): ITerraformDependable[] {
-    return [
-      this.memberSubnet(subnet).association,
-      this.endpoint,
-      ...(this.internetRoute === undefined ? [] : [this.internetRoute]),
-    ];
-  }
-
-  private memberSubnet({ cidr }: AwsSubnet): MemberSubnet {
-    const subnet = this.subnets.get(cidr);
-    if (subnet === undefined) throw new TypeError(`the subnet ${cidr} is not part of this network`);
-    return subnet;
+  subnet({ cidr }: AwsSubnet): MemberSubnet {
+    const created = this.subnets.get(cidr);
+    if (created === undefined) throw new TypeError(`the subnet ${cidr} is not part of this network`);
+    const { id, availabilityZone } = created.subnet;
+    const routes = [created.association, this.endpoint, this.internetRoute].filter(
+      (route) => route !== undefined,
+    );
+    return { id, availabilityZone, checks: [], routes };
   }
 
   private addMemberSubnet(
     id: string,
     definition: AwsSubnet,
     { routes, zoneChecks }: { routes: RouteTable; zoneChecks: ZoneChecks },
-  ): MemberSubnet {
+  ): CreatedSubnet {
     const { cidr, availabilityZone } = definition;
     const { hasDefaultSubnets } = this.cluster.aws.network;
     const subnet = new Subnet(this, id, {
@@ -142,12 +124,8 @@ export class NewNetwork extends Construct implements Network {
       subnetId: subnet.id,
       routeTableId: routes.id,
     });
-    return {
-      id: subnet.id,
-      availabilityZone: subnet.availabilityZone,
-      association,
-      reservation: this.reserveMemberAddresses(`${id}_members`, definition, subnet),
-    };
+    const reservation = this.reserveMemberAddresses(`${id}_members`, definition, subnet);
+    return { subnet, association, reservation };
   }
 
   /**
@@ -203,7 +181,7 @@ export class NewNetwork extends Construct implements Network {
     const subnet = new Subnet(this, "nat_subnet", {
       vpcId,
       cidrBlock: natSubnetCidr(vpcCidr),
-      availabilityZone: this.availabilityZone(this.cluster.aws.network.subnets[0]!),
+      availabilityZone: this.subnet(this.cluster.aws.network.subnets[0]!).availabilityZone,
       mapPublicIpOnLaunch: false,
       tags,
     });

@@ -15,9 +15,9 @@ export function tagsFor(cluster: AwsCluster, name: string): Record<string, strin
   return { ...cluster.aws.tags, [CLUSTER_TAG]: cluster.name, Name: name };
 }
 
-/** Tags for a resource of a single member. */
-export function memberTags(cluster: AwsCluster, member: Member, name: string): Record<string, string> {
-  return { ...tagsFor(cluster, name), [MEMBER_TAG]: member.name };
+/** Tags for a resource of a single member. `Name` is `CLUSTER-MEMBER`, followed by the suffix. */
+export function memberTags(cluster: AwsCluster, member: Member, suffix = ""): Record<string, string> {
+  return { ...tagsFor(cluster, `${cluster.name}-${member.name}${suffix}`), [MEMBER_TAG]: member.name };
 }
 
 /** https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_iam-quotas.html#reference_iam-quotas-entity-length */

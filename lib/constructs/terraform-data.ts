@@ -36,11 +36,6 @@ export class TerraformData extends TerraformResource {
     this.triggersReplace = triggersReplace;
   }
 
-  /** Changes when the resource is replaced. */
-  get id(): string {
-    return this.getStringAttribute("id");
-  }
-
   protected override synthesizeAttributes(): Record<string, unknown> {
     return { triggers_replace: hashMapper(anyToTerraform)(this.triggersReplace) };
   }
