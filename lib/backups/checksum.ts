@@ -1,9 +1,10 @@
 /** Recognizes snapshots of etcd, which may be compressed with gzip, and verifies their checksum. */
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { open, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 import { pipeline } from "node:stream";
 import { constants, createGunzip, gunzipSync } from "node:zlib";
+import { readBytes } from "./database-format";
 
 /** Enough to recognize the content. */
 const FIRST_BYTES = 4096;
@@ -37,8 +38,10 @@ type ChecksumState = "whole" | "broken" | "no-checksum";
 
 export async function checksumState(path: string, signal: AbortSignal): Promise<ChecksumState> {
   try {
-    if (!isDatabase(await startOf(path))) return "broken";
-    const isCompressed = isGzip(await firstBytes(path));
+    const start = await firstBytes(path);
+    const isCompressed = isGzip(start);
+    const content = isCompressed ? gunzipSync(start, { finishFlush: constants.Z_SYNC_FLUSH }) : start;
+    if (!isDatabase(content)) return "broken";
     const rest = (await stat(path)).size % SECTOR_BYTES;
     if (!isCompressed && rest !== CHECKSUM_BYTES) return rest === 0 ? "no-checksum" : "broken";
     return await verifyChecksum(path, isCompressed, signal);
@@ -72,21 +75,7 @@ async function verifyChecksum(
   return hash.digest().equals(last) ? "whole" : "broken";
 }
 
-/** The first bytes of the database. */
-async function startOf(path: string): Promise<Buffer> {
-  const start = await firstBytes(path);
-  return isGzip(start) ? gunzipSync(start, { finishFlush: constants.Z_SYNC_FLUSH }) : start;
-}
-
-export async function firstBytes(path: string): Promise<Buffer> {
-  const file = await open(path);
-  try {
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(FIRST_BYTES), 0, FIRST_BYTES, 0);
-    return buffer.subarray(0, bytesRead);
-  } finally {
-    await file.close();
-  }
-}
+export const firstBytes = (path: string): Promise<Buffer> => readBytes(path, 0, FIRST_BYTES);
 
 /** https://www.rfc-editor.org/rfc/rfc1952#page-5 */
 export const isGzip = (start: Buffer): boolean => start[0] === 0x1f && start[1] === 0x8b;

@@ -15,6 +15,10 @@ const BRANCH_FLAG = 1;
 /** A bucket starts with the ID of its root page. If that is 0, the page follows at this offset. */
 const INLINE_PAGE = 16;
 
+/** Returns fewer bytes at the end of the file. */
+export const readBytes = (file: string, start: number, bytes: number): Promise<Buffer> =>
+  buffer(createReadStream(file, { start, end: start + bytes - 1 }));
+
 /** The size that a complete file has at least. */
 export const usedBytes = (start: Buffer): number =>
   start.readUInt32LE(META.pageSize) * Number(start.readBigUInt64LE(META.pageCount));
@@ -24,15 +28,14 @@ export const usedBytes = (start: Buffer): number =>
  * @throws {RangeError} if the file is damaged
  */
 export async function readBucket(file: string, name: string): Promise<Map<string, Buffer>> {
-  const read = (start: number, bytes: number): Promise<Buffer> =>
-    buffer(createReadStream(file, { start, end: start + bytes - 1 }));
-  const first = await read(0, META.end);
+  const first = await readBytes(file, 0, META.end);
   const size = first.readUInt32LE(META.pageSize);
-  const second = await read(size, META.end);
+  const second = await readBytes(file, size, META.end);
   const transaction = (meta: Buffer): bigint => meta.readBigUInt64LE(META.transaction);
   const readPage = async (id: bigint): Promise<Buffer> => {
     const start = Number(id) * size;
-    return read(start, size * (1 + (await read(start, size)).readUInt32LE(PAGE.overflow)));
+    const overflow = (await readBytes(file, start, size)).readUInt32LE(PAGE.overflow);
+    return readBytes(file, start, size * (1 + overflow));
   };
   const entriesOf = async (bucket: Buffer): Promise<Map<string, Buffer>> => {
     const entries = new Map<string, Buffer>();

@@ -1,3 +1,4 @@
+import { DAY_MS } from "../certificates/facts";
 import { ExternalError, UsageError } from "../common/errors";
 import { quote } from "../common/messages";
 import { printWarning } from "../common/print";
@@ -59,8 +60,6 @@ export const formatTime = (time: string): string => `${time.slice(0, 10)} ${time
 
 export const formatCount = (count: number, noun: string): string =>
   `${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
-
-const DAY_MS = 86_400_000;
 
 /**
  * Times are in UTC, like those in the list of backups. A time without a date is within the last 24 hours.

@@ -142,28 +142,25 @@ export async function defragment({ file, label }: Snapshot, workspace: Workspace
   const database = join(dataDir, "member", "snap", "db");
   await mkdir(dirname(database), { recursive: true });
   await rename(file, database);
-  const { failure, stderr } = await runEtcdutl(["defrag", `--data-dir=${dataDir}`], workspace);
-  if (failure !== undefined)
-    throw new ExternalError(`cannot defragment ${label}: ${errorIn(stderr) ?? failure}`);
+  const { failure } = await runEtcdutl(["defrag", `--data-dir=${dataDir}`], workspace);
+  if (failure !== undefined) throw new ExternalError(`cannot defragment ${label}: ${failure}`);
   return { ...(await checkSnapshot(database, label, workspace)), isDefragmented: true };
 }
 
-function runEtcdutl(
+async function runEtcdutl(
   args: readonly string[],
   { tools, signal }: Pick<Workspace, "tools" | "signal">,
 ): Promise<ProgramResult> {
   // ETCDCTL_* variables of the shell would conflict with the flags.
   const env = { PATH: process.env["PATH"] };
-  return runProgram(tools.etcdutl, args, { env, signal, timeoutMs: FILE_TIMEOUT_MS });
+  const result = await runProgram(tools.etcdutl, args, { env, signal, timeoutMs: FILE_TIMEOUT_MS });
+  return { ...result, failure: result.failure && (errorIn(result.stderr) ?? result.failure) };
 }
 
 /** Runs `etcdutl snapshot status`, which checks the structure of the database, but not its checksum. */
 export async function readStatus(file: string, label: string, workspace: Workspace): Promise<Snapshot> {
-  const { stdout, stderr, failure } = await runEtcdutl(
-    ["snapshot", "status", file, "--write-out=json"],
-    workspace,
-  );
-  if (failure !== undefined) throw new DamagedSnapshotError(label, errorIn(stderr) ?? failure);
+  const { stdout, failure } = await runEtcdutl(["snapshot", "status", file, "--write-out=json"], workspace);
+  if (failure !== undefined) throw new DamagedSnapshotError(label, failure);
   const { revision, totalKey, totalSize, version } = JSON.parse(stdout) as {
     revision: number;
     totalKey: number;
@@ -212,7 +209,6 @@ export async function createDataDir(
   args: readonly string[],
   workspace: Pick<Workspace, "tools" | "signal">,
 ): Promise<void> {
-  const { failure, stderr } = await runEtcdutl(["snapshot", "restore", ...args], workspace);
-  if (failure !== undefined)
-    throw new ExternalError(`cannot restore ${label}: ${errorIn(stderr) ?? failure}`);
+  const { failure } = await runEtcdutl(["snapshot", "restore", ...args], workspace);
+  if (failure !== undefined) throw new ExternalError(`cannot restore ${label}: ${failure}`);
 }
