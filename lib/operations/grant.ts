@@ -81,13 +81,7 @@ export async function changePermissions(
     signal.throwIfAborted();
     if (step.isNeeded) await applyStep(member, name, step);
   }
-  const { names, isUser, roles } = await readUser(member, name);
-  return {
-    isAuthEnabled: names.isAuthEnabled,
-    steps,
-    users: isUser ? [{ user: name, roles }] : [],
-    fullAccess: await usersWithFullAccess(member, names.users),
-  };
+  return { ...(await readReport(member, await readNames(member), name)), steps };
 }
 
 /**
@@ -107,18 +101,22 @@ export async function listPermissions(
       throw new ExternalError(`user ${name} not found`, {
         remedy: `to create it, run: cdktf-etcd grant ${quoteForShell(name)} --prefix PREFIX --read --write`,
       });
-    const users = (name === undefined ? names.users : [name]).map(async (user) => ({
-      user,
-      roles: await readRoles(member, names, user),
-    }));
-    return {
-      isAuthEnabled: names.isAuthEnabled,
-      steps: [],
-      users: await Promise.all(users),
-      fullAccess: await usersWithFullAccess(member, names.users),
-    };
+    return readReport(member, names, name);
   };
   return (await client.hedged(read, { signal })).value;
+}
+
+/** @param name the only user to report. @default - all */
+async function readReport(member: MemberClient, names: AuthNames, name?: string): Promise<GrantReport> {
+  const users = names.users
+    .filter((user) => name === undefined || user === name)
+    .map(async (user) => ({ user, roles: await readRoles(member, names, user) }));
+  return {
+    isAuthEnabled: names.isAuthEnabled,
+    steps: [],
+    users: await Promise.all(users),
+    fullAccess: await usersWithFullAccess(member, names.users),
+  };
 }
 
 /** The prefix, if the range contains exactly the keys that start with it. Empty for all keys. */
@@ -167,7 +165,6 @@ async function readPermissions(member: MemberClient, role: string): Promise<read
 }
 
 interface UserState {
-  readonly names: AuthNames;
   readonly isUser: boolean;
   /** Whether a role with the user's name exists. */
   readonly isRole: boolean;
@@ -182,7 +179,6 @@ async function readUser(member: MemberClient, name: string): Promise<UserState> 
   const isUser = names.users.includes(name);
   const isRole = names.roles.includes(name);
   return {
-    names,
     isUser,
     isRole,
     roles: isUser ? await readRoles(member, names, name) : [],
