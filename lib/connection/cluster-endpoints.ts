@@ -48,8 +48,7 @@ export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpo
   const cluster = await clusterOn(target, options);
   const defined = cluster?.name === name ? cluster : undefined;
   const { settings } = await deployedOn(target);
-  const command = (words: string): string =>
-    commandFor(words, target === DEFAULT_TARGET ? options : { ...options, target });
+  const command = (words: string): string => commandFor(words, options, target);
   return {
     cluster: {
       expectation: {

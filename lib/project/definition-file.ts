@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
-import { TARGETS, type Cluster, type Target } from "../cluster/cluster";
+import { DEFAULT_TARGET, TARGETS, type Cluster, type Target } from "../cluster/cluster";
 import { CdktfEtcdError, UsageError } from "../common/errors";
 import { quoteForShell, reasonOf } from "../common/messages";
 import { sshRecordFile, stateDirOf } from "./folders";
@@ -24,9 +24,18 @@ export function definitionFile(options: DefinitionOptions): string {
   return options.cluster ?? (process.env["CLUSTER"] || DEFAULT_DEFINITION_FILE);
 }
 
-/** A command for the same cluster, to be printed as advice. */
-export function commandFor(command: string, { cluster, target }: DefinitionOptions): string {
-  return commandWith(command, { cluster, target });
+/**
+ * A command for the same cluster, to be printed as advice.
+ *
+ * @param foundOn the target on which the cluster is deployed. The command selects it, unless it is the default.
+ */
+export function commandFor(
+  command: string,
+  options: DefinitionOptions,
+  foundOn: Target = DEFAULT_TARGET,
+): string {
+  const target = foundOn === DEFAULT_TARGET ? options.target : foundOn;
+  return commandWith(command, { cluster: options.cluster, target });
 }
 
 /** A command with those of the options that have a value. */
