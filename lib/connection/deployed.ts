@@ -38,10 +38,7 @@ export interface DeployedOptions extends DefinitionOptions {
  */
 export async function deployedOutputs(options: DeployedOptions): Promise<ClusterOutputs> {
   if (options.deployed !== undefined) return options.deployed;
-  if (options.outputs !== undefined) {
-    const { value, origin } = readOutputsFile(options.outputs);
-    return outputsFrom(value, origin);
-  }
+  if (options.outputs !== undefined) return readOutputsFile(options.outputs);
   const passed = process.env[OUTPUTS_VARIABLE];
   if (passed !== undefined && passed !== "")
     return outputsFrom(
@@ -152,9 +149,4 @@ async function otherDeployments(cluster: Cluster, options: DefinitionOptions): P
     found.push({ target, state: (await targetOf(other.cluster)).state, error: other.error });
   }
   return found;
-}
-
-/** The cluster on a target, even if the definition is invalid; undefined if it does not identify one. */
-export function deployedClusterOn(target: Target, options: DefinitionOptions): Promise<Cluster | undefined> {
-  return loadDeployedCluster({ ...options, target, isWarned: true }).catch(ignoreOwnError);
 }

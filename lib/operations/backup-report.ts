@@ -3,6 +3,7 @@ import { untilAborted } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { TRAITS } from "../cluster/traits";
 import type { ConnectionOptions } from "../connection/connect";
+import { ignoreOwnError } from "../project/definition-file";
 import { deployedOn, targetOf } from "../targets";
 import type { VerifyOptions } from "../verification";
 
@@ -22,9 +23,9 @@ export function backupsToVerify(
     const folders = (await deployedOn(target)).folders?.(name);
     if (folders !== undefined && !existsSync(folders.backups))
       return { location: folders.backups, isHourly: false, warnings: [] };
-    const { deployedClusterOn } = await import("../connection/deployed.js");
+    const { loadDeployedCluster } = await import("../connection/deployed.js");
     const { reportBackups } = await import("../backups/report.js");
-    const cluster = await deployedClusterOn(target, options);
+    const cluster = await loadDeployedCluster({ ...options, target, isWarned: true }).catch(ignoreOwnError);
     if (cluster?.name !== name || cluster.etcd.backup === undefined) return undefined;
     const signal = AbortSignal.any([interruption, AbortSignal.timeout(TIMEOUT_MS)]);
     const io = { signal, onLine: () => undefined, ask: () => Promise.resolve() };

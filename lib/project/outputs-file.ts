@@ -4,21 +4,14 @@ import { joinAnd, reasonOf } from "../common/messages";
 import { parseOutputJson } from "../terraform/state";
 import { readInput } from "./options";
 
-/** The Terraform output of a cluster, not validated. */
-interface OutputInFile {
-  readonly value: unknown;
-  /** File name, for messages. */
-  readonly origin: string;
-}
-
 /**
  * Reads the Terraform output of a cluster from the file of `--outputs`.
  *
  * @param option `FILE`, or `NAME=FILE` for a file with several clusters; `-` is standard input
  * @throws {UsageError} if the file cannot be read, or does not contain exactly one cluster of this name
- * @throws {ExternalError} if it is not JSON
+ * @throws {ExternalError} if it is not JSON, or this version cannot read the output
  */
-export function readOutputsFile(option: string): OutputInFile {
+export function readOutputsFile(option: string): ClusterOutputs {
   const { name, path: file } = splitClusterName(option);
   if (file === "") throw new UsageError("--outputs is empty", { remedy: "use --outputs FILE" });
   const origin = file === "-" ? "standard input" : file;
@@ -29,7 +22,7 @@ export function readOutputsFile(option: string): OutputInFile {
       remedy:
         "write it with `terraform output -json` after the deploy, or with `cdktf deploy --outputs-file FILE`. If the output is sensitive, also use --outputs-file-include-sensitive-outputs",
     });
-  return { value, origin };
+  return outputsFrom(value, origin);
 }
 
 const MEMBERS_OUTPUT = "etcd_members";

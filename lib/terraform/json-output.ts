@@ -1,4 +1,5 @@
 /** The output of Terraform with the option `-json`. */
+import { isJson } from "../common/parse-json";
 
 /**
  * A line of `terraform plan -json` and `apply -json`:
@@ -66,12 +67,7 @@ export interface Diagnostic {
 
 /** @returns undefined for a line that is not JSON */
 export function parseMessage(line: string): Message | undefined {
-  if (!line.startsWith("{")) return undefined;
-  try {
-    return JSON.parse(line) as Message;
-  } catch {
-    return undefined;
-  }
+  return line.startsWith("{") && isJson(line) ? (JSON.parse(line) as Message) : undefined;
 }
 
 export function plannedChange({ type, change }: Message): PlannedChange[] {

@@ -25,13 +25,7 @@ export interface StateLocation {
   readOutput(): Promise<unknown>;
 }
 
-/**
- * Parts of a state file. `outputs` has the format of https://developer.hashicorp.com/terraform/internals/json-format
- */
-interface State {
-  readonly outputs?: Outputs;
-}
-
+/** In a state file, and from `terraform output`: https://developer.hashicorp.com/terraform/internals/json-format */
 type Outputs = Readonly<Record<string, { readonly value?: unknown } | undefined>>;
 
 /**
@@ -54,7 +48,7 @@ export function stateInFile(file: string): StateLocation {
  * @returns undefined if the file does not exist
  * @throws {ExternalError} if it cannot be read
  */
-async function readStateFile(file: string): Promise<State | undefined> {
+async function readStateFile(file: string): Promise<{ readonly outputs?: Outputs } | undefined> {
   let text = "";
   const isComplete = (): boolean => {
     text = existsSync(file) ? readText(file) : "null";
