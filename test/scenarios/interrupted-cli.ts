@@ -34,8 +34,9 @@ if (moment === "question") {
 } else {
   const write = process.stdout.write.bind(process.stdout);
   let output = "";
-  process.stdout.write = (text: string) => {
-    const hasRoom = write(text);
+  process.stdout.write = (text: string, ...rest: unknown[]) => {
+    // The CLI waits for the callback before it exits.
+    const hasRoom = write(text, ...(rest as []));
     if (new RegExp(moment).test((output += text))) interrupt();
     return hasRoom;
   };
