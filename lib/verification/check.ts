@@ -1,5 +1,6 @@
 import {
   isAboutUser,
+  settle,
   type Answer,
   type Endpoint,
   type EndpointProblem,
@@ -7,6 +8,7 @@ import {
   type TlsOptions,
 } from "../client";
 import { joinAnd } from "../common/messages";
+import { groupBy } from "./group-by";
 import type { BackupReport, ClusterExpectation } from "./options";
 import type { ListedMember, MemberFacts, MemberStatus, StatusAnswer } from "./probes/member-status";
 import type { Metrics } from "./probes/metrics";
@@ -139,11 +141,7 @@ export const areInDifferentClusters = (members: readonly RespondingMember[]): bo
 export const differentClusters: Finding = skipped("the endpoints belong to different clusters");
 
 /** The finding for a failed request. Only `authentication` reports problems with the user. */
-export function requestFailure(
-  endpoint: Endpoint | undefined,
-  what: string,
-  problem: EndpointProblem,
-): Finding {
+export function requestFailure(what: string, problem: EndpointProblem, endpoint?: Endpoint): Finding {
   const { message, remedy, kind } = problem;
   const reason = `${what}: ${message}`;
   return isAboutUser(kind) ? skipped(reason, endpoint) : failed(reason, remedy, endpoint);
@@ -154,11 +152,8 @@ export function groupLabels<T extends { readonly endpoint?: Endpoint | undefined
   items: readonly T[],
   key: (item: T) => string,
 ): Map<string, string[]> {
-  const groups = new Map<string, string[]>();
-  for (const item of items) {
-    groups.set(key(item), [...(groups.get(key(item)) ?? []), item.endpoint?.label ?? ""]);
-  }
-  return groups;
+  const groups = [...groupBy(items, key)];
+  return new Map(groups.map(([value, same]) => [value, same.map(({ endpoint }) => endpoint?.label ?? "")]));
 }
 
 /** `a and b: x; c: y` */
@@ -166,20 +161,36 @@ export function describeGroups(groups: Iterable<readonly [string, readonly strin
   return Array.from(groups, ([value, labels]) => `${joinAnd(labels)}: ${value}`).join("; ");
 }
 
-/** Checks each member that responds, without waiting for the others. `member-answers` reports those that do not. */
-export function checkEach(
+/** What a check has found out about one member. */
+type MemberFindings = Finding | Finding[] | Promise<Finding | Finding[]>;
+
+/** Checks all members in parallel, and adds the member's endpoint to each finding. */
+export async function checkAll(
   { members }: CheckContext,
-  check: (member: CheckedMember, status: MemberStatus) => Finding | Promise<Finding>,
+  check: (member: CheckedMember, index: number) => MemberFindings,
 ): Promise<Finding[]> {
-  return Promise.all(
-    members.map(async (member) => {
-      const { endpoint } = member;
-      const status = await member.status;
-      return status.ok
-        ? { ...(await check(member, status.value)), endpoint }
-        : skipped("does not respond", endpoint);
-    }),
-  );
+  const findings = members.map(async (member, index) => {
+    const own = [await check(member, index)].flat();
+    return own.map((finding) => ({ ...finding, endpoint: member.endpoint }));
+  });
+  return (await Promise.all(findings)).flat();
+}
+
+/** `member-answers` reports the cause. */
+export const noResponse: Finding = skipped("does not respond");
+
+/** A member that rejects the user is not silent. */
+export const isSilent = (status: StatusAnswer): boolean => !status.ok && !isAboutUser(status.problem.kind);
+
+/** Checks each member that returns its status, without waiting for the others. */
+export function checkEach(
+  context: CheckContext,
+  check: (member: CheckedMember, status: MemberStatus, index: number) => MemberFindings,
+): Promise<Finding[]> {
+  return checkAll(context, async (member, index) => {
+    const status = await member.status;
+    return status.ok ? check(member, status.value, index) : noResponse;
+  });
 }
 
 /** A member that responds, with its metrics. */
@@ -189,22 +200,16 @@ export interface Measured extends CheckedMember {
 }
 
 /** Checks each member by its metrics, without waiting for the others. Members without metrics are skipped. */
-export async function checkEachByMetrics(
-  { members }: CheckContext,
-  check: (member: Measured) => readonly Finding[] | Promise<readonly Finding[]>,
+export function checkEachByMetrics(
+  context: CheckContext,
+  check: (member: Measured) => MemberFindings,
 ): Promise<Finding[]> {
-  const findings = await Promise.all(
-    members.map(async (member) => {
-      const { endpoint } = member;
-      // Metrics are large, so they are only requested from members that respond.
-      const status = await member.status;
-      if (!status.ok) return [skipped("does not respond", endpoint)];
-      const metrics = await member.metrics();
-      if (!metrics.ok) return [skipped(`no metrics: ${metrics.problem.message}`, endpoint)];
-      return check({ ...member, memberStatus: status.value, measured: metrics.value });
-    }),
-  );
-  return findings.flat();
+  // Metrics are large, so they are only requested from members that respond.
+  return checkEach(context, async (member, memberStatus) => {
+    const metrics = await member.metrics();
+    if (!metrics.ok) return skipped(`no metrics: ${metrics.problem.message}`);
+    return check({ ...member, memberStatus, measured: metrics.value });
+  });
 }
 
 /** The metrics of all members that return them. */
@@ -214,29 +219,44 @@ export async function allMetrics({ members }: CheckContext): Promise<Metrics[]> 
 }
 
 /** Checks the peer ports of each member that responds, even if it rejects the user. */
-export async function checkPeerPorts(
-  { members }: CheckContext,
-  check: (ports: readonly PeerPort[], endpoint: Endpoint) => Finding[],
+export function checkPeerPorts(
+  context: CheckContext,
+  check: (ports: readonly PeerPort[]) => Finding[],
 ): Promise<Finding[]> {
-  const findings = members.map(async ({ endpoint, status, peers }) => {
-    const noResponse = skipIfSilent(endpoint, await status);
-    if (noResponse !== undefined) return [noResponse];
+  return checkAll(context, async ({ status, peers }) => {
+    if (isSilent(await status)) return noResponse;
     const ports = await peers();
-    return ports.length === 0 ? [skipped("its peer URLs are unknown", endpoint)] : check(ports, endpoint);
+    return ports.length === 0 ? skipped("its peer URLs are unknown") : check(ports);
   });
-  return (await Promise.all(findings)).flat();
 }
 
 /** Skips checks that write while the database is full, which `no-alarms` reports. */
-export function skipIfFull({ alarms }: MemberStatus, endpoint?: Endpoint): Finding | undefined {
-  return alarms.some(({ type }) => type === "NOSPACE")
-    ? skipped("the alarm NOSPACE is active", endpoint)
-    : undefined;
+export function skipIfFull({ alarms }: MemberStatus): Finding | undefined {
+  return alarms.some(({ type }) => type === "NOSPACE") ? skipped("the alarm NOSPACE is active") : undefined;
 }
 
-/** The finding for a member that does not respond; `undefined` if it does, even if it rejects the user. */
-export function skipIfSilent(endpoint: Endpoint, status: StatusAnswer): Finding | undefined {
-  return status.ok || isAboutUser(status.problem.kind) ? undefined : skipped("does not respond", endpoint);
+/** A lease only exists in the cluster that has granted it. */
+export function skipIfOtherCluster(status: MemberStatus, { clusterId, by }: LeaseGrant): Finding | undefined {
+  return status.clusterId === clusterId
+    ? undefined
+    : skipped(`belongs to a different cluster than ${by.endpoint.label}`);
+}
+
+/**
+ * The lease for keys that are written through a member, or why the member cannot write them.
+ *
+ * @param what beginning of the reason if no lease is granted
+ */
+export async function leaseForWrites(
+  context: CheckContext,
+  status: MemberStatus,
+  what: string,
+): Promise<LeaseGrant | Finding> {
+  const isFull = skipIfFull(status);
+  if (isFull !== undefined) return isFull;
+  const lease = await settle(context.scratchLease());
+  if (!lease.ok) return requestFailure(what, lease.problem);
+  return skipIfOtherCluster(status, lease.value) ?? lease.value;
 }
 
 /** A command of `cdktf-etcd` for the checked cluster, in backticks. */

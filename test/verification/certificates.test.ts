@@ -4,7 +4,7 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { parseEndpoints, trustOf } from "../../lib/client";
+import { trustOf } from "../../lib/client";
 import { checkCertificate } from "../../lib/verification/checks/certificates";
 import { clientCertificateFault } from "../../lib/verification/probes/certificate-faults";
 import { foreignCertificate } from "../../lib/verification/probes/tls-handshake";
@@ -36,9 +36,8 @@ async function findingsFor(
   { host = "127.0.0.1", now = "2026-02-01", isTrusted = true } = {},
 ): Promise<string[]> {
   const chain = [new X509Certificate(await issue(options))];
-  const [endpoint] = parseEndpoints({ endpoints: ["https://10.0.1.10:2379"] });
   const requirements = { hosts: [host], trust: trustOf({ ca: isTrusted ? ca : otherCa }) };
-  const rules = { endpoint: endpoint!, subject: "", ...requirements };
+  const rules = { subject: "", ...requirements };
   return checkCertificate({ chain, chainError: undefined, error: undefined }, rules, at(now)).map(
     ({ outcome, reason }) => `${outcome}: ${reason}`,
   );

@@ -2,10 +2,12 @@ import { settle } from "../../client";
 import { getVersion } from "../../common/etcd-version";
 import { isLoopback, isPlainText } from "../addresses";
 import {
+  checkAll,
   checkPeerPorts,
   failed,
+  isSilent,
+  noResponse,
   passed,
-  skipIfSilent,
   skipped,
   warned,
   type Check,
@@ -21,14 +23,12 @@ import { readAuthEnabled } from "./authentication";
 export const clientAccess: Check = {
   id: "client-access",
   title: "mutual TLS on the client port",
-  run: async (context) =>
-    (await Promise.all(context.members.map((member) => tryClientPort(context, member)))).flat(),
+  run: (context) => checkAll(context, (member) => tryClientPort(context, member)),
 };
 
 async function tryClientPort(context: CheckContext, member: CheckedMember): Promise<Finding[]> {
   const { endpoint, status } = member;
-  const noResponse = skipIfSilent(endpoint, await status);
-  if (noResponse !== undefined) return [noResponse];
+  if (isSilent(await status)) return [noResponse];
   if (isPlainText(endpoint.url)) return [checkPlainTextClients(member)];
 
   const budgetMs = context.budgetMs();
@@ -39,44 +39,36 @@ async function tryClientPort(context: CheckContext, member: CheckedMember): Prom
   ]);
   const findings: Finding[] = [];
   if (inTheClear.server === "etcd") {
-    findings.push(
-      failed("also accepts plain text", "Remove the http:// URL from --listen-client-urls.", endpoint),
-    );
+    findings.push(failed("also accepts plain text", "Remove the http:// URL from --listen-client-urls."));
   }
   if (bare.answer === "accepted") {
     const auth = await settle(readAuthEnabled(context, member));
     findings.push(
       auth.ok && auth.value
-        ? passed("accepts clients without a certificate; authentication is enabled", endpoint)
+        ? passed("accepts clients without a certificate; authentication is enabled")
         : warned(
             "accepts clients without a certificate: every client can read and write",
             "Set --client-cert-auth and --trusted-ca-file, or enable authentication.",
-            endpoint,
           ),
     );
   } else if (foreign.answer === "accepted") {
     findings.push(
-      failed(
-        "accepts a self-signed client certificate",
-        "Set --trusted-ca-file to the client CA only.",
-        endpoint,
-      ),
+      failed("accepts a self-signed client certificate", "Set --trusted-ca-file to the client CA only."),
     );
   }
   if (findings.length > 0) return findings;
   return bare.answer === "refused" && foreign.answer === "refused"
-    ? [passed("rejects plain text, missing certificates and unknown CAs", endpoint)]
-    : [skipped("no result in time", endpoint)];
+    ? [passed("rejects plain text, missing certificates and unknown CAs")]
+    : [skipped("no result in time")];
 }
 
 function checkPlainTextClients({ endpoint }: CheckedMember): Finding {
   // Only root can read loopback traffic, and root can also read etcd's memory.
   return isLoopback(endpoint.serverName)
-    ? passed("plain text on a loopback address", endpoint)
+    ? passed("plain text on a loopback address")
     : warned(
         "plain text: traffic is not encrypted, and clients are not identified",
         "Enable TLS: set --cert-file, --key-file, --client-cert-auth and --trusted-ca-file.",
-        endpoint,
       );
 }
 
@@ -84,8 +76,7 @@ function checkPlainTextClients({ endpoint }: CheckedMember): Finding {
 export const peerAccess: Check = {
   id: "peer-access",
   title: "mutual TLS on the peer port",
-  run: (context) =>
-    checkPeerPorts(context, (ports, endpoint) => ports.map((port) => ({ ...checkPeerPort(port), endpoint }))),
+  run: (context) => checkPeerPorts(context, (ports) => ports.map(checkPeerPort)),
 };
 
 function checkPeerPort({ url, host, unreached, tls, toForeign, toClient, inTheClear }: PeerPort): Finding {
@@ -108,13 +99,8 @@ function checkPeerPort({ url, host, unreached, tls, toForeign, toClient, inTheCl
       "Set --peer-client-cert-auth and --peer-trusted-ca-file.",
     );
   }
-  const accepted =
-    toForeign === "accepted"
-      ? "a self-signed certificate"
-      : toClient === "accepted"
-        ? "a client certificate"
-        : undefined;
-  if (accepted !== undefined) {
+  if (toForeign === "accepted" || toClient === "accepted") {
+    const accepted = toForeign === "accepted" ? "a self-signed certificate" : "a client certificate";
     return openToPeers(
       `${url} accepts peers with ${accepted}`,
       "Set --peer-trusted-ca-file to the peer CA only.",

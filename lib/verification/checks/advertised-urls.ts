@@ -11,6 +11,7 @@ import {
   type CheckContext,
   type Finding,
 } from "../check";
+import { groupBy } from "../group-by";
 import type { ExpectedMember } from "../options";
 import type { ListedMember, MemberFacts } from "../probes/member-status";
 
@@ -137,19 +138,14 @@ function checkPeerUrls({ member, endpoint }: Advertising, all: readonly Advertis
 
 /** Reports URLs that several members advertise. */
 function duplicateUrls(all: readonly Advertising[], kind: "client" | "peer"): Finding[] {
-  const users = new Map<string, string[]>();
-  for (const { member } of all) {
-    for (const url of new Set(kind === "client" ? member.clientUrls : member.peerUrls)) {
-      users.set(url, [...(users.get(url) ?? []), member.name]);
-    }
-  }
-  return [...users]
-    .filter(([, names]) => names.length > 1)
-    .map(([url, names]) =>
-      failed(
-        `${joinAnd(names)} have the same ${kind} URL ${url}`,
-        kind === "client" ? setClientUrls : setPeerUrls,
-      ),
+  const advertised = all.flatMap(({ member: { name, clientUrls, peerUrls } }) =>
+    [...new Set(kind === "client" ? clientUrls : peerUrls)].map((url) => ({ name, url })),
+  );
+  const remedy = kind === "client" ? setClientUrls : setPeerUrls;
+  return [...groupBy(advertised, ({ url }) => url)]
+    .filter(([, same]) => same.length > 1)
+    .map(([url, same]) =>
+      failed(`${joinAnd(same.map(({ name }) => name))} have the same ${kind} URL ${url}`, remedy),
     );
 }
 

@@ -7,6 +7,7 @@ import {
   describeGroups,
   failed,
   groupLabels,
+  isSilent,
   passed,
   permanentFailure,
   skipped,
@@ -55,21 +56,20 @@ export const authentication: Check = {
     if (!known.some(({ isEnabled }) => isEnabled)) return [findingIfDisabled(context), ...skippedMembers];
 
     const findings = [
-      ...mergeSame(
-        members.filter(({ enabled }) => enabled !== undefined),
-        accessFailure(context),
-      ),
+      ...accessFailures(context, members),
       ...(await differingRevisions(context, members)),
       ...knownIssues(members),
     ];
-    return [...(findings.length > 0 ? findings : [passed(describeAccess(context))]), ...skippedMembers];
+    if (findings.length === 0)
+      findings.push(passed(`${userLabel(context)} can read and write below ${verificationPrefix}`));
+    return [...findings, ...skippedMembers];
   },
 };
 
 async function probeMember(context: CheckContext, member: CheckedMember): Promise<AuthenticationState> {
   const { client } = member;
   const status = await member.status;
-  if (!status.ok && !isAboutUser(status.problem.kind)) return { member, status };
+  if (isSilent(status)) return { member, status };
   const enabled = await settle(readAuthEnabled(context, member));
   // Without a quorum, the next request would also time out.
   if (!enabled.ok && !isAboutUser(enabled.problem.kind)) return { member, status, enabled };
@@ -79,12 +79,13 @@ async function probeMember(context: CheckContext, member: CheckedMember): Promis
   return { member, status, enabled, allowed };
 }
 
+const problemsOf = (...answers: (Answer<unknown> | undefined)[]) =>
+  answers.flatMap((answer) => (answer?.ok === false ? [answer.problem] : []));
+
 /** Findings for members that could not be checked. */
 function skippedFindings({ member: { endpoint }, enabled, allowed }: AuthenticationState): Finding[] {
   if (enabled === undefined) return [skipped("does not respond", endpoint)];
-  const problem = [enabled, allowed].flatMap((answer) =>
-    answer === undefined || answer.ok || isAboutUser(answer.problem.kind) ? [] : [answer.problem],
-  )[0];
+  const problem = problemsOf(enabled, allowed).find(({ kind }) => !isAboutUser(kind));
   return problem === undefined ? [] : [skipped(`could not be checked: ${problem.message}`, endpoint)];
 }
 
@@ -122,41 +123,35 @@ function findingIfDisabled({ userName }: CheckContext): Finding {
 /** The user whose permissions apply. */
 const effectiveUser = ({ userName, tls }: CheckContext): string | undefined => userName ?? commonNameOf(tls);
 
-const describeAccess = (context: CheckContext): string =>
-  `${effectiveUser(context) ?? "the user of the client certificate"} can read and write below ${verificationPrefix}`;
+const userLabel = (context: CheckContext): string =>
+  effectiveUser(context) ?? "the user of the client certificate";
 
 /** Why the user does not have the access that the checks need. */
-function accessFailure(context: CheckContext): (member: AuthenticationState) => Finding | undefined {
-  const userName = effectiveUser(context);
-  const userLabel = userName ?? "the user of the client certificate";
-  return ({ member: { endpoint }, status, allowed }) => {
-    const refused = (reason: string, remedy: string | undefined): Finding =>
-      permanentFailure(reason, remedy, endpoint);
-    const problem = [allowed, status].flatMap((answer) =>
-      answer === undefined || answer.ok || !isAboutUser(answer.problem.kind) ? [] : [answer.problem],
-    )[0];
-    if (problem === undefined) return undefined;
-    if (problem.kind === "user-required") return refused(problem.message, `Pass a user. ${grant}`);
-    if (problem.kind !== "permission-denied") {
-      return refused(`${userLabel} was rejected: ${problem.message}`, problem.remedy);
-    }
-    if (allowed?.ok === false) {
-      return refused(
-        `${userLabel} cannot read and write below ${verificationPrefix}`,
-        // With a string, `$&` in the user name would be replaced.
-        status.ok ? grant.replace("USER", () => userName ?? "USER") : STATUS_NEEDS_ROOT,
-      );
-    }
-    return refused(`${userLabel} cannot read the status of the members`, STATUS_NEEDS_ROOT);
-  };
+function accessFailure(
+  context: CheckContext,
+  { member, status, allowed }: AuthenticationState,
+): Finding | undefined {
+  const problem = problemsOf(allowed, status).find(({ kind }) => isAboutUser(kind));
+  if (problem === undefined) return undefined;
+  const user = userLabel(context);
+  const refused = (reason: string, remedy?: string): Finding =>
+    permanentFailure(reason, remedy, member.endpoint);
+  if (problem.kind === "user-required") return refused(problem.message, `Pass a user. ${grant}`);
+  if (problem.kind !== "permission-denied")
+    return refused(`${user} was rejected: ${problem.message}`, problem.remedy);
+  if (allowed?.ok !== false)
+    return refused(`${user} cannot read the status of the members`, STATUS_NEEDS_ROOT);
+  return refused(
+    `${user} cannot read and write below ${verificationPrefix}`,
+    // With a string, `$&` in the user name would be replaced.
+    status.ok ? grant.replace("USER", () => effectiveUser(context) ?? "USER") : STATUS_NEEDS_ROOT,
+  );
 }
 
 /** One finding for all members that report the same. */
-function mergeSame(
-  members: readonly AuthenticationState[],
-  check: (member: AuthenticationState) => Finding | undefined,
-): Finding[] {
-  const found = members.flatMap((member) => check(member) ?? []);
+function accessFailures(context: CheckContext, all: readonly AuthenticationState[]): Finding[] {
+  const members = all.filter(({ enabled }) => enabled !== undefined);
+  const found = members.flatMap((member) => accessFailure(context, member) ?? []);
   return [...groupBy(found, ({ reason }) => reason).values()].flatMap((same) =>
     same.length === members.length ? [{ ...same[0], endpoint: undefined }] : same,
   );
@@ -176,10 +171,9 @@ async function differingRevisions(
   );
   const differing = revisions(current, second);
   if (differing.size < 2) return [];
-  const details = describeGroups(differing);
   return [
     failed(
-      `the members have different revisions of users and roles (${details})`,
+      `the members have different revisions of users and roles (${describeGroups(differing)})`,
       "Restart the members with the older revision, one by one. If that does not help, remove them and add them again with an empty data directory.",
     ),
   ];

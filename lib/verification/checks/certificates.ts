@@ -4,10 +4,12 @@ import { certificatesIn } from "../../certificates/pem";
 import { trustOf, type Endpoint, type TlsOptions } from "../../client";
 import { isPlainText } from "../addresses";
 import {
+  checkAll,
   checkPeerPorts,
+  isSilent,
+  noResponse,
   passed,
   permanentFailure,
-  skipIfSilent,
   skipped,
   warned,
   type Check,
@@ -27,21 +29,18 @@ export const serverCertificate: Check = {
   skip: ({ members }) =>
     members.every(({ endpoint }) => isPlainText(endpoint.url)) ? "plain text" : undefined,
   run: async (context) => [
-    ...(await Promise.all(context.members.map((member) => checkServerCertificate(context, member)))).flat(),
+    ...(await checkAll(context, (member) => checkServerCertificate(context, member))),
     ...ownCertificate(context),
   ],
 };
 
 async function checkServerCertificate(
   { tls, budgetMs, expectation }: CheckContext,
-  member: CheckedMember,
+  { endpoint, status, handshake }: CheckedMember,
 ): Promise<Finding[]> {
-  const { endpoint, status, handshake } = member;
-  if (isPlainText(endpoint.url)) return [skipped("plain text", endpoint)];
-  const noResponse = skipIfSilent(endpoint, await status);
-  if (noResponse !== undefined) return [noResponse];
+  if (isPlainText(endpoint.url)) return [skipped("plain text")];
+  if (isSilent(await status)) return [noResponse];
   const findings = checkCertificate(await handshake(), {
-    endpoint,
     subject: "",
     hosts: [endpoint.serverName],
     usages: ["serverAuth"],
@@ -74,7 +73,6 @@ async function gatewayFault(
   return permanentFailure(
     `${missing ?? "is not accepted as a client certificate"}, so etcd's HTTP gateway cannot connect to the member`,
     "Issue a new certificate for servers and clients, signed by a CA in --trusted-ca-file. If no client needs the gateway, set --enable-grpc-gateway=false.",
-    endpoint,
   );
 }
 
@@ -96,23 +94,21 @@ export const peerCertificate: Check = {
   id: "peer-certificate",
   title: "peer certificates",
   run: (context) =>
-    checkPeerPorts(context, (ports, endpoint) =>
-      ports.flatMap((port) => checkPeerCertificate(context, endpoint, port, ports.length > 1)),
+    checkPeerPorts(context, (ports) =>
+      ports.flatMap((port) => checkPeerCertificate(context, port, ports.length > 1)),
     ),
 };
 
 function checkPeerCertificate(
   { tls, members, expectation }: CheckContext,
-  endpoint: Endpoint,
   { url, host, unreached, tls: handshake }: PeerPort,
   isOneOfSeveral: boolean,
 ): Finding[] {
-  if (isPlainText(url)) return [skipped("plain text", endpoint)];
-  if (unreached !== undefined) return [skipped(unreached, endpoint)];
+  if (isPlainText(url)) return [skipped("plain text")];
+  if (unreached !== undefined) return [skipped(unreached)];
   // A single member does not connect to itself.
   const mustBeClient = handshake.answer === "refused" && members.length > 1;
   return checkCertificate(handshake, {
-    endpoint,
     subject: isOneOfSeveral ? `${url} ` : "",
     hosts: [host],
     usages: mustBeClient ? ["serverAuth", "clientAuth"] : ["serverAuth"],
@@ -123,7 +119,6 @@ function checkPeerCertificate(
 }
 
 interface CertificateRules extends Requirements {
-  readonly endpoint: Endpoint;
   /** Beginning of each reason, with a space at its end; may be empty. */
   readonly subject: string;
   readonly remedies?: CertificateRemedies | undefined;
@@ -132,21 +127,21 @@ interface CertificateRules extends Requirements {
 /** All faults of a server's certificate, or one finding that there are none. */
 export function checkCertificate(
   handshake: Pick<TlsHandshake, "chain" | "chainError" | "error">,
-  { endpoint, subject, ...requirements }: CertificateRules,
+  { subject, ...requirements }: CertificateRules,
   now = new Date(),
 ): Finding[] {
   const [certificate] = handshake.chain;
   if (certificate === undefined) {
     const why = handshake.error === undefined ? "in time" : `(${handshake.error})`;
-    return [skipped(`${subject}sent no certificate ${why}`, endpoint)];
+    return [skipped(`${subject}sent no certificate ${why}`)];
   }
   const faults = serverCertificateFaults(handshake, requirements, now);
   if (faults.length > 0)
-    return faults.map(({ message, remedy }) => permanentFailure(`${subject}${message}`, remedy, endpoint));
+    return faults.map(({ message, remedy }) => permanentFailure(`${subject}${message}`, remedy));
   const details = `${leftOf(certificate, now)}, ${keyOf(certificate)}, issued by ${issuerOf(certificate)}`;
   const remedy =
     requirements.remedies?.expired ?? "Replace the certificate file. etcd reloads it without a restart.";
   return endsSoon(certificate, now)
-    ? [warned(`${subject}expires in ${details}`, remedy, endpoint)]
-    : [passed(`${subject}valid for ${details}`, endpoint)];
+    ? [warned(`${subject}expires in ${details}`, remedy)]
+    : [passed(`${subject}valid for ${details}`)];
 }

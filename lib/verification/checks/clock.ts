@@ -6,7 +6,6 @@ import {
   warned,
   type Check,
   type CheckContext,
-  type CheckedMember,
   type Finding,
 } from "../check";
 import { httpGet, type ClockReading } from "../probes/member-http";
@@ -37,11 +36,12 @@ export const clock: Check = {
   id: "clock",
   title: "clock skew",
   run: async (context) => {
-    const members: (MemberClock & CheckedMember)[] = [];
+    const members: MemberClock[] = [];
     const withoutClock = await checkEachByMetrics(context, (member) => {
       const reading = member.measured.clock;
-      if (reading !== undefined) members.push({ ...member, reading });
-      return reading === undefined ? [skipped("does not report its time", member.endpoint)] : [];
+      if (reading === undefined) return skipped("does not report its time");
+      members.push({ endpoint: member.endpoint, reading });
+      return [];
     });
     if (members.length === 0) return withoutClock;
     const precise = needsMoreReadings(members) ? await readAgain(context, members) : members;
@@ -57,7 +57,7 @@ export function needsMoreReadings(members: readonly MemberClock[]): boolean {
 
 async function readAgain(
   context: CheckContext,
-  members: readonly (MemberClock & CheckedMember)[],
+  members: readonly MemberClock[],
 ): Promise<readonly MemberClock[]> {
   const budgetMs = context.budgetMs();
   if (budgetMs <= NO_TIME_MS) return members;

@@ -35,11 +35,9 @@ export const databaseSize: Check = {
   id: "database-size",
   title: "database size",
   run: (context) =>
-    checkEachByMetrics(context, ({ endpoint, memberStatus, measured }) => {
-      const { dbSizeBytes } = memberStatus;
+    checkEachByMetrics(context, ({ memberStatus, measured }) => {
       const quotaBytes = measured.value("etcd_server_quota_backend_bytes");
-      const finding = skipIfFull(memberStatus) ?? checkSize(dbSizeBytes, quotaBytes);
-      return [{ ...finding, endpoint }];
+      return skipIfFull(memberStatus) ?? checkSize(memberStatus.dbSizeBytes, quotaBytes);
     }),
 };
 
@@ -144,13 +142,11 @@ export const compaction: Check = {
     const revision = members
       .map(({ status }) => status.revision)
       .reduce((highest, value) => (value > highest ? value : highest));
-    return [await checkCompaction(context, revision)];
+    return [checkRoom(revision) ?? (await checkCompaction(context))];
   },
 };
 
-async function checkCompaction(context: CheckContext, revision: bigint): Promise<Finding> {
-  const shortage = checkRoom(revision);
-  if (shortage !== undefined) return shortage;
+async function checkCompaction(context: CheckContext): Promise<Finding> {
   const histories = (await allMetrics(context)).flatMap((metrics) => historyOf(metrics) ?? []);
   // All members compact at the same time. The one that has run longest has the longest record.
   const [oldest] = histories.sort((one, other) => other.processAgeMs - one.processAgeMs);
@@ -204,10 +200,9 @@ export function checkHistory({ revision, compactRevision, uncompactedForMs }: Hi
     return passed(`at revision ${revision}, ${compacted}`);
   }
   const hours = Math.floor(uncompactedForMs / hourMs);
+  const since = compactRevision === undefined ? "" : ` since revision ${compactRevision}`;
   return warned(
-    compactRevision === undefined
-      ? `no compaction for ${hours} h, ${kept} revisions in the history`
-      : `no compaction for ${hours} h, ${kept} revisions in the history since revision ${compactRevision}`,
+    `no compaction for ${hours} h, ${kept} revisions in the history${since}`,
     `Run \`etcdctl compact ${revision}\`, and enable automatic compaction: --auto-compaction-mode and --auto-compaction-retention.`,
   );
 }

@@ -25,18 +25,19 @@ export function compareWithDefinition(
   const changes = [
     ...changedMembers([...deployed.members, ...(deployed.joining ?? [])], defined.members),
     ...changedLearners(deployed, defined),
-    ...(deployed.release === defined.release
-      ? []
-      : [`etcd.release changed from ${deployed.release ?? "unset"} to ${defined.release ?? "unset"}`]),
   ];
-  const findings = [
-    ...(changes.length === 0
-      ? []
-      : [warned(`${defined.source} has changed since the deploy: ${changes.join("; ")}`, DEPLOY_OR_REVERT)]),
-    ...compareSettings(deployed.members, defined.members),
-  ];
+  if (deployed.release !== defined.release)
+    changes.push(`etcd.release ${changedFrom(deployed.release, defined.release)}`);
+  const findings = compareSettings(deployed.members, defined.members);
+  if (changes.length > 0)
+    findings.unshift(
+      warned(`${defined.source} has changed since the deploy: ${changes.join("; ")}`, DEPLOY_OR_REVERT),
+    );
   return findings.length === 0 ? [passed("none")] : findings;
 }
+
+const changedFrom = (before?: string, now?: string): string =>
+  `changed from ${before ?? "unset"} to ${now ?? "unset"}`;
 
 /** Reports settings that the running members do not have yet. On AWS, a deploy does not change running members. */
 function compareSettings(deployed: readonly DefinedMember[], defined: readonly DefinedMember[]): Finding[] {
@@ -52,28 +53,26 @@ function compareSettings(deployed: readonly DefinedMember[], defined: readonly D
   const changes = [...keys].flatMap((key): string[] => {
     const changed = known.filter(({ before, now }) => before[key] !== now[key]);
     if (changed.length === 0) return [];
-    const values = new Set(
-      changed.map(({ before, now }) => ` from ${before[key] ?? "unset"} to ${now[key] ?? "unset"}`),
-    );
+    const values = new Set(changed.map(({ before, now }) => changedFrom(before[key], now[key])));
     // Ports and certificates are different for each member.
-    const change = `${key} changed${values.size === 1 ? [...values].join() : ""}`;
+    const change = `${key} ${values.size === 1 ? [...values].join() : "changed"}`;
     return [
       changed.length === members.length ? change : `${change} (${joinAnd(changed.map(({ name }) => name))})`,
     ];
   });
-  return [
-    ...(changes.length === 0
-      ? []
-      : [warned(`the members were started with other settings: ${changes.join("; ")}`, DEPLOY_OR_REVERT)]),
-    ...(unknown.length === 0
-      ? []
-      : [
-          warned(
-            `the settings of ${joinAnd(unknown)} were not recorded, so changes to them are unknown`,
-            "`cdktf-etcd up` records them; for a local member, when it starts the next time.",
-          ),
-        ]),
-  ];
+  const findings: Finding[] = [];
+  if (changes.length > 0)
+    findings.push(
+      warned(`the members were started with other settings: ${changes.join("; ")}`, DEPLOY_OR_REVERT),
+    );
+  if (unknown.length > 0)
+    findings.push(
+      warned(
+        `the settings of ${joinAnd(unknown)} were not recorded, so changes to them are unknown`,
+        "`cdktf-etcd up` records them; for a local member, when it starts the next time.",
+      ),
+    );
+  return findings;
 }
 
 function changedMembers(deployed: readonly DefinedMember[], defined: readonly DefinedMember[]): string[] {
@@ -113,12 +112,10 @@ function changedLearners(
 }
 
 function changedUrls(before: DefinedMember, now: DefinedMember): string[] {
-  return [
-    ...(before.endpoint === now.endpoint
-      ? []
-      : [`${now.name}'s endpoint changed from ${before.endpoint} to ${now.endpoint}`]),
-    ...(areSameUrls(before.peerUrls, now.peerUrls)
-      ? []
-      : [`${now.name}'s peer URLs changed from ${before.peerUrls.join(",")} to ${now.peerUrls.join(",")}`]),
-  ];
+  const changes: string[] = [];
+  if (before.endpoint !== now.endpoint)
+    changes.push(`${now.name}'s endpoint ${changedFrom(before.endpoint, now.endpoint)}`);
+  if (!areSameUrls(before.peerUrls, now.peerUrls))
+    changes.push(`${now.name}'s peer URLs ${changedFrom(before.peerUrls.join(), now.peerUrls.join())}`);
+  return changes;
 }

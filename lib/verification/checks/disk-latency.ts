@@ -43,14 +43,14 @@ export const diskLatency: Check = {
 };
 
 async function check(context: CheckContext, member: Measured): Promise<Finding[]> {
-  const { endpoint, measured } = member;
+  const { measured } = member;
   const everSlow = writes.some((write) => isSlow(write, measured.histogram(write.metric)));
   const later = everSlow ? await measureAgain(context, member) : undefined;
   const verdicts = writes.map((write) => checkDisk(write, measured, later));
   const slow = verdicts.filter(({ outcome }) => outcome === "warned");
-  if (slow.length > 0) return slow.map((finding) => ({ ...finding, endpoint }));
+  if (slow.length > 0) return slow;
   const report = verdicts.some(({ outcome }) => outcome === "skipped") ? skipped : passed;
-  return [report(verdicts.map(({ reason }) => reason).join(", "), endpoint)];
+  return [report(verdicts.map(({ reason }) => reason).join(", "))];
 }
 
 async function measureAgain(context: CheckContext, { endpoint }: Measured): Promise<Metrics | undefined> {

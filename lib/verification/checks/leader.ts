@@ -44,7 +44,7 @@ export function checkLeaders(facts: readonly MemberFacts[]): Finding[] {
   const followers = members.filter(({ status }) => status.leaderId !== undefined);
   const views = groupLabels(followers, ({ status }) => status.leaderId ?? "");
   if (views.size > 1) {
-    const details = [...views].map(([id, labels]) => `${joinAnd(labels)}: ${nameOf(id)}`).join("; ");
+    const details = describeGroups([...views].map(([id, labels]) => [nameOf(id), labels]));
     const reason = `the members report ${views.size} different leaders (${details})`;
     const remedy =
       "This is normal during an election. If it persists, a member is partitioned: check the members' logs.";

@@ -1,14 +1,16 @@
 import { pause, settle, type MemberClient } from "../../client";
 import {
+  checkEach,
   failed,
   passed,
-  skipped,
   requestFailure,
-  type CheckedMember,
+  skipIfOtherCluster,
+  skipped,
   type Check,
   type CheckContext,
   type Finding,
 } from "../check";
+import type { MemberStatus } from "../probes/member-status";
 import { grantLease, putKey, revokeLease, type LeaseGrant } from "../temporary-keys";
 
 /** etcd has a minimum of 1.5 election timeouts, rounded up to seconds: `minTTL` in its etcdserver/server.go. */
@@ -41,7 +43,7 @@ export const leaseExpires: Check = {
       if (answer.problem.kind === "no-space") return [skipped("the alarm NOSPACE is active")];
       const statuses = await Promise.all(context.members.map(({ status }) => status));
       if (!statuses.some(({ ok }) => ok)) return [skipped("no member responds")];
-      return [requestFailure(undefined, "the lease was not granted", answer.problem)];
+      return [requestFailure("the lease was not granted", answer.problem)];
     }
     const leased = answer.value;
     if (await takesTooLong(context, leased)) {
@@ -49,7 +51,11 @@ export const leaseExpires: Check = {
       const reason = `the lease lasts ${leased.lease.ttlSeconds} s: too long to wait while a member does not respond`;
       return [skipped(reason)];
     }
-    const findings = await Promise.all(context.members.map((member) => follow(context, member, leased)));
+    const findings = await checkEach(
+      context,
+      ({ client }, status) =>
+        skipIfOtherCluster(status, leased.lease) ?? follow(context, client, status, leased),
+    );
     const has = (expected: Finding["outcome"]): boolean =>
       findings.some(({ outcome }) => outcome === expected);
     if (has("failed") || !has("passed")) await revokeLease(leased.lease);
@@ -76,39 +82,33 @@ async function takesTooLong({ endsAt, facts }: CheckContext, { expiresAt }: Leas
 }
 
 /** Polls one member's database until the key is deleted. */
-async function follow(context: CheckContext, member: CheckedMember, leased: Leased): Promise<Finding> {
-  const { client, endpoint } = member;
+async function follow(
+  context: CheckContext,
+  client: MemberClient,
+  { isLearner }: MemberStatus,
+  leased: Leased,
+): Promise<Finding> {
   const { key, lease, grantedAt, expiresAt, expiresNotBefore } = leased;
-  const status = await member.status;
-  if (!status.ok) return skipped("does not respond", endpoint);
-  if (status.value.clusterId !== lease.clusterId) {
-    return skipped(`belongs to a different cluster than ${lease.by.endpoint.label}`, endpoint);
-  }
   // First check that the key exists, unless the lease may expire during the request.
-  if (!status.value.isLearner && performance.now() < (grantedAt + expiresAt) / 2) {
+  if (!isLearner && performance.now() < (grantedAt + expiresAt) / 2) {
     const present = await settle(hasKey(client, key));
     if (present.ok && !present.value && performance.now() < expiresNotBefore) {
       const remedy = "Check the leader's log for clock jumps and elections.";
-      return failed("the key was deleted before its lease expired", remedy, endpoint);
+      return failed("the key was deleted before its lease expired", remedy);
     }
   }
   await pause(expiresAt - performance.now(), context.signal);
   for (;;) {
     const present = await settle(hasKey(client, key, { isSerializable: true }));
     const ageSeconds = ((performance.now() - grantedAt) / 1000).toFixed(1);
-    if (!present.ok) return requestFailure(endpoint, "the key could not be read", present.problem);
-    if (!present.value)
-      return passed(`a lease of ${lease.ttlSeconds} s expired after ${ageSeconds} s`, endpoint);
-    if (performance.now() > (context.endsAt() ?? Infinity)) {
-      const reason = `a lease of ${lease.ttlSeconds} s has not expired after ${ageSeconds} s: too long to wait while a member does not respond`;
-      return skipped(reason, endpoint);
-    }
-    if (performance.now() > expiresAt + graceMs) {
-      const reason = `a lease of ${lease.ttlSeconds} s has not expired after ${ageSeconds} s`;
-      const remedy = "Check the leader's load, disk and log: it expires the leases.";
-      return failed(reason, remedy, endpoint);
-    }
-    if (!(await pause(pollIntervalMs, context.signal))) return skipped("interrupted", endpoint);
+    if (!present.ok) return requestFailure("the key could not be read", present.problem);
+    if (!present.value) return passed(`a lease of ${lease.ttlSeconds} s expired after ${ageSeconds} s`);
+    const overdue = `a lease of ${lease.ttlSeconds} s has not expired after ${ageSeconds} s`;
+    if (performance.now() > (context.endsAt() ?? Infinity))
+      return skipped(`${overdue}: too long to wait while a member does not respond`);
+    if (performance.now() > expiresAt + graceMs)
+      return failed(overdue, "Check the leader's load, disk and log: it expires the leases.");
+    if (!(await pause(pollIntervalMs, context.signal))) return skipped("interrupted");
   }
 }
 

@@ -35,17 +35,8 @@ export function compareMembership(
   const views = memberViews(facts);
   if (views.length === 0) return [skipped("no member returned its member list")];
   if (areInDifferentClusters(respondingMembers(facts))) return [differentClusters];
-  return expected === undefined
-    ? compareViews(views, facts)
-    : compareWithExpected(expected, views, facts, upCommand);
-}
+  if (expected === undefined) return compareViews(views, facts);
 
-function compareWithExpected(
-  expected: readonly ExpectedMember[],
-  views: readonly MemberView[],
-  facts: readonly MemberFacts[],
-  upCommand?: string,
-): Finding[] {
   const foreign = foreignCluster(expected, views);
   if (foreign !== undefined) return [foreign];
 
@@ -89,46 +80,19 @@ function differences(
   facts: readonly MemberFacts[],
   upCommand?: string,
 ): Finding[] {
-  const endpointOf = (name: string): Endpoint | undefined =>
-    facts.find(({ endpoint }) => endpoint.label === name)?.endpoint;
   const findings: Finding[] = [];
   const recognized = new Set<string>();
 
-  for (const { name, peerUrls } of expected) {
+  for (const defined of expected) {
+    const { name, peerUrls } = defined;
     // A member that has never started has no name, so it is identified by its peer URLs.
     const member =
       list.find((candidate) => candidate.name === name) ??
       list.find((candidate) => candidate.name === "" && areSameUrls(candidate.peerUrls, peerUrls));
-    if (member === undefined) {
-      findings.push(
-        failed(
-          `${name} is not in the member list`,
-          upCommand !== undefined
-            ? `Run \`${upCommand}\`, which adds it.`
-            : `Add it with \`etcdctl member add ${name} --peer-urls=${peerUrls.join(",")}\`, then start it with an empty data directory.`,
-          endpointOf(name),
-        ),
-      );
-      continue;
-    }
-    recognized.add(member.id);
-    if (member.name === "") {
-      findings.push(
-        failed(
-          `${name} is in the member list but has never started`,
-          "Start it. If it does not join, check its log.",
-          endpointOf(name),
-        ),
-      );
-    } else if (!areSameUrls(member.peerUrls, peerUrls)) {
-      findings.push(
-        permanentFailure(
-          `${name} has the peer URLs ${member.peerUrls.join(",")}, expected ${peerUrls.join(",")}`,
-          `Correct the definition, or run \`etcdctl member update ${member.id} --peer-urls=${peerUrls.join(",")}\`.`,
-          endpointOf(name),
-        ),
-      );
-    }
+    if (member !== undefined) recognized.add(member.id);
+    const finding = compareMember(defined, member, upCommand);
+    const endpoint = facts.find((fact) => fact.endpoint.label === name)?.endpoint;
+    if (finding !== undefined) findings.push({ ...finding, endpoint });
   }
   for (const member of list.filter(({ id }) => !recognized.has(id))) {
     findings.push(
@@ -139,6 +103,32 @@ function differences(
     );
   }
   return findings;
+}
+
+/** @param member `undefined` if it is not in the list */
+function compareMember(
+  { name, peerUrls }: ExpectedMember,
+  member: ListedMember | undefined,
+  upCommand?: string,
+): Finding | undefined {
+  const urls = peerUrls.join(",");
+  if (member === undefined)
+    return failed(
+      `${name} is not in the member list`,
+      upCommand !== undefined
+        ? `Run \`${upCommand}\`, which adds it.`
+        : `Add it with \`etcdctl member add ${name} --peer-urls=${urls}\`, then start it with an empty data directory.`,
+    );
+  if (member.name === "")
+    return failed(
+      `${name} is in the member list but has never started`,
+      "Start it. If it does not join, check its log.",
+    );
+  if (areSameUrls(member.peerUrls, peerUrls)) return undefined;
+  return permanentFailure(
+    `${name} has the peer URLs ${member.peerUrls.join(",")}, expected ${urls}`,
+    `Correct the definition, or run \`etcdctl member update ${member.id} --peer-urls=${urls}\`.`,
+  );
 }
 
 /** Reports an endpoint that belongs to a different member than in the definition. */

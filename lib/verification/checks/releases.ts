@@ -47,7 +47,7 @@ export const release: Check = {
     return wrong.map(({ endpoint, status: { version } }) =>
       permanentFailure(
         `runs ${version}, expected ${pinned}`,
-        adviceToInstall(pinned, { version, oldest }),
+        adviceToInstall(pinned, version, oldest),
         endpoint,
       ),
     );
@@ -55,10 +55,7 @@ export const release: Check = {
 };
 
 /** @param oldest the oldest release in the cluster */
-function adviceToInstall(
-  pinned: string,
-  { version, oldest }: { readonly version: string; readonly oldest: string | undefined },
-): string {
+function adviceToInstall(pinned: string, version: string, oldest: string | undefined): string {
   const advice = `Install ${pinned} and restart the member, one member at a time. Or pin ${version}.`;
   if (oldest === undefined || parseRelease(pinned) === undefined) return advice;
   if (compareReleases(minorVersion(pinned), minorVersion(oldest)) < 0)

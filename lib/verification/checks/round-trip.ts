@@ -37,16 +37,14 @@ export const roundTrip: Check = {
   run: (context) => checkEachByMetrics(context, (member) => check(context, member)),
 };
 
-async function check(context: CheckContext, { endpoint, measured }: Measured): Promise<Finding[]> {
+async function check(context: CheckContext, { endpoint, measured }: Measured): Promise<Finding> {
   const facts = await context.facts;
   const own = facts.find((fact) => fact.endpoint === endpoint)?.memberList;
   const peers = own?.ok === true ? own.value : [];
   const longest = longestRoundTrip(measured.histogramsBy(METRIC, "To"), peers);
-  const finding =
-    longest === undefined
-      ? notMeasured(peers, processAgeMs(measured))
-      : checkRoundTrip(longest, context.expectation);
-  return [{ ...finding, endpoint }];
+  return longest === undefined
+    ? notMeasured(peers, processAgeMs(measured))
+    : checkRoundTrip(longest, context.expectation);
 }
 
 /** @param ageMs how long the member has been running, if it reports that */

@@ -46,12 +46,7 @@ export interface Hashed {
 interface Round {
   readonly revision: bigint;
   readonly hashed: readonly Hashed[];
-  readonly notHashed: readonly NotHashed[];
-}
-
-interface NotHashed {
-  readonly endpoint: Endpoint;
-  readonly reason: string;
+  readonly notHashed: readonly Finding[];
 }
 
 /**
@@ -119,20 +114,15 @@ async function hashAll(members: readonly ComparedMember[]): Promise<Round> {
     .map(({ status }) => status.revision)
     .reduce((lowest, value) => (value < lowest ? value : lowest));
   const answers = await Promise.all(
-    members.map(async ({ endpoint, client, status }) => {
-      const answer = await settle(hashKv(client, revision));
-      return { endpoint, version: status.version, answer };
-    }),
+    members.map(async (member) => ({ ...member, answer: await settle(hashKv(member.client, revision)) })),
   );
-  return {
-    revision,
-    hashed: answers.flatMap(({ endpoint, version, answer }) =>
-      answer.ok ? [{ endpoint, version, ...answer.value }] : [],
-    ),
-    notHashed: answers.flatMap(({ endpoint, answer }) =>
-      answer.ok ? [] : [{ endpoint, reason: `no hash: ${answer.problem.message}` }],
-    ),
-  };
+  const hashed: Hashed[] = [];
+  const notHashed: Finding[] = [];
+  for (const { endpoint, status, answer } of answers) {
+    if (answer.ok) hashed.push({ endpoint, version: status.version, ...answer.value });
+    else notHashed.push(skipped(`no hash: ${answer.problem.message}`, endpoint));
+  }
+  return { revision, hashed, notHashed };
 }
 
 /** Whether the hashes differ, or a compaction made them incomparable. */
@@ -144,12 +134,11 @@ export function checkHashes({ revision, hashed, notHashed }: Round, expectation?
   const compactions = groupLabels(hashed, ({ compactRevision }) => String(compactRevision));
   const [compactRevision] = bySize(compactions)[0] ?? [];
   const isComparable = (member: Hashed): boolean => String(member.compactRevision) === compactRevision;
+  const compacted = hashed.filter((member) => !isComparable(member));
   const notCompared = [
     ...notHashed,
-    ...hashed
-      .filter((member) => !isComparable(member))
-      .map(({ endpoint }) => ({ endpoint, reason: "compacted during the check" })),
-  ].map(({ endpoint, reason }) => skipped(reason, endpoint));
+    ...compacted.map(({ endpoint }) => skipped("compacted during the check", endpoint)),
+  ];
   return [
     ...checkComparable(revision, hashed.filter(isComparable), notCompared.length === 0, expectation),
     ...notCompared,

@@ -1,15 +1,17 @@
 import { EventEmitter, once } from "node:events";
 import { settle, timedOut, withDeadline, type MemberClient } from "../../client";
 import {
+  checkEach,
+  leaseForWrites,
   passed,
-  skipped,
   requestFailure,
-  skipIfFull,
-  type CheckedMember,
+  skipped,
   type Check,
   type CheckContext,
+  type CheckedMember,
   type Finding,
 } from "../check";
+import type { MemberStatus } from "../probes/member-status";
 import { putKey } from "../temporary-keys";
 
 /**
@@ -20,32 +22,28 @@ const ATTEMPTS = 3;
 export const watchSees: Check = {
   id: "watch-sees",
   title: "watches",
-  run: (context) => Promise.all(context.members.map((member, index) => watch(context, member, index))),
+  run: (context) => checkEach(context, (member, status, index) => watch(context, member, status, index)),
 };
 
 /** The same member writes the key, so that a failure of another member does not affect the result. */
-async function watch(context: CheckContext, member: CheckedMember, index: number): Promise<Finding> {
-  const { client, endpoint } = member;
-  const status = await member.status;
-  if (!status.ok) return skipped("does not respond", endpoint);
-  if (status.value.isLearner) return skipped("learners do not support watches", endpoint);
-  const isFull = skipIfFull(status.value, endpoint);
-  if (isFull !== undefined) return isFull;
-  const lease = await settle(context.scratchLease());
-  if (!lease.ok) return requestFailure(endpoint, "watch failed", lease.problem);
-  const { id, clusterId, by } = lease.value;
-  if (clusterId !== status.value.clusterId) {
-    return skipped(`belongs to a different cluster than ${by.endpoint.label}`, endpoint);
-  }
+async function watch(
+  context: CheckContext,
+  { client, endpoint }: CheckedMember,
+  status: MemberStatus,
+  index: number,
+): Promise<Finding> {
+  if (status.isLearner) return skipped("learners do not support watches");
+  const lease = await leaseForWrites(context, status, "watch failed");
+  if ("outcome" in lease) return lease;
   const key = `${context.keyPrefix}watch/${index}`;
-  const write = (): Promise<void> => putKey(client, key, endpoint.label, id);
+  const write = (): Promise<void> => putKey(client, key, endpoint.label, lease.id);
   for (let attempt = 1; ; attempt += 1) {
     const answer = await settle(seeChange(client, key, write, context.budgetMs()));
-    if (answer.ok) return passed("received the event", endpoint);
+    if (answer.ok) return passed("received the event");
     // A watch starts at the member's latest revision, which may be compacted before the watch exists:
     // https://github.com/etcd-io/etcd/blob/v3.5.16/server/etcdserver/api/v3rpc/watch.go
     if (answer.problem.kind !== "compacted" || attempt === ATTEMPTS)
-      return requestFailure(endpoint, "watch failed", answer.problem);
+      return requestFailure("watch failed", answer.problem);
   }
 }
 

@@ -1,10 +1,12 @@
 import { prefixRange, settle, type MemberClient } from "../../client";
 import { joinAnd } from "../../common/messages";
 import {
+  checkAll,
   failed,
+  leaseForWrites,
+  noResponse,
   passed,
   requestFailure,
-  skipIfFull,
   skipped,
   type Check,
   type CheckContext,
@@ -18,10 +20,9 @@ const remedy = "These members do not share one Raft log. Compare their member li
 /** The result of one member's write. */
 interface Attempt {
   readonly member: CheckedMember;
-  /** `undefined` if the write failed. */
-  readonly key?: string;
-  /** Why the write failed. */
-  readonly finding?: Finding;
+  readonly key: string;
+  /** Why the write failed; `undefined` if it did not. */
+  readonly failure: Finding | undefined;
 }
 
 /**
@@ -34,50 +35,45 @@ export const writeRead: Check = {
   run: async (context) => {
     const prefix = `${context.keyPrefix}write/`;
     const attempts = await Promise.all(
-      context.members.map((member, index) => write(context, member, `${prefix}${index}`)),
+      context.members.map(async (member, index): Promise<Attempt> => {
+        const key = `${prefix}${index}`;
+        return { member, key, failure: await write(context, member, key) };
+      }),
     );
-    const written = attempts.filter(({ key }) => key !== undefined);
-    const findings = await Promise.all(
-      attempts.map(async ({ member, finding }) => finding ?? (await read(member, prefix, written))),
+    const written = attempts.filter(({ failure }) => failure === undefined);
+    const findings = await checkAll(
+      context,
+      ({ client }, index) => attempts[index]?.failure ?? read(client, prefix, written),
     );
     return [...findings, ...(await remove(written, prefix))];
   },
 };
 
-async function write(context: CheckContext, member: CheckedMember, key: string): Promise<Attempt> {
-  const { endpoint, client } = member;
+/** @returns why the write failed; `undefined` if it did not */
+async function write(
+  context: CheckContext,
+  member: CheckedMember,
+  key: string,
+): Promise<Finding | undefined> {
   const status = await member.status;
-  if (!status.ok) return { member, finding: skipped("does not respond", endpoint) };
-  if (status.value.isLearner) return { member, finding: skipped("learners do not accept writes", endpoint) };
-  const isFull = skipIfFull(status.value, endpoint);
-  if (isFull !== undefined) return { member, finding: isFull };
-  const lease = await settle(context.scratchLease());
-  if (!lease.ok) return { member, finding: requestFailure(endpoint, "write failed", lease.problem) };
-  if (lease.value.clusterId !== status.value.clusterId) {
-    const reason = `belongs to a different cluster than ${lease.value.by.endpoint.label}`;
-    return { member, finding: skipped(reason, endpoint) };
-  }
-  const answer = await settle(putKey(client, key, endpoint.label, lease.value.id));
-  return answer.ok
-    ? { member, key }
-    : { member, finding: requestFailure(endpoint, "write failed", answer.problem) };
+  if (!status.ok) return noResponse;
+  if (status.value.isLearner) return skipped("learners do not accept writes");
+  const lease = await leaseForWrites(context, status.value, "write failed");
+  if ("outcome" in lease) return lease;
+  const answer = await settle(putKey(member.client, key, member.endpoint.label, lease.id));
+  return answer.ok ? undefined : requestFailure("write failed", answer.problem);
 }
 
-async function read(reader: CheckedMember, prefix: string, written: readonly Attempt[]): Promise<Finding> {
-  const { endpoint } = reader;
+async function read(reader: MemberClient, prefix: string, written: readonly Attempt[]): Promise<Finding> {
   // Counting is enough if all keys exist. With 200 endpoints, reading the keys would decode 40,000 of them.
-  const count = await settle(countKeys(reader.client, prefix));
-  if (count.ok && count.value === written.length) return passed("read every key that was written", endpoint);
-  const answer = count.ok ? await settle(readKeys(reader.client, prefix)) : count;
-  if (!answer.ok) return requestFailure(endpoint, "read failed", answer.problem);
-  const missing = written.filter(({ member, key }) => answer.value.get(key ?? "") !== member.endpoint.label);
-  return missing.length === 0
-    ? passed("read every key that was written", endpoint)
-    : failed(
-        `did not return the keys written through ${joinAnd(missing.map(({ member }) => member.endpoint.label))}`,
-        remedy,
-        endpoint,
-      );
+  const count = await settle(countKeys(reader, prefix));
+  if (count.ok && count.value === written.length) return passed("read every key that was written");
+  const answer = count.ok ? await settle(readKeys(reader, prefix)) : count;
+  if (!answer.ok) return requestFailure("read failed", answer.problem);
+  const missing = written.filter(({ member, key }) => answer.value.get(key) !== member.endpoint.label);
+  if (missing.length === 0) return passed("read every key that was written");
+  const writers = joinAnd(missing.map(({ member }) => member.endpoint.label));
+  return failed(`did not return the keys written through ${writers}`, remedy);
 }
 
 /** Deletes the keys of all members through one of them. */
@@ -87,7 +83,7 @@ async function remove(written: readonly Attempt[], prefix: string): Promise<Find
   const { member } = first;
   const answer = await settle(deleteKeys(member.client, prefix));
   if (!answer.ok)
-    return [requestFailure(member.endpoint, "the test keys could not be deleted", answer.problem)];
+    return [requestFailure("the test keys could not be deleted", answer.problem, member.endpoint)];
   const reason = `found only ${answer.value} of ${written.length} test keys`;
   // There may be more, because a write that timed out may still have been applied.
   return answer.value >= written.length ? [] : [failed(reason, remedy, member.endpoint)];

@@ -111,7 +111,7 @@ describe("same-data", () => {
     ...{ endpoint: endpoint!, version: "3.5.30", hash, compactRevision: -1n },
     ...more,
   });
-  const notHashed = [{ endpoint: b!, reason: "no hash: timed out" }];
+  const notHashed = [{ outcome: "skipped" as const, endpoint: b!, reason: "no hash: timed out" }];
 
   test.each<[string, Hashed[], typeof notHashed, string[]]>([
     ["all are equal", [hashed(a, 255), hashed(b, 255)], [], ["passed: hash 000000ff at revision 7"]],
