@@ -52,6 +52,7 @@ export async function withSession<T>(
       },
       askStatus: async (member) => {
         const { label, url } = member.endpoint;
+        const askedAt = performance.now();
         const answer = await askStatus(member, {
           callTimeoutMs: budget.callTimeoutMs,
           tls,
@@ -62,9 +63,10 @@ export async function withSession<T>(
           privateNetwork: options.privateNetwork ?? false,
           remedies: options.expectation?.certificateRemedies,
         });
-        if (!answer.ok) return { ...answer, problem: withKnownCause(answer.problem, url, options) };
+        const tookMs = performance.now() - askedAt;
+        if (!answer.ok) return { ok: false, problem: withKnownCause(answer.problem, url, options), tookMs };
         if (answer.value.leaderId !== undefined) reports.hasLeader = true;
-        return answer;
+        return { ...answer, tookMs };
       },
     });
   } finally {

@@ -14,7 +14,7 @@ import type { Check, CheckContext, CheckedMember, Finding } from "./check";
 import { allChecks } from "./checks";
 import { authentication } from "./checks/authentication";
 import { memberAnswers, noAlarms } from "./checks/member-answers";
-import type { BackupReport, ClusterConnection } from "./options";
+import { callTimeoutOf, type BackupReport, type ClusterConnection } from "./options";
 import { worstOutcome } from "./printers/summary";
 import {
   getStatus,
@@ -171,9 +171,7 @@ function startRequests(
         const metrics = memberMetrics(endpoint, options.tls, session.budget.leftMs());
         return settle(metrics.then((all) => expectMember(all, memberId)));
       }),
-      statusAgain: once(() =>
-        statusAgain(member, status, { othersDone, callTimeoutMs, signal: options.signal }),
-      ),
+      statusAgain: once(() => statusAgain(member, status, othersDone, options)),
     };
   });
   const facts: Promise<MemberFacts[]> = Promise.all(
@@ -208,29 +206,24 @@ function startRequests(
  */
 const LONGEST_WINDOW_MS = 1500;
 
-interface StatusAgainOptions {
-  /** Settles when all other checks have ended. */
-  readonly othersDone: () => Promise<unknown>;
-  readonly callTimeoutMs: number;
-  readonly signal: AbortSignal | undefined;
-}
-
 /**
  * Requests the status of a member again when the other checks have finished, so that it takes no extra time.
  *
+ * @param othersDone settles when all other checks have ended
  * @returns the first answer if that was a problem
  */
 async function statusAgain(
   member: MemberClient,
   first: Promise<StatusAnswer>,
-  { othersDone, callTimeoutMs, signal }: StatusAgainOptions,
+  othersDone: () => Promise<unknown>,
+  options: VerifyOptions,
 ): Promise<Answer<MemberStatus>> {
-  const until = performance.now() + callTimeoutMs;
+  const until = performance.now() + callTimeoutOf(options);
   const answer = await first;
   if (!answer.ok) return answer;
   const windowMs = Math.min(LONGEST_WINDOW_MS, Math.max(0, until - performance.now()));
   const closed = withDeadline(othersDone(), windowMs, () => new Error("the time is up"));
-  await untilAborted(closed, signal).catch(() => undefined);
+  await untilAborted(closed, options.signal).catch(() => undefined);
   return settle(getStatus(member));
 }
 

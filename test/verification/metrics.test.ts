@@ -42,7 +42,7 @@ test("metrics: finds values by name and labels", () => {
 });
 
 test("metrics: interpolates quantiles like Prometheus, and handles a restarted process", () => {
-  const histogram = metrics.histogram("a_seconds", { To: "1" })!;
+  const histogram = metrics.histogramsBy("a_seconds", "To").get("1")!;
   expect(histogram.quantile(0.375)).toBeCloseTo(0.25, 12);
   // Values above the last finite bucket count as its bound.
   expect(histogram.quantile(0.99)).toBe(0.5);

@@ -14,8 +14,8 @@ import {
 import type { CertificateRemedies } from "../options";
 import { clientCertificateFault, serverCertificateFaults } from "./certificate-faults";
 import { httpGet } from "./member-http";
-import { getStatus, type MemberStatus, type StatusAnswer } from "./member-status";
-import { probeEndpoint, type EndpointProbe, type PeerProbe } from "./ports";
+import { getStatus, type MemberStatus } from "./member-status";
+import { probeEndpoint, type EndpointProbe } from "./ports";
 import type { TlsContexts } from "./tls-handshake";
 
 interface AskStatusOptions {
@@ -34,13 +34,7 @@ interface AskStatusOptions {
  * Requests the status. If the endpoint does not respond soon, it is probed at the same time, so that finding the cause
  * takes no extra time.
  */
-export async function askStatus(member: MemberClient, options: AskStatusOptions): Promise<StatusAnswer> {
-  const askedAt = performance.now();
-  const answer = await askOnce(member, options);
-  return { ...answer, tookMs: performance.now() - askedAt };
-}
-
-async function askOnce(
+export async function askStatus(
   member: MemberClient,
   { callTimeoutMs, tls, peerUrls, hasLeader, ...others }: AskStatusOptions,
 ): Promise<Answer<MemberStatus>> {
@@ -64,7 +58,7 @@ async function askOnce(
   const probe = await probeOnce(0);
   if (probe === undefined) return answer;
   const circumstances = { endpoint, tls: tls.options, callTimeoutMs, hasLeader: hasLeader(), ...others };
-  const problem = diagnose(answer.problem, probe, circumstances);
+  const problem = diagnose({ problem: answer.problem, probe, ...circumstances });
   return { ok: false, problem: (await metricsPortProblem(problem, endpoint, tls.options, half)) ?? problem };
 }
 
@@ -100,7 +94,11 @@ function needsProbe({ kind }: EndpointProblem): boolean {
   return !connectionProblems.includes(kind) && !reportedByEtcd.includes(kind);
 }
 
-interface Circumstances extends Pick<AskStatusOptions, "callTimeoutMs" | "privateNetwork" | "remedies"> {
+/** What is known about a failed call. */
+interface Evidence extends Pick<AskStatusOptions, "callTimeoutMs" | "privateNetwork" | "remedies"> {
+  /** The error of the client. */
+  readonly problem: EndpointProblem;
+  readonly probe: EndpointProbe;
   readonly endpoint: Endpoint;
   readonly tls: TlsOptions | undefined;
   /** Whether another member knows a leader. */
@@ -108,22 +106,12 @@ interface Circumstances extends Pick<AskStatusOptions, "callTimeoutMs" | "privat
 }
 
 /** The cause of a failed call, from the error of the client and from the probe. */
-function diagnose(
-  problem: EndpointProblem,
-  probe: EndpointProbe,
-  circumstances: Circumstances,
-): EndpointProblem {
-  if (!probe.tls.connected) return diagnoseConnection(problem, probe, circumstances);
-  return circumstances.endpoint.url.startsWith("https:")
-    ? diagnoseTls(problem, probe, circumstances)
-    : diagnosePlainText(problem, probe, circumstances);
+function diagnose(evidence: Evidence): EndpointProblem {
+  if (!evidence.probe.tls.connected) return diagnoseConnection(evidence);
+  return evidence.endpoint.url.startsWith("https:") ? diagnoseTls(evidence) : diagnosePlainText(evidence);
 }
 
-function diagnoseConnection(
-  problem: EndpointProblem,
-  probe: EndpointProbe,
-  { callTimeoutMs }: Circumstances,
-): EndpointProblem {
+function diagnoseConnection({ problem, probe, callTimeoutMs }: Evidence): EndpointProblem {
   const { tls } = probe;
   // The reset can arrive before Node reports the connection.
   if (problem.kind !== "timed-out") return closedConnection(problem, probe) ?? problem;
@@ -136,13 +124,9 @@ function diagnoseConnection(
 const USE_CLIENT_PORT =
   "If the endpoint is the member's peer port, use its client port, which is 2379 by default. Otherwise, use the CA that signed the certificate.";
 
-function diagnoseTls(
-  problem: EndpointProblem,
-  probe: EndpointProbe,
-  circumstances: Circumstances,
-): EndpointProblem {
+function diagnoseTls(evidence: Evidence): EndpointProblem {
+  const { problem, probe, endpoint, privateNetwork } = evidence;
   const { tls } = probe;
-  const { endpoint, privateNetwork } = circumstances;
   if (tls.chain.length === 0) {
     if (probe.inTheClear.server === "etcd") {
       return restate(problem, "speaks-plain-text", "the member does not use TLS on this port", {
@@ -150,14 +134,14 @@ function diagnoseTls(
       });
     }
     if (probe.inTheClear.server === "other") return notEtcd(problem);
-    if (tls.error === undefined && !wasClosed(problem)) return diagnoseSilence(problem, probe, circumstances);
+    if (tls.error === undefined && !wasClosed(problem)) return diagnoseSilence(evidence);
     return privateNetwork ? notEtcd(problem) : (closedConnection(problem, probe) ?? problem);
   }
   const faultOfServer = serverCertificateFaults(tls, {
     hosts: [endpoint.serverName],
     usages: ["serverAuth"],
-    trust: trustOf(circumstances.tls),
-    remedies: circumstances.remedies,
+    trust: trustOf(evidence.tls),
+    remedies: evidence.remedies,
     // Node accepts some certificates that Go would reject.
   }).find(({ kind }) => kind !== "server-certificate-invalid" || tls.chainError !== undefined);
   if (
@@ -176,15 +160,14 @@ function diagnoseTls(
     });
   }
   if (tls.answer === "refused") {
-    const fault = clientCertificateFault(tls.error, circumstances.tls);
-    const renew = fault.kind === "client-certificate-expired" ? circumstances.remedies?.client : undefined;
+    const fault = clientCertificateFault(tls.error, evidence.tls);
+    const renew = fault.kind === "client-certificate-expired" ? evidence.remedies?.client : undefined;
     return restate(problem, fault.kind, fault.message, { remedy: renew ?? fault.remedy });
   }
   if (problem.kind !== "timed-out") return problem;
-  const silent = `accepts connections but does not respond (${circumstances.callTimeoutMs} ms)`;
   return (
-    (probe.peer && peerCertificateProblem(problem, silent, probe.peer, circumstances)) ??
-    restate(problem, "timed-out", silent, {
+    peerCertificateProblem(evidence) ??
+    restate(problem, "timed-out", describeSilence(evidence), {
       remedy:
         "Check its log: it may be overloaded or waiting for a disk. On a slow network, raise the call timeout.",
     })
@@ -195,24 +178,20 @@ function diagnoseTls(
 const isUnknownServer = (probe: EndpointProbe, fault: ProblemKind | undefined): boolean =>
   probe.overTls.server === "silent" && fault === "server-certificate-unknown-ca";
 
-function diagnosePlainText(
-  problem: EndpointProblem,
-  probe: EndpointProbe,
-  circumstances: Circumstances,
-): EndpointProblem {
+function diagnosePlainText(evidence: Evidence): EndpointProblem {
+  const { problem, probe, privateNetwork } = evidence;
   const { tls } = probe;
   if (probe.inTheClear.server === "etcd") return problem;
   if (tls.chain.length > 0) {
     const isEtcd = tls.answer === "refused" || probe.overTls.server === "etcd";
-    if (!isEtcd && (circumstances.privateNetwork || probe.overTls.server === "other"))
-      return notEtcd(problem);
+    if (!isEtcd && (privateNetwork || probe.overTls.server === "other")) return notEtcd(problem);
     return restate(problem, "speaks-tls", "the member requires TLS", {
       remedy: "Use https:// for this endpoint.",
     });
   }
   if (probe.inTheClear.server === "other") return notEtcd(problem);
-  if (problem.kind === "timed-out") return diagnoseSilence(problem, probe, circumstances);
-  return circumstances.privateNetwork ? notEtcd(problem) : (closedConnection(problem, probe) ?? problem);
+  if (problem.kind === "timed-out") return diagnoseSilence(evidence);
+  return privateNetwork ? notEtcd(problem) : (closedConnection(problem, probe) ?? problem);
 }
 
 /** A client takes a connection that is closed before any response for the wrong protocol. */
@@ -234,68 +213,57 @@ function closedConnection(
   });
 }
 
+const describeSilence = ({ callTimeoutMs }: Evidence): string =>
+  `accepts connections but does not respond (${callTimeoutMs} ms)`;
+
 /** The port accepts connections, which the kernel also does for a frozen process, but does not respond. */
-function diagnoseSilence(
-  problem: EndpointProblem,
-  { peer }: EndpointProbe,
-  circumstances: Circumstances,
-): EndpointProblem {
-  const silent = `accepts connections but does not respond (${circumstances.callTimeoutMs} ms)`;
-  if (peer === undefined) {
+function diagnoseSilence(evidence: Evidence): EndpointProblem {
+  const { problem, probe } = evidence;
+  const silent = describeSilence(evidence);
+  if (probe.peer === undefined) {
     return restate(problem, "silent", silent, {
       remedy:
         "Check its log: it may be waiting for a quorum, frozen or overloaded. Or another program uses the port.",
     });
   }
-  if (!peer.isAlive) {
+  if (!probe.peer.isAlive) {
     return restate(problem, "frozen", `${silent}, not even to its peers: the process is frozen`, {
       remedy:
         "Restart it, for example with `cdktf-etcd roll MEMBER`. If it freezes again, check for a stopped process, swapping or a hung disk.",
     });
   }
-  const rejected = peerCertificateProblem(problem, silent, peer, circumstances);
+  const rejected = peerCertificateProblem(evidence);
   if (rejected !== undefined) return rejected;
   // A member that does not serve clients yet looks like any program that accepts connections without responding.
-  return circumstances.hasLeader
-    ? restate(
-        problem,
-        "not-serving",
-        `${silent}: the member has not joined the cluster, or another program uses the port`,
-        {
-          remedy:
-            "Compare the endpoint with the member's --listen-client-urls. If it is correct, check the logs of the member and its peers.",
-        },
-      )
-    : restate(problem, "not-serving", `${silent}: no quorum yet?`, {
-        remedy:
-          "Start the other members. If they run, check the endpoint, and the logs of the member and its peers.",
-      });
+  if (!evidence.hasLeader) {
+    return restate(problem, "not-serving", `${silent}: no quorum yet?`, {
+      remedy:
+        "Start the other members. If they run, check the endpoint, and the logs of the member and its peers.",
+    });
+  }
+  const message = `${silent}: the member has not joined the cluster, or another program uses the port`;
+  return restate(problem, "not-serving", message, {
+    remedy:
+      "Compare the endpoint with the member's --listen-client-urls. If it is correct, check the logs of the member and its peers.",
+  });
 }
 
 /** Why the other members reject its peer certificate, if they do. */
-function peerCertificateProblem(
-  problem: EndpointProblem,
-  silent: string,
-  { chain }: PeerProbe,
-  { tls, remedies }: Circumstances,
-): EndpointProblem | undefined {
+function peerCertificateProblem(evidence: Evidence): EndpointProblem | undefined {
+  const { problem, probe, tls, remedies } = evidence;
+  if (probe.peer === undefined) return undefined;
+  const { chain } = probe.peer;
   // Peers may have a different CA from clients.
   const trust = tls?.peerCa && trustOf({ ca: tls.peerCa });
   const [fault] = serverCertificateFaults({ chain, chainError: undefined }, { trust, remedies });
   if (fault === undefined || fault.kind === "server-certificate-invalid") return undefined;
-  return fault.kind === "server-certificate-unknown-ca"
-    ? restate(
-        problem,
-        "foreign-peer-certificate",
-        `${silent}: its peer certificate is signed by another CA, "${issuerOf(chain[0]!)}"`,
-        { remedy: "Install the peer certificate, key and CA of this cluster, and restart the member." },
-      )
-    : restate(
-        problem,
-        "outdated-peer-certificate",
-        `${silent}: its peer certificate ${fault.message}`,
-        fault,
-      );
+  const subject = `${describeSilence(evidence)}: its peer certificate`;
+  if (fault.kind !== "server-certificate-unknown-ca")
+    return restate(problem, "outdated-peer-certificate", `${subject} ${fault.message}`, fault);
+  const message = `${subject} is signed by another CA, "${issuerOf(chain[0]!)}"`;
+  return restate(problem, "foreign-peer-certificate", message, {
+    remedy: "Install the peer certificate, key and CA of this cluster, and restart the member.",
+  });
 }
 
 function notEtcd(problem: EndpointProblem): EndpointProblem {

@@ -39,10 +39,10 @@ export async function httpGet(
     if (statusCode !== 200) {
       throw notServed(`${path} returned HTTP status ${statusCode}`, `HTTP ${statusCode}`);
     }
-    const date = dateOf(headers.date);
+    const date = new Date(headers.date ?? Number.NaN);
     return {
       text: await textOf(body, headers["content-encoding"]),
-      clock: date === undefined ? undefined : clockReading(date, sentAt, receivedAt),
+      clock: Number.isNaN(date.getTime()) ? undefined : clockReading(date, sentAt, receivedAt),
     };
   } catch (error) {
     throw protocolProblem(error) ?? classify(withCode(error));
@@ -169,11 +169,6 @@ function notServed(message: string, detail: string): EndpointProblem {
       "etcd serves /metrics and /version on its client URL, unless --listen-client-http-urls is set. A proxy must forward these paths.",
     detail,
   });
-}
-
-function dateOf(header: string | undefined): Date | undefined {
-  const date = new Date(header ?? Number.NaN);
-  return Number.isNaN(date.getTime()) ? undefined : date;
 }
 
 /**

@@ -33,12 +33,9 @@ export class Metrics {
     return this.family(name).find((sample) => has(sample.labels, labels))?.value;
   }
 
-  /** `undefined` if this release does not have it, or not with these labels. */
-  histogram(name: string, labels: Labels = {}): Histogram | undefined {
-    return histogramOf(
-      name,
-      this.family(name).filter((sample) => has(sample.labels, labels)),
-    );
+  /** `undefined` if this release does not have it. */
+  histogram(name: string): Histogram | undefined {
+    return histogramOf(name, this.family(name));
   }
 
   /** One histogram for each value of a label; empty if there is none. */

@@ -18,7 +18,7 @@ export interface EndpointProbe {
   readonly peer: PeerProbe | undefined;
 }
 
-export interface PeerProbe {
+interface PeerProbe {
   /** Whether the process responds at all. */
   readonly isAlive: boolean;
   /** Empty for plain text. */

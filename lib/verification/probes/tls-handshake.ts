@@ -106,7 +106,7 @@ function chainOf(socket: TLSSocket): X509Certificate[] {
 
 /** The contexts of our handshakes. */
 export class TlsContexts {
-  private readonly contexts = new Map<string, SecureContext>();
+  private readonly created: Partial<Record<"bare" | "foreign" | "peer", SecureContext>> = {};
 
   /** @throws UsageError if the certificates or the key cannot be used */
   constructor(readonly options: TlsOptions | undefined) {
@@ -122,24 +122,18 @@ export class TlsContexts {
   /** Without a certificate. */
   bare(): SecureContext {
     const { ca, cert } = this.options ?? {};
-    return cert === undefined ? this.own() : this.once("bare", () => secureContextOf({ ca }));
+    return cert === undefined ? this.own() : (this.created.bare ??= secureContextOf({ ca }));
   }
 
   /** With a self-signed certificate, which no server should accept. */
   foreign(): SecureContext {
-    return this.once("foreign", () => createSecureContext(foreignCertificate));
+    return (this.created.foreign ??= createSecureContext(foreignCertificate));
   }
 
   /** Without a certificate, for peer URLs. */
   peer(): SecureContext {
     const ca = this.options?.peerCa ?? this.options?.ca;
-    return this.once("peer", () => (ca === undefined ? createSecureContext() : secureContextOf({ ca })));
-  }
-
-  private once(name: string, create: () => SecureContext): SecureContext {
-    const context = this.contexts.get(name) ?? create();
-    this.contexts.set(name, context);
-    return context;
+    return (this.created.peer ??= ca === undefined ? createSecureContext() : secureContextOf({ ca }));
   }
 }
 
