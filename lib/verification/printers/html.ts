@@ -5,6 +5,7 @@ import type { CheckReport, EndpointStatus, PrinterOptions, ProducedBy, Verificat
 import { htmlStyle } from "./html-style";
 import { renderJson } from "./json";
 import {
+  checksWith,
   groupResults,
   groupSkipped,
   raftIndexOf,
@@ -65,7 +66,7 @@ function header(report: VerificationReport, producedBy: ProducedBy | undefined):
   const answered = endpoints.filter(({ status }) => status !== undefined).length;
   const clusterIds = new Set(endpoints.flatMap(({ status }) => status?.clusterId ?? []));
   const sign = { healthy: "✓", unhealthy: "✗", unreachable: "?" }[verdict];
-  const count = (outcome: string): number => checks.filter((check) => check.outcome === outcome).length;
+  const count = (outcome: Outcome): number => checksWith(checks, outcome).length;
   const warnings = count("warned");
   const by = producedBy === undefined ? nothing : markup` by ${producedBy.name} ${producedBy.version}`;
   return markup`<header class="${verdict}">
@@ -177,51 +178,38 @@ const words: Readonly<Record<Outcome, string>> = {
 
 /** Failures, then warnings, with their remedies. */
 function attentionSection(checks: readonly CheckReport[]): Markup {
-  const problems = (["failed", "warned"] as const).flatMap((selected) =>
-    checks.filter(({ outcome }) => outcome === selected),
-  );
-  return problems.length === 0
-    ? nothing
-    : markup`<section>
-<h2>Needs attention</h2>
-<ul class="attention">
-${problems.map(attentionItem)}
-</ul>
-</section>`;
+  return section("Needs attention", "attention", checksWith(checks, "failed", "warned").map(attentionItem));
 }
 
 function passedSection(checks: readonly CheckReport[]): Markup {
-  return otherSection(
-    "Passed",
-    checks.filter(({ outcome }) => outcome === "passed").map((check) => otherItem(check, "passed")),
-  );
+  return section("Passed", "checks", checksWith(checks, "passed").map(otherItem));
 }
 
 /** Skipped checks, and members that other checks skipped. */
 function skippedSection(checks: readonly CheckReport[]): Markup {
-  const isSkipped = ({ outcome }: CheckReport): boolean => outcome === "skipped";
-  return otherSection("Skipped", [
-    ...checks.filter(isSkipped).map((check) => otherItem(check, "skipped")),
-    ...groupSkipped(checks.filter((check) => !isSkipped(check))).map(
+  const others = checks.filter(({ outcome }) => outcome !== "skipped");
+  return section("Skipped", "checks", [
+    ...checksWith(checks, "skipped").map(otherItem),
+    ...groupSkipped(others).map(
       ({ subject, reason, checkIds }) =>
         markup`<li class="skipped"><h3>${signOf("skipped")} ${labeled(subject, reason)}</h3><div class="seen">skipped by ${checkIds.join(", ")}</div></li>`,
     ),
   ]);
 }
 
-function otherSection(heading: string, items: readonly Markup[]): Markup {
+function section(heading: string, listClass: string, items: readonly Markup[]): Markup {
   return items.length === 0
     ? nothing
     : markup`<section>
 <h2>${heading}</h2>
-<ul class="checks">
+<ul class="${listClass}">
 ${items}
 </ul>
 </section>`;
 }
 
-function otherItem(check: CheckReport, selected: "passed" | "skipped"): Markup {
-  return markup`<li class="${selected}">${titleOf(check)}<div class="seen">${resultsOf(check, selected)}</div></li>`;
+function otherItem(check: CheckReport): Markup {
+  return markup`<li class="${check.outcome}">${titleOf(check)}<div class="seen">${resultsOf(check, check.outcome)}</div></li>`;
 }
 
 function attentionItem(check: CheckReport): Markup {

@@ -2,7 +2,7 @@ import { counted, joinAnd } from "../../common/messages";
 import type { Outcome } from "../check";
 import { groupBy, type Group } from "../group-by";
 import type { MemberStatus } from "../probes/member-status";
-import type { CheckResult, VerificationReport } from "../report";
+import type { CheckReport, CheckResult, VerificationReport } from "../report";
 
 /** `cluster demo is healthy` */
 export function verdictOf({ verdict, clusterName }: VerificationReport): string {
@@ -14,14 +14,18 @@ export function verdictOf({ verdict, clusterName }: VerificationReport): string 
   }[verdict];
 }
 
+/** The checks with these outcomes, in the order of the outcomes. */
+export function checksWith(checks: readonly CheckReport[], ...outcomes: readonly Outcome[]): CheckReport[] {
+  return outcomes.flatMap((selected) => checks.filter(({ outcome }) => outcome === selected));
+}
+
 /** `1 check failed, 2 warnings, 24 checks passed in 2.0 s`, with the skipped checks if none failed. */
 export function countsOf({ checks, tookMs }: VerificationReport): string {
-  const count = (outcome: Outcome): number => checks.filter((check) => check.outcome === outcome).length;
+  const count = (outcome: Outcome): number => checksWith(checks, outcome).length;
   const [failed, warned, passed] = [count("failed"), count("warned"), count("passed")];
   // Not those without a member: they do not apply to this cluster. After a failure, they have the same cause.
-  const skipped = checks.filter(
-    ({ outcome, results }) =>
-      outcome === "skipped" && results.some((result) => subjectOf(result) !== undefined),
+  const skipped = checksWith(checks, "skipped").filter(({ results }) =>
+    results.some((result) => subjectOf(result) !== undefined),
   ).length;
   const counts = [
     ...(failed > 0 ? [`${counted(failed, "check")} failed`] : []),
@@ -55,7 +59,6 @@ const MAX_NAMED_MEMBERS = 3;
 
 /** The same result for one or more members. */
 export interface ResultGroup {
-  readonly outcome: Outcome;
   /** `etcd-1 (http://…)`, `etcd-1, etcd-2 and etcd-3`, `etcd-3 and 41 more`; `undefined`: the cluster as a whole. */
   readonly subject: string | undefined;
   readonly reason: string;
@@ -102,7 +105,6 @@ function toGroup(results: Group<CheckResult>, isSame: boolean): ResultGroup {
   const names = [...new Set(results.map(subjectOf).filter((name) => name !== undefined))];
   const others = results.length - 1;
   return {
-    outcome: first.outcome,
     subject: isSame || results.length === 1 ? namesOf(names, first) : subjectOf(first),
     reason: isSame ? first.reason : `${first.reason}, and ${others} more`,
     remedy: first.remedy,

@@ -5,7 +5,7 @@ import { groupBy } from "../group-by";
 import type { CheckReport, PrinterOptions, VerificationReport } from "../report";
 import type { ProgressEvent } from "../wait-until-healthy";
 import { renderMembers } from "./status-table";
-import { countsOf, groupResults, groupSkipped, verdictOf, type ResultGroup } from "./summary";
+import { checksWith, countsOf, groupResults, groupSkipped, verdictOf, type ResultGroup } from "./summary";
 import { wrap, type Span } from "./text";
 
 const DEFAULT_COLUMNS = 100;
@@ -21,17 +21,14 @@ export function renderTable(
   { color = false, columns = 0, verbose = false, verdictFirst = false }: PrinterOptions = {},
 ): string {
   const lines = new ReportLines(color, columns === 0 ? DEFAULT_COLUMNS : columns);
-  const checks = (...outcomes: readonly Outcome[]): CheckReport[] =>
-    outcomes.flatMap((selected) => report.checks.filter(({ outcome }) => outcome === selected));
+  const checks = (...outcomes: readonly Outcome[]): CheckReport[] => checksWith(report.checks, ...outcomes);
   const members = [renderMembers(report.endpoints)];
   const others = [
     ...checks("passed").flatMap((check) => lines.ofCheck(check)),
     ...withSameReason(checks("skipped")).flatMap((check) => lines.ofCheck(check)),
     ...groupSkipped(checks("passed", "warned", "failed")).flatMap((group) => lines.ofSkipped(group)),
   ];
-  const problems = checks(
-    ...(verdictFirst ? (["failed", "warned"] as const) : (["warned", "failed"] as const)),
-  );
+  const problems = verdictFirst ? checks("failed", "warned") : checks("warned", "failed");
   const problemLines = problems.flatMap((check) => lines.ofProblem(check));
   const verdict = lines.ofVerdict(report);
   const details = verbose ? others : [];
