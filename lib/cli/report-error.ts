@@ -17,23 +17,13 @@ export function reportError(error: unknown): ExitCode {
     );
     return EXIT.usage;
   }
-  if (error instanceof CdktfEtcdError) {
-    printNotice(`error: ${error.message}`);
-    if (error.remedy !== undefined) printNotice(`  ${error.remedy.replaceAll("\n", "\n  ")}`);
-    if (error instanceof UsageError) return EXIT.usage;
-    if (error instanceof EndpointProblem) return isOutOfReach(error.kind) ? EXIT.unreachable : EXIT.external;
-    return error instanceof ExternalError ? EXIT.external : EXIT.bug;
-  }
-  const missing = missingPackage(error);
-  if (missing !== undefined) {
-    printNotice(`error: the npm package ${missing} is not installed, which deploys need`);
-    printNotice("  run `npm install cdktf constructs @cdktf/provider-aws`");
-    return EXIT.external;
-  }
-  const systemError = describeSystemError(error);
-  if (systemError !== undefined) {
-    printNotice(`error: ${systemError.message}\n  ${systemError.remedy}`);
-    return EXIT.external;
+  const known = error instanceof CdktfEtcdError ? error : (missingPackage(error) ?? systemError(error));
+  if (known !== undefined) {
+    printNotice(`error: ${known.message}`);
+    if (known.remedy !== undefined) printNotice(`  ${known.remedy.replaceAll("\n", "\n  ")}`);
+    if (known instanceof UsageError) return EXIT.usage;
+    if (known instanceof EndpointProblem) return isOutOfReach(known.kind) ? EXIT.unreachable : EXIT.external;
+    return known instanceof ExternalError ? EXIT.external : EXIT.bug;
   }
   printNotice(
     `internal error in cdktf-etcd, please report it:\n${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,
@@ -52,11 +42,14 @@ export async function withMissingChecksums(error: unknown, signal?: AbortSignal)
   return new DefinitionError(await Promise.all(mistakes));
 }
 
-/** The name of a missing peer dependency. They are optional, because only deploys need them, and they take 400 MB. */
-function missingPackage(error: unknown): string | undefined {
-  return error instanceof Error && "code" in error && error.code === "MODULE_NOT_FOUND"
-    ? /^Cannot find module '(cdktf|constructs|@cdktf\/provider-aws)\b/.exec(error.message)?.[1]
-    : undefined;
+/** Explains a missing peer dependency. They are optional, because only deploys need them, and they take 400 MB. */
+function missingPackage(error: unknown): ExternalError | undefined {
+  if (!(error instanceof Error && "code" in error && error.code === "MODULE_NOT_FOUND")) return undefined;
+  const name = /^Cannot find module '(cdktf|constructs|@cdktf\/provider-aws)\b/.exec(error.message)?.[1];
+  if (name === undefined) return undefined;
+  return new ExternalError(`the npm package ${name} is not installed, which deploys need`, {
+    remedy: "run `npm install cdktf constructs @cdktf/provider-aws`",
+  });
 }
 
 const NOT_PERMITTED = "check the owner and the permissions of the file and its folder";
@@ -76,10 +69,12 @@ const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
   EIO: "check the disk",
 };
 
-function describeSystemError(error: unknown): { message: string; remedy: string } | undefined {
+function systemError(error: unknown): ExternalError | undefined {
   if (!(error instanceof Error)) return undefined;
   const { code, syscall, path } = error as NodeJS.ErrnoException;
   const remedy = SYSTEM_ERRORS[code ?? ""];
   if (remedy === undefined || syscall === undefined) return undefined;
-  return { message: `${syscall}${path === undefined ? "" : ` ${path}`}: ${reasonOf(error)}`, remedy };
+  return new ExternalError(`${syscall}${path === undefined ? "" : ` ${path}`}: ${reasonOf(error)}`, {
+    remedy,
+  });
 }

@@ -11,7 +11,6 @@ import {
   type Registration,
   type Selection,
   type ServiceInstance,
-  type ServiceRegistry,
 } from "../../discovery";
 import { runCommand } from "../../operations/run-command";
 import { followServices, withRegistry, type WatchRecord } from "../../operations/services";
@@ -252,14 +251,14 @@ async function watch(
   signal: AbortSignal,
 ): Promise<ExitCode> {
   const { format, layout, selection } = parseListOptions(services, options, ["text", "json"]);
-  const follow = (registry: ServiceRegistry): Promise<ExitCode> =>
+  return withRegistry(options, layout, signal, (registry) =>
     untilOutputCloses(signal, async (outputClosed) => {
       const render = format === "json" ? renderRecordJson : renderRecord;
       const show = (record: WatchRecord): void => printLine(render(record, new Date()));
       const { isStale } = await followServices(registry.discover(selection), show, outputClosed);
       return isStale ? EXIT.unhealthy : EXIT.ok;
-    });
-  return withRegistry(options, layout, signal, follow);
+    }),
+  );
 }
 
 interface RegisterOptions extends LayoutOptions {

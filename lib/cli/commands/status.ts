@@ -65,7 +65,7 @@ async function watch(
   intervalMs: number,
 ): Promise<readonly EndpointStatus[]> {
   let last: readonly EndpointStatus[] | undefined;
-  const printer = roundPrinter(format, intervalMs);
+  const live = new LiveLines(process.stdout);
   return untilOutputCloses(signal, async (outputClosed) => {
     try {
       return await watchStatus({
@@ -74,39 +74,24 @@ async function watch(
         intervalMs,
         onRound: (rows) => {
           last = rows;
-          printer.print(rows);
+          if (format === "json") printLine(jsonLine(rows));
+          else if (terminalOf(process.stdout).canRedraw) live.draw(liveTable(rows, intervalMs));
+          else printLine(`${new Date().toISOString()}\n${table(rows)}`);
         },
       });
     } catch (error) {
       if (last === undefined || !outputClosed.aborted) throw error;
       return last;
     } finally {
-      printer.end();
+      live.end();
     }
   });
 }
 
-interface RoundPrinter {
-  readonly print: (rows: readonly EndpointStatus[]) => void;
-  readonly end: () => void;
-}
-
-function roundPrinter(format: StatusFormat, intervalMs: number): RoundPrinter {
-  const end = (): void => undefined;
-  if (format === "json") return { print: (rows) => printLine(jsonLine(rows)), end };
-  if (!terminalOf(process.stdout).canRedraw)
-    return { print: (rows) => printLine(`${new Date().toISOString()}\n${table(rows)}`), end };
-  const live = new LiveLines(process.stdout);
-  return {
-    print: (rows) => {
-      const time = new Date().toLocaleTimeString("en-GB");
-      live.draw([
-        `every ${intervalMs / 1000}s, last update ${time}, press Ctrl-C to exit`,
-        ...table(rows).split("\n"),
-      ]);
-    },
-    end: () => live.end(),
-  };
+function liveTable(rows: readonly EndpointStatus[], intervalMs: number): string[] {
+  const time = new Date().toLocaleTimeString("en-GB");
+  const heading = `every ${intervalMs / 1000}s, last update ${time}, press Ctrl-C to exit`;
+  return [heading, ...table(rows).split("\n")];
 }
 
 function jsonLine(rows: readonly EndpointStatus[]): string {

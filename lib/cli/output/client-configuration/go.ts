@@ -66,33 +66,24 @@ function trust({ caFile, certFile, keyFile }: NonNullable<ClientConfiguration["t
 ${certificate}`;
 }
 
+type Field = readonly [name: string, value: string];
+
 /** gofmt aligns the values of adjacent lines. */
 function fields({ tls, user }: ClientConfiguration): string {
-  const rows = [
-    ...(tls === undefined
-      ? []
-      : [
-          [
-            "TLS",
-            `&tls.Config{RootCAs: roots${tls.certFile === undefined ? "" : ", GetClientCertificate: certificate"}}`,
-          ] as const,
-        ]),
-    ...(user === undefined
-      ? []
-      : ([
-          ["Username", quoted(user)],
-          ["Password", `os.Getenv("${PASSWORD_VARIABLE}")`],
-        ] as const)),
-    ["DialTimeout", "5 * time.Second"] as const,
-  ];
-  const pings = [
+  const rows: Field[] = [];
+  const certificate = tls?.certFile === undefined ? "" : ", GetClientCertificate: certificate";
+  if (tls !== undefined) rows.push(["TLS", `&tls.Config{RootCAs: roots${certificate}}`]);
+  if (user !== undefined)
+    rows.push(["Username", quoted(user)], ["Password", `os.Getenv("${PASSWORD_VARIABLE}")`]);
+  rows.push(["DialTimeout", "5 * time.Second"]);
+  const pings: Field[] = [
     ["DialKeepAliveTime", "6 * time.Second"],
     ["DialKeepAliveTimeout", "2 * time.Second"],
-  ] as const;
+  ];
   return `${aligned(rows)}\t\t// If a member does not respond to pings, the client connects to another one.\n${aligned(pings)}`;
 }
 
-function aligned(rows: readonly (readonly [name: string, value: string])[]): string {
+function aligned(rows: readonly Field[]): string {
   const width = Math.max(...rows.map(([name]) => name.length)) + 2;
   return rows.map(([name, value]) => `\t\t${`${name}:`.padEnd(width)}${value},\n`).join("");
 }

@@ -16,15 +16,11 @@ export function python({ endpoints, tls, user }: ClientConfiguration): string {
     const { host, port } = addressOf(endpoint);
     return `    (${quoted(host.includes(":") ? `[${host}]` : host)}, ${port}),`;
   });
-  const options = [
-    ...Object.entries({ ca_cert: tls?.caFile, cert_cert: tls?.certFile, cert_key: tls?.keyFile }).flatMap(
-      ([name, file]) => (file === undefined ? [] : `${name}=${quoted(file)}`),
-    ),
-    ...(user === undefined
-      ? []
-      : [`user=${quoted(user)}`, `password=os.environ[${quoted(PASSWORD_VARIABLE)}]`]),
-    "timeout=5",
-  ];
+  const files = Object.entries({ ca_cert: tls?.caFile, cert_cert: tls?.certFile, cert_key: tls?.keyFile });
+  const options = files.flatMap(([name, file]) => (file === undefined ? [] : `${name}=${quoted(file)}`));
+  if (user !== undefined)
+    options.push(`user=${quoted(user)}`, `password=os.environ[${quoted(PASSWORD_VARIABLE)}]`);
+  options.push("timeout=5");
   return `# pip install etcd-sdk-python protobuf
 ${user === undefined ? "" : "import os\n"}import random
 
