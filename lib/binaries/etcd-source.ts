@@ -78,9 +78,9 @@ export function releaseMismatch(release: string, wanted: string | undefined): st
 }
 
 /** The architecture in etcd's file names; undefined if etcd has no releases for it. */
-export function hostArchitecture(arch: string = process.arch): Architecture | undefined {
-  if (arch === "x64") return "amd64";
-  return arch === "arm64" ? "arm64" : undefined;
+export function hostArchitecture(): Architecture | undefined {
+  if (process.arch === "x64") return "amd64";
+  return process.arch === "arm64" ? "arm64" : undefined;
 }
 
 /** The release of a binary, or why it cannot be used. */

@@ -1,6 +1,6 @@
 import type { IPermission } from "etcd3";
 import type { MemberClient } from "./member-client";
-import { isAboutUser, settle } from "./problem";
+import { isAboutUser, settle, type Answer } from "./problem";
 
 /** Users with this role have all permissions: `isOpPermitted` in etcd's auth/store.go. */
 export const ROOT = "root";
@@ -13,10 +13,7 @@ export const ROOT = "root";
  * @throws EndpointProblem
  */
 export async function isAuthEnabled(member: MemberClient): Promise<boolean> {
-  const noUser = { name: "", password: "" };
-  const login = await settle(
-    member.call((etcd, options) => etcd.auth.authenticate(noUser, options), { isAnonymous: true }),
-  );
+  const login = await logInWithoutPassword(member, "");
   if (login.ok || isAboutUser(login.problem.kind)) return true;
   if (login.problem.kind === "auth-not-enabled") return false;
   throw login.problem;
@@ -29,14 +26,15 @@ export async function isAuthEnabled(member: MemberClient): Promise<boolean> {
  * @throws EndpointProblem
  */
 export async function hasPassword(member: MemberClient, name: string): Promise<boolean> {
-  const login = await settle(
-    member.call((etcd, options) => etcd.auth.authenticate({ name, password: "" }, options), {
-      isAnonymous: true,
-    }),
-  );
+  const login = await logInWithoutPassword(member, name);
   if (!login.ok && login.problem.detail.includes("no password user")) return false;
   if (login.ok || isAboutUser(login.problem.kind)) return true;
   throw login.problem;
+}
+
+function logInWithoutPassword(member: MemberClient, name: string): Promise<Answer<unknown>> {
+  const user = { name, password: "" };
+  return settle(member.call((etcd, options) => etcd.auth.authenticate(user, options), { isAnonymous: true }));
 }
 
 export interface FullAccess {

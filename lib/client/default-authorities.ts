@@ -22,21 +22,12 @@ let known: readonly string[] | undefined;
 
 /** The CAs that the system and Node trust, in base64. */
 export function defaultAuthorities(): readonly string[] {
-  return (known ??= [
-    ...new Set(
-      [
-        ...systemAuthorities(),
-        ...tls.rootCertificates.map((pem) => Buffer.from(pem)),
-        ...extraAuthorities(),
-      ].flatMap(encodedCertificatesIn),
-    ),
-  ]);
-}
-
-/** Node adds these to its own CAs, but `rootCertificates` does not contain them. */
-function extraAuthorities(): Buffer[] {
-  const file = process.env["NODE_EXTRA_CA_CERTS"];
-  return file === undefined ? [] : contentOf(file);
+  if (known !== undefined) return known;
+  const ofNode = tls.rootCertificates.map((pem) => Buffer.from(pem));
+  // Node adds these to its own CAs, but `rootCertificates` does not contain them.
+  const extraFile = process.env["NODE_EXTRA_CA_CERTS"];
+  const files = [...systemAuthorities(), ...ofNode, ...(extraFile === undefined ? [] : contentOf(extraFile))];
+  return (known = [...new Set(files.flatMap(encodedCertificatesIn))]);
 }
 
 function systemAuthorities(): Buffer[] {

@@ -24,21 +24,19 @@ type Token = Promise<string | undefined>;
 export class Login {
   private token: Token | undefined;
 
-  private constructor(
+  /** Adds the token to every call of `etcd`. */
+  constructor(
+    etcd: Etcd3,
     /** A client for the same member without a user. */
     readonly anonymous: Etcd3,
     private readonly user: UserCredentials,
     private readonly callTimeoutMs: () => number,
-  ) {}
-
-  /** Adds the token to every call of `etcd`. */
-  static attach(etcd: Etcd3, anonymous: Etcd3, user: UserCredentials, callTimeoutMs: () => number): Login {
-    const login = new Login(anonymous, user, callTimeoutMs);
+  ) {
     const { pool } = etcd as unknown as { pool: { authenticator: Authenticator } };
     const own = pool.authenticator;
     pool.authenticator = {
       getMetadata: async () => {
-        const [metadata, token] = await Promise.all([own.getMetadata(), login.get()]);
+        const [metadata, token] = await Promise.all([own.getMetadata(), this.get()]);
         if (token !== undefined) metadata.set("token", token);
         return metadata;
       },
@@ -47,7 +45,6 @@ export class Login {
         throw endpointProblem("invalid-token", "the member has rejected the token");
       },
     };
-    return login;
   }
 
   /** The token of calls that are sent now. */

@@ -157,17 +157,14 @@ export class MemberClient {
     const { tls, user, callTimeoutMs } = this.options;
     const connect = (): Etcd3 => openEtcd3(this.endpoint, { tls, leftMs: callTimeoutMs });
     const etcd = connect();
-    const login = user === undefined ? undefined : Login.attach(etcd, connect(), user, callTimeoutMs);
+    const login = user === undefined ? undefined : new Login(etcd, connect(), user, callTimeoutMs);
     return { etcd, login, uses: 0, isAbandoned: false };
   }
 
   private noteFailure(problem: EndpointProblem, connection: Connection): void {
-    if (isFromMember(problem)) {
-      if (isUnhealthy(problem)) this.failedAt = performance.now();
-      return;
-    }
-    this.failedAt = performance.now();
-    this.abandon(connection);
+    const isBroken = !isFromMember(problem);
+    if (isBroken || isUnhealthy(problem)) this.failedAt = performance.now();
+    if (isBroken) this.abandon(connection);
   }
 
   private abandon(connection: Connection | undefined): void {

@@ -1,5 +1,5 @@
 import type { IResponseHeader } from "etcd3";
-import type { CallOptions, MemberClient } from "./member-client";
+import type { MemberClient } from "./member-client";
 
 /** The position in the history of a cluster, which each linearizable read returns. */
 export interface Position {
@@ -19,9 +19,9 @@ export function positionOf({ cluster_id, revision, raft_term }: IResponseHeader)
  *
  * @throws EndpointProblem
  */
-export async function readPosition(member: MemberClient, key: Buffer, call?: CallOptions): Promise<Position> {
+export async function readPosition(member: MemberClient, key: Buffer): Promise<Position> {
   const request = { key, keys_only: true };
-  const { header } = await member.call((etcd, options) => etcd.kv.range(request, options), call);
+  const { header } = await member.call((etcd, options) => etcd.kv.range(request, options));
   return positionOf(header);
 }
 

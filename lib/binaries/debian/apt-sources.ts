@@ -12,10 +12,10 @@ const DEB822_FIELD: Readonly<Record<string, string>> = {
 };
 
 /** Reads the enabled sources of binary packages on this machine, in both formats. */
-export async function readAptSources(aptFolder = "/etc/apt"): Promise<AptSource[]> {
-  const parts = join(aptFolder, "sources.list.d");
+export async function readAptSources(): Promise<AptSource[]> {
+  const parts = "/etc/apt/sources.list.d";
   const names = (await readdir(parts).catch(() => [])).sort();
-  const files = [join(aptFolder, "sources.list"), ...names.map((name) => join(parts, name))];
+  const files = ["/etc/apt/sources.list", ...names.map((name) => join(parts, name))];
   const sources: AptSource[] = [];
   for (const file of files) {
     const text = await readFile(file, "utf8").catch(() => "");
