@@ -47,11 +47,7 @@ export function microLayout({ prefix = "/micro/" }: MicroLayoutOptions = {}): La
       return splitAt(rest, rest.lastIndexOf("/"), false);
     },
     encode: ({ endpoint, metadata }) => JSON.stringify({ endpoint, metadata }),
-    decode: (value) => {
-      const { endpoint, metadata } = parseObject(value);
-      if (typeof endpoint !== "string" || endpoint === "") throw new Error("the value has no endpoint");
-      return { endpoint, metadata: metadata ?? {} };
-    },
+    decode: (value) => decode(value, "endpoint", "metadata"),
   };
 }
 
@@ -80,12 +76,7 @@ export function goNamingLayout({ prefix = "" }: GoNamingLayoutOptions = {}): Lay
     },
     encode: ({ endpoint, metadata }) =>
       JSON.stringify({ Op: ADD, Addr: endpoint, Metadata: metadata ?? null }),
-    decode: (value) => {
-      const { Addr: endpoint, Metadata: metadata } = parseObject(value);
-      if (typeof endpoint !== "string" || endpoint === "") throw new Error("the value has no Addr");
-      // Go writes null for no metadata.
-      return { endpoint, metadata: metadata ?? {} };
-    },
+    decode: (value) => decode(value, "Addr", "Metadata"),
   };
 }
 
@@ -127,7 +118,7 @@ function mistakesOf(what: string, name: string, maySlash: boolean): string[] {
 }
 
 /** @throws Error with one phrase */
-function parseObject(value: string): Readonly<Record<string, unknown>> {
+function decode(value: string, endpointField: string, metadataField: string): Entry {
   let parsed: unknown;
   try {
     parsed = JSON.parse(value);
@@ -136,5 +127,8 @@ function parseObject(value: string): Readonly<Record<string, unknown>> {
   }
   if (typeof parsed !== "object" || parsed === null || Array.isArray(parsed))
     throw new Error("the value is not a JSON object");
-  return parsed as Readonly<Record<string, unknown>>;
+  const { [endpointField]: endpoint, [metadataField]: metadata } = parsed as Record<string, unknown>;
+  if (typeof endpoint !== "string" || endpoint === "") throw new Error(`the value has no ${endpointField}`);
+  // Go writes null for no metadata.
+  return { endpoint, metadata: metadata ?? {} };
 }

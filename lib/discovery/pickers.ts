@@ -57,10 +57,10 @@ class Turns {
 export function leastRecentlyFailed(): Picker {
   const turns = new Turns();
   /** In the order of their last failures, which a Map keeps. */
-  const failed = new Map<string, bigint>();
+  const failed = new Map<string, { readonly createRevision: bigint }>();
   return {
     pick: (instances) => {
-      forgetOthers(failed, instances, (createRevision) => createRevision);
+      forgetOthers(failed, instances);
       const healthy = instances.filter(({ key }) => !failed.has(key));
       if (healthy.length > 0) return turns.next(healthy);
       const [longestAgo] = failed.keys();
@@ -68,20 +68,19 @@ export function leastRecentlyFailed(): Picker {
     },
     report: ({ key, createRevision }, outcome) => {
       failed.delete(key);
-      if (outcome === "failed") failed.set(key, createRevision);
+      if (outcome === "failed") failed.set(key, { createRevision });
     },
   };
 }
 
 /** Deletes records of missing instances, and of instances that were registered again under the same key. */
-function forgetOthers<T>(
-  records: Map<string, T>,
-  instances: readonly { readonly key: string; readonly createRevision: bigint }[],
-  createRevisionOf: (record: T) => bigint,
+function forgetOthers(
+  records: Map<string, { readonly createRevision: bigint }>,
+  instances: readonly ServiceInstance<unknown>[],
 ): void {
   if (records.size === 0) return;
   const current = new Map(instances.map(({ key, createRevision }) => [key, createRevision]));
-  for (const [key, record] of records) if (current.get(key) !== createRevisionOf(record)) records.delete(key);
+  for (const [key, record] of records) if (current.get(key) !== record.createRevision) records.delete(key);
 }
 
 export interface HealthAwareOptions extends RandomOptions {
@@ -130,7 +129,7 @@ export function healthAware({
 
   return {
     pick: (instances) => {
-      forgetOthers(records, instances, ({ createRevision }) => createRevision);
+      forgetOthers(records, instances);
       const at = now();
       const available = instances.filter((one) => pausedUntil(one) <= at);
       if (available.length === 0)

@@ -122,7 +122,7 @@ export function planOf(layout: Layout, options: RegisterOptions<object>): Plan {
     if (!(signal in constants.signals) || UNCATCHABLE.includes(signal))
       mistakes.push(`withdrawOn must contain signals that a process can handle, got ${shown(signal)}`);
   throwIfAny(mistakes);
-  const content = encoded(layout, { service, instance }, { endpoint, metadata }, 0);
+  const content = contentOf(layout, { service, instance }, { endpoint, metadata }, 0);
   return { service, instance, key, ttlSeconds, onReplaced, withdrawOn, content };
 }
 
@@ -130,28 +130,19 @@ export function planOf(layout: Layout, options: RegisterOptions<object>): Plan {
 export function contentOf(
   layout: Layout,
   name: InstanceName,
-  entry: Pick<Content, "endpoint" | "metadata">,
+  { endpoint, metadata }: Pick<Content, "endpoint" | "metadata">,
   version: number,
 ): Content {
-  throwIfAny(mistakesOf(entry));
-  return encoded(layout, name, entry, version);
+  throwIfAny(mistakesOf({ endpoint, metadata }));
+  // A copy, as readers see it: later changes of the application's object have no effect in etcd.
+  const copy = JSON.parse(JSON.stringify(metadata)) as object;
+  const value = lastingBuffer(layout.encode({ ...name, endpoint, metadata: copy }));
+  return { endpoint, metadata: copy, value, version };
 }
 
 /** With a random part, because containers often have the same host name and process ID. */
 function newInstanceName(): string {
   return `${hostname()}-${process.pid}-${randomBytes(4).toString("hex")}`;
-}
-
-function encoded(
-  layout: Layout,
-  name: InstanceName,
-  { endpoint, metadata }: Pick<Content, "endpoint" | "metadata">,
-  version: number,
-): Content {
-  // A copy, as readers see it: later changes of the application's object have no effect in etcd.
-  const copy = JSON.parse(JSON.stringify(metadata)) as object;
-  const value = lastingBuffer(layout.encode({ ...name, endpoint, metadata: copy }));
-  return { endpoint, metadata: copy, value, version };
 }
 
 /**

@@ -199,10 +199,12 @@ export class SharedLease {
    * @returns whether a member has confirmed it
    */
   private async revoke(leaseId: string): Promise<boolean> {
+    const revokeAt = (member: MemberClient): Promise<unknown> =>
+      member.call((etcd, options) => etcd.leaseClient.leaseRevoke({ ID: leaseId }, options));
     const signal = AbortSignal.timeout(2 * this.context.timing.callTimeoutMs);
     do {
       try {
-        await this.hedged((member) => revoke(member, leaseId), signal);
+        await this.hedged(revokeAt, signal);
         return true;
       } catch (error) {
         if (signal.aborted) return false;
@@ -233,8 +235,4 @@ export class SharedLease {
     const { client, timing } = this.context;
     return (await client.hedged(ask, { hedgeAfterMs: timing.hedgeAfterMs, signal })).value;
   }
-}
-
-async function revoke(member: MemberClient, leaseId: string): Promise<void> {
-  await member.call((etcd, options) => etcd.leaseClient.leaseRevoke({ ID: leaseId }, options));
 }

@@ -7,9 +7,9 @@ import type { Scope } from "./selection";
 
 /** Result of an update of the table. */
 export interface Findings<M> {
-  readonly changes: readonly Change<M>[];
+  readonly changes: Change<M>[];
   /** Without those that were reported before. */
-  readonly invalid: readonly InvalidEntry[];
+  readonly invalid: InvalidEntry[];
 }
 
 /** Revision of a change, as far as it is known. */
@@ -36,15 +36,14 @@ export class InstanceTable<M> {
 
   /** @param events in order, and newer than everything known of the scope */
   apply(scope: Scope, events: readonly WatchEvent[]): Findings<M> {
-    const changes: Change<M>[] = [];
-    const invalid: InvalidEntry[] = [];
+    const findings: Findings<M> = { changes: [], invalid: [] };
     for (const { type, kv } of events) {
       const moment = { revision: kv.modRevision, isFromList: false };
       if (scope.nameOf(kv.key) === undefined) continue;
-      if (type === "delete") changes.push(...this.drop(kv.key.toString(), moment));
-      else this.put(kv, scope, moment, { changes, invalid });
+      if (type === "delete") findings.changes.push(...this.drop(kv.key.toString(), moment));
+      else this.put(kv, scope, moment, findings);
     }
-    return { changes, invalid };
+    return findings;
   }
 
   /** Adds the first list of a scope, and reports each instance with its own revision. */
@@ -57,24 +56,18 @@ export class InstanceTable<M> {
 
   /** Replaces a scope by a later list, and reports the differences. */
   replace(scope: Scope, kvs: readonly KeyValue[], revision: bigint): Findings<M> {
-    const changes: Change<M>[] = [];
-    const invalid: InvalidEntry[] = [];
+    const findings: Findings<M> = { changes: [], invalid: [] };
     const moment = { revision, isFromList: true };
     const gone = this.keysOf(scope);
     for (const kv of kvs) {
       gone.delete(kv.key.toString());
-      this.put(kv, scope, moment, { changes, invalid });
+      this.put(kv, scope, moment, findings);
     }
-    for (const key of gone) changes.push(...this.drop(key, moment));
-    return { changes, invalid };
+    for (const key of gone) findings.changes.push(...this.drop(key, moment));
+    return findings;
   }
 
-  private put(
-    kv: KeyValue,
-    scope: Scope,
-    moment: Moment,
-    { changes, invalid }: { changes: Change<M>[]; invalid: InvalidEntry[] },
-  ): void {
+  private put(kv: KeyValue, scope: Scope, moment: Moment, { changes, invalid }: Findings<M>): void {
     const name = scope.nameOf(kv.key);
     if (name === undefined) return;
     let instance: ServiceInstance<M>;
