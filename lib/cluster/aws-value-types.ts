@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { quote } from "../common/messages";
+import { mustBe, refuse } from "./units";
 import { text, textAcceptedBy, type ValueType } from "./value-types";
 
 /** A CDKTF token: a value that is only known during the deploy. */
@@ -83,13 +84,11 @@ export const stateKey: ValueType<string> = text(
 function bucketName(pattern: RegExp, allowed: string, suffixes: readonly string[]): ValueType<string> {
   return textAcceptedBy(
     (text) => {
-      const refused = (message: string) =>
-        ({ ok: false, message: `${message}, got ${quote(text)}` }) as const;
       const prefix = RESERVED_PREFIXES.find((reserved) => text.startsWith(reserved));
       const suffix = suffixes.find((reserved) => text.endsWith(reserved));
-      if (!pattern.test(text)) return refused(`must be ${allowed}`);
-      if (prefix !== undefined) return refused(`must not start with "${prefix}", which S3 reserves`);
-      if (suffix !== undefined) return refused(`must not end with "${suffix}", which S3 reserves`);
+      if (!pattern.test(text)) return mustBe(allowed, text);
+      if (prefix !== undefined) return refuse(`must not start with "${prefix}", which S3 reserves`, text);
+      if (suffix !== undefined) return refuse(`must not end with "${suffix}", which S3 reserves`, text);
       return { ok: true, value: text };
     },
     allowed,
@@ -120,18 +119,18 @@ const MAX_TAGS = MAX_TAGS_PER_RESOURCE - RESERVED_KEYS.length;
 export const tags: z.ZodType<Tags, Tags> = z
   .unknown()
   .transform((input, context): Tags => {
-    const refuse = (message: string, key?: string, remedy?: string) => {
+    const report = (message: string, key?: string, remedy?: string) => {
       context.addIssue({ code: "custom", message, path: key === undefined ? [] : [key], params: { remedy } });
       return z.NEVER;
     };
     if (typeof input !== "object" || input === null || Array.isArray(input)) {
-      return refuse(`must be a mapping (key: value), got ${quote(input)}`);
+      return report(`must be a mapping (key: value), got ${quote(input)}`);
     }
     const entries = Object.entries(input);
-    if (entries.length > MAX_TAGS) refuse(`must have at most ${MAX_TAGS} tags, got ${entries.length}`);
+    if (entries.length > MAX_TAGS) report(`must have at most ${MAX_TAGS} tags, got ${entries.length}`);
     for (const [index, [key, value]] of entries.entries()) {
       const problem = problemOf(key, value) ?? caseConflict(key, entries.slice(0, index));
-      if (problem !== undefined) refuse(problem.message, key, problem.remedy);
+      if (problem !== undefined) report(problem.message, key, problem.remedy);
     }
     return Object.fromEntries(entries);
   })

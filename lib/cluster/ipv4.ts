@@ -1,6 +1,6 @@
 import ipaddr from "ipaddr.js";
 import { quote } from "../common/messages";
-import { mustBe, type Parsed } from "./units";
+import { mustBe, refuse, type Parsed } from "./units";
 
 /** A range of IPv4 addresses as numbers. */
 export interface Ipv4Range {
@@ -33,24 +33,15 @@ export function parseCidr(text: string): Parsed<Ipv4Range> {
     return { ok: false, message: `must be an IPv4 range like 10.40.0.0/24, got ${got}` };
   }
   if (prefixText === undefined) {
-    return {
-      ok: false,
-      message: `must have a prefix length, got ${quote(text)}`,
-      remedy: `use "${text}/32" for this address, or e.g. "${formatIpv4(networkOf(address.value, 24))}/24" for a range`,
-    };
+    const remedy = `use "${text}/32" for this address, or e.g. "${formatIpv4(networkOf(address.value, 24))}/24" for a range`;
+    return refuse("must have a prefix length", text, remedy);
   }
   const prefixLength = Number(prefixText);
-  if (!/^\d{1,2}$/.test(prefixText) || prefixLength > 32) {
-    return { ok: false, message: `must have a prefix length from 0 to 32, got ${quote(text)}` };
-  }
+  if (!/^\d{1,2}$/.test(prefixText) || prefixLength > 32)
+    return refuse("must have a prefix length from 0 to 32", text);
   const first = networkOf(address.value, prefixLength);
-  if (first !== address.value) {
-    return {
-      ok: false,
-      message: `must have no host bits set, got ${quote(text)}`,
-      remedy: `did you mean "${formatIpv4(first)}/${prefixLength}"?`,
-    };
-  }
+  if (first !== address.value)
+    return refuse("must have no host bits set", text, `did you mean "${formatIpv4(first)}/${prefixLength}"?`);
   return { ok: true, value: { first, last: first + sizeOf(prefixLength) - 1, prefixLength } };
 }
 

@@ -202,20 +202,16 @@ function resolveTls({ name, tls }: ParsedDefinition, target: Target): Tls | unde
   if (tls === false) return undefined;
   if (tls !== undefined) return { pkiFolder: undefined, ...tls };
   const layout = pkiLayout(name);
-  const operator = tlsFiles(layout.clientCa, layout.client(OPERATOR));
-  if (TRAITS[target].isOnThisMachine) {
-    return {
-      pkiFolder: layout.folder,
-      client: tlsFiles(layout.clientCa, layout.server("{member}")),
-      peer: tlsFiles(layout.peerCa, layout.peer("{member}")),
-      operator,
-    };
-  }
+  const { isOnThisMachine } = TRAITS[target];
   return {
     pkiFolder: layout.folder,
-    client: machineTlsFiles("client-ca", "server"),
-    peer: machineTlsFiles("peer-ca", "peer"),
-    operator,
+    client: isOnThisMachine
+      ? tlsFiles(layout.clientCa, layout.server("{member}"))
+      : machineTlsFiles("client-ca", "server"),
+    peer: isOnThisMachine
+      ? tlsFiles(layout.peerCa, layout.peer("{member}"))
+      : machineTlsFiles("peer-ca", "peer"),
+    operator: tlsFiles(layout.clientCa, layout.client(OPERATOR)),
   };
 }
 

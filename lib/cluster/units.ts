@@ -5,9 +5,14 @@ export type Parsed<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly message: string; readonly remedy?: string | undefined };
 
+/** Refuses a value, and quotes it after the message. */
+export function refuse(message: string, input: unknown, remedy?: string): Parsed<never> {
+  return { ok: false, message: `${message}, got ${quote(input)}`, remedy };
+}
+
 /** Refuses a value. `allowed` completes "must be …". */
 export function mustBe(allowed: string, input: unknown, remedy?: string): Parsed<never> {
-  return { ok: false, message: `must be ${allowed}, got ${quote(input)}`, remedy };
+  return refuse(`must be ${allowed}`, input, remedy);
 }
 
 const BYTES_PER_UNIT = { B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40 } as const;

@@ -8,6 +8,7 @@ import {
   mustBe,
   parseDuration,
   parseSize,
+  refuse,
   SIZE_FORM,
   type Parsed,
 } from "./units";
@@ -230,11 +231,8 @@ export function absolutePath(example: string): ValueType<string> {
 /** A URL for downloads. Credentials would be visible in the EC2 user data, and paths cannot be appended to a query. */
 export const baseUrl: ValueType<string> = textAcceptedBy(
   (text) => {
-    const refused = (message: string, remedy?: string): Parsed<string> => ({
-      ok: false,
-      message: `${message}, got ${quote(text.replace(/\/\/.*@/, "//***@"))}`,
-      remedy,
-    });
+    const refused = (message: string, remedy?: string): Parsed<string> =>
+      refuse(message, text.replace(/\/\/.*@/, "//***@"), remedy);
     if (!/^https?:\/\/[\x21-\x7e]+$/.test(text) || /["'`\\<>{}|^]/.test(text) || !URL.canParse(text)) {
       return refused("must be an http or https URL");
     }
