@@ -140,8 +140,8 @@ function refuseOutage(steps: readonly Step[], situation: Situation): void {
 
 /** Without a quorum, there is no service to interrupt, and members can only become healthy together. */
 function nextSteps(steps: readonly Step[], { hasQuorum, mustRestartTogether }: Situation): readonly Step[] {
-  if (mustRestartTogether === true)
-    return steps.filter(({ kind }) => ["create", "start", "restart"].includes(kind));
+  const together = steps.filter(({ kind }) => ["create", "start", "restart"].includes(kind));
+  if (mustRestartTogether === true && together.length > 0) return together;
   const starts = steps.filter(({ kind }) => kind === "create" || kind === "start");
   return starts.length > 0 || !hasQuorum ? starts : steps.slice(0, 1);
 }

@@ -138,7 +138,7 @@ const isSameHost = (peerUrl: string, { peerUrls }: ListedMember): boolean =>
   peerUrls.some((url) => new URL(url).hostname === new URL(peerUrl).hostname);
 
 /** If all ports are changed, a member may get those of another one, which then has to change first. */
-const needsPortOfOther = (
+export const needsPortOfOther = (
   { peerUrl, settings }: WantedMember,
   own: ListedMember | undefined,
   listed: readonly ListedMember[],
@@ -172,9 +172,12 @@ function stepFor(
     return { kind: "replace", member, reason: hasStarted ? "has lost its data" : "has no data" };
   }
   if (isCorrupt(own, { corruption })) return { kind: "replace", member, reason: "its data is corrupt" };
-  if (!machine.isRunning) return { kind: "start", member, reason: "not running" };
-  if (own.isLearner && !learners.includes(member)) return { kind: "add", member, reason: "still a learner" };
   const changes = describeChanges(machine.settings, settings);
+  if (!machine.isRunning) {
+    const release = changes.filter((change) => /^etcd\.release \d/.test(change));
+    return { kind: "start", member, reason: ["not running", ...release].join(", ") };
+  }
+  if (own.isLearner && !learners.includes(member)) return { kind: "add", member, reason: "still a learner" };
   // It was stopped when its port was changed.
   if (changes.length === 0 && !own.peerUrls.includes(peerUrl)) changes.push("new peer URL");
   if (changes.length === 0 && restart?.has(member) !== true) return undefined;

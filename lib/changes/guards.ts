@@ -4,10 +4,10 @@ import { canDowngrade } from "../cluster/etcd-release";
 import { formatSize, parseSize } from "../cluster/units";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
-import { describe, isWanted, restartCostsQuorum, type Step } from "./compare";
+import { describe, isWanted, needsPortOfOther, restartCostsQuorum, type Step } from "./compare";
 import { LostDataError } from "./machines";
 import { dataReleasesIn, releaseRefusal, wantedReleaseIn } from "./releases";
-import { votersOf, type ActualMember, type Situation } from "./situation";
+import { isRunning, votersOf, type ActualMember, type Situation } from "./situation";
 
 export interface GuardContext {
   readonly situation: Situation;
@@ -19,6 +19,8 @@ const GUARDS = [
   otherScheme,
   unsupportedRelease,
   unannouncedPorts,
+  startOnUsedPort,
+  removalWithNewCas,
   smallQuota,
   copiedData,
   lostData,
@@ -56,8 +58,8 @@ function unsupportedRelease({ situation }: GuardContext): UsageError | undefined
   const [releases, to] = [dataReleasesIn(situation), wantedReleaseIn(situation)];
   const [oldest, latest] = [releases[0], releases.at(-1)];
   if (oldest === undefined || latest === undefined || to === undefined) return undefined;
-  // An unfinished upgrade can be undone without a quorum, but not together with a further downgrade.
-  return releaseRefusal(oldest, to, situation.hasQuorum) ?? releaseRefusal(latest, to, true);
+  // An unfinished upgrade can be undone, but not together with a downgrade.
+  return releaseRefusal(canDowngrade(oldest, to) ? latest : oldest, to, situation.hasQuorum);
 }
 
 /** No member could start: `allowedVersionRange` in etcd's server/etcdserver/cluster_util.go. */
@@ -87,6 +89,29 @@ function unannouncedPorts({ situation }: GuardContext): UsageError | undefined {
     "the members' address and peer ports can only be changed while the cluster is running, and not together with its CAs",
     { remedy: "undo this change, run `cdktf-etcd up`, and then change them" },
   );
+}
+
+/** Starts come first, so the member that has the port cannot make way. */
+function startOnUsedPort({ situation, steps }: GuardContext): UsageError | undefined {
+  const running = situation.listed.filter(({ name }) => isRunning(name, situation));
+  const blocked = situation.wanted.find(
+    (one) =>
+      steps.some(({ kind, member }) => kind === "start" && member === one.name) &&
+      needsPortOfOther(one, undefined, running),
+  );
+  if (blocked === undefined) return undefined;
+  return new UsageError(`${blocked.name} is stopped, and a different member still has its new ports`, {
+    remedy: "undo this change, run `cdktf-etcd up`, and then change the ports",
+  });
+}
+
+/** A member that leaves would keep the old CAs, so the others could not count on its vote. */
+function removalWithNewCas({ situation, steps }: GuardContext): UsageError | undefined {
+  const leaving = steps.find(({ kind, member }) => kind === "remove" && isRunning(member, situation));
+  if (leaving === undefined || situation.mustRestartTogether !== true) return undefined;
+  return new UsageError(`${leaving.member} cannot be removed while the members get new CAs`, {
+    remedy: `put ${leaving.member} back in the definition, run the same command again, and then remove it`,
+  });
 }
 
 const QUOTA = "etcd.settings.quotaBackendBytes";
@@ -146,7 +171,7 @@ function lostData({ situation: { listed, actual, hasQuorum } }: GuardContext): E
   if (lost.length === 0 || canElect) return undefined;
   const names = (members: readonly ActualMember[]): string =>
     joinAnd(members.map(({ name }) => name).toSorted());
-  const running = lost.filter(({ isRunning }) => isRunning);
+  const running = lost.filter((one) => one.isRunning);
   return new LostDataError(
     `the data of ${names(lost)} is missing or not reachable, and the cluster has no quorum without it; nothing was changed`,
     {

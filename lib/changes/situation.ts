@@ -116,9 +116,13 @@ export const unaskedMember = (name: string, peerUrl: string): ListedMember => ({
   isLearner: false,
 });
 
+export const isRunning = (name: string, { actual }: Situation): boolean =>
+  actual.some((one) => one.name === name && one.isRunning);
+
 /** Whether the quorum does not depend on this member, because it is stopped, frozen or cut off. */
-export function isAway(name: string, { actual, listed, statuses, leaderId }: Situation): boolean {
-  if (!actual.some((one) => one.name === name && one.isRunning)) return true;
+export function isAway(name: string, situation: Situation): boolean {
+  const { listed, statuses, leaderId } = situation;
+  if (!isRunning(name, situation)) return true;
   const own = votersOf(listed).find((one) => one.name === name);
   if (own === undefined || statuses === undefined || leaderId === undefined) return false;
   return !statuses.some((status) => status.memberId === own.id && status.leaderId === leaderId);

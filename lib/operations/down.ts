@@ -62,6 +62,7 @@ export async function down(options: DownOptions, io: Io): Promise<DownResult> {
             store: deployment.backups(),
           }),
         ));
+      signal.throwIfAborted();
       await teardown.run();
       return { wasDeployed: isDeployed, resources, backup };
     },

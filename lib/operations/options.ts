@@ -20,8 +20,9 @@ export interface ClusterOptions extends DefinitionOptions {
 export const timeoutOf = ({ timeout }: ClusterOptions, defaultMs: number): number =>
   timeout === undefined ? defaultMs : durationMs("--timeout", timeout);
 
-/** @throws {UsageError} if an option is invalid */
+/** @throws {UsageError} if an option is invalid; the signal's reason if it is aborted */
 export function openOptions(options: ClusterOptions, io: Io, defaultTimeoutMs: number): OpenOptions {
+  io.signal.throwIfAborted();
   return {
     ...options,
     ...io,

@@ -77,9 +77,14 @@ export async function change(
   const plan = await planChange(deployment, request, context);
   showPlan(plan, request, context);
   if (request.dryRun === true) return plan.changes;
-  if (needsConsent(plan, context.traits))
-    await afterIssuing(plan.changes.certificates, context.ask(APPLY_QUESTION));
-  return withRestoreAdvice(deployment, plan.survey, context, () => runChange(plan, context));
+  const askAndRun = async (): Promise<ChangeResult> => {
+    if (needsConsent(plan, context.traits)) await context.ask(APPLY_QUESTION);
+    return runChange(plan, context);
+  };
+  return afterIssuing(
+    plan.changes.certificates,
+    withRestoreAdvice(deployment, plan.survey, context, askAndRun),
+  );
 }
 
 /** It has a question of its own, because the guards and the plan need running members. */

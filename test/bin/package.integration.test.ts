@@ -152,6 +152,8 @@ test("package: an application can run the operations on a local cluster without 
      const results = {};
      try {
        results.up = await up({}, io);
+       const aborted = { ...io, signal: AbortSignal.abort() };
+       results.aborted = await down({ deleteData: true }, aborted).catch(({ name }) => name);
        results.taken = await backup(options, io);
        results.listed = await listBackups(options, io);
        results.roll = await roll({ members: "all", allowDowntime: true }, io);
@@ -169,6 +171,7 @@ test("package: an application can run the operations on a local cluster without 
   const verification = { isHealthy: true, report: { verdict: "healthy" } };
   expect(results).toMatchObject({
     up: { steps: [{ kind: "create" }], verification },
+    aborted: "AbortError",
     taken: [{ kind: "regular", member: "etcd-0" }],
     listed: { backups: results.taken },
     roll: { steps: [{ kind: "restart" }], verification },

@@ -1,6 +1,7 @@
 /** Every edit and every failure as a row: which steps lead to the wanted members? */
 import { expect, test } from "vitest";
 import { compare, describe as describeStep } from "../../lib/changes/compare";
+import { checkGuards } from "../../lib/changes/guards";
 import type { ActualMember, Situation } from "../../lib/changes/situation";
 import type { MemberStatus } from "../../lib/verification";
 
@@ -263,3 +264,25 @@ test.each<[title: string, changes: Partial<Situation>, steps: string[]]>([
 ])("%s", (_title, changes, steps) => {
   expect(compare({ ...HEALTHY, ...changes }).map(describeStep)).toEqual(steps);
 });
+
+test("compare: names the new release of a stopped member", () => {
+  const actual = [member("a", { ...stopped, settings: { "etcd.release": "3.5.36" } })];
+  const steps = compare({
+    ...HEALTHY,
+    wanted: wanted("a", { "etcd.release": "3.6.17" }),
+    actual,
+    listed: listed("a"),
+  });
+  expect(steps.map(describeStep)).toEqual(["a: start, not running, etcd.release 3.5.36 → 3.6.17"]);
+});
+
+test.each([true, false])(
+  "guards: allow the undo of an unfinished upgrade from 3.4 (quorum: %s)",
+  (hasQuorum) => {
+    const actual = ["3.5.36", "3.4.37", "3.4.37"].map((dataRelease, index) =>
+      member("abc"[index]!, { dataRelease }),
+    );
+    const situation = { ...HEALTHY, wanted: wanted("abc", { "etcd.release": "3.4.37" }), actual, hasQuorum };
+    expect(() => checkGuards({ situation, steps: compare(situation), allowDowntime: false })).not.toThrow();
+  },
+);

@@ -77,11 +77,11 @@ describe("a Terraform state", () => {
       "cluster demo is not deployed (no .cdktf-etcd/demo/outputs.json or terraform.demo-aws.tfstate)",
     );
     expect(stderr).toContain(
-      "run `cdktf-etcd up`, or go to the folder where you ran it; to use other endpoints",
+      "run `cdktf-etcd up`, or go to the folder where you ran it; for other endpoints",
     );
     const etcdctl = await cli("etcdctl", "--target", "aws", "endpoint", "health");
     expect(etcdctl.stderr).toContain(
-      "run `cdktf-etcd up --target aws`, or go to the folder where you ran it; to use other endpoints",
+      "run `cdktf-etcd up --target aws`, or go to the folder where you ran it; for other endpoints",
     );
     writeFileSync("staging.yaml", "name: staging\n");
     const staging = await cli("verify", "--cluster", "staging.yaml");

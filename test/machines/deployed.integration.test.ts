@@ -115,5 +115,6 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
     expect(output).toMatch(/warning: invalid.yaml is invalid[^]*saved /);
   });
 
-  testScenarios("aws", sharingCluster("aws"), () => awsDriver(lab));
+  // The drills run these rows in `scenarios-aws-*.drills.ts`.
+  if (!areAllRun) testScenarios("aws", sharingCluster("aws"), () => awsDriver(lab));
 });

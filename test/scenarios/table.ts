@@ -327,7 +327,11 @@ export const REPAIRS: readonly Scenario[] = [
       await bed.succeeds(["backup", "take", "--call-timeout", "60s"]);
       const latest = (await bed.backups()).at(-1);
       await bed.driver.damage("a", ": >member/snap/db");
-      const output = await bed.fails(bed.up);
+      // On AWS, `up` cannot know that waiting does not help.
+      const output = await bed.fails([
+        ...bed.up,
+        ...(bed.driver.target === "aws" ? ["--timeout", "5s"] : []),
+      ]);
       expect(output).not.toMatch(/other members|snap\/db`/);
       const [, advice = ""] = /`cdktf-etcd (restore [^`]*)`/.exec(output) ?? expect.fail(output);
       expect(advice).toContain(`--from ${latest}`);

@@ -194,7 +194,11 @@ export class Testbed {
     this.load?.setEndpoints(driver.endpoints(members));
     const [check, plan] = await Promise.all([this.load?.check(), this.plan()]);
     expect(check?.problems ?? [], "lost write").toEqual([]);
-    expect([...plan.steps, ...plan.work, ...plan.certificates, ...(plan.resources ?? [])]).toEqual([]);
+    // The bucket keeps a release while members run it, so only the run after an upgrade deletes the old one.
+    const resources = (plan.resources ?? []).filter(
+      ({ action, address }) => action !== "delete" || !address.includes("tarball_object"),
+    );
+    expect([...plan.steps, ...plan.work, ...plan.certificates, ...resources]).toEqual([]);
   }
 
   private get definition(): Definition {

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { compare, describe, isCorrupt, type Step } from "../../changes/compare";
 import { etcdApi, type EtcdApi } from "../../changes/etcd-api";
-import { SituationChangedError, type Machines } from "../../changes/machines";
+import { LostDataError, SituationChangedError, type Machines } from "../../changes/machines";
 import { askMembers, NEEDS_ROOT } from "../../changes/membership";
 import { membershipOf, unaskedMember, type Situation } from "../../changes/situation";
 import { isAboutUser, pause } from "../../client";
@@ -211,10 +211,10 @@ export class AwsMachines implements Machines {
     goal: string,
     isReached: (situation: Situation) => boolean,
   ): Promise<void> {
-    const { access, signal, onLine, timeoutMs, rollCommand } = this.options;
+    const { signal, onLine, timeoutMs } = this.options;
     const until = performance.now() + timeoutMs;
     let reported: string | undefined;
-    while (!isReached(await this.observe())) {
+    for (let situation = await this.observe(); !isReached(situation); situation = await this.observe()) {
       const row = this.rowOf(name);
       const problem =
         row?.problem?.message ?? (row?.status?.leaderId === undefined ? "no leader" : undefined);
@@ -222,25 +222,29 @@ export class AwsMachines implements Machines {
       if (state !== reported) onLine(`${name}: waiting until it ${goal} (${state})`);
       reported = state;
       if (performance.now() > until + (problem === undefined ? 2 * STABLE_MS : 0))
-        throw new ExternalError(
-          `timed out after ${humanizeDuration(timeoutMs)} waiting until ${name} ${goal}: ${state}`,
-          {
-            remedy: [
-              `to see why, run: ${consoleCommand(access.outputs, name)}`,
-              "fix the cause or undo the change in the definition, then run the same command again",
-              ...this.listed
-                .filter((one) => one.name === name && this.listed.length > 2)
-                .map(
-                  ({ id }) =>
-                    `if its data is damaged, remove the member: cdktf-etcd etcdctl --target aws member remove ${id}`,
-                ),
-              `if the machine is broken or the member was removed, replace the instance: ${rollCommand} ${name}${this.planned.wanted.length === 1 ? " --allow-downtime" : ""}`,
-            ].join("\n"),
-          },
-        );
+        throw this.timeoutError(name, `${goal}: ${state}`, situation);
       await pause(POLL_MS, signal);
       signal.throwIfAborted();
     }
+  }
+
+  /** The members' disks cannot be read from here, so without a quorum, lost data is one of the possible causes. */
+  private timeoutError(name: string, goal: string, { hasQuorum, listed, wanted }: Situation): ExternalError {
+    const { access, timeoutMs, rollCommand } = this.options;
+    const remedy = [
+      `to see why, run: ${consoleCommand(access.outputs, name)}`,
+      "fix the cause or undo the change in the definition, then run the same command again",
+      ...listed
+        .filter((one) => one.name === name && listed.length > 2)
+        .map(
+          ({ id }) =>
+            `if its data is damaged, remove the member: cdktf-etcd etcdctl --target aws member remove ${id}`,
+        ),
+      `if the machine is broken or the member was removed, replace the instance: ${rollCommand} ${name}${wanted.length === 1 ? " --allow-downtime" : ""}`,
+      ...(hasQuorum ? [] : ["only if the data is damaged, and the cluster has no quorum without it:"]),
+    ].join("\n");
+    const message = `timed out after ${humanizeDuration(timeoutMs)} waiting until ${name} ${goal}`;
+    return new (hasQuorum ? ExternalError : LostDataError)(message, { remedy });
   }
 
   /** A learner rejects logins, and with them requests for its status. */

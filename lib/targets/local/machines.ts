@@ -180,7 +180,10 @@ export class LocalMachines implements Machines {
     if (member === undefined) {
       // It leaves the cluster after this start.
       const last = dataReleaseOf(folder) ?? this.options.etcd;
-      await startMember({ ...common, ...last, env: readFileSync(folder.envFile, "utf8"), trust: "" });
+      const text = readFileSync(folder.envFile, "utf8");
+      const oldFolder = projectFolderIn(parseEnvFile(text, folder.envFile));
+      const env = text.replaceAll(`${oldFolder}/`, () => `${process.cwd()}/`);
+      await startMember({ ...common, ...last, env, trust: "" });
       return;
     }
     const { etcd, release } = this.options.etcd;
@@ -239,13 +242,16 @@ export async function stopMembers(
   await stopLeaderLast(names, running.get(leader ?? ""), (some) => allDone(some.map(stop)));
 }
 
+/** If the project was moved, all paths are different. */
+const projectFolderIn = (variables: ReadonlyMap<string, string>): string =>
+  (variables.get("ETCD_DATA_DIR") ?? "").split("/.cdktf-etcd/")[0]!;
+
 /** What a member has to be restarted for, in the words of the definition. */
 function settingsOf(
   variables: ReadonlyMap<string, string>,
   release: string | undefined,
 ): Record<string, string> {
-  // If the project was moved, all paths are different.
-  const [projectFolder = ""] = (variables.get("ETCD_DATA_DIR") ?? "").split("/.cdktf-etcd/");
+  const projectFolder = projectFolderIn(variables);
   const settings = {
     name: variables.get("ETCD_NAME"),
     "client URL": variables.get("ETCD_LISTEN_CLIENT_URLS"),

@@ -2,7 +2,7 @@
  * `up` and `verify` when members cannot start, or run with other settings. Each test continues where the previous one
  * ended.
  */
-import { cpSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { CliProject, type CliResult } from "../../support/cli";
@@ -121,6 +121,17 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     await expectKept("etcd-0");
   });
 
+  test("up: does not start a member on the ports of a different one", async () => {
+    await project.signal("etcd-0", "SIGKILL");
+    const { clientUrl, peerUrl } = project.running()["etcd-1"]!;
+    const [clientPort, peerPort] = [clientUrl, peerUrl].map((url) => Number(new URL(url).port));
+    await project.define({ local: { clientPort, peerPort } });
+    expect((await run("up")).stderr).toContain("a different member still has its new ports");
+    await project.define();
+    await up();
+    await expectKept("etcd-0");
+  });
+
   test("up: takes a backup and replaces all members if their files were deleted", async () => {
     rmSync(project.stateDir, { recursive: true });
     expect((await run("up", "--dry-run")).stdout).toContain("etcd-1: replace, has lost its data");
@@ -141,9 +152,14 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     expect(await changes()).not.toContain("changed");
   });
 
-  test("up: warns that clients need new certificates if the CAs are missing", async () => {
+  test("up: warns that clients need new certificates if the CAs are missing, and removes no member meanwhile", async () => {
     rmSync(join(project.folder, "pki"), { recursive: true });
-    expect((await up()).output).toContain("warning: cluster e2e gets new CAs");
+    await project.define({ members: 1 });
+    const { output } = await run("up");
+    expect(output).toContain("warning: cluster e2e gets new CAs");
+    expect(output).toMatch(/put etcd-[12] back in the definition/);
+    await project.define();
+    await up();
     await expectKept("etcd-0");
     // The colon excludes the count of warnings in the report, e.g. for a slow disk.
     expect((await up()).output).not.toContain("warning:");
@@ -179,4 +195,17 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     expect(stderr).toContain(".cdktf-etcd/e2e/members/etcd-0/data");
     expect(project.pids()).toEqual({ "etcd-2": before["etcd-2"] });
   });
+});
+
+test("up: removes stopped members after the project was moved", { timeout: STEP_MS }, async () => {
+  const moved = await CliProject.create();
+  for (const command of ["up", "down"]) expect((await moved.run([command])).code).toBe(0);
+  const { envFile } = moved.memberFolder("etcd-1");
+  writeFileSync(envFile, readFileSync(envFile, "utf8").replaceAll(moved.folder, "/old/project"));
+  await moved.define({ members: 1 });
+
+  const { code, output } = await moved.run(["up"]);
+
+  expect(code, output).toBe(0);
+  expect(output).toContain("etcd-1: removed from the member list");
 });

@@ -4,6 +4,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { ExternalError } from "../../../lib/common/errors";
+import { dataReleaseOf } from "../../../lib/targets/local/process/member-folder";
 import { isRunning, readRecord } from "../../../lib/targets/local/process/record";
 import type { ProcessOptions } from "../../../lib/targets/local/process/start";
 import { stopMember } from "../../../lib/targets/local/process/stop";
@@ -172,6 +173,16 @@ test("startMember: stops etcd if the start is interrupted", async () => {
   expect((await failure).message).toBe('member "a": start interrupted');
   expect(state.kind === "running" && isRunning(state.record)).toBe(false);
   expect(readRecord(options.folder).kind).toBe("none");
+});
+
+test("startMember: records the new release if an upgrade is interrupted, because it may have changed the data", async () => {
+  const options = await members.optionsFor("a");
+  await members.start(options);
+  await stopMember({ folder: options.folder, memberName: "a" });
+
+  await failureOf(members.start({ ...options, release: "3.9.0", signal: AbortSignal.abort() }));
+
+  expect(dataReleaseOf(options.folder)?.release).toBe("3.9.0");
 });
 
 test("startMember: replaces an invalid record", async () => {

@@ -105,9 +105,10 @@ async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
   } catch (error) {
     await endChild(child);
     removeRecord(folder);
-    // Until it was interrupted, it may have accepted writes.
-    if (!hadData && options.signal?.aborted !== true)
-      rmSync(folder.dataDir, { recursive: true, force: true });
+    // Until it was interrupted, it may have accepted writes, or upgraded the data.
+    const isInterrupted = options.signal?.aborted === true;
+    if (isInterrupted && hasData(folder)) writeDataRelease(folder, options);
+    if (!isInterrupted && !hadData) rmSync(folder.dataDir, { recursive: true, force: true });
     // If the member is taken out of the definition next, it needs settings that work until it has left.
     if (lastEnv !== undefined) writeFileSync(folder.envFile, lastEnv);
     throw error;
