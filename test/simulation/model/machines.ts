@@ -40,7 +40,7 @@ export class Project {
 
   constructor(public definition: Definition) {}
 
-  /** If a first deploy was killed, and all files of the members that had joined are lost, nothing is left to protect. */
+  /** If a first deploy was killed, and the members that had joined have lost all files, nothing is left to protect. */
   forgetLostCluster(): void {
     const { network } = this;
     const hasTrace = this.savedMembers.length > 0 || [...network.hosts.values()].some((one) => one.wasReady);
