@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { CLUSTER_TAG, MEMBER_TAG } from "../../lib/constructs/tags";
-import { plannedMembers, refuseOtherChanges } from "../../lib/targets/aws/planned-members";
+import { plannedMembers, refuseExchange, refuseOtherChanges } from "../../lib/targets/aws/planned-members";
 import type { PlanJson, PlannedChange } from "../../lib/terraform/json-output";
 
 type ResourceChange = NonNullable<PlanJson["resource_changes"]>[number];
@@ -30,7 +30,9 @@ function plan(changes: ResourceChange[], wanted = "abc") {
 function planMembers(deployed: string, wanted: string) {
   const instance = (name: string) =>
     resource("aws_instance", [wanted.includes(name) ? "no-op" : "delete"], name);
-  return plan(deployed.split("").map(instance), wanted);
+  const planned = plan(deployed.split("").map(instance), wanted);
+  refuseExchange(planned);
+  return planned;
 }
 
 describe("plannedMembers", () => {

@@ -10,7 +10,7 @@ import type { Plan } from "../../terraform/terraform";
 import type { OpenOptions, Preparation, SurveyRequest } from "../target";
 import type { AwsAccess } from "./access";
 import type { AwsMachines } from "./machines";
-import { infrastructureChanges, type PlannedMembers } from "./planned-members";
+import { infrastructureChanges, refuseExchange, type PlannedMembers } from "./planned-members";
 import type { Stack } from "./run-terraform";
 
 interface AwsChangeOptions extends OpenOptions, Stack, SurveyRequest {
@@ -46,7 +46,7 @@ export class AwsChange {
     const { plan, machines } = this;
     const { access, changesMembers, membersOnly = false, dryRun = false } = this.options;
     machines.noteCorruption(situation);
-    this.checkExchange();
+    refuseExchange(this.planned);
     if (!dryRun) this.checkRemovals();
     if (this.onlyRemoves) return this.prepareRemoval(compare(situation).length > steps.length);
     if (membersOnly) this.refuseInfrastructure();
@@ -106,16 +106,6 @@ export class AwsChange {
       throw new UsageError(
         `${joinAnd(names)} is the only member, so the cluster is down for minutes while its instance is replaced`,
         { remedy: "to accept this, run the same command with --allow-downtime" },
-      );
-  }
-
-  /** Members leave before the new ones exist, so the data would have fewer copies than either definition asks for. */
-  private checkExchange(): void {
-    const { wanted, staying, instanceCount } = this.planned;
-    if (this.leaving.length > 0 && staying.length < quorum(Math.min(instanceCount, wanted.length)))
-      throw new UsageError(
-        `cannot exchange ${joinAnd(this.leaving)} for new members at once: too few members would have the data`,
-        { remedy: "first add the new members and deploy, then remove the old ones; nothing was changed" },
       );
   }
 

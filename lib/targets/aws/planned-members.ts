@@ -1,5 +1,6 @@
 /** What a Terraform plan means for the members of a deployed cluster. */
 import type { WantedMember } from "../../changes/situation";
+import { quorum } from "../../cluster/cluster";
 import type { MemberOutput } from "../../cluster/outputs";
 import { UsageError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
@@ -106,6 +107,15 @@ export function plannedMembers(plan: PlanJson, output: PlannedOutput): PlannedMe
     actualSettings: (aws.instanceId === undefined ? aws.definedSettings : aws.settings) ?? {},
   }));
   return { wanted, learners: output.learners, staying, leaving, instanceCount: instances.length };
+}
+
+/** Members leave before the new ones exist, so the data would have fewer copies than either definition asks for. */
+export function refuseExchange({ wanted, staying, leaving, instanceCount }: PlannedMembers): void {
+  if (leaving.length > 0 && staying.length < quorum(Math.min(instanceCount, wanted.length)))
+    throw new UsageError(
+      `cannot exchange ${joinAnd(leaving.map(({ name }) => name))} for new members at once: too few members would have the data`,
+      { remedy: "first add the new members and deploy, then remove the old ones; nothing was changed" },
+    );
 }
 
 /** The changes of a plan that do more than finish an interrupted replacement, or clean up after an upgrade. */
