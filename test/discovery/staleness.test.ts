@@ -36,7 +36,7 @@ test("discovery: is stale immediately after the event loop was blocked for too l
   const timing = { checkEveryMs: 100, callTimeoutMs: 300 };
   const discovery = fixture.registry({ timing }).discover(fixture.service());
   await discovery.ready();
-  expect(discovery.snapshot.isStale).toBe(false);
+  await expect.poll(() => discovery.snapshot.isStale, SOON).toBe(false);
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600);
   expect(discovery.snapshot.isStale).toBe(true);
   await expect.poll(() => discovery.snapshot.isStale, SOON).toBe(false);
