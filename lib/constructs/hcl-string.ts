@@ -20,6 +20,11 @@ export function addLocal(scope: Construct, id: string, value: unknown): string {
   return `local.${new TerraformLocal(scope, id, value).friendlyUniqueId}`;
 }
 
+/** Gives a part of a long expression a name, so that a reviewer can follow it. Returns the address of the local. */
+export function named(scope: Construct, id: string, expression: string): string {
+  return addLocal(scope, id, `\${${expression}}`);
+}
+
 /** A Terraform local with a list of strings. */
 class StringList extends TerraformLocal {
   constructor(

@@ -9,7 +9,7 @@ import { envVariables } from "../rendering/env-file";
 import { renderUserData } from "../rendering/user-data";
 import { casDigest } from "./certificate-check";
 import { EtcdStack } from "./etcd-stack";
-import { addLocal, literal } from "./hcl-string";
+import { addLocal, literal, named } from "./hcl-string";
 import { CAS_TAG, REPLACES_TAG } from "./tags";
 import { TerraformData } from "./terraform-data";
 
@@ -43,11 +43,10 @@ export class InstanceSettings extends TerraformElement {
   readonly actual: string;
   /** Terraform expression for the settings of a new instance. */
   readonly defined: string;
-  private readonly memberName: string;
+  private readonly assertion: object;
 
   constructor(scope: Construct, id: string, { cluster, member, instance, userData }: InstanceSettingsProps) {
     super(scope, id);
-    this.memberName = member.name;
     const { instanceType, amiId, image, placement } = cluster.aws;
     this.defined = addLocal(this, "defined", {
       ...settingsInUserData(cluster, member),
@@ -81,19 +80,26 @@ export class InstanceSettings extends TerraformElement {
       "actual",
       `\${merge({for key, value in ${recorded}.settings : key => value${ignored}}, ${observed})}`,
     );
+    this.assertion = this.isUpToDate(member);
   }
 
   override toTerraform(): object {
-    const { actual, defined, memberName } = this;
+    return { check: { [this.friendlyUniqueId]: { assert: [this.assertion] } } };
+  }
+
+  private isUpToDate({ name }: AwsMember): object {
+    const { actual, defined } = this;
     const [before, after] = [actual, defined].map((settings) => `lookup(${settings}, key, "default")`);
-    const changed = `[for key in keys(merge(${actual}, ${defined})) : key if ${before} != ${after}]`;
-    const texts = `[for key in ${changed} : format("%s %s → %s", trimprefix(key, "etcd.settings."), ${before}, ${after}) if key != "${USER_DATA}"]`;
-    const assertion = {
+    const keys = named(this, "keys", `keys(merge(${actual}, ${defined}))`);
+    const changed = named(this, "changed_keys", `[for key in ${keys} : key if ${before} != ${after}]`);
+    const changes = named(this, "changes", `{for key in ${changed} : key => [${before}, ${after}]}`);
+    const texts = `[for key, values in ${changes} : format("%s %s → %s", trimprefix(key, "etcd.settings."), values...) if key != "${USER_DATA}"]`;
+    const summary = named(this, "summary", `coalesce(join(", ", ${texts}), "its user data has changed")`);
+    return {
       condition: `\${length(${changed}) == 0}`,
       // Terraform does not wrap lines that start with a space, so the command can be copied.
-      error_message: `Member ${memberName} is outdated: \${coalesce(join(", ", ${texts}), "its user data has changed")}. To replace the outdated instances one at a time, run after this deploy:\n\n  ${rollCommand(this)}`,
+      error_message: `Member ${name} is outdated: \${${summary}}. To replace the outdated instances one at a time, run after this deploy:\n\n  ${rollCommand(this)}`,
     };
-    return { check: { [this.friendlyUniqueId]: { assert: [assertion] } } };
   }
 }
 
