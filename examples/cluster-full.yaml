@@ -507,8 +507,8 @@ aws:
   preventDestroy: true
 
   # Allows access to the members through AWS Systems Manager Session Manager: shell sessions and port forwarding.
-  # A new VPC without internet access gets interface endpoints for it, which AWS charges for. Not available for
-  # Debian images, because they do not include the SSM Agent.
+  # A new VPC gets interface endpoints for it, which AWS charges for, unless `network.internet` is `public`. Not
+  # available for Debian images, because they do not include the SSM Agent.
   # Default: false
   sessionManager: false
 

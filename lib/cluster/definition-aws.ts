@@ -239,8 +239,8 @@ const awsKeys = keys({
   preventDestroy: optional(boolean()),
   /**
    * Allows access to the members through AWS Systems Manager Session Manager: shell sessions and port forwarding. A new
-   * VPC without internet access gets interface endpoints for it, which AWS charges for. Not available for Debian
-   * images, because they do not include the SSM Agent.
+   * VPC gets interface endpoints for it, which AWS charges for, unless `network.internet` is `public`. Not available
+   * for Debian images, because they do not include the SSM Agent.
    * @default false
    */
   sessionManager: optional(boolean()),

@@ -182,8 +182,9 @@ function resolveAws(clusterName: string, aws: ParsedAws): Aws {
  */
 const SESSION_MANAGER_SERVICES = ["ssm", "ssmmessages"] as const;
 
+/** There is only one NAT gateway. If Session Manager used it, the loss of its zone would cut off all members. */
 function interfaceEndpoints({ network = {}, sessionManager }: ParsedAws): string[] {
-  const isPrivate = network.vpcId === undefined && (network.internet ?? "none") === "none";
+  const isPrivate = network.vpcId === undefined && network.internet !== "public";
   const required = sessionManager === true && isPrivate ? SESSION_MANAGER_SERVICES : [];
   return [...new Set([...required, ...(network.endpoints ?? [])])];
 }

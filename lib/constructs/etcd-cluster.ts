@@ -73,7 +73,7 @@ export interface ValidatedClusterProps extends DeployProps {
  *
  * The defaults create these billed resources: three m7g.large instances with 8 GiB root volumes and 20 GiB data
  * volumes, a KMS key and an S3 bucket. `network.internet: nat` adds a NAT gateway with a public address, and `public` a
- * public address per member. `sessionManager` in a VPC without internet access adds two interface endpoints per zone.
+ * public address per member. Without `public`, `sessionManager` adds two interface endpoints per zone.
  * https://calculator.aws
  *
  * @throws {DefinitionError} with all errors in the props
