@@ -3,7 +3,8 @@
  * The public API. Commands like `up` are in `cdktf-etcd/operations`, checks for running clusters in
  * `cdktf-etcd/verification`, and service discovery is in `cdktf-etcd/discovery`.
  */
-export { EtcdCluster, type EtcdClusterProps, type ValidatedClusterProps } from "./constructs/etcd-cluster";
+export { EtcdCluster } from "./constructs/etcd-cluster";
+export type { EtcdClusterProps, ValidatedClusterProps } from "./constructs/cluster-props";
 export type { MemberInstance } from "./constructs/member-instance";
 
 export { ensurePki, issueCertificates, renewCertificates } from "./pki/issue";

@@ -97,20 +97,24 @@ export interface JsonSchema {
 const MAX_LISTED = 12;
 
 /** Valid keys by place, e.g. `etcd.settings`. */
-const VALID_KEYS: ReadonlyMap<string, readonly string[]> = new Map(keysByPlace(jsonSchema));
+export const VALID_KEYS: ReadonlyMap<string, readonly string[]> = new Map(keysByPlace(jsonSchema));
 
-const keysAt = (place: string): readonly string[] => VALID_KEYS.get(place) ?? [];
+const keysAt = (place: string, valid = VALID_KEYS): readonly string[] => valid.get(place) ?? [];
 
 /** What is wrong with an unknown key at `place`, and what to write instead. */
-function describeUnknownKey(key: string, place: string): Pick<PlacedMistake, "message" | "remedy"> {
+export function describeUnknownKey(
+  key: string,
+  place: string,
+  valid = VALID_KEYS,
+): Pick<PlacedMistake, "message" | "remedy"> {
   const leftOut = leftOutSetting(key);
   if (leftOut !== undefined && place === "etcd.settings") return leftOut;
-  const similar = similarKey(key, place);
+  const similar = similarKey(key, place, valid);
   if (similar !== undefined) return { message: "unknown key", remedy: similar };
   if (leftOut !== undefined) return leftOut;
   if (place === "tls")
     return { message: "unknown key", remedy: "for plain HTTP, write `tls: false`; for mutual TLS, omit tls" };
-  const known = keysAt(place);
+  const known = keysAt(place, valid);
   return {
     message: "unknown key",
     remedy: known.length <= MAX_LISTED ? `valid keys: ${known.join(", ")}` : undefined,
@@ -127,8 +131,8 @@ export function intendedPlaces(path: Path): string[] {
   return [...(nearest === undefined ? [] : [[nearest]]), ...below].map((end) => placeOf([...parent, ...end]));
 }
 
-function nearestKey(key: string, place: string): string | undefined {
-  const [nearest] = keysAt(place)
+function nearestKey(key: string, place: string, valid = VALID_KEYS): string | undefined {
+  const [nearest] = keysAt(place, valid)
     .map((candidate) => ({ candidate, difference: distance(comparable(key), comparable(candidate)) }))
     .toSorted((a, b) => a.difference - b.difference);
   return nearest !== undefined &&
@@ -137,10 +141,10 @@ function nearestKey(key: string, place: string): string | undefined {
     : undefined;
 }
 
-function similarKey(key: string, place: string): string | undefined {
-  const nearest = nearestKey(key, place);
+function similarKey(key: string, place: string, valid: typeof VALID_KEYS): string | undefined {
+  const nearest = nearestKey(key, place, valid);
   if (nearest !== undefined) return `did you mean ${quote(nearest)}?`;
-  const home = [...VALID_KEYS].find(([, keys]) => keys.includes(key))?.[0];
+  const home = [...valid].find(([, keys]) => keys.includes(key))?.[0];
   if (home !== undefined) return `it belongs ${home === "" ? "at the top level" : `under ${home}`}`;
   const setting = SETTING_KEYS.find((name) =>
     etcdNames(name).some((etcdName) => comparable(etcdName) === comparable(key)),

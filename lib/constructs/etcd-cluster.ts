@@ -1,12 +1,9 @@
 import { Annotations, TerraformStack, type TerraformProvider } from "cdktf";
 import { Construct } from "constructs";
 import type { AwsCluster } from "../cluster/cluster";
-import { defineCluster } from "../cluster/define";
-import type { AwsDefinition, ClusterDefinition } from "../cluster/definition";
 import { zoneWarning } from "../cluster/members";
 import { outputsOf, type ClusterOutputs } from "../cluster/outputs";
 import { plainHttpWarning } from "../cluster/plain-http";
-import { DefinitionError } from "../common/errors";
 import { pkiWarnings } from "../pki/mistakes";
 import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
 import { Account } from "./account";
@@ -15,6 +12,12 @@ import { programObjects, tarballObjects } from "./bucket-objects";
 import { addCertificateCheck } from "./certificate-check";
 import { cliCommand } from "./cli-command";
 import { clientCertificate } from "./client-certificate";
+import {
+  addDependencies,
+  clusterOf,
+  type EtcdClusterProps,
+  type ValidatedClusterProps,
+} from "./cluster-props";
 import { checkDefaultTags } from "./default-tags";
 import { DeployedMembers } from "./deployed-members";
 import { addDnsRecords } from "./dns-records";
@@ -31,38 +34,6 @@ import { SecurityGroup } from "./security-group";
 import { TerraformData } from "./terraform-data";
 import { vpcRestrictions } from "./vpc-restriction";
 import { ZoneChecks } from "./zone-checks";
-
-interface DeployProps {
-  /**
-   * Check the cluster's health at the end of `cdktf deploy`. An unhealthy cluster fails the deploy. A cluster in a
-   * network that this machine has no access to does not.
-   *
-   * The check needs this package on the machine that runs Terraform: disable it for HCP Terraform.
-   * @default true
-   */
-  readonly postDeployCheck?: boolean | undefined;
-  /**
-   * The `AwsProvider` for all resources of the cluster. Set it if the stack has clusters in several regions or
-   * accounts. Its region must be `aws.region`.
-   * @default - the stack's `AwsProvider` without an alias
-   */
-  readonly provider?: TerraformProvider | undefined;
-}
-
-/** Props of {@link EtcdCluster}. They have the same structure as `cluster.yaml`. */
-export interface EtcdClusterProps
-  extends DeployProps, Pick<ClusterDefinition, "name" | "members" | "etcd" | "tls" | "learners"> {
-  /**
-   * Region, instance type, network, client access, volumes, bucket, names, tags. The stack configures the backend for
-   * the state.
-   */
-  readonly aws: Omit<AwsDefinition, "state">;
-}
-
-/** Alternative props with a validated cluster, e.g. from a file. */
-export interface ValidatedClusterProps extends DeployProps {
-  readonly cluster: AwsCluster;
-}
 
 /**
  * An etcd cluster on EC2. Each member has an instance, a fixed private address, an encrypted data volume and a role.
@@ -104,12 +75,13 @@ export class EtcdCluster extends Construct {
 
   constructor(scope: Construct, id: string, props: EtcdClusterProps | ValidatedClusterProps) {
     super(scope, id);
-    const cluster = validated(props);
+    const cluster = clusterOf(this, props);
     this.cluster = cluster;
     this.endpoints = cluster.members.map(({ clientUrl }) => clientUrl);
     this.addTlsWarnings();
     useProvider(this, cluster.aws.region, props.provider);
     this.provider = props.provider;
+    addDependencies(this, props.dependsOn);
     this.node.addValidation({ validate: () => this.nameConflicts() });
 
     // An override, because each `AwsProvider` in the stack sets the version, too.
@@ -246,20 +218,4 @@ export class EtcdCluster extends Construct {
       provisioners: [cliCommand(this, ["verify", "--post-deploy"], { [OUTPUTS_VARIABLE]: outputs })],
     });
   }
-}
-
-function validated(props: EtcdClusterProps | ValidatedClusterProps): AwsCluster {
-  if ("cluster" in props) return props.cluster;
-  const { postDeployCheck: _, provider: __, ...definition } = props;
-  const cluster = defineCluster({ ...definition, target: "aws" });
-  if (cluster.aws.state !== undefined) {
-    throw new DefinitionError([
-      {
-        path: "aws.state",
-        message: "is not supported by the construct: the state belongs to the stack",
-        remedy: "add a backend to the stack: new S3Backend(this, { bucket, key, region, encrypt: true })",
-      },
-    ]);
-  }
-  return cluster;
 }

@@ -18,9 +18,8 @@ import { DefinitionError } from "../common/errors";
  * @throws {DefinitionError} if it is not an AWS provider of the stack
  */
 export function useProvider(scope: Construct, region: string, provider: TerraformProvider | undefined): void {
-  const stack = TerraformStack.of(scope);
   if (provider !== undefined) {
-    checkProvider(provider, stack);
+    checkProvider(provider, TerraformStack.of(scope));
     Aspects.of(scope).add({
       visit: (node) => {
         if (TerraformResource.isTerraformResource(node) || TerraformDataSource.isTerraformDataSource(node))
@@ -31,8 +30,7 @@ export function useProvider(scope: Construct, region: string, provider: Terrafor
   // During synthesis, because the default provider can be created after the cluster.
   scope.node.addValidation({
     validate: () => {
-      const used = provider ?? stack.allProviders().find((each) => isAws(each) && each.alias === undefined);
-      const actual = used === undefined ? undefined : regionOf(used);
+      const actual = providerRegion(scope, provider);
       if (actual === undefined || actual === region) return [];
       return [
         provider === undefined
@@ -59,8 +57,14 @@ function isAws({ terraformResourceType }: TerraformProvider): boolean {
   return terraformResourceType === "aws";
 }
 
-/** Undefined if only Terraform knows it, for example from the environment. */
-function regionOf(provider: TerraformProvider): string | undefined {
-  const { region } = provider as { region?: string };
+/** Undefined if there is no provider yet, or if only Terraform knows its region, for example from the environment. */
+export function providerRegion(
+  scope: Construct,
+  provider: TerraformProvider | undefined,
+): string | undefined {
+  const stack = TerraformStack.of(scope);
+  if (provider !== undefined) checkProvider(provider, stack);
+  const used = provider ?? stack.allProviders().find((each) => isAws(each) && each.alias === undefined);
+  const { region } = (used ?? {}) as { region?: string };
   return Token.isUnresolved(region) ? undefined : region;
 }

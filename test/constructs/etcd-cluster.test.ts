@@ -222,7 +222,7 @@ describe("EtcdCluster in a user's stack", () => {
 });
 
 describe("certificates", () => {
-  const MANAGED: EtcdClusterProps = { name: "locks", aws: { region: REGION } };
+  const MANAGED = { name: "locks", aws: { region: REGION } };
 
   /** The errors in certificates that the plan will report. */
   function unusable(props: EtcdClusterProps): string {

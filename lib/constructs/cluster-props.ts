@@ -1,0 +1,173 @@
+import {
+  Aspects,
+  dependable,
+  TerraformResource,
+  type ITerraformDependable,
+  type TerraformProvider,
+} from "cdktf";
+import type { Construct } from "constructs";
+import type { AwsCluster } from "../cluster/cluster";
+import { examine } from "../cluster/define";
+import type {
+  AwsDefinition,
+  ClusterDefinition,
+  EtcdDefinition,
+  MemberDefinition,
+} from "../cluster/definition";
+import { mistakeAt } from "../cluster/rules/rule";
+import {
+  describeUnknownKey,
+  formatPath,
+  isRecord,
+  overlaps,
+  placeOf,
+  VALID_KEYS,
+  valueAt,
+  type PlacedMistake,
+} from "../cluster/schema-mistakes";
+import { DefinitionError } from "../common/errors";
+import { providerRegion } from "./provider";
+
+interface DeployProps {
+  /**
+   * Check the cluster's health at the end of `cdktf deploy`. An unhealthy cluster fails the deploy. A cluster in a
+   * network that this machine has no access to does not.
+   *
+   * The check needs this package on the machine that runs Terraform: disable it for HCP Terraform.
+   * @default true
+   */
+  readonly postDeployCheck?: boolean | undefined;
+  /**
+   * The `AwsProvider` for all resources of the cluster. Set it if the stack has clusters in several regions or
+   * accounts.
+   * @default - the stack's `AwsProvider` without an alias
+   */
+  readonly provider?: TerraformProvider | undefined;
+  /**
+   * Resources or modules that Terraform creates before all resources of the cluster, and destroys after them. The
+   * cluster's data sources do not wait, because the plan's checks need them.
+   * @default []
+   */
+  readonly dependsOn?: readonly ITerraformDependable[] | undefined;
+}
+
+/** Props of {@link EtcdCluster}: the keys of `cluster.yaml` that have an effect on AWS. */
+export interface EtcdClusterProps extends DeployProps, Pick<ClusterDefinition, "name" | "tls" | "learners"> {
+  /** Number of members (1, 3, 5 or 7), or a list of members. @default 3 */
+  readonly members?: number | readonly Pick<MemberDefinition, "name" | "address">[] | undefined;
+  /** etcd's release and settings. @default - the newest pinned 3.6 release, with default settings */
+  readonly etcd?: EtcdProps | undefined;
+  /** Instances, network, volumes, bucket, names and tags. @default - a new VPC in the provider's region */
+  readonly aws?: AwsProps | undefined;
+}
+
+interface EtcdProps extends Omit<EtcdDefinition, "backup"> {
+  /** `false` for no hourly backups. @default - the last 24 are kept, and one per day for 30 days */
+  readonly backup?: false | undefined;
+}
+
+interface AwsProps extends Omit<AwsDefinition, "region" | "state"> {
+  /** AWS region, e.g. `eu-central-1`. It must be the provider's region. @default - the provider's region */
+  readonly region?: string | undefined;
+}
+
+/** Alternative props with a validated cluster, e.g. from a file. */
+export interface ValidatedClusterProps extends DeployProps {
+  /** The result of `defineCluster` or `parseCluster`. */
+  readonly cluster: AwsCluster;
+}
+
+/** Keys of `cluster.yaml` that the props do not have. */
+const OMITTED_KEYS = [
+  ...["target", "local", "ssh", "aws.state", "etcd.backup.folder", "etcd.backup.maxDiskPercent"],
+  ...["members[].sshHost", "members[].hostKey"],
+];
+
+/** @throws {DefinitionError} with all errors in the props */
+export function clusterOf(scope: Construct, props: EtcdClusterProps | ValidatedClusterProps): AwsCluster {
+  const { postDeployCheck: _, provider, dependsOn = [], ...definition } = props;
+  const isDependable = (each: unknown): boolean => isRecord(each) && "fqn" in each;
+  const mistakes =
+    Array.isArray(dependsOn) && dependsOn.every(isDependable)
+      ? []
+      : [mistakeAt("dependsOn", "must be a list of resources, data sources or modules")];
+  const cluster =
+    "cluster" in definition ? definition.cluster : define(scope, definition, provider, mistakes);
+  for (const key of "cluster" in definition ? Object.keys(definition) : [])
+    if (key !== "cluster") mistakes.push(mistakeAt(key, "cannot be combined with cluster", "remove it"));
+  if (cluster !== undefined && mistakes.length === 0) return cluster;
+  throw new DefinitionError(
+    mistakes.map(({ path, message, remedy }) => ({ path: formatPath(path), message, remedy })),
+  );
+}
+
+/** Validates a definition with the provider's region, and adds its errors to `mistakes`. */
+function define(
+  scope: Construct,
+  { aws = {}, ...definition }: EtcdClusterProps,
+  provider: TerraformProvider | undefined,
+  mistakes: PlacedMistake[],
+): AwsCluster | undefined {
+  const region = valueAt(aws, ["region"]) ?? providerRegion(scope, provider);
+  const input = { ...definition, aws: isRecord(aws) ? { ...aws, region } : aws };
+  const { cluster, mistakes: found } = examine(input, "aws", "typescript");
+  const indexes = Array.isArray(input.members) ? [...input.members.keys()] : [];
+  const omitted = OMITTED_KEYS.flatMap((place) =>
+    place.includes("[]") ? indexes.map((index) => place.replace("[]", `.${index}`)) : [place],
+  )
+    .map((place) =>
+      place === "aws.state"
+        ? mistakeAt(place, "is not supported by the construct: the state belongs to the stack", ADD_BACKEND)
+        : mistakeAt(place, "has no effect on AWS", "remove it"),
+    )
+    .filter(({ path }) => valueAt(input, path) !== undefined);
+  const isOmitted = ({ path }: PlacedMistake): boolean =>
+    omitted.some((other) => overlaps(placeOf(other.path), placeOf(path)) && path.length >= other.path.length);
+  mistakes.push(
+    ...omitted,
+    ...found.filter((each) => !isOmitted(each)).map((each) => forProps(each, region)),
+  );
+  return cluster as AwsCluster | undefined;
+}
+
+const ADD_BACKEND = "add a backend to the stack: new S3Backend(this, { bucket, key, region, encrypt: true })";
+
+/** Rewrites the errors that would name keys that only `cluster.yaml` has. */
+function forProps(mistake: PlacedMistake, region: unknown): PlacedMistake {
+  const { path, atKey } = mistake;
+  const place = placeOf(path);
+  if (place === "aws.region" && region === undefined)
+    return mistakeAt(
+      place,
+      "is missing, and the stack has no AwsProvider yet whose region is known during synthesis",
+      'create new AwsProvider(this, "aws", { region: "eu-central-1" }) before the cluster, or set aws.region',
+    );
+  if (place.startsWith("etcd.backup"))
+    return mistakeAt("etcd.backup", "must be false (no backups) or omitted (hourly backups)");
+  if (!atKey) return mistake;
+  const keys = new Map(
+    [...VALID_KEYS]
+      .filter(([parent]) => !OMITTED_KEYS.includes(parent))
+      .map(
+        ([parent, all]) =>
+          [parent, parent === "" ? [...all, "provider", "dependsOn", "postDeployCheck"] : all] as const,
+      )
+      .map(([parent, all]) => [parent, all.filter((key) => !OMITTED_KEYS.includes(placeOf([parent, key])))]),
+  );
+  return { path, atKey, ...describeUnknownKey(String(path.at(-1)), placeOf(path.slice(0, -1)), keys) };
+}
+
+/**
+ * Makes all resources in a scope wait, including those that are added later. Terraform would read a data source with
+ * `depends_on` only during the deploy, which is too late for the checks in deployed-members.ts.
+ */
+export function addDependencies(scope: Construct, dependsOn: DeployProps["dependsOn"] = []): void {
+  if (dependsOn.length === 0) return;
+  const added = dependsOn.map(dependable);
+  Aspects.of(scope).add({
+    visit: (node) => {
+      if (TerraformResource.isTerraformResource(node))
+        node.dependsOn = [...new Set([...(node.dependsOn ?? []), ...added])];
+    },
+  });
+}

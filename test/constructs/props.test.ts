@@ -1,0 +1,113 @@
+/** What the props of an EtcdCluster have that cluster.yaml does not, and the other way around. */
+import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
+import { Vpc } from "@cdktf/provider-aws/lib/vpc";
+import { App, TerraformStack, TerraformVariable } from "cdktf";
+import { describe, expect, test } from "vitest";
+import { DefinitionError, EtcdCluster, type EtcdClusterProps } from "../../lib";
+import { aws, REGION } from "../targets/definitions";
+import { Synthesized } from "./synthesized";
+import { useProject } from "./use-project";
+
+useProject();
+
+const emptyStack = (): TerraformStack => new TerraformStack(new App(), "platform");
+
+function userStack(): TerraformStack {
+  const stack = emptyStack();
+  new AwsProvider(stack, "aws", { region: REGION });
+  return stack;
+}
+
+function mistakes(props: object, stack = userStack()): string[] {
+  try {
+    new EtcdCluster(stack, "etcd", { name: "shop", ...props } as EtcdClusterProps);
+  } catch (error) {
+    if (!(error instanceof DefinitionError)) throw error;
+    return error.mistakes.map(({ path, message, remedy }) => `${path}: ${message}; ${remedy ?? ""}`);
+  }
+  return [];
+}
+
+describe("region", () => {
+  test("is that of the cluster's provider", () => {
+    const stack = emptyStack();
+    const provider = new AwsProvider(stack, "west", { region: "us-west-2", alias: "west" });
+    new AwsProvider(stack, "aws", { region: REGION });
+    expect(new EtcdCluster(stack, "here", { name: "shop" }).cluster.aws.region).toBe(REGION);
+    const there = new EtcdCluster(stack, "there", { name: "shop", aws: { sessionManager: true }, provider });
+    expect(there.cluster.members[0]?.subnet.availabilityZone).toBe("us-west-2a");
+  });
+
+  test.each<[string, (stack: TerraformStack) => unknown]>([
+    ["no provider", () => undefined],
+    ["a provider without a region", (stack) => new AwsProvider(stack, "aws")],
+    [
+      "a region from a variable",
+      (stack) =>
+        new AwsProvider(stack, "aws", { region: new TerraformVariable(stack, "in", {}).stringValue }),
+    ],
+  ])("is required with %s", (_, prepare) => {
+    const [stack, advised] = [emptyStack(), emptyStack()];
+    for (const each of [stack, advised]) prepare(each);
+    expect(mistakes({ members: 2 }, stack).toSorted()).toEqual([
+      expect.stringMatching(/^aws\.region: is missing, .*before the cluster, or set aws\.region$/),
+      expect.stringMatching(/^members: /),
+    ]);
+    expect(mistakes({ aws: { region: REGION } }, advised)).toEqual([]);
+  });
+});
+
+describe("keys", () => {
+  test("that have no effect on AWS are errors, whatever their values", () => {
+    const props = {
+      target: "local",
+      local: { clientPort: "high" },
+      ssh: { usr: "admin" },
+      members: [{ name: "a" }, { name: "b", sshHost: "b.example.com" }, { name: "c", hostKey: 1 }],
+      etcd: { backup: { folder: "/mnt/backups", maxDiskPercent: 0 } },
+    };
+    const paths = ["target", "local", "ssh", "etcd.backup.folder", "etcd.backup.maxDiskPercent"];
+    expect(mistakes(props)).toEqual(
+      [...paths, "members[1].sshHost", "members[2].hostKey"].map(
+        (path) => `${path}: has no effect on AWS; remove it`,
+      ),
+    );
+  });
+
+  test.each<[object, string]>([
+    [
+      { colour: 1 },
+      "colour: unknown key; valid keys: name, members, learners, etcd, tls, aws, provider, dependsOn, postDeployCheck",
+    ],
+    [{ dependson: [] }, 'dependson: unknown key; did you mean "dependsOn"?'],
+    [
+      { members: [{ name: "a", sshHots: "a" }] },
+      "members[0].sshHots: unknown key; valid keys: name, address",
+    ],
+    [{ aws: { stat: {} } }, "aws.stat: unknown key; "],
+    [{ aws: { portStep: 1 } }, "aws.portStep: unknown key; "],
+    [{ region: REGION }, "region: unknown key; it belongs under aws"],
+    [{ etcd: { backup: true } }, "etcd.backup: must be false (no backups) or omitted (hourly backups); "],
+    [{ dependsOn: ["aws_vpc.main"] }, "dependsOn: must be a list of resources, data sources or modules; "],
+    [{ cluster: aws({}) }, "name: cannot be combined with cluster; remove it"],
+  ])("errors name only keys of the props: case %#", (props, mistake) => {
+    expect(mistakes(props)).toEqual([mistake]);
+  });
+});
+
+test("dependsOn: all resources wait, but no data source, so that the plan's checks run during the plan", () => {
+  const stack = userStack();
+  const first = new Vpc(stack, "first", {});
+  new EtcdCluster(stack, "etcd", { name: "shop", dependsOn: [first] }).addClientCertificate(
+    "checkout",
+    "role",
+  );
+  const { resource = {}, data = {} } = Synthesized.of(stack).json;
+  const others = Object.values(resource)
+    .flatMap((byName) => Object.entries(byName))
+    .filter(([, { depends_on }]) => !(depends_on as string[] | undefined)?.includes("aws_vpc.first"));
+  expect(others.map(([name]) => name)).toEqual(["first"]);
+  expect(JSON.stringify(data)).not.toContain("aws_vpc.first");
+  // The cluster's own dependencies are kept.
+  expect(JSON.stringify(resource["aws_instance"])).toContain("aws_iam_role_policy.");
+});
