@@ -389,6 +389,34 @@ aws:
   # Default: amazon-linux-2023
   image: amazon-linux-2023
 
+  # Additions to the members' cloud-init, e.g. for agents. User data is in the plan and the state: do not add
+  # secrets.
+  # Default: none
+  cloudInit:
+    # Files that are written before etcd is set up.
+    # Default: none
+    write_files:
+      - # Absolute path. The paths of etcd and of cdktf-etcd are reserved.
+        path: /etc/motd.d/etcd
+
+        # Text of the file, which is written unchanged.
+        content: This machine is a member of an etcd cluster.
+
+        # Octal mode, in quotes. The owner is root.
+        # Default: 0644
+        permissions: "0644"
+
+    # Packages that dnf or apt installs after etcd is set up. Their repository must be reachable.
+    # Default: none
+    packages:
+      - amazon-cloudwatch-agent
+
+    # Lines of a shell script that root runs once per instance, after `packages`. They must not reboot the machine
+    # or stop etcd. A failure is printed on the console, and stops neither etcd nor the next command.
+    # Default: none
+    runcmd:
+      - systemctl enable --now fstrim.timer
+
   # Each member's root volume.
   # Default: 8GiB gp3
   rootVolume:

@@ -23,6 +23,7 @@ export type {
   LocalDefinition,
   MemberDefinition,
 } from "./cluster/definition";
+export type { CloudInitDefinition } from "./cluster/definition-cloud-init";
 export type { Architecture } from "./cluster/etcd-release";
 export type { SettingsInput } from "./cluster/settings";
 export type {

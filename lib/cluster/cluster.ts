@@ -152,6 +152,7 @@ export interface Aws {
   readonly tags: Readonly<Record<string, string>>;
   /** Undefined for the newest AMI of the image. */
   readonly amiId: string | undefined;
+  readonly cloudInit: CloudInit;
   readonly rootVolume: { readonly sizeGiB: number };
   readonly network: {
     /** ID of an existing VPC. */
@@ -195,6 +196,17 @@ export interface Aws {
   readonly dns: AwsDns | undefined;
   /** Undefined for a file in the project's folder. */
   readonly state: AwsState | undefined;
+}
+
+/** Additions to cloud-init, with its names for the keys. */
+export interface CloudInit {
+  readonly write_files: readonly {
+    readonly path: string;
+    readonly content: string;
+    readonly permissions: string;
+  }[];
+  readonly packages: readonly string[];
+  readonly runcmd: readonly string[];
 }
 
 /** A private hosted zone with an address record for each member, and SRV records for DNS discovery. */

@@ -1,7 +1,8 @@
 import { DefinitionError, type Mistake } from "../common/errors";
 import { TARGETS, type AwsCluster, type Cluster, type Target } from "./cluster";
 import { definitionSchema, type ClusterDefinition } from "./definition";
-import { resolve, type KnownMembers } from "./resolve";
+import type { CloudInitDefinition } from "./definition-cloud-init";
+import { resolve, resolveCloudInit, type KnownMembers } from "./resolve";
 import { RULES } from "./rules";
 import { mistakeAt, type Rule } from "./rules/rule";
 import {
@@ -34,6 +35,22 @@ export function defineCluster(
     );
   }
   return cluster;
+}
+
+/**
+ * A copy of the cluster with more additions to cloud-init.
+ *
+ * @throws {DefinitionError} with all mistakes in the additions
+ */
+export function withCloudInit(cluster: AwsCluster, cloudInit: CloudInitDefinition): AwsCluster {
+  const { name, aws } = cluster;
+  const mistakes = schemaMistakes({ name, aws: { region: aws.region, cloudInit } });
+  if (mistakes.length > 0) {
+    throw new DefinitionError(
+      mistakes.map(({ path, message, remedy }) => ({ path: formatPath(path.slice(2)), message, remedy })),
+    );
+  }
+  return { ...cluster, aws: { ...aws, cloudInit: resolveCloudInit(aws.cloudInit, cloudInit) } };
 }
 
 /**

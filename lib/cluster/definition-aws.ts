@@ -11,6 +11,7 @@ import {
   tags,
 } from "./aws-value-types";
 import { IMAGES, INTERNET, PLACEMENTS } from "./cluster";
+import { cloudInitKeys } from "./definition-cloud-init";
 import { DEFAULT_INSTANCE_TYPE } from "./instance-types";
 import {
   boolean,
@@ -177,6 +178,11 @@ const awsKeys = keys({
    * @default - the newest one of `image`
    */
   amiId: optional(awsId("ami", "an AMI ID")),
+  /**
+   * Additions to the members' cloud-init, e.g. for agents. User data is in the plan and the state: do not add secrets.
+   * @default - none
+   */
+  cloudInit: cloudInitKeys.optional(),
   /** Each member's root volume. @default - 8GiB gp3 */
   rootVolume: keys({
     /** Size in whole GiB, at least that of the AMI. @default "8GiB" */

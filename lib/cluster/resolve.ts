@@ -4,6 +4,7 @@ import {
   type Aws,
   type AwsMember,
   type AwsState,
+  type CloudInit,
   type Cluster,
   type EtcdConfig,
   type Member,
@@ -13,6 +14,7 @@ import {
 } from "./cluster";
 import type { ParsedAws, ParsedDefinition } from "./definition";
 import { BYTES_PER_GIB, DATA_VOLUME, ROOT_VOLUME_SIZE_BYTES } from "./definition-aws";
+import type { CloudInitDefinition } from "./definition-cloud-init";
 import { DEFAULT_DOWNLOAD_BASE_URL, DEFAULT_RELEASE, pinnedSha256 } from "./etcd-release";
 import { DEFAULT_INSTANCE_TYPE, instanceTypeProperties } from "./instance-types";
 import {
@@ -144,6 +146,7 @@ function resolveAws(clusterName: string, aws: ParsedAws): Aws {
     architecture,
     image: aws.image ?? "amazon-linux-2023",
     amiId: aws.amiId,
+    cloudInit: resolveCloudInit(aws.cloudInit ?? {}),
     rootVolume: { sizeGiB: (aws.rootVolume?.size ?? ROOT_VOLUME_SIZE_BYTES) / BYTES_PER_GIB },
     network: {
       vpcId: aws.network?.vpcId,
@@ -173,6 +176,15 @@ function resolveAws(clusterName: string, aws: ParsedAws): Aws {
     dns: aws.dns === undefined ? undefined : { domain: aws.dns.domain, zoneId: aws.dns.zoneId },
     state: aws.state === undefined ? undefined : resolveState(clusterName, aws.region, aws.state),
     tags: aws.tags ?? {},
+  };
+}
+
+export function resolveCloudInit(...parts: readonly CloudInitDefinition[]): CloudInit {
+  const files = parts.flatMap((part) => part.write_files ?? []);
+  return {
+    write_files: files.map(({ path, content, permissions = "0644" }) => ({ path, content, permissions })),
+    packages: parts.flatMap((part) => part.packages ?? []),
+    runcmd: parts.flatMap((part) => part.runcmd ?? []),
   };
 }
 

@@ -121,12 +121,12 @@ export function localFiles(cluster: AwsCluster, name: string): Record<TlsFile, s
   };
 }
 
-/** The programs that each member downloads when it starts. User data has their checksums. */
+/** The programs that each member downloads when it starts. User data pins their checksums. */
 export function programObjects(scope: Construct, storage: Storage): S3Object[] {
   const names = new Construct(scope, "programs");
   return programs().map(({ name, key, content }) => {
     const id = name.replace(".", "_");
-    const lines = joinedLines(names, `${id}_content`, content);
+    const lines = joinedLines(names, `${id}_content`, () => content);
     return bucketObject(names, id, storage, { key, content: `\${${lines}}` });
   });
 }

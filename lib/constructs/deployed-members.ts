@@ -234,7 +234,7 @@ export class DeployedMembers extends Construct {
 
   /** Returns a Terraform expression for the keys of the release tarballs that the members install when they start. */
   tarballKeys(): string {
-    const key = `regex("etcd-bucket get (${RELEASE_PREFIX}[^ ]+)", base64decode(instance.user_data_base64))`;
+    const key = `regex("etcd-install (${RELEASE_PREFIX}[^ ]+)", base64decode(instance.user_data_base64))`;
     return `flatten([for instance in ${this.instances} : try(${key}, [])])`;
   }
 

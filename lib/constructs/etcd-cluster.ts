@@ -1,6 +1,8 @@
 import { Annotations, TerraformStack, type TerraformProvider } from "cdktf";
 import { Construct } from "constructs";
 import type { AwsCluster } from "../cluster/cluster";
+import { withCloudInit } from "../cluster/define";
+import type { CloudInitDefinition } from "../cluster/definition-cloud-init";
 import { zoneWarning } from "../cluster/members";
 import { outputsOf, type ClusterOutputs } from "../cluster/outputs";
 import { plainHttpWarning } from "../cluster/plain-http";
@@ -50,8 +52,6 @@ import { ZoneChecks } from "./zone-checks";
  * @throws {DefinitionError} with all errors in the props
  */
 export class EtcdCluster extends Construct {
-  /** The validated definition, with the addresses of all members. */
-  readonly cluster: AwsCluster;
   /** Client URLs, in the order of the members. */
   readonly endpoints: readonly string[];
   /** ID of the members' security group. You can add rules to it. */
@@ -70,13 +70,14 @@ export class EtcdCluster extends Construct {
   readonly instances: ReadonlyMap<string, MemberInstance>;
   /** The Terraform outputs that `cdktf-etcd verify` reads. */
   readonly outputs: ClusterOutputs;
+  private definition: AwsCluster;
   private readonly storage: Storage;
   private readonly provider: TerraformProvider | undefined;
 
   constructor(scope: Construct, id: string, props: EtcdClusterProps | ValidatedClusterProps) {
     super(scope, id);
     const cluster = clusterOf(this, props);
-    this.cluster = cluster;
+    this.definition = cluster;
     this.endpoints = cluster.members.map(({ clientUrl }) => clientUrl);
     this.addTlsWarnings();
     useProvider(this, cluster.aws.region, props.provider);
@@ -110,6 +111,7 @@ export class EtcdCluster extends Construct {
       storage,
       trust: instancesOnly(this, "trust", account),
       amiId: amiId(this, cluster),
+      latest: () => this.cluster,
       placementGroupName: cluster.aws.placement === "spread" ? placement.name : undefined,
       dependsOn: [
         ...programs,
@@ -137,6 +139,23 @@ export class EtcdCluster extends Construct {
     });
     if (props.postDeployCheck ?? true) this.addPostDeployCheck();
     addClusterOutput(this, this.outputs);
+  }
+
+  /** The validated definition, with the addresses of all members, and with what {@link addCloudInit} has added. */
+  get cluster(): AwsCluster {
+    return this.definition;
+  }
+
+  /**
+   * Adds files, packages and commands to the cloud-init of all members, after those in `aws.cloudInit` and of earlier
+   * calls. Existing members get them with `roll`. Synthesis fails if user data becomes larger than 16 KiB.
+   *
+   * Commands must not reboot the machine or stop etcd. User data is in the plan and the state: do not add secrets.
+   *
+   * @throws {DefinitionError} with all mistakes, such as a reserved path or a CDKTF token
+   */
+  addCloudInit(additions: CloudInitDefinition): void {
+    this.definition = withCloudInit(this.definition, additions);
   }
 
   /**

@@ -25,29 +25,38 @@ export function named(scope: Construct, id: string, expression: string): string 
   return addLocal(scope, id, `\${${expression}}`);
 }
 
-/** A Terraform local with a list of strings. */
-class StringList extends TerraformLocal {
+/** A Terraform local with the lines of a text. */
+class Lines extends TerraformLocal {
   constructor(
     scope: Construct,
     id: string,
-    private readonly strings: readonly string[],
+    private readonly text: () => string,
   ) {
-    super(scope, id, strings);
+    super(scope, id, []);
+  }
+
+  override toTerraform(): object {
+    return { locals: { [this.friendlyUniqueId]: this.lines() } };
   }
 
   /** CDKTF's HCL has no quotes around strings that start with a bracket. JSON is valid HCL. */
   override toHclTerraform(): object {
-    const value = JSON.stringify(this.strings, undefined, 2);
+    const value = JSON.stringify(this.lines(), undefined, 2);
     return { locals: { [this.friendlyUniqueId]: { value, isBlock: false, type: "any" } } };
+  }
+
+  private lines(): string[] {
+    return literal(this.text()).split("\n");
   }
 }
 
 /**
  * Adds a text to the stack as a list of lines, so that a diff of the synthesized JSON shows which lines have changed.
  *
+ * @param text called at synthesis. Unlike a `Lazy` value, it can throw an error whose message CDKTF does not change.
  * @returns the Terraform expression that joins the lines
  */
-export function joinedLines(scope: Construct, id: string, text: string): string {
-  const lines = new StringList(scope, id, literal(text).split("\n"));
+export function joinedLines(scope: Construct, id: string, text: () => string): string {
+  const lines = new Lines(scope, id, text);
   return `join("\\n", local.${lines.friendlyUniqueId})`;
 }

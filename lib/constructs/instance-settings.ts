@@ -1,12 +1,13 @@
 import type { Instance } from "@cdktf/provider-aws/lib/instance";
-import { TerraformElement, TerraformStack } from "cdktf";
+import { Lazy, TerraformElement, TerraformStack } from "cdktf";
 import type { Construct } from "constructs";
 import { createHash } from "node:crypto";
 import { USER_DATA } from "../changes/compare";
 import type { AwsCluster, AwsMember } from "../cluster/cluster";
+import { resolveCloudInit } from "../cluster/resolve";
 import { namedSettings } from "../cluster/settings/named";
 import { envVariables } from "../rendering/env-file";
-import { renderUserData } from "../rendering/user-data";
+import { renderAdditions, renderUserData } from "../rendering/user-data";
 import { casDigest } from "./certificate-check";
 import { EtcdStack } from "./etcd-stack";
 import { addLocal, literal, named } from "./hcl-string";
@@ -19,6 +20,8 @@ interface InstanceSettingsProps {
   readonly instance: Instance;
   /** Terraform expression for the user data of a new instance. */
   readonly userData: string;
+  /** The cluster with all additions to cloud-init. */
+  readonly latest: () => AwsCluster;
 }
 
 /** Attributes whose changes Terraform ignores, because it would stop or replace all members at the same time. */
@@ -45,11 +48,16 @@ export class InstanceSettings extends TerraformElement {
   readonly defined: string;
   private readonly assertion: object;
 
-  constructor(scope: Construct, id: string, { cluster, member, instance, userData }: InstanceSettingsProps) {
+  constructor(
+    scope: Construct,
+    id: string,
+    { cluster, member, instance, userData, latest }: InstanceSettingsProps,
+  ) {
     super(scope, id);
     const { instanceType, amiId, image, placement } = cluster.aws;
     this.defined = addLocal(this, "defined", {
       ...settingsInUserData(cluster, member),
+      "aws.cloudInit": Lazy.stringValue({ produce: () => additionsDigest(latest()) }),
       "aws.instanceType": instanceType,
       "aws.placement": placement,
       ...(amiId === undefined ? { "aws.image": image } : { "aws.amiId": amiId }),
@@ -105,17 +113,25 @@ export class InstanceSettings extends TerraformElement {
 
 function settingsInUserData(cluster: AwsCluster, member: AwsMember): Record<string, string> {
   const { release, initialClusterToken, source } = cluster.etcd;
-  // The list of members has no effect on a member that has joined its cluster.
-  const userData = renderUserData({ ...cluster, members: [member] }, member);
+  // The list of members has no effect on a member that has joined its cluster. Additions have their own key.
+  const aws = { ...cluster.aws, cloudInit: resolveCloudInit() };
+  const userData = renderUserData({ ...cluster, aws, members: [member] }, member);
   const settings = {
     ...namedSettings(envVariables(cluster, member, { release, dataDir: "" })),
     "etcd.release": release,
     "etcd.source": source,
     "etcd.initialClusterToken": initialClusterToken,
-    [USER_DATA]: createHash("sha256").update(userData).digest("hex").slice(0, 8),
+    [USER_DATA]: digest(userData),
   };
   return Object.fromEntries(Object.entries(settings).map(([key, value]) => [key, literal(value)]));
 }
+
+function additionsDigest({ aws }: AwsCluster): string {
+  const files = renderAdditions(aws.cloudInit);
+  return files.length === 0 ? "none" : digest(JSON.stringify(files));
+}
+
+const digest = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 8);
 
 /** The command that changes the members of a cluster in this scope. */
 export function rollCommand(scope: Construct): string {

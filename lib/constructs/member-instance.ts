@@ -31,6 +31,8 @@ export interface MemberInstanceProps extends MemberRoleProps {
   readonly deployed: DeployedMembers;
   readonly securityGroup: SecurityGroup;
   readonly amiId: string;
+  /** The cluster with all additions to cloud-init, which are only complete at synthesis. */
+  readonly latest: () => AwsCluster;
   /** Name of the spread placement group. @default - no placement group */
   readonly placementGroupName: string | undefined;
   /** Other resources that the instance needs when it starts. */
@@ -95,7 +97,7 @@ export class MemberInstance extends Construct {
     this.role = role;
     const objects = memberObjects(this, cluster, member, { storage, dataVolumeId: volume.id });
 
-    const userData = joinedLines(this, "user_data", renderUserData(cluster, member));
+    const userData = joinedLines(this, "user_data", lazyUserData(props));
     this.instance = new Instance(this, "instance", {
       ami: props.amiId,
       instanceType: aws.instanceType,
@@ -134,6 +136,7 @@ export class MemberInstance extends Construct {
       member,
       instance: this.instance,
       userData,
+      latest: props.latest,
     });
 
     this.attachment = new VolumeAttachment(this, "data_attachment", {
@@ -182,6 +185,16 @@ export class MemberInstance extends Construct {
     });
     return [address];
   }
+}
+
+/** CDKTF asks for the text several times, but it is only rendered again if there are new additions. */
+function lazyUserData({ latest, member }: MemberInstanceProps): () => string {
+  let rendered: { cluster: AwsCluster; text: string } | undefined;
+  return () => {
+    const cluster = latest();
+    if (rendered?.cluster !== cluster) rendered = { cluster, text: renderUserData(cluster, member) };
+    return rendered.text;
+  };
 }
 
 /**

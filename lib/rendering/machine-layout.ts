@@ -58,9 +58,10 @@ export const MACHINE = {
   etcdutl: "/usr/local/bin/etcdutl",
   unitFolder: "/etc/systemd/system",
   programFolder: PROGRAM_FOLDER,
-  /** Checksums of the programs that come from the bucket. */
+  /** Checksums of the programs that come from the bucket. It is there, too, and user data has its checksum. */
   checksumFile: "/etc/etcd/programs.sha256",
   setupScript: `${PROGRAM_FOLDER}/etcd-setup`,
+  additionsScript: `${PROGRAM_FOLDER}/etcd-additions`,
   installScript: `${PROGRAM_FOLDER}/etcd-install`,
   dataVolumeScript: `${PROGRAM_FOLDER}/etcd-data-volume`,
   bucketProgram: `${PROGRAM_FOLDER}/etcd-bucket`,
@@ -74,5 +75,6 @@ export const MACHINE = {
 export interface MachineFile {
   readonly path: string;
   readonly content: string;
-  readonly mode: "0644" | "0755";
+  /** Octal, e.g. `0644`. */
+  readonly mode: string;
 }

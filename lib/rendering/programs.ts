@@ -16,11 +16,11 @@ import { DefinitionError } from "../common/errors";
 import { renderBackupFiles } from "./backup-files";
 import { MACHINE, type MachineFile } from "./machine-layout";
 import { pythonText, quoteValue } from "./quoting";
-import { programFile, renderTemplate, unitFile } from "./template";
+import { programFile, renderTemplate, textFile, unitFile } from "./template";
 
 /**
  * A program or unit that machines download from the cluster's bucket, because user data is limited to 16 KiB. It is the
- * same for all clusters; user data has its checksum.
+ * same for all clusters; its checksum is in a list, whose checksum is in user data.
  */
 export interface Program extends MachineFile {
   readonly name: string;
@@ -30,14 +30,20 @@ export interface Program extends MachineFile {
   readonly sha256: string;
 }
 
-/** The programs that Terraform uploads before the first machine starts. */
-export function programs(): Program[] {
+let rendered: readonly Program[] | undefined;
+
+/** The programs that Terraform uploads before the first machine starts. The last one is the list of checksums. */
+export function programs(): readonly Program[] {
+  return (rendered ??= renderPrograms());
+}
+
+function renderPrograms(): Program[] {
   // Placeholders for Python's f-strings: the programs read both values from the env file.
   const member = { name: "{NAME}" };
   const cluster = { etcd: { initialClusterToken: "{TOKEN}" } };
   const joined = pythonText(joinedKey(cluster, member));
   const allJoinedKeys = pythonText(joinedKey(cluster, { name: "*" }));
-  return [
+  const files = [
     // Downloads the member's files from the bucket, and records there that the member has joined.
     programFile(
       MACHINE.syncProgram,
@@ -51,7 +57,10 @@ export function programs(): Program[] {
       MACHINE.joinProgram,
       renderTemplate("scripts/etcd-join.py", { python: { joinedKey: joined, allJoinedKeys } }),
     ),
+    programFile(MACHINE.installScript, renderTemplate("scripts/etcd-install.sh")),
     programFile(MACHINE.dataVolumeScript, renderDataVolumeScript()),
+    unitFile("etcd-data-volume.service"),
+    unitFile(MACHINE.mountUnit),
     ...renderBackupFiles("bucket"),
     programFile(
       MACHINE.restoreProgram,
@@ -63,6 +72,8 @@ export function programs(): Program[] {
     ),
     unitFile("etcd-restore.service"),
   ].map(asProgram);
+  const checksums = files.map(({ sha256, name }) => `${sha256}  ${name}\n`).join("");
+  return [...files, asProgram(textFile(MACHINE.checksumFile, checksums))];
 }
 
 function asProgram(file: MachineFile): Program {
@@ -81,13 +92,6 @@ export function renderDataVolumeScript(deadlineSeconds = 600): string {
   return renderTemplate("scripts/etcd-data-volume.sh", { deadlineSeconds });
 }
 
-/** Input of `sha256sum --check`. */
-export function renderChecksums(): string {
-  return programs()
-    .map(({ sha256, name }) => `${sha256}  ${name}\n`)
-    .join("");
-}
-
 interface SetupOptions {
   /**
    * Limit for steps that need the network. A new IAM role works after some seconds, a NAT gateway after a minute.
@@ -100,11 +104,15 @@ interface SetupOptions {
 
 /** Runs at the first boot: downloads programs, keys and etcd, mounts the data volume, and starts etcd. */
 export function renderSetupScript(
-  cluster: Pick<AwsCluster, "tls" | "etcd">,
+  cluster: AwsCluster,
   { deadlineSeconds = 600, pauseSeconds = 5 }: SetupOptions = {},
 ): string {
+  const { packages, runcmd } = cluster.aws.cloudInit;
   return renderTemplate("scripts/etcd-setup.sh", {
     programPrefix: PROGRAM_PREFIX,
+    checksums: programs().at(-1),
+    installArguments: installArguments(cluster),
+    runsAdditions: packages.length + runcmd.length > 0,
     takesBackups: cluster.etcd.backup !== undefined,
     fetchesKeys: hasManagedPki(cluster),
     deadlineSeconds,
@@ -113,11 +121,11 @@ export function renderSetupScript(
 }
 
 /**
- * Downloads, checks and installs etcd.
+ * The arguments of `etcd-install` for a shell: the tarball's key or URL, and its sha256.
  *
  * @throws DefinitionError if the sha256 of the tarball is unknown
  */
-export function renderInstallScript(cluster: AwsCluster): string {
+export function installArguments(cluster: AwsCluster): string {
   const { release, downloadBaseUrl, source } = cluster.etcd;
   const { architecture } = cluster.aws;
   const tarball = tarballName(release, architecture);
@@ -131,18 +139,8 @@ export function renderInstallScript(cluster: AwsCluster): string {
       },
     ]);
   }
-  const url = tarballUrl(release, architecture, downloadBaseUrl);
-  return renderTemplate("scripts/etcd-install.sh", {
-    release,
-    fromBucket: source === "bucket",
-    quoted: {
-      sha256: quoteValue(sha256),
-      url: quoteValue(url),
-      redirects: quoteValue(url.startsWith("https:") ? "=https" : "=http,https"),
-      bucketKey: quoteValue(tarballKey(cluster)),
-      folder: quoteValue(tarball.replace(/\.tar\.gz$/, "")),
-    },
-  });
+  const from = source === "bucket" ? tarballKey(cluster) : tarballUrl(release, architecture, downloadBaseUrl);
+  return [from, sha256].map(quoteValue).join(" ");
 }
 
 /** Placeholder for the account ID, which the machine inserts. Names of buckets have no capital letters. */

@@ -38,16 +38,20 @@ function compile(name: string): CompiledTemplate {
     strict: true,
     noEscape: true,
     knownHelpersOnly: true,
-    knownHelpers: { indent: true },
+    knownHelpers: { block: true },
   });
   const partials = { [SHARED_FUNCTION]: read(`scripts/${SHARED_FUNCTION}`).trimEnd() };
-  return (context) => template(context, { helpers: { indent }, partials });
+  return (context) => template(context, { helpers: { block }, partials });
 }
 
 /** YAML requires one column more than the indentation of the key. */
 const BLOCK_INDENT = " ".repeat(3);
 
-/** Indents text for a YAML block scalar (`|`). */
-function indent(text: string): string {
-  return text.trimEnd().replace(/^(?=.)/gm, BLOCK_INDENT);
+/**
+ * Any text as a YAML block scalar. Its header says how the text starts and ends, unless YAML detects this.
+ * @see https://yaml.org/spec/1.2.2/#811-block-scalar-headers
+ */
+function block(text: string): string {
+  const header = /^\S.*\S\n$/s.test(text) ? "|" : text.endsWith("\n") ? "|1+" : "|1-";
+  return `${header}\n${text.replace(/\n$/, "").replace(/^(?=.)/gm, BLOCK_INDENT)}`;
 }

@@ -2,6 +2,7 @@ import {
   hasManagedPki,
   tlsFilesOf,
   type AwsCluster,
+  type CloudInit,
   type Cluster,
   type Member,
   type SshCluster,
@@ -10,13 +11,7 @@ import { DefinitionError } from "../common/errors";
 import { backupFolderOf, renderBackupFiles } from "./backup-files";
 import { renderEnvFile, type EnvFileOptions } from "./env-file";
 import { MACHINE, type MachineFile } from "./machine-layout";
-import {
-  programs,
-  renderBucketProgram,
-  renderChecksums,
-  renderInstallScript,
-  renderSetupScript,
-} from "./programs";
+import { programs, renderBucketProgram, renderSetupScript } from "./programs";
 import { escapeUnitValue, quoteValue, refuseUnwritable } from "./quoting";
 import { programFile, renderTemplate, textFile, unitFile } from "./template";
 
@@ -39,17 +34,25 @@ export function renderUserData(cluster: AwsCluster, member: Member): string {
     needsTimeServer: needsTimeServer(cluster),
     files: renderUserDataFiles(cluster, member).map((file) => ({
       ...file,
-      executable: file.mode === "0755",
+      permissions: file.mode !== "0644" && file.mode,
     })),
   });
   const sizeBytes = Buffer.byteLength(userData);
   if (sizeBytes <= USER_DATA_LIMIT_BYTES) return userData;
+  const excess = `${sizeBytes - USER_DATA_LIMIT_BYTES} bytes too large (EC2 allows ${USER_DATA_LIMIT_BYTES})`;
   throw new DefinitionError([
-    {
-      path: `members.${member.name}`,
-      message: `user data is too large: ${sizeBytes} bytes, and EC2 allows ${USER_DATA_LIMIT_BYTES}`,
-      remedy: "use shorter member names, file paths and lists, e.g. of cipher suites",
-    },
+    renderAdditions(cluster.aws.cloudInit).length > 0
+      ? {
+          path: "aws.cloudInit",
+          message: `does not fit: the user data of ${member.name} is ${excess}`,
+          remedy:
+            "shorten the additions: put large files into a package or an AMI, or download them in runcmd",
+        }
+      : {
+          path: `members.${member.name}`,
+          message: `user data is ${excess}`,
+          remedy: "use shorter member names, file paths and lists, e.g. of cipher suites",
+        },
   ]);
 }
 
@@ -92,17 +95,25 @@ export function renderUserDataFiles(cluster: AwsCluster, member: Member): Machin
       }),
     ),
     unitFile("etcd.service", { clusterName: escapeUnitValue(name), isAws: true, clientUrls }),
-    unitFile(MACHINE.mountUnit),
-    unitFile("etcd-data-volume.service"),
     unitFile("etcd-sync.service", { fetchesKeys: hasManagedPki(cluster) }),
     unitFile("etcd-sync.timer"),
     unitFile(MACHINE.setupUnit),
     programFile(MACHINE.setupScript, renderSetupScript(cluster)),
-    programFile(MACHINE.installScript, renderInstallScript(cluster)),
     programFile(MACHINE.bucketProgram, renderBucketProgram(cluster)),
-    textFile(MACHINE.checksumFile, renderChecksums()),
     renderEtcdctlProfile(cluster, member),
+    ...renderAdditions(aws.cloudInit),
   ];
+}
+
+/** The files for `aws.cloudInit`: a unit for packages and commands, and the user's own files. */
+export function renderAdditions({ write_files: files, packages, runcmd }: CloudInit): MachineFile[] {
+  const own = files.map(({ path, content, permissions }) => ({ path, content, mode: permissions }));
+  if (packages.length + runcmd.length === 0) return own;
+  const script = renderTemplate("scripts/etcd-additions.sh", {
+    packages: packages.join(" "),
+    commands: runcmd,
+  });
+  return [unitFile("etcd-additions.service"), programFile(MACHINE.additionsScript, script), ...own];
 }
 
 /** The files that `up` copies to a machine over SSH, without etcd and the certificates. */

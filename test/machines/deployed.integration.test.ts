@@ -5,6 +5,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { parseDocument } from "yaml";
 import { awsDriver } from "../scenarios/drivers/aws";
 import { testScenarios } from "../scenarios/scenario";
 import { sharingCluster } from "../scenarios/table";
@@ -24,6 +25,19 @@ const STEP_MS = 1_800_000;
 /** Maximum exposure level of systemd-analyze, from 0 to 10. The unit in etcd's repository has more than 9. */
 const HIGHEST_EXPOSURE = 1.5;
 
+/** The machines cannot reach a repository, so apt gets no sources, and a package that is installed. */
+const CLOUD_INIT = {
+  write_files: [
+    { path: "/opt/agent/agent.conf", content: "  home=${HOME} $${A} %{b}\n\n", permissions: "0600" },
+    {
+      path: "/etc/apt/apt.conf.d/99lab",
+      content: 'Dir::Etc::SourceList "/dev/null";\nDir::Etc::SourceParts "/dev/null";\n',
+    },
+  ],
+  packages: ["curl"],
+  runcmd: ["WORD=ran", "(exit 3)", 'echo "${WORD}" >>/opt/agent/runs'],
+};
+
 describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_MS }, () => {
   stopAfterFailure();
 
@@ -32,6 +46,9 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
   let runner: DrillRunner;
   beforeAll(async () => {
     lab = await Lab.create();
+    const definition = parseDocument(await readFile(join(lab.project.folder, "cluster.yaml"), "utf8"));
+    definition.setIn(["aws", "cloudInit"], CLOUD_INIT);
+    await lab.project.write("cluster.yaml", definition.toString());
   }, STEP_MS);
   afterAll(async () => {
     await lab?.dispose();
@@ -46,6 +63,20 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
     const { stdout } = await lab.project.run(["render", "etcd-0", "--target", "aws"]);
     const userData = await lab.machine("etcd-0").run(["cat", "/var/lib/cloud/instance/user-data.txt"]);
     expect(`${userData}\n`).toBe(stdout);
+  });
+
+  test("aws.cloudInit: writes files, runs commands, and prints a failure on the console", async () => {
+    for (const machine of lab.machines) {
+      await expect.poll(() => machine.console, { timeout: HANG_MS }).toMatch(/additions: FAILED: exit-code/);
+      expect(machine.console).toContain("curl is already the newest version");
+      expect(machine.console.match(/(?<=etcd-additions: FAILED: ).*(?=: exit status)/g)).toEqual([
+        "runcmd[1]",
+      ]);
+      const script = "cd /opt/agent; stat -c %a agent.conf; cat agent.conf runs; systemctl is-active etcd";
+      expect(await machine.run(["sh", "-ec", script])).toBe(
+        `600\n${CLOUD_INIT.write_files[0]?.content}ran\nactive`,
+      );
+    }
   });
 
   test("etcd.service: has a tight sandbox", async () => {
@@ -80,6 +111,10 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
       records.push(record);
       console.log(drillLine(record));
     });
+  });
+
+  test("aws.cloudInit: does not run commands again after a reboot", async () => {
+    for (const machine of lab.machines) expect(await machine.run(["cat", "/opt/agent/runs"])).toBe("ran");
   });
 
   // Last, so that the drills run on a cluster that was never restored. backups.drills.ts has the other cases.

@@ -4,7 +4,8 @@ import { readdir, writeFile } from "node:fs/promises";
 import { createServer, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { renderInstallScript } from "../../lib/rendering/programs";
+import { installArguments } from "../../lib/rendering/programs";
+import { renderTemplate } from "../../lib/rendering/template";
 import { aws, REGION } from "../targets/definitions";
 import { defaultEtcd, type TestEtcd } from "../support/etcd";
 import { isRoot, PrivateMachine } from "./support/private-machine";
@@ -73,10 +74,11 @@ describe.skipIf(!isRoot)("etcd-install", { timeout: 120_000 }, () => {
       },
       aws: { region: REGION, instanceType: "m7i.large", network: { internet: "nat" } },
     });
-    const script = await machine.write("etcd-install", renderInstallScript(cluster));
+    const script = await machine.write("etcd-install", renderTemplate("scripts/etcd-install.sh"));
+    const command = `'${script}' ${installArguments(cluster)}`;
     return machine.run(`
-'${script}' || { STATUS=$?; ls /usr/local/bin; exit "$STATUS"; }
-${afterwards.replaceAll("etcd-install", script)}
+${command} || { STATUS=$?; ls /usr/local/bin; exit "$STATUS"; }
+${afterwards.replaceAll("etcd-install", command)}
 `);
   }
 

@@ -130,7 +130,8 @@ describe.skipIf(!isRoot)("etcd-setup", { timeout: 120_000 }, () => {
     let log = "";
     const setup = await machine.start(SETUP, surroundings.env, (text) => (log += text));
     const ended = once(setup, "close");
-    const refused = /^etcd-bucket: GET http.*\/programs\/etcd-sync: \[Errno 111\] Connection refused$/m;
+    const refused =
+      /^etcd-bucket: GET http.*\/programs\/programs\.sha256: \[Errno 111\] Connection refused$/m;
     await expect.poll(() => log, { timeout: 60_000 }).toMatch(refused);
     await surroundings.setS3Connectivity("open");
     await ended;
@@ -138,12 +139,15 @@ describe.skipIf(!isRoot)("etcd-setup", { timeout: 120_000 }, () => {
     expect(setup.exitCode).toBe(0);
   });
 
-  test("rejects programs whose checksums differ from user data", async () => {
-    const [{ key, content } = { key: "", content: "" }] = programs();
+  test.each([
+    ["etcd-sync", "etcd-sync: FAILED"],
+    ["programs.sha256", "/etc/etcd/programs.sha256: FAILED"],
+  ])("rejects %s if its checksum differs from user data", async (name, message) => {
+    const { key, content } = programs().find((program) => program.name === name)!;
     await surroundings.put(key, `#!/bin/sh\necho hacked\n`);
     const { exitCode, stdout, stderr } = await run();
     await surroundings.put(key, content);
-    expect({ exitCode, stdout }).toEqual({ exitCode: 1, stdout: "etcd-sync: FAILED" });
+    expect({ exitCode, stdout }).toEqual({ exitCode: 1, stdout: message });
     expect(stderr).toContain("etcd-setup: FAILED: fetch_programs");
     expect((await run("ls /usr/local/sbin")).stdout).not.toContain("etcd-sync");
   });

@@ -8,13 +8,18 @@ import { renderBackupFiles } from "../../lib/rendering/backup-files";
 import { quoteValue } from "../../lib/rendering/quoting";
 import { renderMemberFiles, renderUserData } from "../../lib/rendering/user-data";
 import { debianTool } from "../support/debian-tools";
-import { aws, TLS } from "../targets/definitions";
+import { aws, REGION, TLS } from "../targets/definitions";
 import { NASTY_VALUES } from "./support/nasty-values";
 
 /** The first run on a machine downloads the packages. */
 const FIRST_RUN = { timeout: 300_000 };
 
-const cluster = aws({ tls: TLS });
+const cloudInit = {
+  write_files: [{ path: "/opt/agent.conf", content: " indented", permissions: "0600" }],
+  packages: ["htop"],
+  runcmd: ["true"],
+};
+const cluster = aws({ tls: TLS, aws: { region: REGION, cloudInit } });
 const files = [
   ...renderMemberFiles(cluster, cluster.members[0]!),
   { ...renderBackupFiles(cluster.etcd.backup!)[0]!, path: "etcd-backup-to-folder" },
@@ -45,7 +50,7 @@ test("user data: is valid for cloud-init", FIRST_RUN, async () => {
 
 test("scripts: have no shellcheck warnings", FIRST_RUN, async () => {
   const scripts = pathsOf(({ path, content }) => content.startsWith("#!/bin/sh\n") || path.endsWith(".sh"));
-  expect(scripts).toHaveLength(6);
+  expect(scripts).toHaveLength(7);
   const { failure, stdout } = await run("shellcheck", ["--shell=sh", "--norc", ...scripts]);
   expect(failure, stdout).toBeUndefined();
   for (const script of scripts) expect(await readFile(script, "utf8")).not.toContain("shellcheck");
@@ -62,7 +67,7 @@ test("programs: are valid for Python 3.9", async () => {
 
 test("units: are valid for systemd, and etcd and its backups have tight sandboxes", FIRST_RUN, async () => {
   const units = pathsOf(({ path }) => path.startsWith("/etc/systemd/system/"));
-  expect(units).toHaveLength(9);
+  expect(units).toHaveLength(10);
   const { stdout, stderr } = await run("systemd-analyze", ["verify", ...units]);
   const missing = `${stdout}\n${stderr}`
     .split("\n")
@@ -71,6 +76,7 @@ test("units: are valid for systemd, and etcd and its backups have tight sandboxe
   // Programs that only exist on members' machines.
   expect(missing.toSorted()).toEqual([
     "/usr/local/bin/etcd",
+    "/usr/local/sbin/etcd-additions",
     "/usr/local/sbin/etcd-backup",
     "/usr/local/sbin/etcd-data-volume",
     "/usr/local/sbin/etcd-join",

@@ -26,11 +26,15 @@ describe("user data", () => {
   });
 
   test.each<[string, Partial<ClusterDefinition>, number]>([
-    ["five members (10 % free)", { members: 5 }, USER_DATA_LIMIT_BYTES * 0.9],
     [
-      "seven members with names of 40 characters (1 KiB free)",
+      "five members with DNS names (4 KiB free)",
+      { members: 5, aws: { region: REGION, image: "debian-13", dns: { domain: "etcd.example.internal" } } },
+      USER_DATA_LIMIT_BYTES - 4096,
+    ],
+    [
+      "seven members with names of 40 characters (3 KiB free)",
       { members: Array.from({ length: 7 }, (_, index) => ({ name: `${"a".repeat(38)}-${index}` })) },
-      USER_DATA_LIMIT_BYTES - 1024,
+      USER_DATA_LIMIT_BYTES - 3072,
     ],
   ])("is smaller than EC2's limit: %s", (_, definition, limit) => {
     const cluster = aws({ ...definition, etcd: { metricsPort: 2381 } });
@@ -41,14 +45,14 @@ describe("user data", () => {
     [
       "long",
       {
-        etcd: { settings: { hostWhitelist: Array.from({ length: 200 }, (_, i) => `host-${i}.example.com`) } },
+        etcd: { settings: { hostWhitelist: Array.from({ length: 300 }, (_, i) => `host-${i}.example.com`) } },
       },
     ],
     // Bytes count, not characters.
-    ["multi-byte", { tls: { ...TLS, peer: { ...TLS.peer, keyFile: `/${"é".repeat(2000)}` } } }],
+    ["multi-byte", { tls: { ...TLS, peer: { ...TLS.peer, keyFile: `/${"é".repeat(3000)}` } } }],
   ])("is rejected above EC2's limit: %s", (_, definition) => {
     expect(() => sizesOf(aws(definition))).toThrow(
-      /members\.etcd-0: user data is too large: \d+ bytes, and EC2 allows 16384/,
+      /members\.etcd-0: user data is \d+ bytes too large \(EC2 allows 16384\)/,
     );
   });
 

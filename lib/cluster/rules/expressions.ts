@@ -14,6 +14,8 @@ export const expressionRules: readonly Rule[] = [
     id: "no-terraform-expressions",
     *check(definition, _target, definedIn) {
       for (const [place, text] of textsIn(definition)) {
+        // They are only in user data, which is escaped, and shell commands need `${NAME}`.
+        if (place.startsWith("aws.cloudInit.")) continue;
         const [found] = TEMPLATE.exec(text) ?? [];
         if (found === undefined || (definedIn === "typescript" && CDKTF_TOKEN.test(text))) continue;
         yield mistakeAt(

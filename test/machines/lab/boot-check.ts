@@ -46,6 +46,8 @@ async function cloudInitProblems(machine: Machine): Promise<string[]> {
 async function unitProblems(machine: Machine): Promise<string[]> {
   const failed = await machine.run(["systemctl", "list-units", "--failed", "--plain", "--no-legend"]);
   const names = new Set(failed.split("\n").flatMap((line) => line.split(" ")[0] || []));
+  // It runs the user's commands, and a test lets one of them fail.
+  names.delete("etcd-additions.service");
   const properties = ["--property=Id,ActiveState,SubState,Result,NRestarts"];
   const shown = await machine.run(["systemctl", "show", ...UNITS, ...properties]);
   const problems: string[] = [];

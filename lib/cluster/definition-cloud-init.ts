@@ -1,0 +1,63 @@
+import * as z from "zod";
+import { mustBe, refuse } from "./units";
+import { keys, optional, required, text, textAcceptedBy, type Immutable } from "./value-types";
+
+/* The keys under `aws.cloudInit`; see definition.ts. */
+
+const RESERVED_PATHS = [
+  // Settings, certificates, data and programs.
+  /^\/(etc|var\/lib|var\/cache)\/etcd(\/|$)/,
+  /^\/((var\/)?run|usr\/local\/s?bin|etc\/profile\.d)\/(\.?etcd|\.new(\/|$))/,
+  // Units and their drop-ins, including those for a prefix or for all units of a type. See systemd.unit(5).
+  /\/systemd\/[^/]+\/(etcd|var-lib-etcd\.|((var-(lib-)?\.)?mount|service|timer)\.d(\/|$))/,
+];
+
+const PATH = 'an absolute path of letters, digits and _.@+=,-, without ".", ".." or empty parts';
+
+const path = textAcceptedBy((value) => {
+  if (!/^(\/(?!\.\.?(\/|$))[\w.@+=,-]+)+$/.test(value)) return mustBe(PATH, value);
+  if (!RESERVED_PATHS.some((reserved) => reserved.test(value))) return { ok: true, value };
+  return refuse("is reserved by cdktf-etcd", value, "use a different path; configure etcd in etcd.settings");
+}, PATH);
+
+/** A CDKTF token anywhere in a text. Tokens for numbers are very large negative numbers. */
+const REFERENCE = /\{TfToken\[|-8\.10956\d+e\+298/;
+
+/** Characters that a block of YAML cannot contain, or that would end its lines. */
+const UNWRITABLE = /(?![\n\t])[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\uFEFF\uFFFE\uFFFF]/u;
+
+/** The messages do not quote the text, which can be long. */
+const lines = (allowed: string) =>
+  textAcceptedBy((value) => {
+    if (REFERENCE.test(value)) {
+      const remedy = "write the value itself, or let a command read it, e.g. from an SSM parameter";
+      return { ok: false, message: "must not contain a reference: user data is fixed at synthesis", remedy };
+    }
+    const [found] = UNWRITABLE.exec(value) ?? [];
+    if (found === undefined) return { ok: true, value };
+    return refuse("must not contain control characters other than newlines and tabs", found, "remove them");
+  }, allowed);
+
+const fileKeys = keys({
+  /** Absolute path. The paths of etcd and of cdktf-etcd are reserved. */
+  path: required(path),
+  /** Text of the file, which is written unchanged. */
+  content: required(lines("text")),
+  /** Octal mode, in quotes. The owner is root. @default "0644" */
+  permissions: optional(text(/^0?[0-7]{3}$/, 'an octal mode like "0644"')),
+});
+
+export const cloudInitKeys = keys({
+  /** Files that are written before etcd is set up. @default - none */
+  write_files: z.array(fileKeys).optional(),
+  /** Packages that dnf or apt installs after etcd is set up. Their repository must be reachable. @default - none */
+  packages: z.array(required(text(/^\w[\w.+:=~-]*$/, 'the name of a package like "htop"'))).optional(),
+  /**
+   * Lines of a shell script that root runs once per instance, after `packages`. They must not reboot the machine or
+   * stop etcd. A failure is printed on the console, and stops neither etcd nor the next command.
+   * @default - none
+   */
+  runcmd: z.array(required(lines("a shell command"))).optional(),
+});
+
+export interface CloudInitDefinition extends Immutable<z.input<typeof cloudInitKeys>> {}
