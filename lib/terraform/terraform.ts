@@ -51,6 +51,8 @@ const HANDLED = [
   "Check block assertion known after apply",
   "Resource targeting is in effect",
   "Applied changes may be incomplete",
+  // Version 5 of the AWS provider does not have the successor of the block `network_interface`.
+  "Argument is deprecated",
 ];
 
 interface TerraformOptions {

@@ -5,12 +5,13 @@ import type { TestProject } from "vitest/node" with { "resolution-mode": "import
 import { pythonWithMoto } from "../aws/support/python";
 import { ensureHostPackages, labProblem } from "../machines/image/requirements";
 import { rootFileSystem } from "../machines/image/root-file-system";
+import { OLDEST_PROVIDER_VERSION, PROVIDER_VERSION, providerFolder } from "./aws-provider";
 import { debianTool } from "./debian-tools";
 import { etcdBinaries, olderEtcd } from "./etcd";
 import { watchForLeftovers } from "./leftovers";
 import { Reaper } from "./reaper";
 import { isCi } from "./skip";
-import { providerMirror, terraformBinary } from "./terraform";
+import { terraformBinary } from "./terraform";
 
 declare module "vitest" {
   interface ProvidedContext {
@@ -30,7 +31,7 @@ export default async function setup(project: TestProject): Promise<() => Promise
     etcdBinaries(),
     olderEtcd(),
     pythonWithMoto(),
-    providerMirror(),
+    ...[PROVIDER_VERSION, OLDEST_PROVIDER_VERSION].map(providerFolder),
     machineImage(),
     ...(["shellcheck", "cloud-init", "systemd-analyze"] as const).map(debianTool),
   ]);

@@ -56,7 +56,7 @@ export class AwsProject {
         ...(requiredTag === undefined ? [] : [`--require-tag=${requiredTag}`]),
       ]);
       const terraform = await Terraform.create({
-        env: emulator.env(),
+        env: emulator.providerEnv(),
         command: (words, folder) => namespace.command(words, folder),
       });
       return new AwsProject(project, namespace, emulator, terraform);

@@ -28,15 +28,15 @@ export const UNTESTED_ACTIONS: readonly string[] = [
   // AWS needs it for private DNS names of interface endpoints.
   // https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazonec2.html
   "route53:AssociateVPCWithHostedZone",
-  // AWS provider 6.23 and newer: https://github.com/hashicorp/terraform-provider-aws/pull/45251
-  "s3:TagResource",
-  "s3:UntagResource",
+  // AWS providers before 6.23: https://github.com/hashicorp/terraform-provider-aws/pull/45251
+  "s3:PutBucketTagging",
   // Further policies for the members' roles.
   "iam:AttachRolePolicy",
   "iam:DetachRolePolicy",
   // After tags were removed from the definition.
   "iam:UntagRole",
   "kms:UntagResource",
+  "s3:UntagResource",
   // After subnets or route tables were added to the definition.
   "ec2:ModifyVpcEndpoint",
   // After the port or the description of a rule has changed.

@@ -72,6 +72,20 @@ export class Emulator {
     };
   }
 
+  /**
+   * Like {@link env}, with what the AWS provider needs for S3 Control. It prepends the account ID to the endpoint's
+   * host. With the emulator as its proxy, it does not have to resolve that name.
+   */
+  providerEnv(): NodeJS.ProcessEnv {
+    const withoutProxies = Object.entries(this.env()).filter(([name]) => !/_proxy$/i.test(name));
+    return {
+      ...Object.fromEntries(withoutProxies),
+      AWS_ENDPOINT_URL_S3_CONTROL: "http://s3-control.test",
+      HTTP_PROXY: this.endpoint,
+      NO_PROXY: "127.0.0.1",
+    };
+  }
+
   /** Sends a request. Returns errors instead of throwing them. */
   call(call: AwsCall): Promise<AwsAnswer> {
     this.boto ??= new BotoSession(this.python, this.region, this.pythonEnv(), (words) =>

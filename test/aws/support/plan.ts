@@ -1,4 +1,4 @@
-import type { Terraform } from "../../support/terraform";
+import { isKnownWarning, type Terraform } from "../../support/terraform";
 
 /** The result of `terraform plan`. */
 export interface Plan {
@@ -28,7 +28,9 @@ export async function planOf(
   const messages = stdout.split("\n").map((line) => JSON.parse(line) as PlanMessage);
   const diagnostics = (severity: string): string[] =>
     messages.flatMap(({ diagnostic }) =>
-      diagnostic?.severity === severity ? [`${diagnostic.summary}: ${diagnostic.detail}`] : [],
+      diagnostic?.severity === severity && !isKnownWarning(diagnostic)
+        ? [`${diagnostic.summary}: ${diagnostic.detail}`]
+        : [],
     );
   return {
     isEmpty: exitCode === 0,

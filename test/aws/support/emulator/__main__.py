@@ -13,6 +13,7 @@ import sys
 import threading
 
 import access_control
+import bucket_tags
 import capacity
 import deploy_permissions
 import image_parameters
@@ -70,6 +71,7 @@ def at_most_once(application):
 def main() -> None:
     for fixes in (
         access_control,
+        bucket_tags,
         deploy_permissions,
         # Before `instances`, which determines the zone.
         capacity,

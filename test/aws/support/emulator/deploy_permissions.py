@@ -55,6 +55,9 @@ S3_SETTINGS = {
 https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html
 """
 
+S3_CONTROL_TAGS = "/v20180820/tags/"
+"""Followed by the ARN of a bucket."""
+
 EC2_TYPES = {
     "ami": "image",
     "eipalloc": "elastic-ip",
@@ -106,6 +109,10 @@ def compare(request: Request) -> Response:
 
 def permissions(response: BaseResponse) -> Iterator[Permission]:
     service = re.search(r"Credential=[^/]*/\d+/[^/]*/([^/]*)/", flask.request.headers["Authorization"])[1]
+    if flask.request.path.startswith(S3_CONTROL_TAGS):
+        action = {"GET": "ListTagsForResource", "POST": "TagResource", "DELETE": "UntagResource"}[flask.request.method]
+        yield Permission(f"s3:{action}", flask.request.path.removeprefix(S3_CONTROL_TAGS))
+        return
     if service == "s3":
         yield from s3_permissions(flask.request.method, flask.request.path, flask.request.args)
         return
@@ -146,6 +153,9 @@ def s3_permissions(method: str, path: str, parameters: Any) -> Iterator[Permissi
         yield Permission("s3:ListBucketVersions" if "versions" in parameters else "s3:ListBucket", arn)
     else:
         yield Permission("s3:CreateBucket" if verb == "Put" else "s3:DeleteBucket", arn)
+        # https://docs.aws.amazon.com/AmazonS3/latest/API/API_CreateBucketConfiguration.html
+        if b"<Tags>" in flask.request.data:
+            yield Permission("s3:TagResource", arn)
 
 
 def ec2_permissions(action: str, response: BaseResponse) -> Iterator[Permission]:
