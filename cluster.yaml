@@ -14,5 +14,6 @@ etcd:
 aws:
   region: eu-central-1
   instanceType: m7g.large
+  sessionManager: true # lets this machine reach the members, without an open port
   dataVolume:
     size: 20GiB

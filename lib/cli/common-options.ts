@@ -14,7 +14,7 @@ export const OPTIONS = {
   ],
   outputs: [
     "--outputs <file>",
-    "outputs of the deployed cluster, written by `terraform output -json` or `cdktf deploy --outputs-file`; - for stdin",
+    "outputs of the deployed cluster, written by `terraform output -json` or `cdktf deploy --outputs-file FILE --outputs-file-include-sensitive-outputs`; - for stdin",
   ],
   user: ["--user <name>", "etcd user, as NAME or NAME:PASSWORD; prefer ETCDCTL_PASSWORD for the password"],
   client: ["--client <name>", "client certificate created by `pki issue --client` (default: operator)"],

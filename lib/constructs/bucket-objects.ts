@@ -21,6 +21,9 @@ import { TerraformData } from "./terraform-data";
 
 export type TlsFile = (typeof MEMBER_TLS_FILES)[number];
 
+/** Construct ID of the release tarballs in the bucket. */
+export const TARBALL_OBJECT_ID = "tarball_object";
+
 /** `source_hash` of a missing file. */
 export const NOT_FOUND = "not found";
 
@@ -153,7 +156,7 @@ export function tarballObjects(
     triggersReplace: { bucket: storage.bucketName },
     provisioners: [cliCommand(scope, ["aws", "fetch-tarball"], { [TARBALL_VARIABLE]: request })],
   });
-  return bucketObject(scope, "tarball_object", storage, {
+  return bucketObject(scope, TARBALL_OBJECT_ID, storage, {
     forEach,
     key: forEach.value as string,
     source: `${projectFolder(scope)}/${TARBALL_FOLDER}/\${basename(each.value)}`,

@@ -30,8 +30,8 @@ import { providerRegion } from "./provider";
 
 interface DeployProps {
   /**
-   * Check the cluster's health at the end of `cdktf deploy`. An unhealthy cluster fails the deploy. A cluster in a
-   * network that this machine has no access to does not.
+   * Check the cluster's health at the end of each `cdktf deploy` that changes its resources. An unhealthy cluster fails
+   * the deploy. A cluster in a network that this machine has no access to does not: synthesis warns about that.
    *
    * The check needs this package on the machine that runs Terraform: disable it for HCP Terraform.
    * @default true

@@ -7,12 +7,10 @@ import { zoneWarning } from "../cluster/members";
 import { outputsOf, type ClusterOutputs } from "../cluster/outputs";
 import { plainHttpWarning } from "../cluster/plain-http";
 import { pkiWarnings } from "../pki/mistakes";
-import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
 import { Account } from "./account";
 import { Storage } from "./bucket";
 import { programObjects, tarballObjects } from "./bucket-objects";
 import { addCertificateCheck } from "./certificate-check";
-import { cliCommand } from "./cli-command";
 import { clientCertificate } from "./client-certificate";
 import {
   addDependencies,
@@ -23,17 +21,18 @@ import {
 import { checkDefaultTags } from "./default-tags";
 import { DeployedMembers } from "./deployed-members";
 import { addDnsRecords } from "./dns-records";
-import { addClusterOutput } from "./etcd-stack";
+import { addOutputs } from "./etcd-stack";
 import { fixedSettings } from "./fixed-settings";
 import { interfaceEndpoints } from "./interface-endpoints";
 import { amiId, MemberInstance, placementGroup, type MemberInstanceProps } from "./member-instance";
 import { instancesOnly } from "./member-role";
 import { ExistingNetwork, type Network } from "./network";
 import { NewNetwork } from "./new-network";
+import { addPostDeployCheck } from "./post-deploy-check";
 import { useProvider } from "./provider";
 import { AWS_PROVIDER_VERSIONS } from "./provider-versions";
+import { RunningCheck } from "./running-check";
 import { SecurityGroup } from "./security-group";
-import { TerraformData } from "./terraform-data";
 import { vpcRestrictions } from "./vpc-restriction";
 import { ZoneChecks } from "./zone-checks";
 
@@ -124,6 +123,7 @@ export class EtcdCluster extends Construct {
     });
     deployed.preventParallelReplacements([...this.instances.values()].map(({ instance }) => instance));
     addCertificateCheck(this, cluster, { members: this.instances, deployedCas: deployed.casDigests() });
+    new RunningCheck(this, "running", cluster, this.instances);
     addDnsRecords(this, cluster, network.vpcId);
 
     this.outputs = outputsOf(cluster, {
@@ -137,8 +137,8 @@ export class EtcdCluster extends Construct {
       clientCidrs: cluster.aws.clientAccess.cidrs,
       members: new Map([...this.instances].map(([name, { outputs }]) => [name, outputs])),
     });
-    if (props.postDeployCheck ?? true) this.addPostDeployCheck();
-    addClusterOutput(this, this.outputs);
+    if (props.postDeployCheck ?? true) addPostDeployCheck(this, cluster, this.outputs);
+    addOutputs(this, this.outputs);
   }
 
   /** The validated definition, with the addresses of all members, and with what {@link addCloudInit} has added. */
@@ -214,27 +214,5 @@ export class EtcdCluster extends Construct {
         new MemberInstance(scope, member.name, { cluster, member, ...shared }),
       ]),
     );
-  }
-
-  /** Runs `cdktf-etcd verify` at the end of a deploy, and again when an instance is replaced. */
-  private addPostDeployCheck(): void {
-    const members = [...this.instances];
-    const outputs: ClusterOutputs = {
-      ...this.outputs,
-      // Only the IDs: the settings are several lines, and Terraform reports outdated members itself.
-      members: this.outputs.members.map(({ aws, ...member }) =>
-        aws === undefined
-          ? member
-          : {
-              ...member,
-              aws: { ...aws, settings: undefined, definedSettings: undefined, installedAt: undefined },
-            },
-      ),
-    };
-    new TerraformData(new Construct(this, "verify"), "endpoints", {
-      triggersReplace: Object.fromEntries(members.map(([name, { instance }]) => [name, instance.id])),
-      dependsOn: members.map(([, { attachment }]) => attachment),
-      provisioners: [cliCommand(this, ["verify", "--post-deploy"], { [OUTPUTS_VARIABLE]: outputs })],
-    });
   }
 }

@@ -39,13 +39,25 @@ export abstract class EtcdStack extends TerraformStack {
   }
 }
 
-/** Adds the Terraform output from which `verify` and the other commands read the cluster after the deploy. */
-export function addClusterOutput(scope: Construct, outputs: ClusterOutputs): void {
+/** Adds the Terraform outputs. They follow the verdict of a deploy, so each is one line. */
+export function addOutputs(scope: Construct, outputs: ClusterOutputs): void {
+  const { name, target, members, aws } = outputs;
   new TerraformOutput(scope, CLUSTER_OUTPUT, {
     // With a plain object, CDKTF 0.21 calls `util.isArray`, for which Node 24 prints a deprecation warning.
     value: Lazy.anyValue({ produce: () => outputs }),
-    description: "Cluster data for the cdktf-etcd commands",
+    description:
+      "Cluster data for the cdktf-etcd commands. Not secret: it is marked sensitive because it is long",
+    sensitive: true,
   });
+  new TerraformOutput(scope, "etcd_endpoints", { value: members.map(({ endpoint }) => endpoint).join(",") });
+  if (aws !== undefined) new TerraformOutput(scope, "etcd_bucket", { value: aws.bucket });
+  const stack = TerraformStack.of(scope);
+  const verifyCommand = (): string => {
+    if (stack instanceof EtcdStack) return `cdktf-etcd verify --target ${target}`;
+    const hasOthers = stack.node.findAll().filter(({ node }) => node.id === CLUSTER_OUTPUT).length > 1;
+    return `npx cdktf-etcd verify --stack ${hasOthers ? `${name}=` : ""}cdktf.out/stacks/${stack.node.id}`;
+  };
+  new TerraformOutput(scope, "etcd_verify", { value: Lazy.stringValue({ produce: verifyCommand }) });
 }
 
 /** Configures the backend: S3 with a lock file, or a file in the project's folder. */

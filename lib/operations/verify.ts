@@ -4,6 +4,7 @@ import type { ClusterOutputs } from "../cluster/outputs";
 import type { Progress } from "../common/print";
 import { clientOptions, withEndpoints, type ConnectionOptions } from "../connection/connect";
 import { MissingCredentials } from "../project/credentials";
+import { isNearMembers } from "../project/network-access";
 import { deployedOn } from "../targets";
 import {
   verify,
@@ -70,6 +71,8 @@ const DEFAULT_WAIT_IN_PRIVATE_NETWORK_MS = 600_000;
  * minute.
  */
 const UNREACHABLE_AFTER_MS = 90_000;
+/** After a deploy from a machine that is not expected to have a route. If it has one, an instance responds by then. */
+const NO_ROUTE_AFTER_MS = 10_000;
 /** These checks wait for a lease to expire, or between two measurements. */
 const WAITING_CHECKS = ["lease-expires", "clock", "disk-latency"];
 
@@ -144,7 +147,7 @@ async function consoleCommands(
 
 const outOfReach = (clusterName: string): string =>
   `cluster ${clusterName} is not verified: its members are in a private network, which this machine cannot reach\n` +
-  "  To connect from here, set aws.sessionManager: true, and deploy. Or run `cdktf-etcd verify --target aws` on a machine in the VPC.";
+  "  To connect from here, set aws.sessionManager: true, and deploy. Or run `cdktf-etcd verify --target aws` on a machine in the VPC; for your own stack, with --stack FOLDER instead.";
 
 async function runChecks(
   connection: ClusterConnection,
@@ -158,17 +161,19 @@ async function runChecks(
   const defaultMs = connection.privateNetwork === true ? DEFAULT_WAIT_IN_PRIVATE_NETWORK_MS : DEFAULT_WAIT_MS;
   const timeoutMs = waitMs === "default" ? defaultMs : waitMs;
   const display = showWait?.(connection, timeoutMs);
+  const isDeploy = options.afterDeploy === true && outputs !== undefined;
+  const isFar = isDeploy && outputs.aws !== undefined && !isNearMembers(outputs);
+  const unreachableAfterMs = isFar ? NO_ROUTE_AFTER_MS : UNREACHABLE_AFTER_MS;
   const wait = (until: AbortSignal): Promise<VerificationReport> =>
     waitUntilHealthy({
       ...all,
       signal: until,
       timeoutMs,
       // Session Manager does not depend on the network of this machine.
-      unreachableAfterMs: connection.connectTo === undefined ? UNREACHABLE_AFTER_MS : undefined,
+      unreachableAfterMs: connection.connectTo === undefined ? unreachableAfterMs : undefined,
       onProgress: display?.onProgress,
     });
   try {
-    const isDeploy = options.afterDeploy === true && outputs !== undefined;
     return await (isDeploy ? whileMembersRun(outputs, signal, wait) : wait(signal));
   } finally {
     display?.end();

@@ -20,7 +20,7 @@ export function readOutputsFile(option: string): ClusterOutputs {
   if (value === undefined)
     throw new UsageError(`no output of an etcd cluster found in ${origin}`, {
       remedy:
-        "write it with `terraform output -json` after the deploy, or with `cdktf deploy --outputs-file FILE`. If the output is sensitive, also use --outputs-file-include-sensitive-outputs",
+        "write it with `terraform output -json` after the deploy, or with `cdktf deploy --outputs-file FILE --outputs-file-include-sensitive-outputs`",
     });
   return outputsFrom(value, origin);
 }

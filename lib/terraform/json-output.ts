@@ -58,6 +58,9 @@ export interface ResourceValues {
   readonly disable_api_termination?: boolean;
 }
 
+/** Identifies the warning about a stopped instance, which our commands pass on. */
+export const NOT_RUNNING = "is not running";
+
 export interface Diagnostic {
   readonly severity: "error" | "warning";
   readonly summary: string;

@@ -9,6 +9,7 @@ import { counted, joinAnd } from "../common/messages";
 import { runProgram } from "../common/run-program";
 import { failureAdvice } from "./failure-advice";
 import {
+  NOT_RUNNING,
   parseMessage,
   plannedChange,
   type Diagnostic,
@@ -244,6 +245,8 @@ export class Terraform {
         return [`  ${text}`, ...this.reasonToWait(hook)];
       }
       case "diagnostic":
+        if (diagnostic?.detail?.includes(NOT_RUNNING) === true && diagnostic.severity === "warning")
+          return this.once(`warning: ${diagnostic.detail.replaceAll("\n\n", "\n")}`);
         return diagnostic === undefined ||
           [...WITHOUT_REASON, ...HANDLED, PROTECTED].includes(diagnostic.summary)
           ? []

@@ -90,12 +90,16 @@ describe("EtcdCluster in a user's stack", () => {
       ({ assert }) => assert[0]?.error_message,
     );
     expect(messages).toEqual(
-      Array(8).fill(expect.stringContaining("cdktf-etcd roll --stack cdktf.out/stacks/")),
+      Array(10).fill(expect.stringContaining("cdktf-etcd roll --stack cdktf.out/stacks/")),
     );
-    expect(Object.values(synthesized.json.output ?? {}).map(({ value }) => value)).toMatchObject([
-      { name: "discovery" },
-      { name: "locks" },
-    ]);
+    expect(Object.values(synthesized.json.output ?? {}).map(({ value }) => value)).toMatchObject(
+      ["discovery", "locks"].flatMap((name): unknown[] => [
+        expect.stringContaining("aws_s3_bucket"),
+        { name },
+        expect.stringContaining("http://10.40.0.10:2379,"),
+        `npx cdktf-etcd verify --stack ${name}=cdktf.out/stacks/platform`,
+      ]),
+    );
     // The second cluster does not change the first one.
     expect(synthesized.resources("aws_instance")).toMatchObject(
       Synthesized.of(alone).resources("aws_instance"),
@@ -206,7 +210,7 @@ describe("EtcdCluster in a user's stack", () => {
     ["three members in one zone", { tls: TLS, aws: ONE_ZONE }, 1],
     ["one member", { tls: TLS, members: 1 }, 0],
   ])("%s: has the expected number of warnings", (_, props, warnings) => {
-    const etcd = new EtcdCluster(userStack(), "etcd", { ...MINIMAL, ...props });
+    const etcd = new EtcdCluster(userStack(), "etcd", { ...MINIMAL, ...props, postDeployCheck: false });
     expect(etcd.node.metadata.filter(({ type }) => type === "@cdktf/warn")).toHaveLength(warnings);
   });
 
@@ -215,7 +219,7 @@ describe("EtcdCluster in a user's stack", () => {
     new EtcdCluster(stack, "etcd", MINIMAL);
     const { hcl } = stack.toHclTerraform() as { hcl: string };
     expect(hcl).toMatch(
-      /resource "terraform_data" "etcd_verify_endpoints_[0-9A-F]{8}" \{\s+triggers_replace = \{\s+etcd-0/,
+      /resource "terraform_data" "etcd_verify_endpoints_[0-9A-F]{8}" \{\s+triggers_replace = \{\s+resources/,
     );
     expect(hcl).toContain('\n  "[ \\"$STATUS\\" -le 1 ] || fail \\"e2fsck -p $DEVICE: exit status $STATUS.');
   });
@@ -235,7 +239,7 @@ describe("certificates", () => {
   test("are not required for synthesis", async () => {
     const synthesize = (): Synthesized => {
       const stack = userStack();
-      const etcd = new EtcdCluster(stack, "etcd", MANAGED);
+      const etcd = new EtcdCluster(stack, "etcd", { ...MANAGED, postDeployCheck: false });
       expect(etcd.endpoints[0]).toBe("https://10.40.0.10:2379");
       expect(etcd.node.metadata.filter(({ type }) => type === "@cdktf/warn")).toEqual([]);
       return Synthesized.of(stack);

@@ -265,7 +265,12 @@ describe.each(variants)("%s", (_, cluster) => {
   });
 
   test("has outputs that the commands can read", () => {
-    expect(Object.keys(stack.json.output ?? {})).toEqual([CLUSTER_OUTPUT]);
+    expect(Object.keys(stack.json.output ?? {})).toEqual([
+      "etcd_bucket",
+      CLUSTER_OUTPUT,
+      "etcd_endpoints",
+      "etcd_verify",
+    ]);
     // Terraform evaluates the settings to maps.
     const value: unknown = JSON.parse(
       JSON.stringify(stack.json.output?.[CLUSTER_OUTPUT]?.value),

@@ -87,7 +87,8 @@ async function verify(options: VerifyCommandOptions, signal: AbortSignal): Promi
     { signal, onLine: printLine, showWait },
   );
   // cdktf closes its terminal shortly after Terraform fails, which cuts off the end of the output.
-  const exitCode = printVerification(verification, { format, verbose, verdictFirst: postDeploy });
+  const verdictFirst = postDeploy === true && !verification.isHealthy;
+  const exitCode = printVerification(verification, { format, verbose, verdictFirst });
   if (verification.report !== undefined) writeReports(files, verification.report);
   return exitCode;
 }

@@ -20,7 +20,6 @@ export function printVerification(
   { format = "table", verbose, verdictFirst }: PrintOptions = {},
 ): ExitCode {
   const { color, columns } = terminalOf(process.stdout);
-  if (notVerified !== undefined) printLine(notVerified);
   if (report !== undefined)
     printStyled(printers[format](report, { color, columns, producedBy, verbose, verdictFirst }));
   // One command per line, so that it can be copied.
@@ -31,6 +30,7 @@ export function printVerification(
       `\nstill joining, and not verified: ${joinAnd(joining.map(({ name }) => name))}\n` +
         "  To finish, run `cdktf-etcd roll --target aws`; for your own stack, with --stack FOLDER instead.",
     );
+  if (notVerified !== undefined) printLine(`${consoleCommands.length > 0 ? "\n" : ""}${notVerified}`);
   if (isHealthy) return EXIT.ok;
   return report?.verdict === "unreachable" ? EXIT.unreachable : EXIT.unhealthy;
 }

@@ -4,7 +4,7 @@ import type { LocalCluster as ResolvedCluster } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
 import { plainHttpWarning } from "../../cluster/plain-http";
 import { cliCommand } from "../../constructs/cli-command";
-import { addClusterOutput, CLUSTER_ID, EtcdStack } from "../../constructs/etcd-stack";
+import { addOutputs, CLUSTER_ID, EtcdStack } from "../../constructs/etcd-stack";
 import { TerraformData } from "../../constructs/terraform-data";
 import { TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
 
@@ -35,6 +35,6 @@ export class LocalStack extends EtcdStack {
       dependsOn: [down],
       provisioners: [cliCommand(inCluster, ["up", ...ARGUMENTS], { [TRIGGER_VARIABLE]: trigger })],
     });
-    addClusterOutput(this, outputsOf(cluster));
+    addOutputs(this, outputsOf(cluster));
   }
 }

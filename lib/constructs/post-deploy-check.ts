@@ -1,0 +1,59 @@
+import { Annotations, Lazy, TerraformResource } from "cdktf";
+import { Construct } from "constructs";
+import type { AwsCluster } from "../cluster/cluster";
+import type { ClusterOutputs } from "../cluster/outputs";
+import { accessWarning } from "../project/network-access";
+import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
+import { TARBALL_OBJECT_ID } from "./bucket-objects";
+import { cliCommand } from "./cli-command";
+import { addLocal } from "./hcl-string";
+import { TerraformData } from "./terraform-data";
+
+/**
+ * Runs `cdktf-etcd verify` at the end of each deploy that creates, changes or deletes a resource in `parent`, including
+ * resources that are added later.
+ *
+ * `replace_triggered_by` only detects changed and replaced resources. The IDs detect created and deleted ones.
+ * @see https://developer.hashicorp.com/terraform/language/meta-arguments/lifecycle#replace_triggered_by
+ */
+export function addPostDeployCheck(parent: Construct, cluster: AwsCluster, outputs: ClusterOutputs): void {
+  const warning = accessWarning(outputs);
+  if (warning !== undefined) Annotations.of(parent).addWarning(warning);
+  const scope = new Construct(parent, "verify");
+  // Our own `terraform_data` has no property `id`, so the check does not refer to itself.
+  const resources = (): TerraformResource[] =>
+    parent.node
+      .findAll()
+      .filter(
+        (node): node is TerraformResource => TerraformResource.isTerraformResource(node) && "id" in node,
+      );
+  const idOf = (one: TerraformResource): string =>
+    isRepeated(one) ? `\${[for one in ${addressOf(one)} : one.id]}` : `\${${addressOf(one)}.id}`;
+  const ids = addLocal(scope, "ids", Lazy.anyValue({ produce: () => resources().map(idOf).toSorted() }));
+  // `replace_triggered_by` fails for a resource without instances.
+  const hasInstances = (one: TerraformResource): boolean =>
+    !isRepeated(one) || (one.node.id === TARBALL_OBJECT_ID && cluster.etcd.source === "bucket");
+  // Only the IDs of the instances: Terraform reports outdated members itself.
+  const members = outputs.members.map(({ aws, ...member }) => ({
+    ...member,
+    aws: { ...aws, settings: undefined, definedSettings: undefined, installedAt: undefined },
+  }));
+  const input = addLocal(scope, "input", Lazy.anyValue({ produce: () => ({ ...outputs, members }) }));
+  new TerraformData(scope, "endpoints", {
+    // A digest is one line in the plan.
+    triggersReplace: { resources: `\${sha1(jsonencode(${ids}))}` },
+    lifecycle: {
+      replaceTriggeredBy: Lazy.listValue({ produce: () => resources().filter(hasInstances).map(addressOf) }),
+    },
+    provisioners: [
+      {
+        ...cliCommand(scope, ["verify", "--post-deploy"]),
+        environment: { [OUTPUTS_VARIABLE]: `\${jsonencode(${input})}` },
+      },
+    ],
+  });
+}
+
+const isRepeated = ({ forEach, count }: TerraformResource): boolean => (forEach ?? count) !== undefined;
+
+const addressOf = (one: TerraformResource): string => `${one.terraformResourceType}.${one.friendlyUniqueId}`;
