@@ -50,7 +50,7 @@ const hasMixedData = (record: Restore | undefined): boolean =>
 export function refuseDuringRestore(record: Restore | undefined): void {
   if (record !== undefined && hasMixedData(record))
     throw new ExternalError("a restore of this cluster is not finished", {
-      remedy: `to finish it, run \`cdktf-etcd restore --from ${backupName(record.backup)}\` with the same --target and --cluster`,
+      remedy: `to finish it, run \`cdktf-etcd restore --from ${backupName(record.backup)}\` with the same --target, --cluster or --stack`,
     });
 }
 

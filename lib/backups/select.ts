@@ -49,7 +49,7 @@ export async function selectBackup(store: BackupStore, { name, at }: Selection):
     {
       remedy:
         all.length === 0
-          ? "check --target and --cluster; `cdktf-etcd backup take` creates a backup"
+          ? "check --target, --cluster and --stack; `cdktf-etcd backup take` creates a backup"
           : "`cdktf-etcd backup` lists the backups",
     },
   );

@@ -120,7 +120,7 @@ export async function findCorruption(situation: Situation, etcd: EtcdApi): Promi
         : `${step.member} is not started, because the running members have different data, and it could get a corrupt copy`,
       {
         remedy:
-          "Run `cdktf-etcd backup take`, which saves each version of the data. Then run `cdktf-etcd restore` for the latest regular backup, or add --from NAME for one of these versions. Use the same --target and --cluster.",
+          "Run `cdktf-etcd backup take`, which saves each version of the data. Then run `cdktf-etcd restore` for the latest regular backup, or add --from NAME for one of these versions. Use the same --target, --cluster or --stack.",
       },
     );
   return repairOf(comparison);

@@ -9,7 +9,7 @@ import { NEEDS_ROOT } from "./membership";
 const CHECKS = ["one-leader", "raft-term", "raft-lag", "same-data"];
 /** The repair of corrupt data depends on all members, and only some are checked here. */
 export const SEE_VERIFY =
-  "run `cdktf-etcd verify` with the same --target and --cluster, and follow its advice";
+  "run `cdktf-etcd verify` with the same --target, --cluster or --stack, and follow its advice";
 const POLL_MS = 100;
 /** Members often need this long after a restart. */
 const REPORT_AFTER_MS = 5000;

@@ -4,6 +4,7 @@ import { Command } from "commander";
 /** Flags and description of each option. */
 export const OPTIONS = {
   cluster: ["-c, --cluster <file>", "cluster definition (default: $CLUSTER, then cluster.yaml)"],
+  stack: ["--stack <folder>", "synthesized stack with your own EtcdCluster; NAME=FOLDER if it has several"],
   target: [
     "-t, --target <target>",
     "aws, ssh or local (default: $TARGET, then `target` in cluster.yaml, then local)",
@@ -49,7 +50,7 @@ export const repeated = (value: string, before: readonly string[] | undefined): 
 export const ENDPOINTS_HELP = `
 Endpoints are taken from the first of:
   1. --endpoints, --discovery-srv
-  2. the cluster selected by --outputs, --cluster, --target, --from, $CLUSTER or $TARGET
+  2. the cluster selected by --outputs, --cluster, --stack, --target, --from, $CLUSTER or $TARGET
   3. ETCDCTL_DISCOVERY_SRV, ETCDCTL_ENDPOINTS
   4. the deployed cluster that cluster.yaml defines
 In cases 1 and 3, ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_USER also apply.
@@ -116,7 +117,7 @@ export class CliCommand extends Command {
   /** Adds the options of `ConnectionOptions`, and help on where the endpoints come from. */
   connectionOptions(examples: readonly string[], details = ""): this {
     return this.examples(examples, `${details}${ENDPOINTS_HELP}`)
-      .commonOptions("cluster", "target")
+      .commonOptions("cluster", "stack", "target")
       .endpointOptions()
       .commonOptions("callTimeout")
       .optionsGroup("Options:");

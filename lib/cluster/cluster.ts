@@ -68,10 +68,10 @@ export type EtcdSource = (typeof ETCD_SOURCES)[number];
 
 interface ClusterOf<M extends Member> {
   readonly name: string;
-  /**
-   * `yaml` if the commands of `cdktf-etcd` can read the definition. Otherwise, messages recommend library functions.
-   */
-  readonly definedIn: "yaml" | "typescript";
+  /** The value of `--stack` that selects the cluster. @default - it is not in a stack of the user */
+  readonly stackOption?: string | undefined;
+  /** Set if it was read from a stack's folder. */
+  readonly stack?: OwnStack | undefined;
   readonly members: readonly M[];
   /** Learners that were added by hand, and that `verify` accepts. */
   readonly learners: readonly string[];
@@ -91,6 +91,18 @@ export interface AwsCluster extends ClusterOf<AwsMember> {
   readonly target: "aws";
   readonly etcd: EtcdConfig & { readonly release: string; readonly source: EtcdSource };
   readonly aws: Aws;
+}
+
+/** What synthesis records about a cluster in the user's own stack. */
+export interface OwnStack {
+  /** Name of its Terraform output. */
+  readonly output: string;
+  /** The applications whose certificates the deploy uploads. */
+  readonly clients: readonly string[];
+  /** Terraform addresses of its resources, without keys. */
+  readonly resources: readonly string[];
+  /** Number of missing and unusable certificates. The synthesized configuration depends on them. */
+  readonly certificateProblems: number;
 }
 
 /** An existing machine for a member. */

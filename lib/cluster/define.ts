@@ -4,7 +4,7 @@ import { definitionSchema, type ClusterDefinition } from "./definition";
 import type { CloudInitDefinition } from "./definition-cloud-init";
 import { resolve, resolveCloudInit, type KnownMembers } from "./resolve";
 import { RULES } from "./rules";
-import { mistakeAt, type Rule } from "./rules/rule";
+import { mistakeAt, type DefinedIn, type Rule } from "./rules/rule";
 import {
   formatPath,
   isRecord,
@@ -96,7 +96,7 @@ export function parseCluster(
 export function examine(
   input: unknown,
   target: Target,
-  definedIn: Cluster["definedIn"],
+  definedIn: DefinedIn,
   localMembers?: KnownMembers,
 ): { cluster: Cluster | undefined; mistakes: PlacedMistake[] } {
   const ofSchema = schemaMistakes(input);
@@ -109,10 +109,7 @@ export function examine(
     : [];
   const mistakes = [...ofSchema, ...ofRules.filter((mistake) => !isAtInvalidValue(mistake, ofSchema))];
   return {
-    cluster:
-      parsed.success && mistakes.length === 0
-        ? resolve(parsed.data, target, definedIn, localMembers)
-        : undefined,
+    cluster: parsed.success && mistakes.length === 0 ? resolve(parsed.data, target, localMembers) : undefined,
     mistakes,
   };
 }

@@ -39,11 +39,10 @@ export type KnownMembers = (clusterName: string) => readonly MemberIndex[];
 export function resolve(
   definition: ParsedDefinition,
   target: Target,
-  definedIn: Cluster["definedIn"],
   localMembers: KnownMembers = () => [],
 ): Cluster {
   const tls = resolveTls(definition, target);
-  const common = { name: definition.name, definedIn, learners: definition.learners ?? [], tls };
+  const common = { name: definition.name, learners: definition.learners ?? [], tls };
   const scheme = tls === undefined ? "http" : "https";
   if (target === "local") {
     const names = namedMembers(definition).map(({ name }) => name);

@@ -80,7 +80,7 @@ export function parseValidPart(text: string, sources: Sources): Cluster | undefi
       : { region: "us-east-1" };
   }
   const parsed = definitionSchema.safeParse(definition);
-  const cluster = parsed.success ? resolve(parsed.data, target, "yaml") : undefined;
+  const cluster = parsed.success ? resolve(parsed.data, target) : undefined;
   return cluster?.members.length === 0 ? undefined : cluster;
 }
 

@@ -89,13 +89,13 @@ export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpo
 
 /** The commands that replace certificates, if `pki` has issued them. */
 function certificateRemedies(
-  { cluster }: EndpointOptions,
+  { cluster, stack }: EndpointOptions,
   { target, tls }: Cluster,
   client: TlsOptions | undefined,
 ): ClusterExpectation["certificateRemedies"] {
   if (tls?.pkiFolder === undefined) return undefined;
-  const onTarget = (words: string): string => `\`${commandFor(words, { cluster, target })}\``;
-  const renew = (words: string): string => `\`${commandFor(words, { cluster })}\``;
+  const onTarget = (words: string): string => `\`${commandFor(words, { cluster, stack, target })}\``;
+  const renew = (words: string): string => `\`${commandFor(words, { cluster, stack })}\``;
   const install = {
     local: ". Members use the new certificates without a restart.",
     ssh: `, then ${onTarget("up")}.`,

@@ -42,7 +42,7 @@ export function explainDenied(
 export function grantRootToOperator(options: EndpointOptions, userExists = false): string[] {
   const etcdctl = `${etcdctlCommand(options)} --client root`;
   return [
-    `${commandFor("pki issue", { cluster: options.cluster })} --client root`,
+    `${commandFor("pki issue", { ...options, target: undefined })} --client root`,
     ...(userExists ? [] : [`${etcdctl} user add ${OPERATOR} --no-password`]),
     `${etcdctl} user grant-role ${OPERATOR} root`,
   ];

@@ -47,7 +47,7 @@ export async function deployedOutputs(options: DeployedOptions): Promise<Cluster
     );
   const { cluster, error } = await loadLeniently(
     options,
-    "for an EtcdCluster in TypeScript, use --outputs FILE; for a cluster that was deployed elsewhere, use --endpoints URL,URL",
+    "for a cluster that was deployed elsewhere, use --outputs FILE or --endpoints URL,URL",
   );
   const target = selectedTarget(options);
   const others = target === undefined ? await otherDeployments(cluster, options) : [];

@@ -98,13 +98,13 @@ function checkConflicts(options: EndpointOptions): void {
 }
 
 /** Whether our own options or variables select a cluster. They take precedence over etcdctl's variables. */
-function selectsCluster({ cluster, target, outputs, from, via, client }: EndpointOptions): boolean {
+function selectsCluster(options: EndpointOptions): boolean {
   const variables = ["CLUSTER", "TARGET", OUTPUTS_VARIABLE].map((name) => process.env[name]);
-  return (
-    outputs !== undefined ||
-    [cluster, target, from, via, client, ...variables].some((value) => value !== undefined && value !== "")
-  );
+  return hasClusterOption(options) || variables.some((value) => value !== undefined && value !== "");
 }
+
+const hasClusterOption = ({ cluster, stack, target, outputs, from, via, client }: EndpointOptions): boolean =>
+  [cluster, stack, target, outputs, from, via, client].some((value) => value !== undefined);
 
 /**
  * Names the cluster, and the variables of etcdctl that are not used for it. Prints nothing if an option selects the
@@ -114,8 +114,7 @@ function selectsCluster({ cluster, target, outputs, from, via, client }: Endpoin
  * is used.
  */
 function reportIgnored(options: EndpointOptions, variables: EtcdctlVariables, hasTls: boolean): void {
-  const { cluster, target, outputs, from, via, client } = options;
-  if ([cluster, target, outputs, from, via, client].some((value) => value !== undefined)) return;
+  if (hasClusterOption(options)) return;
   const given: Readonly<Record<string, unknown>> = { ...options };
   const ignored = IGNORED_VARIABLES.filter(
     ([name]) => variables[name] !== undefined && given[name] === undefined && (hasTls || name !== "user"),
@@ -145,12 +144,13 @@ const IGNORED_VARIABLES = [
  * cluster.
  */
 export function etcdctlCommand(options: EndpointOptions): string {
-  const { endpoints, cluster, target, from, outputs, via, client, cacert, cert, key } = options;
+  const { endpoints, cluster, stack, target, from, outputs, via, client, cacert, cert, key } = options;
   return commandWith("etcdctl", {
     endpoints: endpoints && splitEndpoints(endpoints).join(","),
     "discovery-srv": options.discoverySrv,
     "discovery-srv-name": options.discoverySrvName,
     cluster,
+    stack,
     target,
     from,
     outputs,

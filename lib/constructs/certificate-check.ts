@@ -3,7 +3,7 @@ import { TerraformLocal, type Precondition } from "cdktf";
 import type { Construct } from "constructs";
 import type { AwsCluster } from "../cluster/cluster";
 import { pkiLayout } from "../cluster/pki-layout";
-import { PKI_ADVICE } from "../pki/advice";
+import { pkiAdvice } from "../pki/advice";
 import { pkiMistakes } from "../pki/mistakes";
 import {
   isKept,
@@ -79,7 +79,7 @@ export function addCertificateCheck(
       "missing_certificates",
       missing,
       (files) =>
-        `Certificates of ${name} not found:\n${files}\n\nTo create them, ${PKI_ADVICE[cluster.definedIn].init}. If ${name} is already deployed, ${restore}.`,
+        `Certificates of ${name} not found:\n${files}\n\nTo create them, ${pkiAdvice(cluster).init}. If ${name} is already deployed, ${restore}.`,
     ),
     ...expectNone(
       "other_cas",

@@ -33,6 +33,7 @@ import { useProvider } from "./provider";
 import { AWS_PROVIDER_VERSIONS } from "./provider-versions";
 import { RunningCheck } from "./running-check";
 import { SecurityGroup } from "./security-group";
+import { stackOption, writeDefinition } from "./stack-definition";
 import { vpcRestrictions } from "./vpc-restriction";
 import { ZoneChecks } from "./zone-checks";
 
@@ -41,7 +42,7 @@ import { ZoneChecks } from "./zone-checks";
  * Members get their certificates, keys and etcd from a private bucket.
  *
  * The stack needs an `AwsProvider`, and Terraform 1.5 or newer, or OpenTofu. Unless `tls` is set, create the
- * certificates with `ensurePki` in the folder of the app before you deploy.
+ * certificates before you deploy: `npx cdktf synth`, then `npx cdktf-etcd pki init --stack cdktf.out/stacks/NAME`.
  *
  * The defaults create these billed resources: three m7g.large instances with 8 GiB root volumes and 20 GiB data
  * volumes, a KMS key and an S3 bucket. `network.internet: nat` adds a NAT gateway with a public address, and `public` a
@@ -71,11 +72,12 @@ export class EtcdCluster extends Construct {
   readonly outputs: ClusterOutputs;
   private definition: AwsCluster;
   private readonly storage: Storage;
+  private readonly clientNames: string[] = [];
   private readonly provider: TerraformProvider | undefined;
 
   constructor(scope: Construct, id: string, props: EtcdClusterProps | ValidatedClusterProps) {
     super(scope, id);
-    const cluster = clusterOf(this, props);
+    const cluster = { ...clusterOf(this, props), stackOption: stackOption(this) };
     this.definition = cluster;
     this.endpoints = cluster.members.map(({ clientUrl }) => clientUrl);
     this.addTlsWarnings();
@@ -138,7 +140,13 @@ export class EtcdCluster extends Construct {
       members: new Map([...this.instances].map(([name, { outputs }]) => [name, outputs])),
     });
     if (props.postDeployCheck ?? true) addPostDeployCheck(this, cluster, this.outputs);
-    addOutputs(this, this.outputs);
+    const output = addOutputs(this, this.outputs);
+    writeDefinition(TerraformStack.of(this), () => ({
+      scope: this,
+      cluster: this.cluster,
+      output,
+      clients: [...this.clientNames],
+    }));
   }
 
   /** The validated definition, with the addresses of all members, and with what {@link addCloudInit} has added. */
@@ -167,6 +175,7 @@ export class EtcdCluster extends Construct {
    */
   addClientCertificate(clientName: string, roleName: string): string {
     const scope = new Construct(this, `client_${clientName}`);
+    this.clientNames.push(clientName);
     return clientCertificate(scope, this.cluster, this.storage, { clientName, roleName });
   }
 

@@ -39,10 +39,14 @@ export abstract class EtcdStack extends TerraformStack {
   }
 }
 
-/** Adds the Terraform outputs. They follow the verdict of a deploy, so each is one line. */
-export function addOutputs(scope: Construct, outputs: ClusterOutputs): void {
+/**
+ * Adds the Terraform outputs. They follow the verdict of a deploy, so each is one line.
+ *
+ * @returns the one that the commands read
+ */
+export function addOutputs(scope: Construct, outputs: ClusterOutputs): TerraformOutput {
   const { name, target, members, aws } = outputs;
-  new TerraformOutput(scope, CLUSTER_OUTPUT, {
+  const output = new TerraformOutput(scope, CLUSTER_OUTPUT, {
     // With a plain object, CDKTF 0.21 calls `util.isArray`, for which Node 24 prints a deprecation warning.
     value: Lazy.anyValue({ produce: () => outputs }),
     description:
@@ -58,6 +62,7 @@ export function addOutputs(scope: Construct, outputs: ClusterOutputs): void {
     return `npx cdktf-etcd verify --stack ${hasOthers ? `${name}=` : ""}cdktf.out/stacks/${stack.node.id}`;
   };
   new TerraformOutput(scope, "etcd_verify", { value: Lazy.stringValue({ produce: verifyCommand }) });
+  return output;
 }
 
 /** Configures the backend: S3 with a lock file, or a file in the project's folder. */

@@ -37,7 +37,7 @@ import { openOptions, type ClusterOptions } from "./options";
 
 export interface BackupOptions extends Pick<
   ConnectionOptions,
-  "cluster" | "target" | "user" | "via" | "cert" | "key" | "callTimeout"
+  "cluster" | "stack" | "target" | "user" | "via" | "cert" | "key" | "callTimeout"
 > {
   /** Name of a backup. @default - the latest one */
   readonly name?: string | undefined;
@@ -80,9 +80,10 @@ async function withStore<T>(
 /** Without the target, the members could be those of ETCDCTL_ENDPOINTS or of a different deployment. */
 const connectionTo = (
   { target }: Cluster,
-  { cluster, user, via, cert, key, callTimeout }: BackupOptions,
+  { cluster, stack, user, via, cert, key, callTimeout }: BackupOptions,
 ): ConnectionOptions => ({
   cluster,
+  stack,
   target,
   user,
   via,
@@ -111,7 +112,8 @@ function withContext<T>(
   );
 }
 
-function operatorOf({ tls }: Cluster, { user, cert, cluster, target }: BackupOptions): Operator {
+function operatorOf({ tls }: Cluster, options: BackupOptions): Operator {
+  const { user, cert, cluster, stack, target } = options;
   const login = user ?? (tls === undefined ? process.env["ETCDCTL_USER"] || undefined : undefined);
   const file = cert ?? tls?.operator.certFile ?? "";
   const commonName = existsSync(file) ? commonNameOf({ cert: readFileSync(file) }) : tls && OPERATOR;
@@ -119,7 +121,9 @@ function operatorOf({ tls }: Cluster, { user, cert, cluster, target }: BackupOpt
     name: login?.split(":")[0] ?? commonName,
     hasPassword: login !== undefined,
     grantRoot: (users) =>
-      tls?.pkiFolder === undefined ? [] : grantRootToOperator({ cluster, target }, users.includes(OPERATOR)),
+      tls?.pkiFolder === undefined
+        ? []
+        : grantRootToOperator({ cluster, stack, target }, users.includes(OPERATOR)),
   };
 }
 

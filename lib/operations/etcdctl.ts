@@ -138,7 +138,7 @@ async function releaseOf(
   options: DeployedOptions,
   outputs: ClusterOutputs | undefined,
 ): Promise<ResolveEtcdOptions> {
-  const isMissing = options.cluster === undefined && !existsSync(definitionFile(options));
+  const isMissing = (options.cluster ?? options.stack) === undefined && !existsSync(definitionFile(options));
   if (options.outputs !== undefined || isMissing) return { release: outputs?.release };
   const cluster = await loadDeployedCluster({
     ...options,

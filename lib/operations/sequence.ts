@@ -237,7 +237,7 @@ async function runChange(plan: Plan, context: ChangeContext): Promise<ChangeResu
 async function withRestoreAdvice<T>(
   deployment: ChangeableCluster,
   survey: Survey,
-  { command }: ChangeContext,
+  { command, stack }: ChangeContext,
   work: () => Promise<T> | T,
 ): Promise<T> {
   try {
@@ -256,7 +256,9 @@ async function withRestoreAdvice<T>(
     ];
     const withoutSource = [
       `no backup found; to restore a snapshot, run ${restore("FILE")}`,
-      `to start an empty cluster instead, run \`${command("down")} --delete-data\` first`,
+      ...(stack === undefined
+        ? [`to start an empty cluster instead, run \`${command("down")} --delete-data\` first`]
+        : []),
     ];
     const remedy = [error.remedy ?? [], sources.length > 0 ? sources : withoutSource].flat().join("\n");
     throw new ExternalError(error.message, { remedy, cause: error });

@@ -1,9 +1,6 @@
 /** The commands `up` and `roll`. */
-import { findTools } from "../binaries/tools";
-import { wantedReleaseIn } from "../changes/releases";
 import { votersOf } from "../changes/situation";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
-import { DEFAULT_RELEASE } from "../cluster/etcd-release";
 import { TRAITS, type Traits } from "../cluster/traits";
 import { UsageError } from "../common/errors";
 import { counted } from "../common/messages";
@@ -11,8 +8,8 @@ import { ensureCertificates } from "../project/certificates";
 import { commandFor, loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { selectMembers } from "../project/options";
-import { STACK_TRAITS, stackOf, targetOf } from "../targets";
-import type { ChangeableCluster, Openable, OpenOptions } from "../targets/target";
+import { targetOf } from "../targets";
+import type { ChangeableCluster, OpenOptions } from "../targets/target";
 import { openOptions, timeoutOf, type ClusterOptions } from "./options";
 import { change, isEmpty, type ChangeContext, type ChangeRequest, type ChangeResult } from "./sequence";
 import { verifyDeploy, type Verification, type VerifyProgress } from "./verify";
@@ -27,8 +24,6 @@ export interface UpOptions extends ClusterOptions {
 export interface RollOptions extends UpOptions {
   /** Members to restart even if they are up to date. @default - none */
   readonly members?: readonly string[] | "all" | undefined;
-  /** `[NAME=]FOLDER` of a synthesized stack with an `EtcdCluster`. @default - the cluster in the definition */
-  readonly stack?: string | undefined;
 }
 
 export interface UpResult extends ChangeResult {
@@ -49,8 +44,7 @@ const VERIFY_TIMEOUT_MS = 60_000;
  * @throws {ExternalError} if the cluster is locked or cannot be deployed
  */
 export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
-  const cluster = await loadCluster(options, "local");
-  return deploy(await targetOf(cluster), cluster, {}, options, io);
+  return deploy(await loadCluster(options, "local"), {}, options, io);
 }
 
 /**
@@ -58,17 +52,11 @@ export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
  *
  * @throws {UsageError} if a member does not exist, or other changes have to be deployed first
  */
-export async function roll({ members = [], stack, ...options }: RollOptions, io: UpIo): Promise<UpResult> {
-  const request = { restart: members, membersOnly: true };
-  if (stack !== undefined) {
-    if ((options.cluster ?? options.target) !== undefined)
-      throw new UsageError("--stack cannot be combined with --cluster or --target");
-    return deploy(await stackOf(stack), undefined, request, options, io);
-  }
+export async function roll({ members = [], ...options }: RollOptions, io: UpIo): Promise<UpResult> {
   const cluster = await loadCluster(options, "local");
   if (selectMembers(cluster, members).length === 0 && !TRAITS[cluster.target].rollFinishesDeploy)
     throw new UsageError("name the members to restart, or use --all");
-  return deploy(await targetOf(cluster), cluster, request, options, io);
+  return deploy(cluster, { restart: members, membersOnly: true }, options, io);
 }
 
 function headline({ name, target, members: { length } }: Cluster): string {
@@ -77,26 +65,25 @@ function headline({ name, target, members: { length } }: Cluster): string {
 }
 
 async function deploy(
-  target: Openable<ChangeableCluster>,
-  cluster: Cluster | undefined,
+  cluster: Cluster,
   request: ChangeRequest,
   options: UpOptions,
   io: UpIo,
 ): Promise<UpResult> {
   const { dryRun = false } = options;
-  const traits = cluster === undefined ? STACK_TRAITS : TRAITS[cluster.target];
+  const traits = TRAITS[cluster.target];
   const open = openOptions(options, io, traits.stepTimeoutMs);
-  if (cluster !== undefined) io.onLine(headline(cluster));
+  io.onLine(headline(cluster));
+  const target = await targetOf(cluster);
   const result = await target.open(dryRun ? "read" : "change", open, (deployment) =>
     change(deployment, { ...request, dryRun }, changeContext(deployment, cluster, traits, open)),
   );
   return { ...result, verification: await verifyChanges(result, options, io) };
 }
 
-/** @param cluster undefined for a stack, whose app issues the certificates */
 export function changeContext(
   deployment: ChangeableCluster,
-  cluster: Cluster | undefined,
+  cluster: Cluster,
   traits: Traits,
   options: OpenOptions,
 ): ChangeContext {
@@ -105,12 +92,9 @@ export function changeContext(
     ...options,
     traits,
     command: (words) => commandFor(words, options),
-    ensureCertificates: async (dryRun) =>
-      cluster ? ensureCertificates(cluster, { ...options, dryRun }, options) : [],
+    ensureCertificates: (dryRun) => ensureCertificates(cluster, { ...options, dryRun }, options),
     backUp: async (kind, etcd, situation) => {
-      const tools = await (cluster === undefined
-        ? findTools({ release: wantedReleaseIn(situation) ?? DEFAULT_RELEASE }, signal)
-        : (await targetOf(cluster)).findTools(signal));
+      const tools = await (await targetOf(cluster)).findTools(signal);
       const { backUpFirst } = await import("../backups/take.js");
       return etcd.withClient(votersOf(situation.listed), (client) =>
         backUpFirst(client, kind, { ...options, tools, store: deployment.backups() }),

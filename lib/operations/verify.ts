@@ -56,7 +56,7 @@ export interface VerifyClusterOptions
 
 export interface VerifyDeployOptions extends Pick<
   ConnectionOptions,
-  "cluster" | "target" | "user" | "deployed"
+  "cluster" | "stack" | "target" | "user" | "deployed"
 > {
   readonly timeoutMs: number;
   /** Whether the deploy has changed nothing. */
@@ -78,11 +78,14 @@ const WAITING_CHECKS = ["lease-expires", "clock", "disk-latency"];
 
 /** The check at the end of `up` and `roll`. */
 export function verifyDeploy(
-  { cluster, target, user, deployed, timeoutMs, isUnchanged }: VerifyDeployOptions,
+  { cluster, stack, target, user, deployed, timeoutMs, isUnchanged }: VerifyDeployOptions,
   io: VerifyProgress,
 ): Promise<Verification> {
   const skip = isUnchanged ? WAITING_CHECKS : [];
-  return verifyCluster({ cluster, target, user, deployed, skip, waitMs: timeoutMs, afterDeploy: true }, io);
+  return verifyCluster(
+    { cluster, stack, target, user, deployed, skip, waitMs: timeoutMs, afterDeploy: true },
+    io,
+  );
 }
 
 export async function verifyCluster(

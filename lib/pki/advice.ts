@@ -1,9 +1,7 @@
 import type { Cluster } from "../cluster/cluster";
+import { quoteForShell } from "../common/messages";
 
-/**
- * How to create certificates. The commands need a `cluster.yaml`, so they do not work for clusters that are defined in
- * TypeScript.
- */
+/** How to create certificates. */
 export interface PkiAdvice {
   readonly init: string;
   readonly rotate: string;
@@ -14,19 +12,16 @@ export interface PkiAdvice {
   readonly issueClient: (name: string) => string;
 }
 
-export const PKI_ADVICE: Readonly<Record<Cluster["definedIn"], PkiAdvice>> = {
-  yaml: {
-    init: "run cdktf-etcd pki init",
-    rotate: "run cdktf-etcd pki rotate-ca",
-    replaceExpired: "run cdktf-etcd pki rotate-ca --allow-downtime",
-    renew: (name) => `run cdktf-etcd pki renew ${name}`,
-    issueClient: (name) => `run cdktf-etcd pki issue --client ${name}`,
-  },
-  typescript: {
-    init: "call ensurePki(cluster)",
-    rotate: "call rotateCas(cluster)",
-    replaceExpired: "call rotateCas(cluster, { step: 3 }), deploy, and roll with --allow-downtime",
-    renew: (name) => `call renewCertificates(cluster, { names: ["${name}"] })`,
-    issueClient: (name) => `call issueCertificates(cluster, { clients: ["${name}"] })`,
-  },
-};
+export function pkiAdvice({ stackOption }: Pick<Cluster, "stackOption">): PkiAdvice {
+  const run = (words: string): string =>
+    stackOption === undefined
+      ? `run cdktf-etcd pki ${words}`
+      : `run npx cdktf-etcd pki ${words} --stack ${quoteForShell(stackOption)}`;
+  return {
+    init: run("init"),
+    rotate: run("rotate-ca"),
+    replaceExpired: run("rotate-ca --allow-downtime"),
+    renew: (name) => run(`renew ${name}`),
+    issueClient: (name) => run(`issue --client ${name}`),
+  };
+}

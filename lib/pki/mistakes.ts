@@ -2,7 +2,7 @@ import { formatDay } from "../certificates/facts";
 import type { FileProblem } from "../certificates/files";
 import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import { counted } from "../common/messages";
-import { PKI_ADVICE } from "./advice";
+import { pkiAdvice } from "./advice";
 import { examineLeaf, modeProblems, type Authority, type Leaf } from "./examine";
 import { authoritiesOf, listCertificates, planesInUse } from "./inventory";
 import { planPki, type Clusters, type Pki, type PkiOptions } from "./plan";
@@ -77,10 +77,10 @@ export function pkiWarnings(
     return {
       message: `${certFile} expires in ${counted(daysLeft, "day")}, on ${formatDay(notAfter)}`,
       remedy: purpose.endsWith("CA")
-        ? `replace the CA, because its certificates expire with it: ${PKI_ADVICE[first.definedIn].rotate}`
+        ? `replace the CA, because its certificates expire with it: ${pkiAdvice(first).rotate}`
         : endsWithCa
           ? "its CA expires at the same time: replace the CA first"
-          : PKI_ADVICE[first.definedIn].renew(owner),
+          : pkiAdvice(first).renew(owner),
     };
   });
 }

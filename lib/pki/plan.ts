@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR, pkiLayout, type KeyPairFiles, type PkiLayout } from "../cluster/pki-layout";
 import { UsageError } from "../common/errors";
-import { PKI_ADVICE, type PkiAdvice } from "./advice";
+import { pkiAdvice, type PkiAdvice } from "./advice";
 
 /** Connections from clients, and between members. Each has its own CA, so that a client cannot act as a member. */
 export type Plane = (typeof PLANES)[number];
@@ -63,7 +63,7 @@ export function planPki(clusters: Clusters, options: PkiOptions = {}): Pki {
     projectDir,
     now,
     clusterName,
-    advice: PKI_ADVICE[first.definedIn],
+    advice: pkiAdvice(first),
     layout,
     memberNames,
     authorities: {

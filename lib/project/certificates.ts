@@ -84,9 +84,10 @@ function summarize({ target, tls }: Cluster, changes: readonly PkiChange[], dryR
  * @throws {UsageError | DefinitionError} if it cannot be deployed to the selected target
  */
 export async function loadForAllTargets(
-  options: Pick<DefinitionOptions, "cluster">,
+  options: Pick<DefinitionOptions, "cluster" | "stack">,
 ): Promise<readonly [Cluster, ...Cluster[]]> {
   const selected = await loadCluster(options, "local");
+  if (options.stack !== undefined) return [selected];
   const others: Cluster[] = [];
   for (const target of TARGETS.filter((known) => known !== selected.target)) {
     try {

@@ -18,7 +18,7 @@ import { PKI_ROOT, pkiLayout } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../common/errors";
 import { counted } from "../common/messages";
 import { printWarning } from "../common/print";
-import { PKI_ADVICE } from "../pki/advice";
+import { pkiAdvice } from "../pki/advice";
 import type { TlsOptions, UserCredentials } from "../verification";
 
 /** A user from an option or variable. */
@@ -117,8 +117,8 @@ export function readTlsFiles(options: TlsFileOptions, fallback: TlsFileSource): 
 export interface ClientCertificateOptions extends TlsFileOptions {
   /** Name of a certificate that `pki issue --client` created. @default operator */
   readonly client?: string | undefined;
-  /** Set for clusters that are defined in TypeScript. */
-  readonly outputs?: string | undefined;
+  /** For advice. */
+  readonly stack?: string | undefined;
 }
 
 /**
@@ -129,7 +129,7 @@ export interface ClientCertificateOptions extends TlsFileOptions {
  * @throws {ExternalError} if a file is missing
  */
 export function clientFiles(
-  { client, outputs, ...options }: ClientCertificateOptions,
+  { client, stack, ...options }: ClientCertificateOptions,
   clusterName: string,
   operator: TlsFiles | undefined,
 ): TlsFiles | undefined {
@@ -147,7 +147,7 @@ export function clientFiles(
   const { certFile, keyFile } = layout.client(client);
   const missing = [operator.caFile, certFile, keyFile].filter((file) => !existsSync(file));
   if (missing.length === 0) return { caFile: operator.caFile, certFile, keyFile };
-  const advice = PKI_ADVICE[outputs === undefined ? "yaml" : "typescript"].issueClient(client);
+  const advice = pkiAdvice({ stackOption: stack }).issueClient(client);
   throw new ExternalError(`${missing.join(", ")} not found`, {
     remedy: `to create it, ${advice} on the machine with the CA keys`,
   });
@@ -190,7 +190,7 @@ function readNamed({ kind, path, origin }: NamedFile): PemFile | FileProblem {
   const remedy =
     kind === "cacert"
       ? `copy the cluster's folder in ${PKI_ROOT}/ from the machine that deployed it, or use other files with --cacert, --cert and --key`
-      : "run `cdktf-etcd pki issue --client operator` on the machine with the CA keys (in TypeScript: ensurePki(cluster)), or use other files with --cert and --key";
+      : "run `cdktf-etcd pki issue --client operator` on the machine with the CA keys, or use other files with --cert and --key";
   return { ...file, remedy };
 }
 
@@ -209,6 +209,6 @@ function warnAboutExpiry(path: string, certificates: readonly X509Certificate[])
   if (end.getTime() - now.getTime() > ENDS_SOON_MS) return;
   const expires = end < now ? "has expired" : `expires in ${counted(daysUntil(end, now), "day")}`;
   printWarning({
-    message: `${path} ${expires}, on ${formatDay(end)}${path.startsWith(`${PKI_ROOT}/`) ? "; see `cdktf-etcd pki list` (in TypeScript: renewCertificates(cluster))" : ""}`,
+    message: `${path} ${expires}, on ${formatDay(end)}${path.startsWith(`${PKI_ROOT}/`) ? "; see `cdktf-etcd pki list`" : ""}`,
   });
 }

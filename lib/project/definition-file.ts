@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { dirname, isAbsolute, join } from "node:path";
+import { basename, dirname, isAbsolute, join } from "node:path";
 import { DEFAULT_TARGET, TARGETS, type Cluster, type Target } from "../cluster/cluster";
 import { CdktfEtcdError, UsageError } from "../common/errors";
 import { quoteForShell, reasonOf } from "../common/messages";
@@ -10,7 +10,7 @@ import { oneOf } from "./options";
 const DEFAULT_DEFINITION_FILE = "cluster.yaml";
 
 /**
- * Options that select the definition. Each also has an environment variable, because `cdktf` does not accept our
+ * Options that select the definition. The first two also have environment variables, because `cdktf` does not accept our
  * options.
  */
 export interface DefinitionOptions {
@@ -18,10 +18,12 @@ export interface DefinitionOptions {
   readonly cluster?: string | undefined;
   /** @default - `$TARGET`, else from the definition */
   readonly target?: string | undefined;
+  /** `[NAME=]FOLDER` of a synthesized stack with an `EtcdCluster`, instead of `cluster`. */
+  readonly stack?: string | undefined;
 }
 
 export function definitionFile(options: DefinitionOptions): string {
-  return options.cluster ?? (process.env["CLUSTER"] || DEFAULT_DEFINITION_FILE);
+  return options.stack ?? options.cluster ?? (process.env["CLUSTER"] || DEFAULT_DEFINITION_FILE);
 }
 
 /**
@@ -34,6 +36,12 @@ export function commandFor(
   options: DefinitionOptions,
   foundOn: Target = DEFAULT_TARGET,
 ): string {
+  const { stack } = options;
+  if (stack !== undefined) {
+    const own = `npx ${commandWith(command.replace(/^up\b/, "roll"), { stack })}`;
+    // In the user's own stack, these two commands do the work of `up`.
+    return /^up\b/.test(command) ? `npx cdktf deploy ${quoteForShell(basename(stack))} && ${own}` : own;
+  }
   const target = foundOn === DEFAULT_TARGET ? options.target : foundOn;
   return commandWith(command, { cluster: options.cluster, target });
 }
@@ -52,13 +60,13 @@ export function commandWith(command: string, options: Readonly<Record<string, st
  * @throws {UsageError} if it is unknown
  */
 export function selectedTarget(options: DefinitionOptions): Target | undefined {
-  const name = options.target ?? (process.env["TARGET"] || undefined);
+  const name = options.target ?? (options.stack === undefined ? process.env["TARGET"] || undefined : "aws");
   if (name === undefined) return undefined;
   return oneOf(options.target === undefined ? "the environment variable TARGET" : "--target", name, TARGETS);
 }
 
 /**
- * Reads and validates the definition.
+ * Reads and validates the definition, from its file or from a synthesized stack.
  *
  * @param defaultTarget if neither options, environment nor definition select one
  * @param alternative more advice if the file cannot be read
@@ -72,6 +80,11 @@ export async function loadCluster(
 ): Promise<Cluster> {
   const file = definitionFile(options);
   const target = selectedTarget(options);
+  if (options.stack !== undefined) {
+    if (options.cluster !== undefined) throw new UsageError("--stack cannot be combined with --cluster");
+    if (target !== "aws") throw new UsageError(`--stack cannot be combined with --target ${target}`);
+    return (await import("./stack-file.js")).readStackFile(options.stack);
+  }
   const text = readDefinition(file, alternative);
   const { readMembers } = await import("./outputs-file.js");
   const { parseCluster } = await import("../cluster/define.js");
@@ -97,6 +110,7 @@ export function ignoreOwnError(error: unknown): undefined {
 
 /** What an invalid definition says about its deployed cluster; undefined if that is not enough to identify it. */
 export async function loadValidPart(options: DefinitionOptions): Promise<Cluster | undefined> {
+  if (options.stack !== undefined) return undefined;
   const file = definitionFile(options);
   const { readMembers } = await import("./outputs-file.js");
   const { parseValidPart } = await import("../cluster/valid-part.js");
@@ -132,7 +146,7 @@ function readDefinition(file: string, alternative: string | undefined): string {
   } catch (error) {
     const remedies: Readonly<Record<string, string>> = {
       ENOENT:
-        "go to the folder that contains it, or use --cluster FILE; for a new cluster, create it (one line is enough: name: my-cluster)",
+        "go to the folder that contains it, or use --cluster FILE or --stack FOLDER; for a new cluster, create it (one line is enough: name: my-cluster)",
       ERR_ENCODING_INVALID_ENCODED_DATA: "save it as UTF-8",
     };
     const remedy =

@@ -1,8 +1,7 @@
 /** The only place that selects a target's code. It is loaded on demand, so that a command pays only for its target. */
 import type { Cluster, Target } from "../cluster/cluster";
-import { TRAITS } from "../cluster/traits";
 import type { DeployedTarget } from "./deployed";
-import type { ChangeableCluster, DeploymentTarget, Openable } from "./target";
+import type { DeploymentTarget } from "./target";
 
 export async function targetOf(cluster: Cluster): Promise<DeploymentTarget> {
   switch (cluster.target) {
@@ -25,12 +24,4 @@ export async function deployedOn(target: Target): Promise<DeployedTarget> {
     case "local":
       return (await import("./local/deployed.js")).deployed;
   }
-}
-
-/** An `EtcdCluster` in the user's own stack is always on AWS. */
-export const STACK_TRAITS = TRAITS.aws;
-
-/** @param source `[NAME=]FOLDER` of a synthesized stack */
-export async function stackOf(source: string): Promise<Openable<ChangeableCluster>> {
-  return (await import("./aws/own-stack.js")).ownStack(source);
 }

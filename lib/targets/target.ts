@@ -16,13 +16,24 @@ import type { StateLocation } from "../terraform/state";
 import type { ClusterConnection } from "../verification";
 
 /** Where a cluster is, and its Terraform configuration. */
-export interface DeploymentTarget extends Openable {
+export interface DeploymentTarget {
   readonly state: StateLocation;
   addStack(app: App): Promise<TerraformStack>;
   /** The configuration files of a member, the main file first. */
   memberFiles(name: string): readonly MemberFile[];
   /** Finds or downloads etcd and etcdutl for this machine, with the minor version that the definition asks for. */
   findTools(signal: AbortSignal): Promise<EtcdTools>;
+  /**
+   * Connects to the cluster's machines until `use` has settled.
+   *
+   * @param mode `change` holds the cluster's only lock, which works without a quorum. `read` leaves nothing behind.
+   * @throws {ExternalError} if another run has the lock
+   */
+  open<T>(
+    mode: "read" | "change",
+    options: OpenOptions,
+    use: (deployment: Deployment) => Promise<T>,
+  ): Promise<T>;
   /** Opens only the backups, without a lock. `verify` calls this too, so it must be cheap. */
   withBackups<T>(options: OpenOptions, use: (store: BackupStore) => Promise<T>): Promise<T>;
 }
@@ -30,16 +41,6 @@ export interface DeploymentTarget extends Openable {
 export interface MemberFile {
   readonly path: string;
   readonly content: string;
-}
-
-export interface Openable<Opened = Deployment> {
-  /**
-   * Connects to the cluster's machines until `use` has settled.
-   *
-   * @param mode `change` holds the cluster's only lock, which works without a quorum. `read` leaves nothing behind.
-   * @throws {ExternalError} if another run has the lock
-   */
-  open<T>(mode: "read" | "change", options: OpenOptions, use: (deployment: Opened) => Promise<T>): Promise<T>;
 }
 
 export interface OpenOptions extends DefinitionOptions, Io {
@@ -66,7 +67,7 @@ export interface Deployment extends ChangeableCluster {
   teardown(request: TeardownRequest): Promise<Teardown>;
 }
 
-/** What `up` and `roll` need. A cluster in the user's own stack has no more than this. */
+/** What `up` and `roll` need. */
 export interface ChangeableCluster {
   /** @throws {ExternalError} if the backups are part of the cluster, and it is not deployed */
   backups(): BackupStore;

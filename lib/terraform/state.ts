@@ -1,10 +1,11 @@
 import { existsSync, readFileSync } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, relative, resolve } from "node:path";
 import type { AwsState } from "../cluster/cluster";
 import { CLUSTER_OUTPUT } from "../cluster/outputs";
 import { ExternalError } from "../common/errors";
+import { quoteForShell } from "../common/messages";
 import { isJson, parseJson } from "../common/parse-json";
 import { pollUntil } from "../common/poll";
 import { runProgram, type ProgramResult } from "../common/run-program";
@@ -18,7 +19,7 @@ export interface StateLocation {
   /** Whether reading it needs the network and credentials. */
   readonly isRemote: boolean;
   /**
-   * Reads the stack's output {@link CLUSTER_OUTPUT}; undefined if nothing is deployed.
+   * Reads the cluster's output; undefined if nothing is deployed.
    *
    * @throws {ExternalError} if the state cannot be read
    */
@@ -26,7 +27,7 @@ export interface StateLocation {
 }
 
 /** In a state file, and from `terraform output`: https://developer.hashicorp.com/terraform/internals/json-format */
-type Outputs = Readonly<Record<string, { readonly value?: unknown } | undefined>>;
+export type Outputs = Readonly<Record<string, { readonly value?: unknown } | undefined>>;
 
 /**
  * Terraform does not replace the file atomically, so a command that runs during a deploy may read an incomplete state.
@@ -36,11 +37,11 @@ const WRITE_TIMEOUT_MS = 2000;
 /** If S3 does not respond, Terraform retries for minutes. */
 const REMOTE_TIMEOUT_MS = 60_000;
 
-export function stateInFile(file: string): StateLocation {
+export function stateInFile(file: string, output = CLUSTER_OUTPUT): StateLocation {
   return {
     name: file,
     isRemote: false,
-    readOutput: async () => (await readStateFile(file))?.outputs?.[CLUSTER_OUTPUT]?.value,
+    readOutput: async () => (await readStateFile(file))?.outputs?.[output]?.value,
   };
 }
 
@@ -86,6 +87,7 @@ export function parseOutputJson(text: string, origin: string, remedy: string): u
  */
 export function stateInBucket({ bucket, key, region }: AwsState): StateLocation {
   const name = `s3://${bucket}/${key}`;
+  const remedy = "check your AWS credentials, and the bucket, key and region of aws.state in the definition";
   return { name, isRemote: true, readOutput };
 
   async function readOutput(): Promise<unknown> {
@@ -93,33 +95,70 @@ export function stateInBucket({ bucket, key, region }: AwsState): StateLocation 
     try {
       const backend = { terraform: { backend: { s3: { bucket, key, region } } } };
       await writeFile(join(folder, "main.tf.json"), JSON.stringify(backend));
-      await terraform(folder, "init", "-input=false");
-      const { stdout } = await terraform(folder, "output", "-json");
-      const origin = `Terraform's output of ${name}`;
-      const outputs = parseOutputJson(stdout, origin, "run the same command again") as Outputs;
-      return outputs[CLUSTER_OUTPUT]?.value;
+      const env = { TF_DATA_DIR: join(folder, ".terraform"), TF_WORKSPACE: "default" };
+      await terraform({ name, remedy, folder, env }, "init", "-input=false");
+      return await readWithTerraform({ name, remedy, folder, env }, CLUSTER_OUTPUT);
     } finally {
       await rm(folder, { recursive: true, force: true });
     }
   }
+}
 
-  async function terraform(folder: string, ...args: string[]): Promise<ProgramResult> {
-    const env = {
-      ...process.env,
-      TF_DATA_DIR: join(folder, ".terraform"),
-      TF_WORKSPACE: "default",
-      CHECKPOINT_DISABLE: "1",
-    };
-    const options = { cwd: folder, env, timeoutMs: REMOTE_TIMEOUT_MS };
-    const result = await runProgram(terraformBinary(), [...args, "-no-color"], options);
-    if (result.failure === undefined) return result;
-    throw new ExternalError(
-      `cannot read the Terraform state ${name}:\n${result.stderr.trim() || result.failure}`,
-      {
-        remedy:
-          failureAdvice(result.stderr) ??
-          "check your AWS credentials, and the bucket, key and region of aws.state in the definition",
-      },
-    );
-  }
+/** The state of the user's own stack, in any backend and workspace. */
+export function stateOfStack(folder: string, output: string): StateLocation {
+  const file = localStateFile(folder);
+  if (file !== undefined) return stateInFile(file, output);
+  const remedy = `check your credentials, and run \`terraform -chdir=${quoteForShell(folder)} init\``;
+  const source = { name: `of ${folder}`, remedy, folder, env: {} };
+  const readOutput = (): Promise<unknown> =>
+    readWithTerraform(source, output).catch(async () => {
+      // In a new checkout, the backend is not initialized.
+      await terraform(source, "init", "-input=false");
+      return readWithTerraform(source, output);
+    });
+  return { name: `outputs in ${folder}`, isRemote: true, readOutput };
+}
+
+/** Reading a file needs neither Terraform nor providers. Undefined if only Terraform knows where the state is. */
+function localStateFile(folder: string): string | undefined {
+  const configuration = join(folder, "cdk.tf.json");
+  const hasWorkspaces = process.env["TF_WORKSPACE"] || existsSync(join(folder, ".terraform", "environment"));
+  if (hasWorkspaces || !existsSync(configuration)) return undefined;
+  const json = parseJson(readText(configuration), configuration, "run `npx cdktf synth`") as {
+    terraform?: { backend?: { local?: { path?: string } } };
+  } | null;
+  const path = json?.terraform?.backend?.local?.path;
+  return path === undefined ? undefined : relative(".", resolve(folder, path));
+}
+
+interface StateSource {
+  readonly name: string;
+  /** For errors without advice of their own. */
+  readonly remedy: string;
+  readonly folder: string;
+  readonly env: NodeJS.ProcessEnv;
+}
+
+async function readWithTerraform(source: StateSource, output: string): Promise<unknown> {
+  const { stdout } = await terraform(source, "output", "-json");
+  const origin = `Terraform's output of ${source.name}`;
+  return (parseOutputJson(stdout, origin, "run the same command again") as Outputs)[output]?.value;
+}
+
+async function terraform(
+  { name, remedy, folder, env }: StateSource,
+  ...args: string[]
+): Promise<ProgramResult> {
+  const result = await runProgram(terraformBinary(), [...args, "-no-color"], {
+    cwd: folder,
+    env: { ...process.env, ...env, CHECKPOINT_DISABLE: "1" },
+    timeoutMs: REMOTE_TIMEOUT_MS,
+  });
+  if (result.failure === undefined) return result;
+  throw new ExternalError(
+    `cannot read the Terraform state ${name}:\n${result.stderr.trim() || result.failure}`,
+    {
+      remedy: failureAdvice(result.stderr) ?? remedy,
+    },
+  );
 }

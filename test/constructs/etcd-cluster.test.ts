@@ -152,7 +152,7 @@ describe("EtcdCluster in a user's stack", () => {
   test("accepts a validated cluster", () => {
     const cluster = aws({ ...EXISTING_VPC, tls: false });
     const etcd = new EtcdCluster(userStack(), "etcd", { cluster });
-    expect(etcd.cluster).toBe(cluster);
+    expect(etcd.cluster).toMatchObject(cluster);
     expect(etcd.vpcId).toBe("vpc-0123456789abcdef0");
     expect(etcd.subnetIds).toEqual(["subnet-0123456789abcdefa"]);
     expect(etcd.routeTableIds).toEqual([]);
@@ -247,8 +247,8 @@ describe("certificates", () => {
     const without = synthesize();
     await ensurePki(aws(MANAGED));
     // The commands need a cluster.yaml.
-    expect(JSON.stringify(without.json)).toContain("call ensurePki(cluster)");
-    expect(JSON.stringify(without.json)).not.toMatch(/cdktf-etcd pki|run `cdktf-etcd up/);
+    expect(JSON.stringify(without.json)).toContain("pki init --stack cdktf.out/stacks/");
+    expect(JSON.stringify(without.json)).not.toMatch(/run `?cdktf-etcd (pki|up)/);
     const objects = synthesize().all("aws_s3_object");
     expect(objects).toHaveLength(3 * 7 + programs().length + 1);
     const withoutLifecycle = (all: readonly Attributes[]) => all.map((one) => ({ ...one, lifecycle: {} }));
@@ -260,7 +260,7 @@ describe("certificates", () => {
     expect(unusable(MANAGED)).toBe("");
     const name = "expired";
     await ensurePki(aws({ name }), { now: days(-400) });
-    expect(unusable({ ...MANAGED, name })).toMatch(/server\.crt expired on[^]*call ensurePki\(cluster\)/);
+    expect(unusable({ ...MANAGED, name })).toMatch(/server\.crt expired on[^]*pki init --stack/);
   });
 
   test("that expire soon cause a warning", async () => {
@@ -271,9 +271,7 @@ describe("certificates", () => {
       .filter(({ type }) => type === "@cdktf/warn")
       .map(({ data }) => String(data));
     expect(warnings).toContainEqual(
-      expect.stringMatching(
-        /server\.crt expires in \d+ days.*call renewCertificates\(cluster, \{ names: \["etcd-0"\] \}\)/,
-      ),
+      expect.stringMatching(/server\.crt expires in \d+ days.*pki renew etcd-0 --stack/),
     );
     expect(unusable({ ...MANAGED, name })).toBe("");
   });

@@ -31,13 +31,11 @@ export function daysFromNow(days: number): Date {
 }
 
 export function onLocal(definition: Partial<ClusterDefinition> = {}): LocalCluster {
-  const cluster = defineCluster({ name: "demo", ...definition }, "local") as LocalCluster;
-  return { ...cluster, definedIn: "yaml" };
+  return defineCluster({ name: "demo", ...definition }, "local") as LocalCluster;
 }
 
 export function onAws(definition: Partial<ClusterDefinition> = {}): AwsCluster {
-  const cluster = defineCluster({ name: "demo", aws: REGION, ...definition, target: "aws" });
-  return { ...cluster, definedIn: "yaml" };
+  return defineCluster({ name: "demo", aws: REGION, ...definition, target: "aws" });
 }
 
 /** In memory if possible: each file is synced, which takes seconds on a busy disk. */

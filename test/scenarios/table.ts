@@ -34,7 +34,7 @@ export const EDITS: readonly Scenario[] = [
     title: "up: changes nothing if the definition is the same",
     from: THREE,
     async run(bed) {
-      expect(await bed.changesNothing(() => bed.converges())).toContain("no changes\n");
+      expect(await bed.changesNothing(() => bed.converges())).toMatch(/^no changes\.?$/im);
     },
   },
   {

@@ -17,14 +17,13 @@ export function defaultCluster(target: "aws" | "local"): Cluster {
 }
 
 export function aws(definition: Partial<ClusterDefinition> = {}): AwsCluster {
-  const cluster = defineCluster({ name: "demo", aws: { region: REGION }, ...definition, target: "aws" });
-  return { ...cluster, definedIn: "yaml" };
+  return defineCluster({ name: "demo", aws: { region: REGION }, ...definition, target: "aws" });
 }
 
 export function local(definition: Partial<ClusterDefinition> = {}): LocalCluster {
   const cluster = defineCluster({ name: "demo", ...definition }, "local");
   if (cluster.target !== "local") throw new Error("not a local cluster");
-  return { ...cluster, definedIn: "yaml" };
+  return cluster;
 }
 
 /** A file name with characters that need escaping in HCL, JSON and shells. */

@@ -57,7 +57,7 @@ ${ENDPOINTS_HELP}`,
  */
 function addOptions(command: CliCommand): CliCommand {
   return command
-    .commonOptions("target")
+    .commonOptions("stack", "target")
     .endpointOptions()
     .commonOptions("client")
     .option("--all-keys", "confirm that `del` deletes all keys");

@@ -31,11 +31,12 @@ export function declare(program: CliCommand, run: Run): void {
       "\nThe certificates are valid for all targets in the definition. Git ignores the private keys.\n",
     );
   const command = (usage: string, description: string, examples: readonly string[]): CliCommand =>
-    pki.command(usage).description(description).examples(examples).commonOptions("cluster");
+    pki.command(usage).description(description).examples(examples).commonOptions("cluster", "stack");
 
   command("init", "Create all missing certificates: two CAs, and those of the members and the operator", [
     "pki init",
     "pki init --cluster examples/single.yaml",
+    "pki init --stack cdktf.out/stacks/platform",
   ]).action((options: PkiOptions) => run((signal) => init(options, signal)));
 
   command("issue [member...]", "Create certificates for members or applications", [
@@ -84,11 +85,13 @@ async function rotateCa(options: UpOptions & ConfirmOptions, signal: AbortSignal
   return exitCode;
 }
 
-type PkiOptions = Pick<DefinitionOptions, "cluster">;
+type PkiOptions = Pick<DefinitionOptions, "cluster" | "stack">;
 
 async function init(options: PkiOptions, signal: AbortSignal): Promise<void> {
   const clusters = await loadForAllTargets(options);
   const steps = await ensurePki(clusters, { onStep: printStep, signal });
+  const clients = clusters[0].stack?.clients ?? [];
+  if (clients.length > 0) await issueCertificates(clusters, { clients }, { onStep: printStep, signal });
   const newCas = steps.filter(({ kind, certFile }) => kind === "created" && certFile.endsWith("-ca.crt"));
   if (newCas.length > 0) {
     const keys = joinAnd(newCas.map(({ certFile }) => certFile.replace(/\.crt$/, ".key")));
@@ -120,13 +123,13 @@ async function issue(members: readonly string[], options: IssueOptions, signal: 
 /** Warns if the new certificates give access to all keys, or if that is not known. */
 async function warnWithoutAuth(
   applications: readonly string[],
-  { cluster }: PkiOptions,
+  { cluster, stack }: PkiOptions,
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    await withMembers({ cluster, from: "deployed" }, signal, async (client, { tls }) => {
+    await withMembers({ cluster, stack, from: "deployed" }, signal, async (client, { tls }) => {
       const { value: isEnabled } = await client.hedged(isAuthEnabled, { signal });
-      if (!isEnabled) warnAboutDisabledAuth(tls, etcdctlCommand({ cluster }));
+      if (!isEnabled) warnAboutDisabledAuth(tls, etcdctlCommand({ cluster, stack }));
     });
   } catch (error) {
     signal.throwIfAborted();

@@ -7,7 +7,7 @@ export function declare(program: CliCommand, run: Run): void {
   program
     .command("render <member>")
     .description("Print the configuration files of a member")
-    .commonOptions("cluster")
+    .commonOptions("cluster", "stack")
     .option(
       OPTIONS.target[0],
       "aws, ssh or local (default: $TARGET, then `target` in cluster.yaml, then aws)",

@@ -8,7 +8,7 @@ export function declare(program: CliCommand, run: Run): void {
   program
     .command("restore")
     .description("Replace the data of all members with a backup")
-    .commonOptions("cluster", "target")
+    .commonOptions("cluster", "stack", "target")
     .addOption(new Option(...OPTIONS.at).conflicts("from"))
     .option("--from <file>", "name of a backup, a snapshot file, or a member's database")
     .commonOptions("machine", "user", "cert", "key", "callTimeout")

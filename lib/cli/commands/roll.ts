@@ -14,8 +14,7 @@ export function declare(program: CliCommand, run: Run): void {
     .description("Restart members one at a time; on AWS, replace their instances")
     .argument("[members...]", "members to restart even if they are up to date")
     .option("--all", "all members")
-    .commonOptions("cluster", "target")
-    .option("--stack <folder>", "synthesized stack with your own EtcdCluster; NAME=FOLDER if it has several")
+    .commonOptions("cluster", "stack", "target")
     .commonOptions("timeout", "user", "dryRun", "allowDowntime", "noLock", "yes", "verbose")
     .action((members: string[], options: RollCommandOptions) =>
       run((signal) => roll(members, options, signal)),

@@ -1,6 +1,9 @@
-import type { Cluster, Target } from "../cluster";
+import type { Target } from "../cluster";
 import type { ParsedDefinition } from "../definition";
 import type { PlacedMistake } from "../schema-mistakes";
+
+/** Only TypeScript can have tokens of CDKTF. */
+export type DefinedIn = "yaml" | "typescript";
 
 /** A condition between several keys, each of which is valid. */
 export interface Rule {
@@ -12,11 +15,7 @@ export interface Rule {
    */
   readonly needs?: readonly string[];
   /** All violations. */
-  check(
-    definition: ParsedDefinition,
-    target: Target,
-    definedIn: Cluster["definedIn"],
-  ): Iterable<PlacedMistake>;
+  check(definition: ParsedDefinition, target: Target, definedIn: DefinedIn): Iterable<PlacedMistake>;
 }
 
 /** @param place e.g. `members.1.name` */

@@ -73,6 +73,7 @@ export class AwsDeployment implements Deployment {
       prepare: async (steps, situation) => {
         const preparation = await survey.prepare(steps, situation);
         const { resources = [] } = preparation;
+        this.refuseOutsideChanges(resources);
         if (!dryRun) await this.fetchUploads(resources);
         return {
           ...preparation,
@@ -95,6 +96,8 @@ export class AwsDeployment implements Deployment {
   }
 
   async teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {
+    if (this.cluster.stack !== undefined)
+      throw new UsageError("`down` does not destroy your own stack", { remedy: "use `npx cdktf destroy`" });
     if (deleteData) this.checkProtection();
     // Only Terraform can read a remote state. If it has no resources, `destroy` does nothing.
     const state = stateOf(this.cluster);
@@ -119,7 +122,19 @@ export class AwsDeployment implements Deployment {
   }
 
   private command(words: string): string {
-    return commandFor(words, { cluster: this.options.cluster, target: "aws" });
+    return commandFor(words, this.options, "aws");
+  }
+
+  /** The synthesized stack may be out of date, so only the user's deploy changes the rest of it. */
+  private refuseOutsideChanges(changes: readonly PlannedChange[]): void {
+    const own = this.cluster.stack?.resources;
+    const others = changes
+      .map(({ address }) => address)
+      .filter((address) => own?.includes(address.replace(/\[.*/, "")) === false);
+    if (others.length === 0) return;
+    throw new UsageError(`the stack also has changes outside the cluster: ${joinAnd(others)}`, {
+      remedy: "run `npx cdktf deploy`, then the same command again",
+    });
   }
 
   /** Downloads etcd before anything is changed, if the plan uploads it to the cluster's bucket. */
@@ -152,6 +167,7 @@ export class AwsDeployment implements Deployment {
       ...outputs,
       members: outputs.members.map((member) => ({ ...member, aws: {} })),
     });
+    this.refuseOutsideChanges(resources);
     options.onResources?.(resources);
     await options.ask(APPLY_QUESTION);
     await this.session.checkLock();

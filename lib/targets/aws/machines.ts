@@ -8,6 +8,7 @@ import { isAboutUser, pause } from "../../client";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
+import { commandFor, type DefinitionOptions } from "../../project/definition-file";
 import { status, type EndpointStatus, type ListedMember } from "../../verification";
 import { humanizeDuration } from "../../verification/printers/text";
 import type { OpenOptions } from "../target";
@@ -16,7 +17,12 @@ import { consoleCommand } from "./deployed";
 import { refuseOtherChanges, type PlannedMember, type PlannedMembers } from "./planned-members";
 import type { Stack } from "./run-terraform";
 
-interface AwsMachinesOptions extends Progress, Stack, Pick<OpenOptions, "timeoutMs" | "allowDowntime"> {
+interface AwsMachinesOptions
+  extends
+    Progress,
+    Omit<Stack, "output">,
+    DefinitionOptions,
+    Pick<OpenOptions, "timeoutMs" | "allowDowntime"> {
   readonly access: AwsAccess;
   readonly checkLock: () => Promise<void>;
   /** Names of members whose instances are replaced even if they are up to date. */
@@ -238,7 +244,7 @@ export class AwsMachines implements Machines {
         .filter((one) => one.name === name && listed.length > 2)
         .map(
           ({ id }) =>
-            `if its data is damaged, remove the member: cdktf-etcd etcdctl --target aws member remove ${id}`,
+            `if its data is damaged, remove the member: ${commandFor("etcdctl", this.options, "aws")} member remove ${id}`,
         ),
       `if the machine is broken or the member was removed, replace the instance: ${rollCommand} ${name}${wanted.length === 1 ? " --allow-downtime" : ""}`,
       ...(hasQuorum ? [] : ["only if the data is damaged, and the cluster has no quorum without it:"]),

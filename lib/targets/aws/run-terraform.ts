@@ -2,10 +2,12 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync 
 import { homedir, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { stateFileName, type AwsCluster } from "../../cluster/cluster";
+import { CLUSTER_OUTPUT } from "../../cluster/outputs";
 import { ExternalError, UsageError } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
 import { commandFor, definitionFile } from "../../project/definition-file";
-import { stateInBucket, stateInFile, type StateLocation } from "../../terraform/state";
+import { splitClusterName } from "../../project/outputs-file";
+import { stateInBucket, stateInFile, stateOfStack, type StateLocation } from "../../terraform/state";
 import { Terraform } from "../../terraform/terraform";
 import type { AwsSession } from "./session";
 
@@ -13,19 +15,22 @@ const LOCK_FILE = ".terraform.lock.hcl";
 
 export interface Stack {
   readonly terraform: Terraform;
-  /** Selects one of several clusters in the stack. @default - its only cluster */
-  readonly clusterName?: string | undefined;
+  /** Name of the cluster's Terraform output. */
+  readonly output: string;
   /** `cdktf-etcd roll` with the options for this cluster, for advice. */
   readonly rollCommand: string;
 }
 
+const folderOf = ({ stackOption = "" }: AwsCluster): string => splitClusterName(stackOption).path;
+
 export function stateOf(cluster: AwsCluster): StateLocation {
   const { state } = cluster.aws;
+  if (cluster.stack !== undefined) return stateOfStack(folderOf(cluster), cluster.stack.output);
   return state === undefined ? stateInFile(stateFileName(cluster)) : stateInBucket(state);
 }
 
 /**
- * Synthesizes the cluster's stack and initializes Terraform for it.
+ * Synthesizes the cluster's stack, unless the user's app has, and initializes Terraform for it.
  *
  * @param plannedFiles in a dry run, the certificates that a real run would have issued
  * @returns also the warnings of the synthesis
@@ -34,9 +39,15 @@ export function stateOf(cluster: AwsCluster): StateLocation {
  */
 export async function initStack(
   cluster: AwsCluster,
-  { options, defer }: AwsSession,
+  session: AwsSession,
   plannedFiles: readonly string[] = [],
 ): Promise<Stack & { warnings: readonly string[] }> {
+  const { options, defer } = session;
+  const rollCommand = commandFor("roll", options, "aws");
+  if (cluster.stack !== undefined) {
+    const terraform = await initOwnStack(cluster, session);
+    return { terraform, output: cluster.stack.output, rollCommand, warnings: [] };
+  }
   const workspace = process.env["TF_WORKSPACE"] ?? "";
   if (!["", "default"].includes(workspace))
     throw new UsageError(`TF_WORKSPACE is ${workspace}, but cdktf-etcd only uses the workspace "default"`, {
@@ -64,20 +75,17 @@ export async function initStack(
     mkdirSync(sharedFolder, { recursive: true });
     copyFileSync(lockFile, sharedLockFile);
   }
-  const rollCommand = commandFor("roll", { cluster: options.cluster, target: "aws" });
-  return { terraform, rollCommand, warnings };
+  return { terraform, output: CLUSTER_OUTPUT, rollCommand, warnings };
 }
 
-/**
- * Initializes Terraform for a stack that the user's own app has synthesized.
- *
- * @throws {UsageError} if the folder does not contain one
- */
-export async function initOwnStack(folder: string, { options, defer }: AwsSession): Promise<Terraform> {
+/** @throws {UsageError} if the stack would ignore or reject certificates that are valid by now */
+async function initOwnStack(cluster: AwsCluster, { options, defer }: AwsSession): Promise<Terraform> {
   const { verbose = false, signal, onLine } = options;
-  if (!["cdk.tf.json", "cdk.tf"].some((file) => existsSync(join(folder, file))))
-    throw new UsageError(`--stack: ${folder} is not the folder of a synthesized stack`, {
-      remedy: "run `npx cdktf synth`, and use --stack cdktf.out/stacks/NAME",
+  const folder = folderOf(cluster);
+  const { pkiMistakes } = await import("../../pki/mistakes.js");
+  if (pkiMistakes(cluster).length < cluster.stack!.certificateProblems)
+    throw new UsageError(`${folder} was synthesized with missing or invalid certificates`, {
+      remedy: "run `npx cdktf synth`, then the same command again",
     });
   // Another run must not overwrite the plan that the user has confirmed.
   const runFolder = mkdtempSync(join(tmpdir(), "cdktf-etcd-run-"));

@@ -3,7 +3,8 @@ import { memberUsers } from "../../changes/member-users";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { ExternalError, UsageError } from "../../common/errors";
 import { selectMembers } from "../../project/options";
-import { outputsFrom, selectCluster } from "../../project/outputs-file";
+import { outputsFrom } from "../../project/outputs-file";
+import type { Outputs } from "../../terraform/state";
 import type { Plan } from "../../terraform/terraform";
 import type { Survey, SurveyRequest } from "../target";
 import { AwsAccess } from "./access";
@@ -13,13 +14,10 @@ import { plannedMembers, type PlannedOutput } from "./planned-members";
 import type { Stack } from "./run-terraform";
 import type { AwsSession } from "./session";
 
-const select = (json: unknown, { clusterName }: Stack): object | undefined =>
-  selectCluster(json, clusterName, "the stack", (name) => `--stack ${name}=FOLDER`);
-
 /** @returns undefined if the cluster is not deployed */
 export async function readOutputs(stack: Stack): Promise<ClusterOutputs | undefined> {
-  const value = select(await stack.terraform.outputs(), stack);
-  return value && outputsFrom(value, "the Terraform state");
+  const value = ((await stack.terraform.outputs()) as Outputs)[stack.output]?.value;
+  return value === undefined ? undefined : outputsFrom(value, "the Terraform state");
 }
 
 /**
@@ -45,8 +43,7 @@ export async function surveyStack(
   await access.connect();
   const plan = await terraform.plan([...planOptions, ALLOW_REMOVALS]);
   const json = await terraform.planJson();
-  const after = Object.entries(json.output_changes ?? {}).map(([name, one]) => [name, { value: one.after }]);
-  const output = select(Object.fromEntries(after), stack) as PlannedOutput | undefined;
+  const output = json.output_changes?.[stack.output]?.after as PlannedOutput | undefined;
   if (output?.name !== deployed.name)
     throw new UsageError(`cluster ${deployed.name} is deployed, but is no longer in the stack`);
   const planned = plannedMembers(json, output);

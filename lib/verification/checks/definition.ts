@@ -1,15 +1,16 @@
 import { joinAnd } from "../../common/messages";
 import { areSameUrls } from "../addresses";
-import { passed, warned, type Check, type Finding } from "../check";
+import { advisedCommand, passed, warned, type Check, type Finding } from "../check";
 import type { ClusterExpectation, DefinedCluster } from "../options";
 
 type DefinedMember = DefinedCluster["members"][number];
 
-const DEPLOY_OR_REVERT = "Deploy the change with `cdktf-etcd up`, or revert it.";
+const deployOrRevert = (expectation: ClusterExpectation): string =>
+  `Deploy the change with ${advisedCommand("up", expectation)}, or revert it.`;
 
 export const definition: Check = {
   id: "definition",
-  title: "drift from cluster.yaml",
+  title: "drift from the definition",
   skip: ({ expectation }) =>
     expectation?.defined === undefined ? "no definition to compare with" : undefined,
   // eslint-disable-next-line @typescript-eslint/require-await -- this check sends no request
@@ -28,10 +29,13 @@ export function compareWithDefinition(
   ];
   if (deployed.release !== defined.release)
     changes.push(`etcd.release ${changedFrom(deployed.release, defined.release)}`);
-  const findings = compareSettings(deployed.members, defined.members);
+  const findings = compareSettings(deployed.members, defined.members, deployOrRevert(deployed));
   if (changes.length > 0)
     findings.unshift(
-      warned(`${defined.source} has changed since the deploy: ${changes.join("; ")}`, DEPLOY_OR_REVERT),
+      warned(
+        `${defined.source} has changed since the deploy: ${changes.join("; ")}`,
+        deployOrRevert(deployed),
+      ),
     );
   return findings.length === 0 ? [passed("none")] : findings;
 }
@@ -40,7 +44,11 @@ const changedFrom = (before?: string, now?: string): string =>
   `changed from ${before ?? "unset"} to ${now ?? "unset"}`;
 
 /** Reports settings that the running members do not have yet. On AWS, a deploy does not change running members. */
-function compareSettings(deployed: readonly DefinedMember[], defined: readonly DefinedMember[]): Finding[] {
+function compareSettings(
+  deployed: readonly DefinedMember[],
+  defined: readonly DefinedMember[],
+  remedy: string,
+): Finding[] {
   const members = defined.flatMap(({ name, settings: now }) => {
     const running = deployed.find((member) => member.name === name);
     return running === undefined || now === undefined ? [] : [{ name, before: running.settings, now }];
@@ -62,9 +70,7 @@ function compareSettings(deployed: readonly DefinedMember[], defined: readonly D
   });
   const findings: Finding[] = [];
   if (changes.length > 0)
-    findings.push(
-      warned(`the members were started with other settings: ${changes.join("; ")}`, DEPLOY_OR_REVERT),
-    );
+    findings.push(warned(`the members were started with other settings: ${changes.join("; ")}`, remedy));
   if (unknown.length > 0)
     findings.push(
       warned(

@@ -1,0 +1,71 @@
+/** The file in a stack's folder with the resolved definitions of its clusters. `--stack` reads it. */
+import { createHash } from "node:crypto";
+import { readFileSync, realpathSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import type { AwsCluster, OwnStack } from "../cluster/cluster";
+import { UsageError } from "../common/errors";
+import { joinAnd, quoteForShell } from "../common/messages";
+import { packageVersion } from "../common/package-root";
+import { splitClusterName } from "./outputs-file";
+
+const STACK_FILE = "etcd-clusters.json";
+
+export interface StackContent {
+  /** Path from the stack's folder to the one in which the app has run, which contains `pki/`. */
+  readonly projectFolder: string;
+  readonly clusters: readonly (AwsCluster & { readonly stack: OwnStack })[];
+}
+
+/** The definitions are not validated again, so they must be unchanged, and written by this version. */
+const checksumOf = (content: StackContent): string =>
+  createHash("sha256").update(packageVersion()).update(JSON.stringify(content)).digest("hex").slice(0, 16);
+
+export function writeStackFile(folder: string, content: StackContent): void {
+  const text = JSON.stringify({ checksum: checksumOf(content), ...content }, undefined, 2);
+  writeFileSync(join(folder, STACK_FILE), `${text}\n`);
+}
+
+/**
+ * @param option `FOLDER`, or `NAME=FOLDER` for a stack with several clusters
+ * @throws {UsageError} if the folder does not have exactly one such cluster, or belongs to a different project
+ */
+export function readStackFile(option: string): AwsCluster {
+  const { name, path: folder } = splitClusterName(option);
+  const { projectFolder, clusters } = readContent(folder);
+  // Elsewhere, `pki init` would create CAs that Terraform does not find.
+  const project = resolve(realpathSync(folder), projectFolder);
+  if (project !== process.cwd())
+    throw new UsageError(`--stack: ${folder} belongs to the project in ${project}`, {
+      remedy: "run the command in that folder",
+    });
+  // Clusters in different regions can have the same name.
+  const keys = clusters.map((one) =>
+    clusters.some((other) => other !== one && other.name === one.name) ? one.stack.output : one.name,
+  );
+  const cluster = name === undefined && keys.length === 1 ? clusters[0] : clusters[keys.indexOf(name ?? "")];
+  if (cluster !== undefined) return { ...cluster, stackOption: option };
+  throw new UsageError(
+    name === undefined
+      ? `${folder} contains several clusters: ${joinAnd(keys)}`
+      : `cluster ${name} not found in ${folder}, which contains ${joinAnd(keys)}`,
+    { remedy: `select one, for example with --stack ${quoteForShell(`${keys[0]}=${folder}`)}` },
+  );
+}
+
+function readContent(folder: string): StackContent {
+  const file = join(folder, STACK_FILE);
+  try {
+    const { checksum, ...content } = JSON.parse(readFileSync(file, "utf8")) as StackContent & {
+      checksum: unknown;
+    };
+    if (checksum === checksumOf(content)) return content;
+  } catch (cause) {
+    throw new UsageError(`--stack: ${folder} is not the folder of a synthesized stack with an EtcdCluster`, {
+      remedy: "run `npx cdktf synth`, and use --stack cdktf.out/stacks/NAME",
+      cause,
+    });
+  }
+  throw new UsageError(`--stack: ${file} was edited, or written by a different version of cdktf-etcd`, {
+    remedy: "run `npx cdktf synth`",
+  });
+}

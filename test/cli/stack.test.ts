@@ -1,0 +1,133 @@
+/** Commands with `--stack`, in a project without `cluster.yaml`. test/machines/own-stack has a deployed cluster. */
+import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
+import { App, TerraformStack } from "cdktf";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { beforeEach, expect, test, vi } from "vitest";
+import { EXIT } from "../../lib/cli/exit-codes";
+import { EtcdCluster, type EtcdClusterProps } from "../../lib";
+import { down } from "../../lib/operations";
+import { cli, inEmptyFolder } from "./in-process";
+
+const FOLDER = "cdktf.out/stacks/platform";
+const STACK = ["--stack", FOLDER];
+const SHOP = { name: "shop", aws: { region: "eu-central-1" } };
+const ENDPOINT = "http://127.0.0.1:1";
+
+beforeEach(() => void inEmptyFolder());
+
+function synth(clusters: readonly EtcdClusterProps[] = [SHOP], extend?: (etcd: EtcdCluster) => void): void {
+  const app = new App({ outdir: "cdktf.out" });
+  const stack = new TerraformStack(app, "platform");
+  new AwsProvider(stack, "aws", { region: "eu-central-1" });
+  for (const props of clusters) {
+    const etcd = new EtcdCluster(stack, props.name, props);
+    extend?.(etcd);
+  }
+  app.synth();
+}
+
+/** Writes the state of CDKTF's default backend, as a deploy of the only cluster would. */
+function deploy(): void {
+  const { output } = JSON.parse(readFileSync(`${FOLDER}/cdk.tf.json`, "utf8")) as { output: object };
+  const name = Object.keys(output).find((key) => key.includes("etcd_cluster"))!;
+  const member = { name: "etcd-0", endpoint: ENDPOINT, peerUrl: "http://127.0.0.1:2", address: "127.0.0.1" };
+  const value = { schemaVersion: 2, name: "shop", target: "aws", members: [member], learners: [] };
+  writeFileSync("terraform.platform.tfstate", JSON.stringify({ outputs: { [name]: { value } } }));
+}
+
+test("pki --stack: creates, lists and renews certificates before the first deploy", async () => {
+  synth([SHOP], (etcd) => etcd.addClientCertificate("checkout", "checkout-role"));
+  expect(await cli("pki", "init", ...STACK)).toMatchObject({ code: EXIT.ok, stderr: "" });
+  expect((await cli("pki", "issue", "--client", "reports", ...STACK)).code).toBe(EXIT.ok);
+  expect((await cli("pki", "renew", "etcd-1", ...STACK)).stdout).toMatch(/^renewed pki\/shop\/.*etcd-1/);
+  const { stdout } = await cli("pki", "list", ...STACK);
+  for (const owner of ["etcd-2", "operator", "checkout", "reports"])
+    expect(stdout).toMatch(new RegExp(`^${owner} .* valid$`, "m"));
+});
+
+test("plan: advises a command that creates the missing certificates", async () => {
+  synth();
+  const [, command = ""] =
+    /To create them, run npx cdktf-etcd (.*?)\. If/.exec(readFileSync(`${FOLDER}/cdk.tf.json`, "utf8")) ?? [];
+  expect((await cli(...command.split(" "))).code).toBe(EXIT.ok);
+  expect(existsSync("pki/shop/peer-ca.crt")).toBe(true);
+});
+
+test("render --stack: prints the same as for a cluster.yaml", async () => {
+  synth([{ ...SHOP, etcd: { settings: { quotaBackendBytes: "4GiB" } } }]);
+  const ofStack = await cli("render", "etcd-1", ...STACK);
+  writeFileSync(
+    "cluster.yaml",
+    "name: shop\naws: { region: eu-central-1 }\netcd: { settings: { quotaBackendBytes: 4GiB } }\n",
+  );
+  expect(ofStack.stdout).toContain("ETCD_QUOTA_BACKEND_BYTES=4294967296");
+  expect(ofStack).toEqual(await cli("render", "etcd-1"));
+});
+
+test("--stack: reads the endpoints from the stack's state, and ignores variables for other clusters", async () => {
+  synth();
+  deploy();
+  vi.stubEnv("TARGET", "local");
+  vi.stubEnv("CLUSTER", "other.yaml");
+  vi.stubEnv("ETCDCTL_ENDPOINTS", "http://127.0.0.1:3");
+  for (const command of ["status", "verify", "connect"])
+    expect((await cli(command, "--output", "json", ...STACK)).stdout).toContain(ENDPOINT);
+});
+
+test.each([
+  ...["backup", "backup take", "backup get", "restore", "verify", "status", "defrag", "grant", "connect"],
+  ...["etcdctl member list", "pki rotate-ca"],
+])("%s --stack: reports a cluster that is not deployed, with the commands to deploy it", async (command) => {
+  synth();
+  const { code, stderr } = await cli(...command.split(" "), ...STACK);
+  expect(code).not.toBe(EXIT.ok);
+  expect(stderr).toContain("cluster shop is not deployed (no terraform.platform.tfstate)");
+  expect(stderr).toContain("`npx cdktf deploy platform");
+});
+
+test("--stack: selects one of several clusters by its name", async () => {
+  synth([SHOP, { ...SHOP, name: "locks" }]);
+  const { code, stderr } = await cli("pki", "init", ...STACK);
+  expect(code).toBe(EXIT.usage);
+  expect(stderr).toContain(`${FOLDER} contains several clusters: shop and locks`);
+  expect((await cli("pki", "init", "--stack", /--stack '?([^\s']+)'?$/m.exec(stderr)![1]!)).code).toBe(
+    EXIT.ok,
+  );
+  expect([existsSync("pki/shop"), existsSync("pki/locks")]).toEqual([true, false]);
+  expect((await cli("pki", "init", "--stack", `cart=${FOLDER}`)).stderr).toContain("cluster cart not found");
+});
+
+test.each([
+  [["--stack", "cdktf.out"], "cdktf.out is not the folder of a synthesized stack"],
+  [["--stack", ""], "is not the folder of a synthesized stack"],
+  [[...STACK, "--cluster", "cluster.yaml"], "--stack cannot be combined with --cluster"],
+  [[...STACK, "--target", "local"], "--stack cannot be combined with --target local"],
+])("status: rejects %j", async (options, message) => {
+  synth();
+  const { code, stderr } = await cli("status", ...options);
+  expect(stderr).toContain(message);
+  expect(code).toBe(EXIT.usage);
+});
+
+test("--stack: rejects an edited definition until the stack is synthesized again", async () => {
+  synth();
+  const file = `${FOLDER}/etcd-clusters.json`;
+  writeFileSync(file, readFileSync(file, "utf8").replace('"members"', '"machines"'));
+  expect((await cli("pki", "init", ...STACK)).stderr).toMatch(/was edited[^]*npx cdktf synth/);
+  synth();
+  expect((await cli("pki", "init", ...STACK)).code).toBe(EXIT.ok);
+});
+
+test("pki init --stack: creates no CAs outside the project's folder", async () => {
+  synth();
+  mkdirSync("other");
+  process.chdir("other");
+  expect((await cli("pki", "init", "--stack", `../${FOLDER}`)).stderr).toContain("belongs to the project in");
+  expect(existsSync("pki")).toBe(false);
+});
+
+test("down: does not destroy the user's own stack", async () => {
+  synth();
+  const io = { signal: new AbortController().signal, onLine: () => undefined, ask: () => Promise.resolve() };
+  await expect(down({ stack: FOLDER }, io)).rejects.toThrow("does not destroy your own stack");
+});
