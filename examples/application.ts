@@ -34,7 +34,7 @@ class ShopStack extends TerraformStack {
       }),
     });
     // The instance gets its private key from the cluster's bucket. User data and Terraform's state do not contain it.
-    const certificate = etcd.addClientCertificate(CLIENT, role.name);
+    const files = etcd.grantClient(CLIENT, role);
 
     new Instance(this, "instance", {
       ami: new DataAwsSsmParameter(this, "ami", {
@@ -50,8 +50,8 @@ class ShopStack extends TerraformStack {
 umask 077
 mkdir -p /etc/${CLIENT}
 cd /etc/${CLIENT}
-for file in ca.crt client.crt client.key; do
-  until aws s3 cp --region ${region} ${certificate}/$file .; do sleep 5; done
+for url in ${files.caUrl} ${files.certUrl} ${files.keyUrl}; do
+  until aws s3 cp --region ${region} $url .; do sleep 5; done
 done
 until curl --fail --cacert ca.crt --cert client.crt --key client.key ${etcd.endpoints[0]}/health; do sleep 5; done
 `,

@@ -5,6 +5,8 @@
  */
 export { EtcdCluster } from "./constructs/etcd-cluster";
 export type { EtcdClusterProps, ValidatedClusterProps } from "./constructs/cluster-props";
+export type { ClientFiles } from "./constructs/client-certificate";
+export type { ClientPeer } from "./constructs/client-peer";
 export type { MemberInstance } from "./constructs/member-instance";
 
 export { ensurePki, issueCertificates, renewCertificates } from "./pki/issue";

@@ -1,10 +1,22 @@
 import * as z from "zod";
 import { quote } from "../common/messages";
 import { mustBe, refuse } from "./units";
-import { text, textAcceptedBy, type ValueType } from "./value-types";
+import { cidr, text, textAcceptedBy, type ValueType } from "./value-types";
 
 /** A CDKTF token: a value that is only known during the deploy. */
 export const CDKTF_TOKEN = /^\$\{TfToken\[[^\]]+\]\}$/;
+
+/** The part of a text that is known before the deploy. */
+export const withoutTokens = (text: string): string => text.replaceAll(/\$\{TfToken\[[^\]]+\]\}/g, "");
+
+/** An IPv4 range. In TypeScript, it can contain references, e.g. to an address that is followed by `/32`. */
+export const clientCidr: ValueType<string> = {
+  ...cidr,
+  parse: (input) =>
+    typeof input === "string" && withoutTokens(input) !== input
+      ? { ok: true, value: input }
+      : cidr.parse(input),
+};
 
 /**
  * The ID of an AWS resource. In TypeScript, it can also be a reference, whose value is only known during the deploy.
@@ -157,9 +169,10 @@ function problemOf(key: string, value: unknown): { message: string; remedy?: str
       ...(isPlain ? { remedy: `write it in quotes: "${String(value)}"` } : {}),
     };
   }
-  if (value.length > MAX_VALUE_LENGTH)
+  const known = withoutTokens(value);
+  if (known.length > MAX_VALUE_LENGTH)
     return { message: `must be at most ${MAX_VALUE_LENGTH} characters, got ${value.length}` };
-  return ALLOWED_IN_TAGS.test(value)
+  return ALLOWED_IN_TAGS.test(known)
     ? undefined
     : {
         message: `must consist of ${TAG_CHARACTERS_TEXT}, got ${quote(value)}`,

@@ -183,6 +183,8 @@ export interface Aws {
   readonly clientAccess: {
     readonly cidrs: readonly string[];
     readonly securityGroupIds: readonly string[];
+    /** Whether the definition has neither list, so that `cidrs` is the new VPC, or empty. */
+    readonly isDefault: boolean;
   };
   readonly dataVolume: {
     readonly sizeGiB: number;

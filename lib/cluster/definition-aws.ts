@@ -1,6 +1,7 @@
 import * as z from "zod";
 import {
   awsId,
+  clientCidr,
   existingBucketName,
   iamPath,
   kmsKeyArn,
@@ -100,7 +101,7 @@ const networkKeys = keys({
 
 const clientAccessKeys = keys({
   /** IPv4 ranges that may connect to the client port. @default - the new VPC, unless `securityGroupIds` is given */
-  cidrs: z.array(required(cidr)).optional(),
+  cidrs: z.array(required(clientCidr)).optional(),
   /** Security groups that may connect to the client port. @default - none */
   securityGroupIds: z.array(required(awsId("sg", "a security group ID"))).optional(),
   /** Confirms `0.0.0.0/0`, or another range larger than a /8, in `cidrs`. @default false */

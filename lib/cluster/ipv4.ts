@@ -80,6 +80,15 @@ export function isReservedByAws(subnet: Ipv4Range, address: number): boolean {
   return contains(subnet, address) && (address < subnet.first + 4 || address === subnet.last);
 }
 
+/** 10.0.0.0/8. https://datatracker.ietf.org/doc/html/rfc1918#section-3 */
+export const LARGEST_PRIVATE_NETWORK = 8;
+
+/** For example, 0.0.0.0/1 and 128.0.0.0/1, which together have all addresses. False for a reference. */
+export function isWiderThanPrivate(cidr: string): boolean {
+  const range = parseCidr(cidr);
+  return range.ok && range.value.prefixLength < LARGEST_PRIVATE_NETWORK;
+}
+
 const PRIVATE: readonly string[] = ["private", "carrierGradeNat"];
 
 /** Whether the address is private (RFC 1918 or RFC 6598). */

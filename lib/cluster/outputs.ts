@@ -58,7 +58,7 @@ const outputsSchema = z.object({
       bucket: z.string(),
       /** Whether the members can be reached through AWS Session Manager. */
       sessionManager: z.boolean().optional(),
-      /** IPv4 ranges of the clients, from `aws.clientAccess`. */
+      /** IPv4 ranges of the clients, from `aws.clientAccess` and `allowFrom`. */
       clientCidrs: z.array(z.string()).optional(),
     })
     .optional(),

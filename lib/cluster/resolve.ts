@@ -135,9 +135,8 @@ function resolveAws(clusterName: string, aws: ParsedAws): Aws {
   if (architecture === undefined)
     throw new TypeError("the rule instance-type-known should have rejected an unknown type");
   const cidr = newVpcCidr(aws);
-  const cidrs =
-    aws.clientAccess?.cidrs ??
-    (aws.clientAccess?.securityGroupIds === undefined && cidr !== undefined ? [cidr] : []);
+  const isDefault = (aws.clientAccess?.cidrs ?? aws.clientAccess?.securityGroupIds) === undefined;
+  const cidrs = aws.clientAccess?.cidrs ?? (isDefault && cidr !== undefined ? [cidr] : []);
   const { size = DATA_VOLUME.sizeBytes, ...volume } = aws.dataVolume ?? {};
   return {
     region: aws.region,
@@ -156,7 +155,7 @@ function resolveAws(clusterName: string, aws: ParsedAws): Aws {
       routeTableIds: aws.network?.routeTableIds ?? [],
       endpoints: interfaceEndpoints(aws),
     },
-    clientAccess: { cidrs, securityGroupIds: aws.clientAccess?.securityGroupIds ?? [] },
+    clientAccess: { cidrs, securityGroupIds: aws.clientAccess?.securityGroupIds ?? [], isDefault },
     dataVolume: {
       sizeGiB: size / BYTES_PER_GIB,
       iops: volume.iops ?? DATA_VOLUME.iops,

@@ -1,35 +1,49 @@
 import { DataAwsIamPolicyDocument } from "@cdktf/provider-aws/lib/data-aws-iam-policy-document";
 import { IamRolePolicy } from "@cdktf/provider-aws/lib/iam-role-policy";
-import { Token } from "cdktf";
-import type { Construct } from "constructs";
+import { TerraformStack, Token } from "cdktf";
+import { Construct } from "constructs";
 import { existsSync } from "node:fs";
 import { clientPrefix } from "../cluster/bucket";
 import type { AwsCluster } from "../cluster/cluster";
 import { checkClientNames } from "../cluster/pki-layout";
 import { UsageError } from "../common/errors";
+import { quote } from "../common/messages";
 import { planPki } from "../pki/plan";
 import type { Storage } from "./bucket";
 import { NOT_FOUND, tlsObject } from "./bucket-objects";
 import { decryptStatement } from "./member-role";
 
+/** S3 URLs of an application's PEM files, for `aws s3 cp`. */
+export interface ClientFiles {
+  /** The CA of the members' certificates: `s3://BUCKET/clients/NAME/ca.crt`. */
+  readonly caUrl: string;
+  /** The application's certificate: `s3://BUCKET/clients/NAME/client.crt`. */
+  readonly certUrl: string;
+  /** Its private key: `s3://BUCKET/clients/NAME/client.key`. */
+  readonly keyUrl: string;
+}
+
 /**
  * The certificate and key of an application in the cluster's bucket. Of all roles, only the application's can read
  * them.
- *
- * @returns S3 URL of the folder
  */
 export function clientCertificate(
-  scope: Construct,
+  parent: Construct,
   cluster: AwsCluster,
   storage: Storage,
-  { clientName, roleName }: { clientName: string; roleName: string },
-): string {
+  { clientName, roleName }: { clientName: string; roleName: unknown },
+): ClientFiles {
   checkClientNames([clientName]);
-  if (!Token.isUnresolved(roleName) && !/^[\w+=,.@-]{1,64}$/.test(roleName))
-    throw new UsageError(`the name of an IAM role is required, got "${roleName}"`, {
-      remedy: "use the name of the role, not its ARN",
+  if (typeof roleName !== "string" || !(Token.isUnresolved(roleName) || /^[\w+=,.@-]{1,64}$/.test(roleName)))
+    throw new UsageError(`the name of an IAM role is required, got ${quote(roleName)}`, {
+      remedy: "pass the role or its name, not its ARN",
+    });
+  if (parent.node.tryFindChild(`client_${clientName}`))
+    throw new UsageError(`the client ${clientName} already has a role`, {
+      remedy: "use one name for each role",
     });
   const { layout } = planPki(cluster);
+  const scope = new Construct(parent, `client_${clientName}`);
   const { certFile, keyFile } = layout.client(clientName);
   const prefix = clientPrefix(clientName);
   const isKept = !existsSync(keyFile);
@@ -45,7 +59,7 @@ export function clientCertificate(
       postcondition: [
         {
           condition: `\${self.source_hash != "${NOT_FOUND}"}`,
-          errorMessage: `${file} not found. Create it with issueCertificates, or copy it from the machine that created it.`,
+          errorMessage: `${file} not found. Copy it from the machine that created it. To create it, run:\n\n  npx cdktf-etcd pki init --stack cdktf.out/stacks/${TerraformStack.of(scope).node.id}`,
         },
       ],
     });
@@ -61,5 +75,6 @@ export function clientCertificate(
       ],
     }).json,
   });
-  return `s3://${storage.bucketName}/${prefix.slice(0, -1)}`;
+  const folder = `s3://${storage.bucketName}/${prefix}`;
+  return { caUrl: `${folder}ca.crt`, certUrl: `${folder}client.crt`, keyUrl: `${folder}client.key` };
 }

@@ -2,6 +2,7 @@ import {
   Aspects,
   dependable,
   TerraformResource,
+  Token,
   type ITerraformDependable,
   type TerraformProvider,
 } from "cdktf";
@@ -123,20 +124,17 @@ function define(
     .filter(({ path }) => valueAt(input, path) !== undefined);
   const isOmitted = ({ path }: PlacedMistake): boolean =>
     omitted.some((other) => overlaps(placeOf(other.path), placeOf(path)) && path.length >= other.path.length);
-  mistakes.push(
-    ...omitted,
-    ...found.filter((each) => !isOmitted(each)).map((each) => forProps(each, region)),
-  );
+  mistakes.push(...omitted, ...found.filter((each) => !isOmitted(each)).map((each) => forProps(each, input)));
   return cluster as AwsCluster | undefined;
 }
 
 const ADD_BACKEND = "add a backend to the stack: new S3Backend(this, { bucket, key, region, encrypt: true })";
 
 /** Rewrites the errors that would name keys that only `cluster.yaml` has. */
-function forProps(mistake: PlacedMistake, region: unknown): PlacedMistake {
+function forProps(mistake: PlacedMistake, input: unknown): PlacedMistake {
   const { path, atKey } = mistake;
   const place = placeOf(path);
-  if (place === "aws.region" && region === undefined)
+  if (place === "aws.region" && valueAt(input, path) === undefined)
     return mistakeAt(
       place,
       "is missing, and the stack has no AwsProvider yet whose region is known during synthesis",
@@ -144,6 +142,11 @@ function forProps(mistake: PlacedMistake, region: unknown): PlacedMistake {
     );
   if (place.startsWith("etcd.backup"))
     return mistakeAt("etcd.backup", "must be false (no backups) or omitted (hourly backups)");
+  if (/^aws\.network.*cidr$/.test(place) && Token.isUnresolved(valueAt(input, path)))
+    return {
+      ...mistake,
+      remedy: "write the range itself: synthesis computes the members' addresses from it",
+    };
   if (!atKey) return mistake;
   const keys = new Map(
     [...VALID_KEYS]

@@ -7,6 +7,7 @@ import {
   TerraformIterator,
   TerraformLocal,
   TerraformStack,
+  Token,
   type Postcondition,
   type Precondition,
 } from "cdktf";
@@ -77,10 +78,24 @@ export class DeployedMembers extends Construct {
         precondition: [this.keepsAddresses(), this.keepsMembersWithoutInstance(), this.canChangeRelease()],
       },
     });
+    this.requireKnownTags();
     // An override, because all clusters of a stack share it.
     TerraformStack.of(this).addOverride(`variable.${REMOVES_MEMBERS_VARIABLE}`, {
       default: false,
       description: "Only for cdktf-etcd, which removes members from etcd before Terraform deletes them",
+    });
+  }
+
+  /**
+   * If the value of one tag is unknown, a plan shows all tags as unknown, and postpones the checks that use
+   * {@link REPLACES_TAG} until the deploy. Conditions cannot detect this, but an unknown `count` fails the plan.
+   */
+  private requireKnownTags(): void {
+    const values = Object.values(this.cluster.aws.tags).filter((value) => Token.isUnresolved(value));
+    if (values.length === 0) return;
+    const zero = `min(0, length(sha1(jsonencode(${addLocal(this, "tag_values", values)}))))`;
+    new DataAwsPartition(this, "tags_of_a_running_cluster_must_be_known", {
+      count: Token.asNumber(`\${length(${this.instances}) == 0 ? 0 : ${zero}}`),
     });
   }
 

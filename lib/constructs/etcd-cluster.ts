@@ -11,7 +11,8 @@ import { Account } from "./account";
 import { Storage } from "./bucket";
 import { programObjects, tarballObjects } from "./bucket-objects";
 import { addCertificateCheck } from "./certificate-check";
-import { clientCertificate } from "./client-certificate";
+import { clientCertificate, type ClientFiles } from "./client-certificate";
+import { peerOf, type ClientPeer } from "./client-peer";
 import {
   addDependencies,
   clusterOf,
@@ -66,14 +67,19 @@ export class EtcdCluster extends Construct {
   readonly routeTableIds: readonly string[];
   /** Name of the cluster's bucket. */
   readonly bucketName: string;
-  /** The members' instances and roles, by member name. */
+  /** ARN of the cluster's bucket. */
+  readonly bucketArn: string;
+  /** ARN of the KMS key that encrypts the bucket. */
+  readonly bucketKeyArn: string;
+  /** Each member's instance, role, volume and network interface, by member name. */
   readonly instances: ReadonlyMap<string, MemberInstance>;
   /** The Terraform outputs that `cdktf-etcd verify` reads. */
   readonly outputs: ClusterOutputs;
   private definition: AwsCluster;
   private readonly storage: Storage;
-  private readonly clientNames: string[] = [];
+  private readonly securityGroup: SecurityGroup;
   private readonly provider: TerraformProvider | undefined;
+  private readonly clientNames: string[] = [];
 
   constructor(scope: Construct, id: string, props: EtcdClusterProps | ValidatedClusterProps) {
     super(scope, id);
@@ -95,11 +101,14 @@ export class EtcdCluster extends Construct {
     this.storage = storage;
     const network = this.addNetwork(storage, account);
     const securityGroup = new SecurityGroup(this, "security_group", cluster, network);
+    this.securityGroup = securityGroup;
     this.vpcId = network.vpcId;
     this.subnetIds = network.sharedSubnetIds;
     this.routeTableIds = network.routeTableIds;
     this.securityGroupId = securityGroup.id;
     this.bucketName = storage.bucketName;
+    this.bucketArn = storage.bucketArn;
+    this.bucketKeyArn = storage.kmsKeyArn;
 
     const endpoints = interfaceEndpoints(this, cluster, network, securityGroup);
     const placement = placementGroup(this, cluster);
@@ -136,7 +145,7 @@ export class EtcdCluster extends Construct {
       securityGroupId: securityGroup.id,
       bucket: storage.bucketName,
       sessionManager: cluster.aws.sessionManager,
-      clientCidrs: cluster.aws.clientAccess.cidrs,
+      clientCidrs: securityGroup.clientCidrs,
       members: new Map([...this.instances].map(([name, { outputs }]) => [name, outputs])),
     });
     if (props.postDeployCheck ?? true) addPostDeployCheck(this, cluster, this.outputs);
@@ -167,16 +176,29 @@ export class EtcdCluster extends Construct {
   }
 
   /**
-   * Uploads the certificate and key of an application to the cluster's bucket, and allows the application's role to
-   * read them. `issueCertificates` creates them.
+   * Opens the client port, and `etcd.metricsPort` if it is set, to a security group, a prefix list or an IPv4 range.
    *
-   * @param roleName name of a role in the cluster's AWS account
-   * @returns S3 URL of a folder with `ca.crt`, `client.crt` and `client.key`
+   * This adds to `aws.clientAccess`. Without that, a new VPC is open to all its addresses only until the first call.
+   *
+   * @throws {UsageError} if the peer is invalid, or a range that is wider than a /8
    */
-  addClientCertificate(clientName: string, roleName: string): string {
-    const scope = new Construct(this, `client_${clientName}`);
-    this.clientNames.push(clientName);
-    return clientCertificate(scope, this.cluster, this.storage, { clientName, roleName });
+  allowFrom(peer: ClientPeer): void {
+    this.securityGroup.allowFrom(peerOf(this, peer));
+  }
+
+  /**
+   * Uploads the certificate and key of an application to the cluster's bucket, and allows only the application's role
+   * to read them. `cdktf-etcd pki init --stack FOLDER` creates them. This does not open a port: see {@link allowFrom}.
+   *
+   * @param name common name of the certificate, which is the application's user in etcd
+   * @param role an `IamRole` or `DataAwsIamRole` in the cluster's AWS account, or its name
+   * @throws {UsageError} if a name is invalid or already granted, or if `tls` is set
+   */
+  grantClient(name: string, role: string | { readonly name: string }): ClientFiles {
+    const roleName = typeof role === "object" ? role.name : role;
+    const files = clientCertificate(this, this.cluster, this.storage, { clientName: name, roleName });
+    this.clientNames.push(name);
+    return files;
   }
 
   /**

@@ -43,9 +43,14 @@ export interface MemberInstanceProps extends MemberRoleProps {
  * One member. Its network interface and data volume are kept when its instance is replaced.
  */
 export class MemberInstance extends Construct {
+  /** The EC2 instance. Its ID changes when `roll` replaces it. */
   readonly instance: Instance;
   /** The role of the instance. You can attach more policies. */
   readonly role: IamRole;
+  /** The volume with etcd's data. */
+  readonly volume: EbsVolume;
+  /** The network interface with the member's address. */
+  readonly networkInterface: NetworkInterface;
   /** The last resource that a member needs to start. */
   readonly attachment: VolumeAttachment;
   /** IDs for the stack's outputs. */
@@ -95,6 +100,8 @@ export class MemberInstance extends Construct {
 
     const { role, instanceProfile, policies } = memberRole(this, props);
     this.role = role;
+    this.volume = volume;
+    this.networkInterface = networkInterface;
     const objects = memberObjects(this, cluster, member, { storage, dataVolumeId: volume.id });
 
     const userData = joinedLines(this, "user_data", lazyUserData(props));

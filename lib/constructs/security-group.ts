@@ -1,10 +1,14 @@
 import { SecurityGroup as AwsSecurityGroup } from "@cdktf/provider-aws/lib/security-group";
 import { VpcSecurityGroupEgressRule } from "@cdktf/provider-aws/lib/vpc-security-group-egress-rule";
 import { VpcSecurityGroupIngressRule } from "@cdktf/provider-aws/lib/vpc-security-group-ingress-rule";
-import { Token } from "cdktf";
+import { Token, type Precondition } from "cdktf";
 import { Construct } from "constructs";
+import { createHash } from "node:crypto";
 import type { AwsCluster } from "../cluster/cluster";
+import { LARGEST_PRIVATE_NETWORK } from "../cluster/ipv4";
 import { CLIENT_PORT, PEER_PORT } from "../cluster/members";
+import { expressionOf, type Peer } from "./client-peer";
+import { addLocal } from "./hcl-string";
 import type { Network } from "./network";
 import { tagsFor } from "./tags";
 
@@ -13,11 +17,8 @@ export const HTTPS_PORT = 443;
 /** https://docs.aws.amazon.com/vpc/latest/userguide/vpc-cidr-blocks.html */
 const PRIVATE_RANGES = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"];
 
-/** Source or destination of a rule. */
-type Peer =
-  | { readonly cidrIpv4: string }
-  | { readonly referencedSecurityGroupId: string }
-  | { readonly prefixListId: string };
+const NO_CLIENTS =
+  "a cluster in an existing VPC has no clients by default. Call allowFrom, or set aws.clientAccess";
 
 /**
  * Allows clients in the definition and other members to connect to the members. Outbound, members can connect to each
@@ -29,6 +30,10 @@ export class SecurityGroup extends Construct {
   readonly id: string;
   /** Rules for outbound connections. */
   readonly outbound: VpcSecurityGroupEgressRule[] = [];
+  /** IPv4 ranges of the clients. {@link allowFrom} changes this list. */
+  readonly clientCidrs: string[] = [];
+  /** IDs of the rules that allow the whole of a new VPC. Undefined once a client is named. */
+  private defaultRules: string[] | undefined;
 
   constructor(
     scope: Construct,
@@ -47,12 +52,14 @@ export class SecurityGroup extends Construct {
     this.id = group.id;
     const members: Peer = { referencedSecurityGroupId: group.id };
 
-    this.allowClients("clients", CLIENT_PORT, "etcd clients");
-    const metricsUrl = cluster.members[0]?.metricsUrl;
-    if (metricsUrl !== undefined) this.allowClients("metrics", portOf(metricsUrl), "etcd metrics");
     // A member that has lost its data connects to the client port of the others.
     this.allowIn("clients_members", CLIENT_PORT, "members as clients of each other", members);
     this.allowIn("peers", PEER_PORT, "etcd peers", members);
+    const { cidrs, securityGroupIds, isDefault } = cluster.aws.clientAccess;
+    const rules = cidrs.flatMap((cidrIpv4) => this.allowClient({ cidrIpv4 }));
+    this.defaultRules = isDefault ? rules : undefined;
+    this.node.addValidation({ validate: () => (this.defaultRules?.length === 0 ? [NO_CLIENTS] : []) });
+    for (const referencedSecurityGroupId of securityGroupIds) this.allowClient({ referencedSecurityGroupId });
 
     this.allowOut("to_members", CLIENT_PORT, "members as clients of each other", members);
     this.allowOut("to_peers", PEER_PORT, "etcd peers", members);
@@ -76,31 +83,59 @@ export class SecurityGroup extends Construct {
     );
   }
 
-  /**
-   * The IDs do not contain list indexes: if a rule moved in the list, AWS would reject it as a duplicate of the old
-   * one.
-   */
-  private allowClients(id: string, port: number, description: string): void {
-    const { cidrs, securityGroupIds } = this.cluster.aws.clientAccess;
-    for (const cidrIpv4 of cidrs) {
-      this.allowIn(`${id}_${cidrIpv4.replace(/[./]/g, "-")}`, port, description, { cidrIpv4 });
-    }
-    for (const [index, referencedSecurityGroupId] of securityGroupIds.entries()) {
-      // The ID of a group in the same app is not known yet.
-      const source = Token.isUnresolved(referencedSecurityGroupId)
-        ? `group_${index}`
-        : referencedSecurityGroupId;
-      this.allowIn(`${id}_${source}`, port, description, { referencedSecurityGroupId });
-    }
+  /** Allows one more client. Like the first client in the definition, it replaces the default, the whole VPC. */
+  allowFrom(client: Peer): void {
+    for (const id of this.defaultRules ?? []) this.node.tryRemoveChild(id);
+    if (this.defaultRules !== undefined) this.clientCidrs.length = 0;
+    this.defaultRules = undefined;
+    this.allowClient(client);
   }
 
-  private allowIn(id: string, port: number, description: string, from: Peer): void {
-    new VpcSecurityGroupIngressRule(this, id, { ...this.rule(id, port, description), ...from });
+  /** @returns the IDs of the new rules */
+  private allowClient(client: Peer): string[] {
+    const name = this.nameOf(Object.values(client)[0]!);
+    const metricsUrl = this.cluster.members[0]?.metricsUrl;
+    const ports = {
+      clients: CLIENT_PORT,
+      ...(metricsUrl === undefined ? {} : { metrics: portOf(metricsUrl) }),
+    };
+    // EC2 rejects duplicate rules.
+    const missing = Object.entries(ports).filter(([use]) => !this.node.tryFindChild(`${use}_${name}`));
+    const cidr = "cidrIpv4" in client ? client.cidrIpv4 : undefined;
+    if (cidr !== undefined && missing.length > 0) this.clientCidrs.push(cidr);
+    return missing.map(([use, port]) => {
+      const rule = this.allowIn(`${use}_${name}`, port, `etcd ${use}`, client);
+      if (Token.isUnresolved(cidr)) rule.lifecycle = { precondition: [isNotTooWide(addLocal(rule, "range", cidr))] };
+      return rule.node.id;
+    });
+  }
+
+  /**
+   * Names depend only on the source, not on its place in a list: if a rule got a new name, EC2 would reject it as a
+   * duplicate of the old one.
+   */
+  private nameOf(source: string): string {
+    if (!Token.isUnresolved(source)) return source.replace(/[./]/g, "-");
+    const expression = expressionOf(this, source, true);
+    if (expression === expressionOf(this, this.id)) return "members";
+    return createHash("sha256").update(expression).digest("hex").slice(0, 8);
+  }
+
+  private allowIn(id: string, port: number, description: string, from: Peer): VpcSecurityGroupIngressRule {
+    return new VpcSecurityGroupIngressRule(this, id, { ...this.rule(id, port, description), ...from });
   }
 
   private rule(id: string, port: number, description: string) {
     return { ...tcpRule(this.cluster, id, port, description), securityGroupId: this.id };
   }
+}
+
+/** @param cidr Terraform expression for a range that is not known during synthesis */
+function isNotTooWide(cidr: string): Precondition {
+  return {
+    condition: `\${tonumber(split("/", ${cidr})[1]) >= ${LARGEST_PRIVATE_NETWORK}}`,
+    errorMessage: `This range is wider than a /${LARGEST_PRIVATE_NETWORK}, and opens the client port to the internet. Allow the clients' ranges instead.`,
+  };
 }
 
 /** Properties that all rules share. */

@@ -36,7 +36,7 @@ function deploy(): void {
 }
 
 test("pki --stack: creates, lists and renews certificates before the first deploy", async () => {
-  synth([SHOP], (etcd) => etcd.addClientCertificate("checkout", "checkout-role"));
+  synth([SHOP], (etcd) => etcd.grantClient("checkout", "checkout-role"));
   expect(await cli("pki", "init", ...STACK)).toMatchObject({ code: EXIT.ok, stderr: "" });
   expect((await cli("pki", "issue", "--client", "reports", ...STACK)).code).toBe(EXIT.ok);
   expect((await cli("pki", "renew", "etcd-1", ...STACK)).stdout).toMatch(/^renewed pki\/shop\/.*etcd-1/);

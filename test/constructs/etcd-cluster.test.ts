@@ -1,3 +1,4 @@
+import { IamRole } from "@cdktf/provider-aws/lib/iam-role";
 import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
 import { App, DefaultTokenResolver, StringConcat, TerraformStack, Token, Tokenization } from "cdktf";
 import { describe, expect, test } from "vitest";
@@ -45,7 +46,15 @@ describe("EtcdCluster in a user's stack", () => {
     expect(resolve(etcd.bucketName)).toMatch(
       /^\$\{aws_s3_bucket\.etcd_storage_bucket_[0-9A-F]{8}\.bucket\}$/,
     );
+    const { locals = {} } = Synthesized.of(stack).json;
+    const valueOf = (local: string): unknown => locals[String(resolve(local)).slice("${local.".length, -1)];
+    expect(valueOf(etcd.bucketArn)).toMatch(/^\$\{aws_s3_bucket\.\w+\.arn\}$/);
+    expect(valueOf(etcd.bucketKeyArn)).toMatch(/^\$\{aws_kms_key\.\w+\.arn\}$/);
     const member = etcd.instances.get("etcd-1");
+    expect(resolve(member?.volume.id ?? "")).toContain("aws_ebs_volume.etcd_members_etcd-1_");
+    expect(resolve(member?.networkInterface.id ?? "")).toContain(
+      "aws_network_interface.etcd_members_etcd-1_",
+    );
     expect(resolve(member?.instance.id ?? "")).toMatch(
       /^\$\{aws_instance\.etcd_members_etcd-1_instance_[0-9A-F]{8}\.id\}$/,
     );
@@ -158,15 +167,20 @@ describe("EtcdCluster in a user's stack", () => {
     expect(etcd.routeTableIds).toEqual([]);
   });
 
-  test("addClientCertificate: only the application's role can read the certificate and key", () => {
+  test("grantClient: only the application's role can read the certificate and key", () => {
     const stack = userStack();
     const etcd = new EtcdCluster(stack, "etcd", { name: "locks", aws: { region: REGION } });
-    expect(etcd.addClientCertificate("checkout", "checkout-role")).toMatch(/^s3:.*\/clients\/checkout$/);
+    const role = new IamRole(stack, "role", { assumeRolePolicy: "{}" });
+    const { caUrl, certUrl, keyUrl } = etcd.grantClient("checkout", role);
+    expect(() => etcd.grantClient("checkout", "other")).toThrow("the client checkout already has a role");
     const synthesized = Synthesized.of(stack);
     const keys = synthesized.all("aws_s3_object").map(({ key }) => String(key));
     const files = ["ca.crt", "client.crt", "client.key"].map((name) => `clients/checkout/${name}`);
     expect(keys).toEqual(expect.arrayContaining(files));
-    const policies = synthesized.all("aws_iam_role_policy").filter(({ role }) => role === "checkout-role");
+    expect([caUrl, certUrl, keyUrl]).toEqual(files.map((key) => `s3://${etcd.bucketName}/${key}`));
+    const policies = synthesized
+      .all("aws_iam_role_policy")
+      .filter((policy) => policy["role"] === "${aws_iam_role.role.name}");
     expect(policies).toHaveLength(1);
     const statements = JSON.stringify(synthesized.json.data?.["aws_iam_policy_document"]);
     expect(statements.match(/[^"]*\/clients\/[^"]*/g)).toEqual(
@@ -178,14 +192,14 @@ describe("EtcdCluster in a user's stack", () => {
     ["*", "app", "a client name must"],
     ["../etcd-0", "app", "a client name must"],
     ["app", "arn:aws:iam::111122223333:role/app", "the name of an IAM role is required"],
-  ])("addClientCertificate: rejects client %s with role %s", (client, role, message) => {
+  ])("grantClient: rejects client %s with role %s", (client, role, message) => {
     const etcd = new EtcdCluster(userStack(), "etcd", { name: "locks", aws: { region: REGION } });
-    expect(() => etcd.addClientCertificate(client, role)).toThrow(message);
+    expect(() => etcd.grantClient(client, role)).toThrow(message);
   });
 
-  test("addClientCertificate: needs certificates that cdktf-etcd manages", () => {
+  test("grantClient: needs certificates that cdktf-etcd manages", () => {
     const etcd = new EtcdCluster(userStack(), "etcd", MINIMAL);
-    expect(() => etcd.addClientCertificate("checkout", "checkout-role")).toThrow(
+    expect(() => etcd.grantClient("checkout", "checkout-role")).toThrow(
       "locks has no certificates: its definition sets tls: false",
     );
   });

@@ -95,13 +95,40 @@ describe("keys", () => {
   });
 });
 
+describe("references", () => {
+  test("work in tag values, alone and in a text", () => {
+    const stack = userStack();
+    const stage = new TerraformVariable(stack, "stage", {}).stringValue;
+    new EtcdCluster(stack, "etcd", {
+      name: "shop",
+      members: 1,
+      aws: { tags: { stage, app: `shop-${stage}` } },
+    });
+    expect(Synthesized.of(stack).all("aws_instance")).toMatchObject([
+      { tags: { stage: "${var.stage}", app: "shop-${var.stage}" } },
+    ]);
+  });
+
+  test("do not hide mistakes in the rest of a text, and are refused in the network's ranges", () => {
+    const stack = userStack();
+    const value = new TerraformVariable(stack, "value", {}).stringValue;
+    const aws = {
+      tags: { owner: `${value} & others` },
+      clientAccess: { cidrs: [`${value}\${file("/etc/passwd")}`] },
+      network: { cidr: value },
+    };
+    expect(mistakes({ aws }, stack)).toEqual([
+      expect.stringMatching(/^aws\.network\.cidr: .*got a reference.*; write the range itself/),
+      expect.stringMatching(/^aws\.tags\.owner: must consist of/),
+      expect.stringMatching(/^aws\.clientAccess\.cidrs\[0\]: must not contain "\$\{"/),
+    ]);
+  });
+});
+
 test("dependsOn: all resources wait, but no data source, so that the plan's checks run during the plan", () => {
   const stack = userStack();
   const first = new Vpc(stack, "first", {});
-  new EtcdCluster(stack, "etcd", { name: "shop", dependsOn: [first] }).addClientCertificate(
-    "checkout",
-    "role",
-  );
+  new EtcdCluster(stack, "etcd", { name: "shop", dependsOn: [first] }).grantClient("checkout", "role");
   const { resource = {}, data = {} } = Synthesized.of(stack).json;
   const others = Object.values(resource)
     .flatMap((byName) => Object.entries(byName))

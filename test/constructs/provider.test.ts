@@ -26,7 +26,7 @@ describe("provider", () => {
     const stack = userStack();
     const here = new EtcdCluster(stack, "here", { ...inWest, aws: { ...inWest.aws, region: REGION } });
     const there = new EtcdCluster(stack, "there", { ...inWest, provider: west(stack) });
-    for (const cluster of [here, there]) cluster.addClientCertificate("checkout", "checkout-role");
+    for (const cluster of [here, there]) cluster.grantClient("checkout", "checkout-role");
     const synthesized = Synthesized.of(stack);
     const { resource = {}, data = {} } = synthesized.json;
     const elements = [...Object.entries(resource), ...Object.entries(data)]

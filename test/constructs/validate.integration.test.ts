@@ -41,11 +41,12 @@ function addClusterWithReferences(stack: TerraformStack): void {
   const vpc = new Vpc(stack, "vpc", { cidrBlock: "10.9.0.0/16" });
   const subnet = new Subnet(stack, "subnet", { vpcId: vpc.id, cidrBlock: "10.9.1.0/24" });
   const key = new KmsKey(stack, "key", {});
-  new EtcdCluster(stack, "references", {
+  const etcd = new EtcdCluster(stack, "references", {
+    dependsOn: [key],
     name: "inside",
     tls: false,
     aws: {
-      region: REGION,
+      tags: { network: `in ${vpc.id}` },
       amiId: new DataAwsAmi(stack, "image", { owners: ["self"], mostRecent: true }).id,
       network: {
         vpcId: vpc.id,
@@ -61,6 +62,7 @@ function addClusterWithReferences(stack: TerraformStack): void {
       },
     },
   });
+  for (const peer of [vpc.cidrBlock, "pl-12345678"]) etcd.allowFrom(peer);
 }
 
 test(

@@ -1,12 +1,18 @@
 import type { ParsedDefinition } from "../definition";
-import { containsRange, formatCidr, isPrivate, overlap, parseIpv4, validRange } from "../ipv4";
+import {
+  containsRange,
+  formatCidr,
+  isPrivate,
+  isWiderThanPrivate,
+  overlap,
+  parseIpv4,
+  validRange,
+} from "../ipv4";
 import { natSubnetCidr, newVpcCidr, SMALLEST_SUBNET_PREFIX } from "../members";
 import { duplicatesAt, mistakeAt, repeated, type Rule } from "./rule";
 
 /** AWS's own bounds. https://docs.aws.amazon.com/vpc/latest/userguide/subnet-sizing.html */
 const LARGEST_NETWORK = 16;
-/** 10.0.0.0/8. https://datatracker.ietf.org/doc/html/rfc1918#section-3 */
-const LARGEST_PRIVATE_NETWORK = 8;
 /** Has room for three /28 subnets and the NAT gateway's. */
 const SMALLEST_NEW_VPC = 24;
 
@@ -192,7 +198,9 @@ export const awsNetworkRules: readonly Rule[] = [
   {
     id: "client-access-required",
     needs: ["aws.clientAccess"],
-    *check({ aws }) {
+    *check({ aws }, _target, definedIn) {
+      // In TypeScript, `allowFrom` can add the clients later.
+      if (definedIn === "typescript") return;
       const { cidrs = [], securityGroupIds = [] } = aws?.clientAccess ?? {};
       if (aws?.network?.vpcId !== undefined && cidrs.length + securityGroupIds.length === 0)
         yield mistakeAt(
@@ -258,9 +266,8 @@ function isNear(downloadBaseUrl: string | undefined): boolean {
   return address.ok && isPrivate(address.value);
 }
 
-/** Ranges that are larger than any private one. For example, 0.0.0.0/1 and 128.0.0.0/1 have all addresses. */
 function openCidrs({ aws }: ParsedDefinition): { readonly index: number; readonly cidr: string }[] {
   return (aws?.clientAccess?.cidrs ?? []).flatMap((cidr, index) =>
-    validRange(cidr).prefixLength < LARGEST_PRIVATE_NETWORK ? [{ index, cidr }] : [],
+    isWiderThanPrivate(cidr) ? [{ index, cidr }] : [],
   );
 }

@@ -1,9 +1,12 @@
 import { quote } from "../../common/messages";
-import { CDKTF_TOKEN } from "../aws-value-types";
+import { CDKTF_TOKEN, withoutTokens } from "../aws-value-types";
 import { mistakeAt, type Rule } from "./rule";
 
 /** https://developer.hashicorp.com/terraform/language/expressions/strings#string-templates */
 const TEMPLATE = /[$%]\{/;
+
+/** Places at which a reference can be part of a longer text. */
+const MIXED_TEXTS = /^aws\.(tags|clientAccess\.cidrs)\./;
 
 /**
  * Terraform evaluates expressions in all strings of a stack. With `file(…)`, a definition could read any file of the
@@ -16,8 +19,9 @@ export const expressionRules: readonly Rule[] = [
       for (const [place, text] of textsIn(definition)) {
         // They are only in user data, which is escaped, and shell commands need `${NAME}`.
         if (place.startsWith("aws.cloudInit.")) continue;
-        const [found] = TEMPLATE.exec(text) ?? [];
-        if (found === undefined || (definedIn === "typescript" && CDKTF_TOKEN.test(text))) continue;
+        const hasTokens = definedIn === "typescript" && (CDKTF_TOKEN.test(text) || MIXED_TEXTS.test(place));
+        const [found] = TEMPLATE.exec(hasTokens ? withoutTokens(text) : text) ?? [];
+        if (found === undefined) continue;
         yield mistakeAt(
           place,
           `must not contain "${found}", which starts an expression in Terraform, got ${quote(text)}`,

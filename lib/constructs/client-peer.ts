@@ -1,0 +1,73 @@
+import { DefaultTokenResolver, StringConcat, Token, Tokenization } from "cdktf";
+import type { Construct } from "constructs";
+import { awsId, clientCidr } from "../cluster/aws-value-types";
+import { isWiderThanPrivate } from "../cluster/ipv4";
+import { isRecord } from "../cluster/schema-mistakes";
+import { UsageError } from "../common/errors";
+import { quote } from "../common/messages";
+
+/**
+ * Clients of a cluster: a security group or a prefix list (as a resource, a data source or an ID), or an IPv4 range.
+ * For a reference that does not show what it is, e.g. a variable, use `{ securityGroupId }`, `{ prefixListId }` or
+ * `{ cidr }`.
+ */
+export type ClientPeer =
+  | string
+  | { readonly id: string; readonly terraformResourceType: string }
+  | { readonly securityGroupId: string }
+  | { readonly prefixListId: string }
+  | { readonly cidr: string };
+
+/** Source or destination of a rule. */
+export type Peer =
+  | { readonly cidrIpv4: string }
+  | { readonly referencedSecurityGroupId: string }
+  | { readonly prefixListId: string };
+
+/** `pattern` matches the values and the Terraform expressions of a kind. */
+const KINDS = [
+  {
+    key: "securityGroupId",
+    attribute: "referencedSecurityGroupId",
+    type: awsId("sg", "a security group ID"),
+    pattern: /^sg-|security_group(\.[\w-]+\.|_)id\}$/,
+  },
+  {
+    key: "prefixListId",
+    attribute: "prefixListId",
+    type: awsId("pl", "a prefix list ID"),
+    pattern: /^pl-|prefix_list(\.[\w-]+\.|_)id\}$/,
+  },
+  { key: "cidr", attribute: "cidrIpv4", type: clientCidr, pattern: /^\d|\/\d+$|cidr_block\}$/ },
+] as const;
+
+/** @throws {UsageError} if the peer is invalid, or wider than a /8 */
+export function peerOf(scope: Construct, peer: unknown): Peer {
+  const given = isRecord(peer) && "terraformResourceType" in peer ? peer["id"] : peer;
+  const expression = typeof given === "string" ? expressionOf(scope, given) : "";
+  const kind = KINDS.find(({ key, pattern }) => (isRecord(given) ? key in given : pattern.test(expression)));
+  if (kind === undefined)
+    throw new UsageError(
+      `allowFrom: must be a security group, a prefix list or an IPv4 range, got ${expression || quote(given)}`,
+      { remedy: "if it is one, pass { securityGroupId: … }, { prefixListId: … } or { cidr: … }" },
+    );
+  const parsed = kind.type.parse(isRecord(given) ? given[kind.key] : given);
+  if (!parsed.ok) throw new UsageError(`allowFrom: ${parsed.message}`, { remedy: parsed.remedy });
+  if (isWiderThanPrivate(parsed.value))
+    throw new UsageError(`allowFrom: opens the client port to the internet, got "${parsed.value}"`, {
+      remedy:
+        "allow the clients' ranges, or list it in aws.clientAccess.cidrs and confirm with openToEveryone",
+    });
+  return { [kind.attribute]: parsed.value } as Peer;
+}
+
+/**
+ * The Terraform text of a value. Unlike a token, it is the same for each reference to an attribute, and in each run.
+ *
+ * @param preparing distinguishes resources with the same address in different stacks
+ */
+export function expressionOf(scope: Construct, value: string, preparing = false): string {
+  if (!Token.isUnresolved(value)) return value;
+  const resolver = new DefaultTokenResolver(new StringConcat());
+  return String(Tokenization.resolve(value, { scope, resolver, preparing }) ?? value);
+}
