@@ -1,16 +1,15 @@
 /** Installs the npm package in another project. */
 import clusterSchema from "../../lib/cluster/cluster.schema.json";
 import { readFileSync } from "node:fs";
-import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
+import { cp, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { build } from "esbuild";
-import { extract } from "tar";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Backup } from "../../lib/backups/backup";
 import { runProgram, type ProgramResult } from "../../lib/common/run-program";
 import { definitionJsonSchema } from "../cluster/definition-docs";
-import { writeBuild } from "../support/built-package";
+import { installPackage } from "../support/built-package";
 import { defaultEtcd } from "../support/etcd";
 import { freePortRange } from "../support/free-ports";
 import { RawCluster } from "../support/raw-cluster";
@@ -23,39 +22,13 @@ let project: string;
 beforeAll(async () => {
   const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-package-"));
   project = join(folder, "project");
-  await symlinkPackages();
-  await unpack(await pack(join(folder, "package")));
+  await installPackage(project);
   cluster = await RawCluster.start({ binaries: await defaultEtcd() });
 });
 afterAll(async () => {
   await cluster?.stop();
   await rm(join(project, ".."), { recursive: true });
 });
-
-/** Links each installed package, so that tests can replace single ones. */
-async function symlinkPackages(): Promise<void> {
-  await mkdir(join(project, "node_modules"), { recursive: true });
-  for (const name of await readdir("node_modules"))
-    await symlink(resolve("node_modules", name), join(project, "node_modules", name));
-}
-
-async function pack(folder: string): Promise<string> {
-  await mkdir(folder);
-  await writeBuild(join(folder, "dist"));
-  const { files } = JSON.parse(await readFile("package.json", "utf8")) as { files: string[] };
-  const others = files.filter((file) => file !== "dist").map((file) => file.replace(/\/\*.*$/, ""));
-  for (const file of ["package.json", "README.md", "LICENSE", ...others])
-    await cp(file, join(folder, file), { recursive: true });
-  const { stdout } = await mustEnd("npm", ["pack", "--ignore-scripts", "--json"], folder);
-  const [packed] = JSON.parse(stdout) as [{ filename: string }];
-  return join(folder, packed.filename);
-}
-
-async function unpack(tarball: string): Promise<void> {
-  const installed = join(project, "node_modules", "cdktf-etcd");
-  await mkdir(installed);
-  await extract({ file: tarball, cwd: installed, strip: 1 });
-}
 
 async function mustEnd(file: string, args: readonly string[], cwd = resolve(".")): Promise<ProgramResult> {
   const result = await runProgram(file, args, { cwd });

@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
-import { cp } from "node:fs/promises";
+import { cp, mkdir, mkdtemp, readdir, readFile, symlink } from "node:fs/promises";
 import { join, resolve } from "node:path";
+import { extract } from "tar";
 import { inject } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
 import { publishFolder } from "../../lib/downloads/cache";
@@ -21,4 +22,38 @@ async function build(folder: string): Promise<void> {
     folder,
   ]);
   if (failure !== undefined) throw new Error(`the build failed: ${failure}\n${stdout}\n${stderr}`);
+}
+
+/**
+ * Installs the tarball of `npm pack` in a project. Each package of this checkout is a link, so that tests can replace
+ * single ones. `npx` finds `cdktf` and `cdktf-etcd`.
+ */
+export async function installPackage(project: string): Promise<void> {
+  const modules = join(project, "node_modules");
+  await mkdir(join(modules, ".bin"), { recursive: true });
+  for (const name of await readdir("node_modules"))
+    if (name !== ".bin") await symlink(resolve("node_modules", name), join(modules, name));
+  await mkdir(join(modules, "cdktf-etcd"));
+  await extract({ file: await pack(), cwd: join(modules, "cdktf-etcd"), strip: 1 });
+  for (const name of ["cdktf-cli", "cdktf-etcd"]) {
+    const { bin } = JSON.parse(await readFile(join(modules, name, "package.json"), "utf8")) as {
+      bin: Record<string, string>;
+    };
+    for (const [command, file] of Object.entries(bin))
+      await symlink(join("..", name, file), join(modules, ".bin", command));
+  }
+}
+
+async function pack(): Promise<string> {
+  const folder = await mkdtemp(join(inject("runFolder"), "package-"));
+  await writeBuild(join(folder, "dist"));
+  const { files } = JSON.parse(await readFile("package.json", "utf8")) as { files: string[] };
+  for (const file of ["package.json", "README.md", "LICENSE", ...files.filter((one) => one !== "dist")])
+    await cp(file, join(folder, file), { recursive: true });
+  const { failure, stdout, stderr } = await runProgram("npm", ["pack", "--ignore-scripts", "--json"], {
+    cwd: folder,
+  });
+  if (failure !== undefined) throw new Error(`npm pack failed: ${failure}\n${stdout}\n${stderr}`);
+  const [packed] = JSON.parse(stdout) as [{ filename: string }];
+  return join(folder, packed.filename);
 }
