@@ -42,6 +42,7 @@ async function writeApp(settings: SettingsInput = {}, more = ""): Promise<void> 
      new AwsProvider(stack, "aws", { region: "${aws?.region}" });
      const etcd = new EtcdCluster(stack, "etcd", ${JSON.stringify(props)});
      etcd.allowFrom(new SecurityGroup(stack, "application", { vpcId: etcd.vpcId }));
+     etcd.allowFrom("${lab.cluster.aws.network.cidr}");
      const Statement = [{ Effect: "Allow", Principal: { Service: "ec2.amazonaws.com" }, Action: "sts:AssumeRole" }];
      const assumeRolePolicy = JSON.stringify({ Version: "2012-10-17", Statement });
      etcd.grantClient("checkout", new IamRole(stack, "checkout", { assumeRolePolicy }));
