@@ -10,7 +10,6 @@ export type { ClientPeer } from "./constructs/client-peer";
 export type { MemberInstance } from "./constructs/member-instance";
 
 export { ensurePki, issueCertificates, renewCertificates } from "./pki/issue";
-export { rotateCas } from "./pki/rotate";
 
 export { defineCluster, parseCluster } from "./cluster/define";
 export type {
@@ -34,6 +33,7 @@ export type {
   Cluster,
   LocalCluster,
   Member,
+  OwnStack,
   SshCluster,
   Target,
   Tls,
