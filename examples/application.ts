@@ -7,12 +7,11 @@ import { Instance } from "@cdktf/provider-aws/lib/instance";
 import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
 import { SecurityGroup } from "@cdktf/provider-aws/lib/security-group";
 import { VpcSecurityGroupEgressRule } from "@cdktf/provider-aws/lib/vpc-security-group-egress-rule";
-import { defineCluster, ensurePki, EtcdCluster, issueCertificates } from "cdktf-etcd";
+import { EtcdCluster } from "cdktf-etcd";
 import { App, LocalBackend, TerraformStack } from "cdktf";
 import type { Construct } from "constructs";
 
 const region = "eu-central-1";
-const cluster = defineCluster({ name: "shop", target: "aws", aws: { region } });
 
 /** Name of the application, and of its user in etcd. */
 const CLIENT = "checkout";
@@ -23,7 +22,9 @@ class ShopStack extends TerraformStack {
     // Relative to the stack's folder. CDKTF's default is an absolute path, which differs by checkout.
     new LocalBackend(this, { path: "../../../terraform.shop.tfstate" });
     new AwsProvider(this, "aws", { region });
-    const etcd = new EtcdCluster(this, "etcd", { cluster });
+    const etcd = new EtcdCluster(this, "etcd", { name: "shop" });
+    const group = this.securityGroup(etcd);
+    etcd.allowFrom(group);
 
     const role = new IamRole(this, "role", {
       assumeRolePolicy: JSON.stringify({
@@ -42,7 +43,7 @@ class ShopStack extends TerraformStack {
       }).insecureValue,
       instanceType: "t4g.small",
       subnetId: etcd.subnetIds[0]!,
-      vpcSecurityGroupIds: [this.securityGroup(etcd).id],
+      vpcSecurityGroupIds: [group.id],
       iamInstanceProfile: new IamInstanceProfile(this, "profile", { role: role.name }).name,
       metadataOptions: { httpTokens: "required" },
       // Replace this with your application. The output is in /var/log/cloud-init-output.log.
@@ -60,7 +61,7 @@ until curl --fail --cacert ca.crt --cert client.crt --key client.key ${etcd.endp
     });
   }
 
-  /** By default, the cluster accepts clients from its whole VPC. */
+  /** The application can connect only to etcd and S3. */
   private securityGroup(etcd: EtcdCluster): SecurityGroup {
     const group = new SecurityGroup(this, "application", { vpcId: etcd.vpcId });
     const rule = { securityGroupId: group.id, ipProtocol: "tcp" };
@@ -80,17 +81,6 @@ until curl --fail --cacert ca.crt --cert client.crt --key client.key ${etcd.endp
   }
 }
 
-async function main(): Promise<void> {
-  // Run `npx tsx application.ts certificates` once. Keep the CA keys in pki/ secret: they can issue certificates for
-  // the cluster.
-  if (process.argv[2] === "certificates") {
-    await ensurePki(cluster);
-    await issueCertificates(cluster, { clients: [CLIENT] });
-    return;
-  }
-  const app = new App();
-  new ShopStack(app, "shop");
-  app.synth();
-}
-
-void main();
+const app = new App();
+new ShopStack(app, "shop");
+app.synth();

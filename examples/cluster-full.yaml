@@ -452,7 +452,7 @@ aws:
       - cidr: 10.50.3.0/24
         availabilityZone: eu-central-1c
 
-    # ID of an existing VPC; requires `subnets` with IDs, and `clientAccess`.
+    # ID of an existing VPC; requires `subnets` with IDs. It has no clients by default.
     # Default: a new VPC
     # vpcId:
 
@@ -507,8 +507,7 @@ aws:
     # Default: true
     # finalSnapshot:
 
-  # The cluster's bucket for certificates, the etcd tarball and the members' status. Members can also upload
-  # snapshots to `backups/<member>/`, but cdktf-etcd does not create any.
+  # The cluster's bucket for certificates, the etcd tarball, the members' status and the backups.
   # Default: a new bucket with its own KMS key
   bucket:
     # Name of the bucket.

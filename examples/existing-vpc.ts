@@ -6,7 +6,7 @@ import { RouteTableAssociation } from "@cdktf/provider-aws/lib/route-table-assoc
 import { SecurityGroup } from "@cdktf/provider-aws/lib/security-group";
 import { Subnet } from "@cdktf/provider-aws/lib/subnet";
 import { Vpc } from "@cdktf/provider-aws/lib/vpc";
-import { defineCluster, ensurePki, EtcdCluster, type AwsCluster } from "cdktf-etcd";
+import { EtcdCluster } from "cdktf-etcd";
 import { App, LocalBackend, TerraformStack } from "cdktf";
 import type { Construct } from "constructs";
 
@@ -19,8 +19,6 @@ const SUBNETS = ["a", "b", "c"].map((zone, index) => ({
 }));
 
 class PlatformStack extends TerraformStack {
-  readonly cluster: AwsCluster;
-
   constructor(scope: Construct, id: string) {
     super(scope, id);
     // Relative to the stack's folder. CDKTF's default is an absolute path, which differs by checkout.
@@ -43,23 +41,17 @@ class PlatformStack extends TerraformStack {
     });
     const applications = new SecurityGroup(this, "applications", { vpcId: vpc.id });
 
-    this.cluster = defineCluster({
+    const etcd = new EtcdCluster(this, "etcd", {
       name: "discovery",
-      target: "aws",
       aws: {
-        region,
         instanceType: "r7i.large",
         network: { vpcId: vpc.id, subnets, routeTableIds: [routes.id] },
-        clientAccess: { securityGroupIds: [applications.id] },
         dataVolume: { size: "50GiB", iops: 4000 },
       },
     });
-  }
-
-  addEtcd(): void {
-    const { instances } = new EtcdCluster(this, "etcd", { cluster: this.cluster });
+    etcd.allowFrom(applications);
     // You can attach your own policies to the members' roles.
-    for (const [name, { role }] of instances) {
+    for (const [name, { role }] of etcd.instances) {
       new IamRolePolicyAttachment(this, `metrics_of_${name}`, {
         role: role.name,
         policyArn: "arn:aws:iam::aws:policy/CloudWatchAgentServerPolicy",
@@ -68,17 +60,6 @@ class PlatformStack extends TerraformStack {
   }
 }
 
-async function main(): Promise<void> {
-  const app = new App();
-  const stack = new PlatformStack(app, "platform");
-  // Run `npx tsx existing-vpc.ts certificates` once. Keep the CA keys in pki/ secret: they can issue certificates for
-  // the cluster.
-  if (process.argv[2] === "certificates") {
-    await ensurePki(stack.cluster);
-    return;
-  }
-  stack.addEtcd();
-  app.synth();
-}
-
-void main();
+const app = new App();
+new PlatformStack(app, "platform");
+app.synth();

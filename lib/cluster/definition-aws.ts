@@ -69,7 +69,7 @@ const subnetKeys = keys({
 });
 
 const networkKeys = keys({
-  /** ID of an existing VPC; requires `subnets` with IDs, and `clientAccess`. @default - a new VPC */
+  /** ID of an existing VPC; requires `subnets` with IDs. It has no clients by default. @default - a new VPC */
   vpcId: optional(awsId("vpc", "a VPC ID")),
   /** IPv4 range of the new VPC, /16 to /24. @default "10.40.0.0/16" */
   cidr: optional(cidr),
@@ -199,8 +199,7 @@ const awsKeys = keys({
   /** Each member's data volume. @default - 20GiB gp3, 3000 IOPS, 125 MiB/s */
   dataVolume: dataVolumeKeys.optional(),
   /**
-   * The cluster's bucket for certificates, the etcd tarball and the members' status. Members can also upload snapshots
-   * to `backups/<member>/`, but cdktf-etcd does not create any.
+   * The cluster's bucket for certificates, the etcd tarball, the members' status and the backups.
    * @default - a new bucket with its own KMS key
    */
   bucket: keys({

@@ -76,6 +76,7 @@ export interface AwsOutputs extends NonNullable<ClusterOutputs["aws"]> {
 /** Name of the Terraform output. */
 export const CLUSTER_OUTPUT = "etcd_cluster";
 
+/** The value of the Terraform output for a cluster. */
 export function outputsOf(cluster: Cluster, aws?: AwsOutputs): ClusterOutputs {
   return {
     schemaVersion: 2,

@@ -36,6 +36,7 @@ export interface Mistake {
 /** An invalid cluster definition, with all errors in it. */
 export class DefinitionError extends CdktfEtcdError {
   readonly code = "ERR_DEFINITION";
+  /** At least one. */
   readonly mistakes: readonly Mistake[];
 
   constructor(mistakes: readonly Mistake[]) {

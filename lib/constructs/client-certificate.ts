@@ -1,6 +1,6 @@
 import { DataAwsIamPolicyDocument } from "@cdktf/provider-aws/lib/data-aws-iam-policy-document";
 import { IamRolePolicy } from "@cdktf/provider-aws/lib/iam-role-policy";
-import { TerraformStack, Token } from "cdktf";
+import { Token } from "cdktf";
 import { Construct } from "constructs";
 import { existsSync } from "node:fs";
 import { clientPrefix } from "../cluster/bucket";
@@ -42,7 +42,7 @@ export function clientCertificate(
     throw new UsageError(`the client ${clientName} already has a role`, {
       remedy: "use one name for each role",
     });
-  const { layout } = planPki(cluster);
+  const { layout, advice } = planPki(cluster);
   const scope = new Construct(parent, `client_${clientName}`);
   const { certFile, keyFile } = layout.client(clientName);
   const prefix = clientPrefix(clientName);
@@ -59,7 +59,7 @@ export function clientCertificate(
       postcondition: [
         {
           condition: `\${self.source_hash != "${NOT_FOUND}"}`,
-          errorMessage: `${file} not found. Copy it from the machine that created it. To create it, run:\n\n  npx cdktf-etcd pki init --stack cdktf.out/stacks/${TerraformStack.of(scope).node.id}`,
+          errorMessage: `${file} not found. To create it, ${advice.init}. If it is already deployed, copy it from the machine that created it.`,
         },
       ],
     });

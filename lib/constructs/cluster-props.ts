@@ -79,7 +79,7 @@ export interface ValidatedClusterProps extends DeployProps {
 }
 
 /** Keys of `cluster.yaml` that the props do not have. */
-const OMITTED_KEYS = [
+export const OMITTED_KEYS = [
   ...["target", "local", "ssh", "aws.state", "etcd.backup.folder", "etcd.backup.maxDiskPercent"],
   ...["members[].sshHost", "members[].hostKey"],
 ];

@@ -105,7 +105,8 @@ export class SecurityGroup extends Construct {
     if (cidr !== undefined && missing.length > 0) this.clientCidrs.push(cidr);
     return missing.map(([use, port]) => {
       const rule = this.allowIn(`${use}_${name}`, port, `etcd ${use}`, client);
-      if (Token.isUnresolved(cidr)) rule.lifecycle = { precondition: [isNotTooWide(addLocal(rule, "range", cidr))] };
+      if (Token.isUnresolved(cidr))
+        rule.lifecycle = { precondition: [isNotTooWide(addLocal(rule, "range", cidr))] };
       return rule.node.id;
     });
   }

@@ -1,7 +1,11 @@
 /** A cluster in an existing VPC, with Terraform's state in S3. */
+import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
+import { Vpc } from "@cdktf/provider-aws/lib/vpc";
+import { App, LocalBackend, TerraformStack, TerraformVariable, Testing } from "cdktf";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { EtcdCluster } from "../../lib";
 import { failureAdvice } from "../../lib/terraform/failure-advice";
 import { CLI } from "../support/cli";
 import { AwsProject } from "./support/aws-project";
@@ -195,6 +199,42 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
       ],
     };
     expect(await project.emulator.comparePolicy(policy)).toMatchObject({ missing: [] });
+  });
+
+  /** The errors of a plan for another stack, whose state is empty. It gets a resource that does not exist yet. */
+  async function errorsOfOwnStack(
+    build: (stack: TerraformStack, vpc: Vpc) => void,
+  ): Promise<readonly string[]> {
+    const stack = new TerraformStack(new App(), "own");
+    new LocalBackend(stack, { path: "own.tfstate" });
+    new AwsProvider(stack, "aws", { region: REGION });
+    build(stack, new Vpc(stack, "new", { cidrBlock: "10.8.0.0/16" }));
+    const folder = join(project.folder, "own");
+    await mkdir(folder, { recursive: true });
+    await writeFile(join(folder, "cdk.tf.json"), Testing.synth(stack, true));
+    await project.terraform.run(folder, ["init", "-input=false"]);
+    return (await planOf(project.terraform, folder)).errors;
+  }
+  const OWN = { name: "team", members: 1, tls: false } as const;
+
+  test("plan: runs its checks in spite of dependsOn, and checks a range that is a reference", async () => {
+    const errors = await errorsOfOwnStack((stack, vpc) => {
+      const etcd = new EtcdCluster(stack, "etcd", { ...OWN, dependsOn: [vpc] });
+      etcd.allowFrom({ cidr: new TerraformVariable(stack, "range", { default: "0.0.0.0/0" }).stringValue });
+      etcd.allowFrom(vpc.cidrBlock);
+    });
+    expect(errors.join()).toContain("Member etcd-0 already has an instance");
+    expect(errors.filter((error) => error.includes("opens the client port to the internet"))).toHaveLength(1);
+  });
+
+  test("plan: accepts a tag whose value is unknown only for a new cluster", async () => {
+    const errors = await errorsOfOwnStack((stack, vpc) => {
+      for (const name of ["team", "other"])
+        new EtcdCluster(stack, name, { ...OWN, name, aws: { tags: { network: vpc.id } } });
+    });
+    expect(errors.filter((error) => !error.includes("Members cannot change their addresses"))).toEqual([
+      expect.stringContaining("Invalid count argument"),
+    ]);
   });
 
   test("plan: fails while another deploy has locked the state", async () => {

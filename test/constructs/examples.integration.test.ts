@@ -69,11 +69,15 @@ test(
     const readme = await readFile("examples/README.md", "utf8");
     for (const example of examples) {
       expect(readme).toContain(`(${example})`);
-      const program = `${basename(example, ".ts")}.js`;
-      await node(program, "certificates");
-      await node(program);
+      await node(`${basename(example, ".ts")}.js`);
     }
-    expect(await stacksIn(project)).toHaveLength(examples.length);
+    const stacks = await stacksIn(project);
+    expect(stacks).toHaveLength(examples.length);
+    for (const stack of stacks)
+      await node(`${PACKAGE}/dist/bin/cdktf-etcd.js`, "pki", "init", "--stack", `cdktf.out/stacks/${stack}`);
+    expect(existsSync(join(project, "pki/shop/clients/checkout.key"))).toBe(true);
+    // Like `cdktf deploy`, which synthesizes again, now with the certificates.
+    for (const example of examples) await node(`${basename(example, ".ts")}.js`);
   },
 );
 

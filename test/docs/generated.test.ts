@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { expect, test } from "vitest";
 import { program } from "../../lib/cli/program";
 import { cli, inEmptyFolder } from "../cli/in-process";
+import { apiReference } from "./api-reference";
 
 const WIDTH = 110;
 
@@ -61,6 +62,12 @@ async function commandHelp(): Promise<string> {
 
 test("docs/commands.md has the help of every command; to update it, run: npm run docs", async () => {
   await expectPart(resolve("docs/commands.md"), "help", await commandHelp());
+});
+
+test("docs/api.md has the docstrings of all exports; to update it, run: npm run docs", async () => {
+  // Prettier would reformat the signatures.
+  const text = `<!-- prettier-ignore-start -->\n\n${apiReference()}\n\n<!-- prettier-ignore-end -->`;
+  await expectPart(resolve("docs/api.md"), "reference", text);
 });
 
 test("docs/definition.md has the current error messages; to update them, run: npm run docs", async () => {
