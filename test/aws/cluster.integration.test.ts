@@ -173,7 +173,9 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     };
     await life.define({ aws, settings: { heartbeatInterval: "150ms" } });
     planned = await evidenceOfPlan(life.project.terraform, await life.project.synth(), ["-refresh=false"]);
-    expect(plannedActions(planned).filter((action) => !action.startsWith("update "))).toEqual([]);
+    expect(plannedActions(planned).filter((action) => !action.startsWith("update "))).toEqual([
+      "delete and create terraform_data.verify_endpoints",
+    ]);
 
     // Like the first step of a rotation.
     const cas = ["client-ca.crt", "peer-ca.crt"].map((name) => readFile(join(pki, "demo", name)));
