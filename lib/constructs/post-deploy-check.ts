@@ -27,12 +27,14 @@ export function addPostDeployCheck(parent: Construct, cluster: AwsCluster, outpu
       .filter(
         (node): node is TerraformResource => TerraformResource.isTerraformResource(node) && "id" in node,
       );
+  // With `[*]`, Terraform does not warn about resources whose `id` is deprecated.
   const idOf = (one: TerraformResource): string =>
-    isRepeated(one) ? `\${[for one in ${addressOf(one)} : one.id]}` : `\${${addressOf(one)}.id}`;
+    `\${${one.forEach === undefined ? addressOf(one) : `values(${addressOf(one)})`}[*].id}`;
   const ids = addLocal(scope, "ids", Lazy.anyValue({ produce: () => resources().map(idOf).toSorted() }));
   // `replace_triggered_by` fails for a resource without instances.
   const hasInstances = (one: TerraformResource): boolean =>
-    !isRepeated(one) || (one.node.id === TARBALL_OBJECT_ID && cluster.etcd.source === "bucket");
+    (one.forEach ?? one.count) === undefined ||
+    (one.node.id === TARBALL_OBJECT_ID && cluster.etcd.source === "bucket");
   // Only the IDs of the instances: Terraform reports outdated members itself.
   const members = outputs.members.map(({ aws, ...member }) => ({
     ...member,
@@ -53,7 +55,5 @@ export function addPostDeployCheck(parent: Construct, cluster: AwsCluster, outpu
     ],
   });
 }
-
-const isRepeated = ({ forEach, count }: TerraformResource): boolean => (forEach ?? count) !== undefined;
 
 const addressOf = (one: TerraformResource): string => `${one.terraformResourceType}.${one.friendlyUniqueId}`;

@@ -109,7 +109,9 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
       `echo y | script --quiet --flush --return --command '${command}' /dev/null`,
     );
     expect(code, output).toBe(0);
-    expect(output).toMatch(/warning: a deploy from this machine cannot verify team[^]*Apply this plan\? \[y\/N\]/);
+    expect(output).toMatch(
+      /warning: a deploy from this machine cannot verify team[^]*Apply this plan\? \[y\/N\]/,
+    );
     expect(output).toContain("cluster team is not verified: its members are in a private network");
     expect(output).not.toContain("Error");
   });
@@ -137,29 +139,32 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
     expect(await emulator.call(request)).toMatchObject({ ok: false, code: "AccessDenied" });
   });
 
-  test("cdktf deploy: verifies after it has restored a deleted rule, and shows the verdict on the last screen", async () => {
-    const [group] = (await project.readBack()).securityGroups.filter(({ name }) => name === "etcd-team");
-    const rule = group?.rules.find(({ direction, toPort }) => direction === "ingress" && toPort === 2380);
-    const deleted = { GroupId: group?.id, SecurityGroupRuleIds: [rule?.id] };
-    await project.emulator.response("ec2", "revoke_security_group_ingress", deleted);
+  test("cdktf deploy: verifies after it has deleted a resource, and shows the verdict on the last screen", async () => {
+    const before = await readFile(join(project.folder, "cluster.yaml"), "utf8");
+    await project.write("cluster.yaml", before.replace(',"10.8.0.0/16"', ""));
     const readme = await readFile(join(__dirname, "../../examples/README.md"), "utf8");
-    const [deploy] = /^npx cdktf deploy --outputs-file .*/m.exec(readme) ?? [];
+    const deploy = /`(npx cdktf deploy --outputs-file .*?)`/
+      .exec(readme)?.[1]
+      ?.replace("FILE", "outputs.json");
     const { code, output } = await project.shell(`${deploy} ${DEPLOY_OPTIONS.join(" ")}`, SHORT_CHECK);
     expect(code, output).toBe(0);
-    console.log("DEBUG", output);
-    expect(output).toMatch(/security_group_peers: Creation complete[^]*verify_endpoints: Creating/);
+    expect(output).toMatch(
+      /cannot verify team[^]*10-8-0-0-16: Destruction complete[^]*verify_endpoints: Creating/,
+    );
     const lastScreen = output.trimEnd().split("\n").slice(-SCREEN_LINES).join("\n");
     expect(lastScreen).toContain("cluster team is not verified");
     expect(lastScreen).toContain("cdktf-etcd verify --target aws");
     expect((await project.run(["connect", "--outputs", "outputs.json"])).stdout).toContain("10.9.1.10");
   });
 
-  test("up: replaces the check after it has deleted a resource that is no longer defined", async () => {
-    const before = await readFile(join(project.folder, "cluster.yaml"), "utf8");
-    await project.write("cluster.yaml", before.replace('"cidrs":["10.9.0.0/16","10.8.0.0/16"]', '"cidrs":["10.9.0.0/16"]'));
+  test("up: runs Terraform's check after it has restored a rule that was deleted in AWS", async () => {
+    const [group] = (await project.readBack()).securityGroups.filter(({ name }) => name === "etcd-team");
+    const rule = group?.rules.find(({ direction, toPort }) => direction === "ingress" && toPort === 2380);
+    const deleted = { GroupId: group?.id, SecurityGroupRuleIds: [rule?.id] };
+    await project.emulator.response("ec2", "revoke_security_group_ingress", deleted);
     const { code, output } = await project.run(["up", "--yes", "--verbose", "--timeout", "1s"]);
     expect(code, output).toBe(0);
-    expect(output).toMatch(/clients_10-8-0-0-16: Destruction complete[^]*verify_endpoints: Creating/);
+    expect(output).toMatch(/security_group_peers: Creation complete[^]*verify_endpoints: Creating/);
   });
 
   test("plan: stays empty if an instance is stopped, but warns, and prints a command that starts it", async () => {
@@ -167,7 +172,8 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
     await project.emulator.response("ec2", "stop_instances", { InstanceIds });
     const { isEmpty, warnings } = await planOf(project.terraform, await project.synth());
     expect(isEmpty).toBe(true);
-    const advice = /Member etcd-0 is not running[^]*\n {2}aws ec2 start-instances --region eu-central-1 --instance-ids (\S+)/;
+    const advice =
+      /Member etcd-0 is not running[^]*\n {2}aws ec2 start-instances --region eu-central-1 --instance-ids (\S+)/;
     expect(warnings.join()).toMatch(advice);
     const [, id] = advice.exec((await project.run(["up", "--dry-run"])).output) ?? [];
     // The next test finds no warning.

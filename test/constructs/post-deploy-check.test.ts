@@ -26,7 +26,8 @@ test("post-deploy check: is triggered by every resource of the cluster, includin
   const addresses = stack.types
     .filter((type) => type !== "terraform_data")
     .flatMap((type) => Object.keys(stack.resources(type)).map((name) => `${type}.${name}`));
-  const [, check] = Object.entries(stack.resources("terraform_data")).find(([id]) => id.includes("verify")) ?? [];
+  const [, check] =
+    Object.entries(stack.resources("terraform_data")).find(([id]) => id.includes("verify")) ?? [];
   const { replace_triggered_by: triggers } = check?.["lifecycle"] as { replace_triggered_by: string[] };
   expect(triggers.toSorted()).toEqual(addresses.toSorted());
   const [, ids] = Object.entries(stack.json.locals ?? {}).find(([name]) => name.includes("verify_ids")) ?? [];
@@ -35,7 +36,12 @@ test("post-deploy check: is triggered by every resource of the cluster, includin
 
 test.each([
   ["no way to the members", {}, [], /cannot verify locks.*Set aws.sessionManager: true/],
-  ["a range that says nothing about a route", { clientAccess: { cidrs: ["0.0.0.0/0"], openToEveryone: true } }, [], /cannot verify/],
+  [
+    "a range that says nothing about a route",
+    { clientAccess: { cidrs: ["0.0.0.0/0"], openToEveryone: true } },
+    [],
+    /cannot verify/,
+  ],
   ["an address in aws.clientAccess", { clientAccess: { cidrs: ["127.0.0.0/8"] } }, [], /^$/],
   ["no plugin", { sessionManager: true }, ["aws"], /^session-manager-plugin not found in PATH/],
   ["Session Manager", { sessionManager: true }, ["aws", "session-manager-plugin"], /^$/],
