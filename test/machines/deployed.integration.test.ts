@@ -1,14 +1,16 @@
 /**
  * Boots the instances that `cdktf deploy` has created: three machines with real systemd and cloud-init. The tests share
- * one cluster and run in this order.
+ * one cluster and run in this order. The first ones use the oldest supported AWS provider.
  */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { parseDocument } from "yaml";
+import { planOf } from "../aws/support/plan";
 import { awsDriver } from "../scenarios/drivers/aws";
 import { testScenarios } from "../scenarios/scenario";
 import { sharingCluster } from "../scenarios/table";
+import { OLDEST_PROVIDER_VERSION, PROVIDER_VERSION } from "../support/aws-provider";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { areAllRun, DRILLS } from "./drills";
 import type { DrillRecord } from "./drills/drill";
@@ -46,6 +48,7 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
   let runner: DrillRunner;
   beforeAll(async () => {
     lab = await Lab.create();
+    await lab.project.terraform.offerProvider(OLDEST_PROVIDER_VERSION);
     const definition = parseDocument(await readFile(join(lab.project.folder, "cluster.yaml"), "utf8"));
     definition.setIn(["aws", "cloudInit"], CLOUD_INIT);
     await lab.project.write("cluster.yaml", definition.toString());
@@ -98,6 +101,18 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
     await vi.waitFor(() => lab.machine("etcd-0").run(["etcd-backup"]), { timeout: HANG_MS });
     const { code, output } = await lab.project.run(["backup", "get"]);
     expect(code, output).toBe(0);
+  });
+
+  // A plan does not save the state. So the first drill, `roll`, finds the state of the old provider.
+  test("plan: is empty after an upgrade of the AWS provider", async () => {
+    const { project } = lab;
+    const folder = await project.synth();
+    const lockFile = () => readFile(join(folder, ".terraform.lock.hcl"), "utf8");
+    expect(await lockFile()).toContain(`= "${OLDEST_PROVIDER_VERSION}"`);
+    await project.terraform.offerProvider(PROVIDER_VERSION);
+    await project.terraform.run(folder, ["init", "-upgrade"]);
+    expect(await lockFile()).toContain(`= "${PROVIDER_VERSION}"`);
+    expect(await planOf(project.terraform, folder)).toMatchObject({ isEmpty: true, warnings: [], errors: [] });
   });
 
   describe("no acknowledged write is lost when", () => {

@@ -58,7 +58,9 @@ export class AwsChange {
       describe: (step) => machines.describe(step),
       run: async () => {
         await this.removeMembers();
-        if (!plan.hasChanges) return;
+        // Even an empty plan saves the refreshed state, on which the plans that replace instances are based. The saved
+        // state is outdated after an upgrade of the provider, or after changes outside of Terraform.
+        if (!plan.hasChanges && !(changesMembers && machines.outdated.length > 0)) return;
         await machines.checkLock();
         await this.options.terraform.apply();
         await access.reconnect();
