@@ -112,7 +112,11 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
     await project.terraform.offerProvider(PROVIDER_VERSION);
     await project.terraform.run(folder, ["init", "-upgrade"]);
     expect(await lockFile()).toContain(`= "${PROVIDER_VERSION}"`);
-    expect(await planOf(project.terraform, folder)).toMatchObject({ isEmpty: true, warnings: [], errors: [] });
+    expect(await planOf(project.terraform, folder)).toMatchObject({
+      isEmpty: true,
+      warnings: [],
+      errors: [],
+    });
   });
 
   describe("no acknowledged write is lost when", () => {
