@@ -1,4 +1,4 @@
-import { Annotations, Lazy, TerraformResource } from "cdktf";
+import { Annotations, Aspects, Lazy, TerraformResource } from "cdktf";
 import { Construct } from "constructs";
 import type { AwsCluster } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
@@ -17,9 +17,14 @@ import { TerraformData } from "./terraform-data";
  * @see https://developer.hashicorp.com/terraform/language/meta-arguments/lifecycle#replace_triggered_by
  */
 export function addPostDeployCheck(parent: Construct, cluster: AwsCluster, outputs: ClusterOutputs): void {
-  const warning = accessWarning(outputs);
-  if (warning !== undefined) Annotations.of(parent).addWarning(warning);
   const scope = new Construct(parent, "verify");
+  // During synthesis, because `allowFrom` can add the network of this machine.
+  Aspects.of(scope).add({
+    visit: (node) => {
+      const warning = node === scope ? accessWarning(outputs) : undefined;
+      if (warning !== undefined) Annotations.of(parent).addWarning(warning);
+    },
+  });
   // Our own `terraform_data` has no property `id`, so the check does not refer to itself.
   const resources = (): TerraformResource[] =>
     parent.node

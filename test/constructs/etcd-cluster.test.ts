@@ -224,7 +224,7 @@ describe("EtcdCluster in a user's stack", () => {
     ["three members in one zone", { tls: TLS, aws: ONE_ZONE }, 1],
     ["one member", { tls: TLS, members: 1 }, 0],
   ])("%s: has the expected number of warnings", (_, props, warnings) => {
-    const etcd = new EtcdCluster(userStack(), "etcd", { ...MINIMAL, ...props, postDeployCheck: false });
+    const etcd = new EtcdCluster(userStack(), "etcd", { ...MINIMAL, ...props });
     expect(etcd.node.metadata.filter(({ type }) => type === "@cdktf/warn")).toHaveLength(warnings);
   });
 
@@ -253,7 +253,7 @@ describe("certificates", () => {
   test("are not required for synthesis", async () => {
     const synthesize = (): Synthesized => {
       const stack = userStack();
-      const etcd = new EtcdCluster(stack, "etcd", { ...MANAGED, postDeployCheck: false });
+      const etcd = new EtcdCluster(stack, "etcd", MANAGED);
       expect(etcd.endpoints[0]).toBe("https://10.40.0.10:2379");
       expect(etcd.node.metadata.filter(({ type }) => type === "@cdktf/warn")).toEqual([]);
       return Synthesized.of(stack);

@@ -1,8 +1,7 @@
 import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
-import { SsmParameter } from "@cdktf/provider-aws/lib/ssm-parameter";
 import { App, TerraformStack } from "cdktf";
-import { mkdirSync, writeFileSync } from "node:fs";
-import { resolve } from "node:path";
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { EtcdCluster, type EtcdClusterProps } from "../../lib";
 import { REGION } from "../targets/definitions";
@@ -16,12 +15,12 @@ function cluster(aws: EtcdClusterProps["aws"] = {}): EtcdCluster {
   new AwsProvider(stack, "aws", { region: REGION });
   // A range for documentation, which this machine is not in.
   const network = { cidr: "198.51.100.0/24" };
-  return new EtcdCluster(stack, "etcd", { name: "locks", members: 1, tls: false, aws: { network, ...aws } });
+  return new EtcdCluster(stack, "etcd", { name: "locks", members: 1, aws: { network, ...aws } });
 }
 
 test("post-deploy check: is triggered by every resource of the cluster, including one that is added later", () => {
   const etcd = cluster();
-  new SsmParameter(etcd, "later", { name: "later", type: "String", value: "a" });
+  etcd.allowFrom("10.8.0.0/16");
   const stack = Synthesized.of(TerraformStack.of(etcd));
   const addresses = stack.types
     .filter((type) => type !== "terraform_data")
@@ -34,24 +33,34 @@ test("post-deploy check: is triggered by every resource of the cluster, includin
   expect(ids).toHaveLength(addresses.length);
 });
 
-test.each([
-  ["no way to the members", {}, [], /cannot verify locks.*Set aws.sessionManager: true/],
-  [
-    "a range that says nothing about a route",
-    { clientAccess: { cidrs: ["0.0.0.0/0"], openToEveryone: true } },
-    [],
-    /cannot verify/,
-  ],
-  ["an address in aws.clientAccess", { clientAccess: { cidrs: ["127.0.0.0/8"] } }, [], /^$/],
-  ["no plugin", { sessionManager: true }, ["aws"], /^session-manager-plugin not found in PATH/],
-  ["Session Manager", { sessionManager: true }, ["aws", "session-manager-plugin"], /^$/],
-])("post-deploy check: warns at synthesis only if it cannot work: %s", (title, aws, programs, expected) => {
-  mkdirSync(title);
-  for (const program of programs) writeFileSync(resolve(title, program), "", { mode: 0o755 });
-  vi.stubEnv("PATH", resolve(title));
+/** The warnings about the check after a synthesis on a machine that only has these programs. */
+function warningsOf(etcd: EtcdCluster, programs: readonly string[] = []): string[] {
+  const folder = mkdtempSync(resolve("bin-"));
+  for (const program of programs) writeFileSync(join(folder, program), "", { mode: 0o755 });
+  vi.stubEnv("PATH", folder);
   onTestFinished(() => void vi.unstubAllEnvs());
-  const warnings = cluster(aws)
-    .node.metadata.filter(({ type }) => type === "@cdktf/warn")
-    .map(({ data }) => String(data));
-  expect(warnings.filter((text) => text.includes("verify")).join()).toMatch(expected);
+  Synthesized.of(TerraformStack.of(etcd));
+  return etcd.node.metadata.map(({ data }) => String(data)).filter((text) => text.includes("verify"));
+}
+
+test.each([
+  ["the defaults", {}],
+  ["a security group", { clientAccess: { securityGroupIds: ["sg-0123456789abcdef0"] } }],
+  ["0.0.0.0/0", { clientAccess: { cidrs: ["0.0.0.0/0"], openToEveryone: true } }],
+])("post-deploy check: warns that this machine has no way to the members with %s", (_, aws) => {
+  expect(warningsOf(cluster(aws))).toEqual([
+    expect.stringMatching(/cannot verify locks.*sessionManager: true/),
+  ]);
+});
+
+test("post-deploy check: does not warn if an address of this machine is allowed", () => {
+  const etcd = cluster();
+  etcd.allowFrom("127.0.0.0/8");
+  expect(warningsOf(etcd)).toEqual([]);
+});
+
+test("post-deploy check: warns if a program for Session Manager is missing", () => {
+  const warnings = (...programs: string[]) => warningsOf(cluster({ sessionManager: true }), programs);
+  expect(warnings("aws")).toEqual([expect.stringMatching(/^session-manager-plugin not found in PATH/)]);
+  expect(warnings("aws", "session-manager-plugin")).toEqual([]);
 });
