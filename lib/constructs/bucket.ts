@@ -39,6 +39,13 @@ const LIFECYCLE_RULES = [
   },
   rule("deleted-manual-backups", BACKUP_KEYS.manual),
   rule("finished-restores", RESTORE_KEYS.all),
+  // AWS charges for the parts of an interrupted upload until it is aborted.
+  {
+    id: "interrupted-uploads",
+    status: "Enabled",
+    filter: [{}],
+    abortIncompleteMultipartUpload: [{ daysAfterInitiation: 1 }],
+  },
 ];
 
 /** The cluster's bucket. It is private, versioned and encrypted with a KMS key. */

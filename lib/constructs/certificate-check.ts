@@ -1,5 +1,5 @@
 import { S3Object } from "@cdktf/provider-aws/lib/s3-object";
-import { TerraformLocal, type Precondition } from "cdktf";
+import type { Precondition } from "cdktf";
 import type { Construct } from "constructs";
 import type { AwsCluster } from "../cluster/cluster";
 import { pkiLayout } from "../cluster/pki-layout";
@@ -15,7 +15,7 @@ import {
   type TlsFile,
 } from "./bucket-objects";
 import { projectFolder } from "./cli-command";
-import { hclString, literal } from "./hcl-string";
+import { addLocal, hclString, literal, named, namedList } from "./hcl-string";
 
 interface CheckedMembers {
   /** By name, each the scope of its objects in the bucket. */
@@ -61,15 +61,18 @@ export function addCertificateCheck(
     message: (found: string) => string,
   ): Precondition[] => {
     if (expressions.length === 0) return [];
-    const { fqn } = new TerraformLocal(scope, id, `\${distinct(compact([${expressions.join(", ")}]))}`);
-    return [{ condition: `\${length(${fqn}) == 0}`, errorMessage: message(`\${join("\\n", ${fqn})}`) }];
+    const found = named(scope, id, `distinct(compact(${namedList(scope, `${id}_checks`, expressions)}))`);
+    const paragraphs = addLocal(scope, `${id}_message`, message(`\${join("\\n", ${found})}`).split("\n\n"));
+    return [{ condition: `\${length(${found}) == 0}`, errorMessage: `\${join("\\n\\n", ${paragraphs})}` }];
   };
   const { missing, missingKeys } = findings(scope, cluster, members);
   const { clientCa, peerCa, previousCasFile } = pkiLayout(name);
   // Each step of a rotation only works with members that have the step before it.
-  const [present, previous] = [casDigest(scope, cluster), digestOf(scope, previousCasFile)];
+  const present = named(scope, "present_cas", casDigest(scope, cluster));
+  const previous = named(scope, "previous_cas", digestOf(scope, previousCasFile));
+  const unknown = named(scope, "unknown_cas", `setsubtract(${deployedCas}, [${present}, ${previous}])`);
   const otherCas = [
-    `${present} == ${NO_DIGEST} || length(setsubtract(${deployedCas}, [${present}, ${previous}])) == 0 ? "" : "  ${clientCa.certFile}\\n  ${peerCa.certFile}"`,
+    `${present} == ${NO_DIGEST} || length(${unknown}) == 0 ? "" : "  ${clientCa.certFile}\\n  ${peerCa.certFile}"`,
   ];
   // A real run would have fixed these mistakes.
   const mistakes = plannedFiles(scope).length > 0 ? [] : pkiMistakes(cluster);
@@ -130,11 +133,16 @@ function findings(scope: Construct, cluster: AwsCluster, members: ReadonlyMap<st
       missing.push(fileIf(`!fileexists(${path(files[ca])})`, files[ca]));
       missing.push(fileIf(`!${hasCertificate}`, files[certificate]));
       if (!isKept(scope, key, files)) continue;
-      const isNeeded = `(${plannedHash(key)} == "${NOT_FOUND}" || ${isDifferent(certificate)})`;
+      const isChanged = named(member, `${tlsObjectId(certificate)}_changed`, isDifferent(certificate));
+      const isNeeded = named(
+        member,
+        `${tlsObjectId(key)}_needed`,
+        `${plannedHash(key)} == "${NOT_FOUND}" || ${isChanged}`,
+      );
       missingKeys.push(fileIf(`${hasCertificate} && ${isNeeded}`, files[key]));
     }
   }
-  return { missing, missingKeys };
+  return { missing: [...new Set(missing)], missingKeys };
 }
 
 function objectOf(member: Construct, id: string): S3Object {

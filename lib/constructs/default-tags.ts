@@ -4,6 +4,7 @@ import { TerraformStack } from "cdktf";
 import type { Construct } from "constructs";
 import { ALLOWED_IN_TAGS, MAX_TAGS_PER_RESOURCE, TAG_CHARACTERS_TEXT } from "../cluster/aws-value-types";
 import type { AwsCluster } from "../cluster/cluster";
+import { addLocal } from "./hcl-string";
 import { CAS_TAG, MEMBER_TAG, REPLACES_TAG, tagsFor } from "./tags";
 
 /**
@@ -12,9 +13,9 @@ import { CAS_TAG, MEMBER_TAG, REPLACES_TAG, tagsFor } from "./tags";
  * @see https://docs.aws.amazon.com/IAM/latest/UserGuide/id_tags.html
  */
 export function checkDefaultTags(scope: Construct, id: string, cluster: AwsCluster): void {
-  const own = JSON.stringify([...Object.keys(tagsFor(cluster, "")), MEMBER_TAG, CAS_TAG, REPLACES_TAG]);
-  const all = `setunion(keys(self.tags), ${own})`;
-  const sameKeys = `[for key in ${all} : key if length([for other in ${all} : other if lower(other) == lower(key)]) > 1]`;
+  const own = [...Object.keys(tagsFor(cluster, "")), MEMBER_TAG, CAS_TAG, REPLACES_TAG];
+  const all = `setunion(keys(self.tags), ${addLocal(scope, "tag_keys", own)})`;
+  const sameKeys = `flatten([for same in {for key in ${all} : lower(key) => key...} : same if length(same) > 1])`;
   const invalid = `[for key, value in self.tags : key if !can(regex(${JSON.stringify(ALLOWED_IN_TAGS.source)}, join("", [key, value])))]`;
   new DataAwsDefaultTags(scope, id, {
     lifecycle: {

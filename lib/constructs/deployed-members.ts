@@ -3,14 +3,7 @@ import { DataAwsInstances } from "@cdktf/provider-aws/lib/data-aws-instances";
 import { DataAwsNetworkInterfaces } from "@cdktf/provider-aws/lib/data-aws-network-interfaces";
 import { DataAwsPartition } from "@cdktf/provider-aws/lib/data-aws-partition";
 import type { Instance } from "@cdktf/provider-aws/lib/instance";
-import {
-  TerraformIterator,
-  TerraformLocal,
-  TerraformStack,
-  Token,
-  type Postcondition,
-  type Precondition,
-} from "cdktf";
+import { TerraformIterator, TerraformStack, Token, type Postcondition, type Precondition } from "cdktf";
 import { Construct } from "constructs";
 import { RELEASE_PREFIX } from "../cluster/bucket";
 import type { AwsCluster, Member } from "../cluster/cluster";
@@ -23,7 +16,7 @@ import {
 import { memberAddresses } from "../cluster/members";
 import { MACHINE } from "../rendering/machine-layout";
 import { REMOVES_MEMBERS_VARIABLE } from "../terraform/deploy-variables";
-import { addLocal, hclString } from "./hcl-string";
+import { addLocal, named, namedList } from "./hcl-string";
 import { rollCommand } from "./instance-settings";
 import { CAS_TAG, CLUSTER_TAG, MEMBER_TAG, REPLACES_TAG } from "./tags";
 import { TerraformData } from "./terraform-data";
@@ -43,6 +36,8 @@ export class DeployedMembers extends Construct {
   private readonly names: string;
   /** Command without the ID of the instance. */
   private readonly disableProtection: string;
+  /** Template with the advice for a member that is no longer in the definition. */
+  private readonly keepOrRemove: string;
 
   constructor(
     scope: Construct,
@@ -51,7 +46,14 @@ export class DeployedMembers extends Construct {
   ) {
     super(scope, id);
     this.disableProtection = `aws ec2 modify-instance-attribute --region ${cluster.aws.region} --no-disable-api-termination --instance-id`;
-    this.names = JSON.stringify(cluster.members.map(({ name }) => name));
+    const names = cluster.members.map(({ name }) => name);
+    this.names = addLocal(this, "defined_names", names);
+    // Terraform does not wrap lines that start with a space, so the command can be copied.
+    const advice = [
+      "To keep the member, add it to the definition again. To remove it, run this first:",
+      `  ${rollCommand(this)}`,
+    ];
+    this.keepOrRemove = `\${join("\\n\\n", ${addLocal(this, "removal_advice", advice)})}`;
     const found = new DataAwsInstances(this, "instances", {
       instanceTags: { [CLUSTER_TAG]: cluster.name },
       filter: [{ name: "tag-key", values: [MEMBER_TAG] }],
@@ -105,18 +107,13 @@ export class DeployedMembers extends Construct {
    * @see https://developer.hashicorp.com/terraform/language/meta-arguments/lifecycle#prevent_destroy
    */
   private isDefinedOrRemoved(): Postcondition[] {
-    const volumes = `\${join("", [for device in self.ebs_block_device : " \${device.volume_id}"])}`;
+    const volumes = `\${join(" ", self.ebs_block_device[*].volume_id)}`;
     const isDefined = `contains(${this.names}, self.tags["${MEMBER_TAG}"])`;
     const subject = `Member \${self.tags["${MEMBER_TAG}"]} is no longer in the definition, but its instance \${self.id}`;
     return [
       {
         condition: `\${${isDefined} || var.${REMOVES_MEMBERS_VARIABLE} || !contains(self.ebs_block_device[*].device_name, "${MACHINE.deviceName}")}`,
-        errorMessage: [
-          `${subject} is \${self.instance_state}. This deploy would delete the instance and its data volume${volumes}.`,
-          "To keep the member, add it to the definition again. To remove it, run this first:",
-          // Terraform does not wrap lines that start with a space, so the command can be copied.
-          `  ${rollCommand(this)}`,
-        ].join("\n\n"),
+        errorMessage: `${subject} is \${self.instance_state}. This deploy would delete the instance and its data volume ${volumes}.\n\n${this.keepOrRemove}`,
       },
       {
         condition: `\${${isDefined} || !self.disable_api_termination}`,
@@ -135,15 +132,17 @@ export class DeployedMembers extends Construct {
       return `data.aws_network_interfaces.${new DataAwsNetworkInterfaces(this, id, { filter }).friendlyUniqueId}.ids`;
     };
     const all = find("interfaces", "tag-key", [MEMBER_TAG]);
-    const defined = find(
-      "defined_interfaces",
-      `tag:${MEMBER_TAG}`,
-      this.cluster.members.map(({ name }) => name),
+    const names = this.cluster.members.map(({ name }) => name);
+    const defined = find("defined_interfaces", `tag:${MEMBER_TAG}`, names);
+    const interfaces = named(this, "removed_interface_count", `length(${all}) - length(${defined})`);
+    const instances = named(
+      this,
+      "removed_instances",
+      `[for instance in ${this.instances} : instance.id if !contains(${this.names}, instance.tags["${MEMBER_TAG}"])]`,
     );
-    const undefinedInstances = `[for instance in ${this.instances} : instance.id if !contains(${this.names}, instance.tags["${MEMBER_TAG}"])]`;
     return {
-      condition: `\${var.${REMOVES_MEMBERS_VARIABLE} || length(${all}) - length(${defined}) <= length(${undefinedInstances})}`,
-      errorMessage: `A member without an instance is no longer in the definition. This deploy would delete its data volume.\n\nTo keep the member, add it to the definition again. To remove it, run this first:\n\n  ${rollCommand(this)}`,
+      condition: `\${var.${REMOVES_MEMBERS_VARIABLE} || ${interfaces} <= length(${instances})}`,
+      errorMessage: `A member without an instance is no longer in the definition. This deploy would delete its data volume.\n\n${this.keepOrRemove}`,
     };
   }
 
@@ -158,34 +157,37 @@ export class DeployedMembers extends Construct {
       "addresses",
       `\${merge([for instance in ${this.instances} : { (instance.tags["${MEMBER_TAG}"]) = instance.private_ip }]...)}`,
     );
-    const defined = JSON.stringify(cluster.members.map(({ address }) => address));
+    const wanted = cluster.members.map(({ address }) => address);
+    const defined = addLocal(this, "defined_addresses", wanted);
+    const unused = cluster.members.map(({ subnet }) => {
+      const range = `compact([for host in range(8) : try(cidrhost("${memberAddresses(cluster, subnet).range}", host), "")])`;
+      return `[for address in ${range} : address if !contains(concat(values(${used}), ${defined}), address)]`;
+    });
+    const free = namedList(this, "free_addresses", unused);
     const possible = cluster.members.map(({ name, address, subnet }, index) => {
-      const free = `[for address in compact([for host in range(8) : try(cidrhost("${memberAddresses(cluster, subnet).range}", host), "")]) : address if !contains(concat(values(${used}), ${defined}), address)]`;
       const place = cluster.members
         .slice(0, index)
         .filter((other) => other.subnet.cidr === subnet.cidr).length;
-      return `lookup(${used}, "${name}", contains(values(${used}), "${address}") ? try(${free}[${place}], "A FREE ADDRESS") : "${address}")`;
+      return `lookup(${used}, "${name}", contains(values(${used}), "${address}") ? try(${free}[${index}][${place}], "A FREE ADDRESS") : "${address}")`;
     });
-    const addresses = addLocal(this, "possible_addresses", `\${[${possible.join(", ")}]}`);
+    const addresses = namedList(this, "possible_addresses", possible);
+    const lines = named(
+      this,
+      "possible_members",
+      `formatlist("    - { name: %s, address: %s }", ${this.names}, ${addresses})`,
+    );
     return {
       condition: `\${join(",", ${addresses}) == join(",", ${defined})}`,
-      errorMessage: [
-        "Members cannot change their addresses, and a new or renamed member needs an unused one. If you changed the network, undo that. Otherwise, set the addresses in the definition:\n",
-        "  members:",
-        ...cluster.members.map(
-          ({ name }, index) => `    - { name: ${name}, address: \${${addresses}[${index}]} }`,
-        ),
-      ].join("\n"),
+      errorMessage: `Members cannot change their addresses, and a new or renamed member needs an unused one. If you changed the network, undo that. Otherwise, set the addresses in the definition:\n\n  members:\n\${join("\\n", ${lines})}`,
     };
   }
 
   /** A data volume cannot move to another availability zone. */
   private keepsZone(): Postcondition {
-    const zones = this.cluster.members.map(
-      ({ address, subnet }) => `"${address}" = ${hclString(subnet.availabilityZone)}`,
-    );
+    const byAddress = this.cluster.members.map(({ address, subnet }) => [address, subnet.availabilityZone]);
+    const zones = addLocal(this, "defined_zones", Object.fromEntries(byAddress));
     return {
-      condition: `\${lookup({${zones.join(", ")}}, self.private_ip, self.availability_zone) == self.availability_zone}`,
+      condition: `\${lookup(${zones}, self.private_ip, self.availability_zone) == self.availability_zone}`,
       errorMessage: `aws.network.subnets: member \${self.tags["${MEMBER_TAG}"]} has its data in \${self.availability_zone}, and cannot move to another availability zone. Add a subnet with a new member instead.`,
     };
   }
@@ -220,31 +222,32 @@ export class DeployedMembers extends Construct {
       `\${flatten([for instance in ${this.instances} : try(regex("etcd-v([0-9.]+)-linux-", base64decode(instance.user_data_base64)), []) if contains(${this.names}, instance.tags["${MEMBER_TAG}"])])}`,
     );
     const next = this.cluster.etcd.release;
-    // The oldest release is relevant, because the cluster version is that of the oldest member.
-    const problems = RELEASE_LINES.flatMap((line) => {
+    const patch = `tonumber(split(".", release)[2])`;
+    // Terraform knows the members' releases, this program does not: it checks one release of each kind.
+    const kinds = RELEASE_LINES.flatMap((line) => {
       const { leaveFrom } = LINE_SUPPORT[line];
-      const patch = `tonumber(split(".", release)[2])`;
-      // Terraform knows the members' releases, this program does not: it checks one release of each kind.
-      const kinds =
-        leaveFrom === undefined
-          ? [{ release: `${line}.0`, condition: "true" }]
-          : [
-              { release: `${line}.0`, condition: `${patch} < ${parseReleaseOrLine(leaveFrom).patch}` },
-              { release: leaveFrom, condition: `${patch} >= ${parseReleaseOrLine(leaveFrom).patch}` },
-            ];
-      return kinds.map(({ release, condition }) => {
-        const problem = releaseChangeProblem(release, next);
-        const text =
-          problem === undefined ? "" : `etcd.release: ${problem.message}.\n\nTo fix this, ${problem.remedy}.`;
-        return `[for release in ${releases} : ${JSON.stringify(text.replaceAll(release, `\${release}`))} if startswith(release, "${line}.") && ${condition}]`;
-      });
+      const [release, isOfLine] = [`${line}.0`, `startswith(release, "${line}.")`];
+      if (leaveFrom === undefined) return [{ release, condition: isOfLine }];
+      const first = parseReleaseOrLine(leaveFrom).patch;
+      return [
+        { release, condition: `${isOfLine} && ${patch} < ${first}` },
+        { release: leaveFrom, condition: `${isOfLine} && ${patch} >= ${first}` },
+      ];
     });
-    const { fqn } = new TerraformLocal(
-      this,
-      "release_problem",
-      `\${compact(slice(concat(${problems.join(", ")}, [""]), 0, 1))}`,
+    const texts = kinds.map(({ release }) => {
+      const problem = releaseChangeProblem(release, next);
+      const text = problem && `etcd.release: ${problem.message}.\n\nTo fix this, ${problem.remedy}.`;
+      return [release, text?.replaceAll(release, "RELEASE") ?? ""];
+    });
+    const messages = addLocal(this, "release_messages", Object.fromEntries(texts));
+    const byKind = kinds.map(
+      ({ release, condition }) =>
+        `[for release in ${releases} : replace(${messages}["${release}"], "RELEASE", release) if ${condition}]`,
     );
-    return { condition: `\${length(${fqn}) == 0}`, errorMessage: `\${join("", ${fqn})}` };
+    const problems = namedList(this, "release_problems", byKind);
+    // The oldest release is relevant, because the cluster version is that of the oldest member.
+    const problem = named(this, "oldest_release_problem", `concat(flatten(${problems}), [""])[0]`);
+    return { condition: `\${${problem} == ""}`, errorMessage: `\${${problem}}` };
   }
 
   /** Returns a Terraform expression for the keys of the release tarballs that the members install when they start. */
@@ -281,11 +284,16 @@ export class DeployedMembers extends Construct {
 
   /** Fails a plan that stops several members at once, because of `-replace` or a change of their network or disks. */
   preventParallelReplacements(instances: readonly Instance[]): void {
-    const ids = instances.map(
+    const tags = instances.map(
       ({ friendlyUniqueId }) => `lookup(aws_instance.${friendlyUniqueId}.tags, "${REPLACES_TAG}", "")`,
     );
+    const ids = namedList(this, "replaced_ids", tags);
     // Instances without a data volume are left from an interrupted deploy.
-    const names = `sort([for instance in ${this.instances} : instance.tags["${MEMBER_TAG}"] if instance.instance_state == "running" && length(instance.ebs_block_device) > 0 && contains([${ids.join(", ")}], instance.id)])`;
+    const names = named(
+      this,
+      "replaced_members",
+      `sort([for instance in ${this.instances} : instance.tags["${MEMBER_TAG}"] if instance.instance_state == "running" && length(instance.ebs_block_device) > 0 && contains(${ids}, instance.id)])`,
+    );
     const precondition = {
       condition: `\${length(${names}) <= 1}`,
       errorMessage: `This deploy would replace the instances of \${join(", ", ${names})} at the same time. The network and the encryption of a running cluster cannot be changed. To replace instances one at a time, run:\n\n  ${rollCommand(this)} --all`,
@@ -302,7 +310,11 @@ export class DeployedMembers extends Construct {
    * @see https://github.com/hashicorp/terraform-provider-aws/pull/43722
    */
   preventReplacementIfProtected(instance: Instance, { name }: Member): void {
-    const ids = `[for instance in ${this.instances} : instance.id if instance.disable_api_termination && instance.tags["${MEMBER_TAG}"] == "${name}"]`;
+    const ids = named(
+      instance,
+      "protected",
+      `[for instance in ${this.instances} : instance.id if instance.disable_api_termination && instance.tags["${MEMBER_TAG}"] == "${name}"]`,
+    );
     instance.lifecycle = {
       ...instance.lifecycle,
       postcondition: [

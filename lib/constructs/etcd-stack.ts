@@ -1,5 +1,7 @@
 import { Lazy, LocalBackend, S3Backend, TerraformOutput, TerraformStack, type TerraformElement } from "cdktf";
 import type { Construct } from "constructs";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { stackId, stateFileName, type Cluster } from "../cluster/cluster";
 import { CLUSTER_OUTPUT, type ClusterOutputs } from "../cluster/outputs";
 import { unescapedProjectFolder } from "./cli-command";
@@ -18,6 +20,18 @@ export abstract class EtcdStack extends TerraformStack {
   constructor(scope: Construct, cluster: Cluster) {
     super(scope, stackId(cluster));
     stateBackend(this, cluster);
+  }
+
+  /** Writes `versions.tf`, because checkov cannot parse a JSON file with `required_version`, and then finds nothing. */
+  protected requireTerraform(versions: string): void {
+    const { synthesizer } = this;
+    this.synthesizer = {
+      synthesize: (session) => {
+        synthesizer.synthesize(session);
+        const file = join(session.outdir, session.manifest.forStack(this).workingDirectory, "versions.tf");
+        writeFileSync(file, `terraform {\n  required_version = "${versions}"\n}\n`);
+      },
+    };
   }
 
   /** CDKTF searches for references to other stacks here, which takes long. This stack has none. */

@@ -1,7 +1,7 @@
 import type { ITerraformDependable, Postcondition } from "cdktf";
 import type { Construct } from "constructs";
 import type { AwsCluster } from "../cluster/cluster";
-import { hclString } from "./hcl-string";
+import { addLocal, hclString } from "./hcl-string";
 import { TerraformData } from "./terraform-data";
 
 /**
@@ -27,16 +27,24 @@ export function fixedSettings(
       "the existing backups can only be read with the present key",
     ],
   ];
+  const advice = addLocal(
+    scope,
+    "move_advice",
+    'To use the new value, deploy a second cluster with a different name and its own state, and restore a backup there: see "Move to a new cluster" in docs/aws.md of cdktf-etcd.',
+  );
   const postcondition = settings.flatMap(([key, value, reason]): Postcondition[] => {
     const deployed = `self.input["${key}"]`;
-    const undo = `\${${deployed} == "" ? "remove ${key}" : "set ${key}: \${${deployed}}"}`;
-    const errorMessage = `${key} cannot be changed in a deployed cluster: ${reason}. To keep the cluster, undo the change:\n\n  ${undo}\n\nTo use the new value, deploy a second cluster with a different name and its own state, and restore a backup there: see "Move to a new cluster" in docs/aws.md of cdktf-etcd.`;
+    const expect = (condition: string, undo = `set ${key}: \${${deployed}}`): Postcondition => ({
+      condition: `\${${condition}}`,
+      errorMessage: `${key} cannot be changed in a deployed cluster: ${reason}. To keep the cluster, undo the change:\n\n  ${undo}\n\n\${${advice}}`,
+    });
     // A reference to a new resource is unknown during the plan, but the first condition does not depend on its value.
-    const conditions =
-      value === undefined
-        ? [`${deployed} == ""`]
-        : [`${deployed} != ""`, `contains(["", ${hclString(value)}], ${deployed})`];
-    return conditions.map((condition) => ({ condition: `\${${condition}}`, errorMessage }));
+    return value === undefined
+      ? [expect(`${deployed} == ""`)]
+      : [
+          expect(`${deployed} != ""`, `remove ${key}`),
+          expect(`contains(["", ${hclString(value)}], ${deployed})`),
+        ];
   });
   const record = new TerraformData(scope, "fixed_settings", {
     triggersReplace: {},

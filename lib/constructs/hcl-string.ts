@@ -25,6 +25,12 @@ export function named(scope: Construct, id: string, expression: string): string 
   return addLocal(scope, id, `\${${expression}}`);
 }
 
+/** Like {@link named}, for a list. Each of the expressions gets a line of its own. */
+export function namedList(scope: Construct, id: string, expressions: readonly string[]): string {
+  const templates = expressions.map((expression) => `\${${expression}}`);
+  return addLocal(scope, id, templates);
+}
+
 /** A Terraform local with the lines of a text. */
 class Lines extends TerraformLocal {
   constructor(

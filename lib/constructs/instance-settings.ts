@@ -70,7 +70,7 @@ export class InstanceSettings extends TerraformElement {
       lifecycle: { ignoreChanges: ["input"] },
     });
     record.addOverride("input", `\${jsonencode({ settings = ${this.defined}, sha1 = sha1(${userData}) })}`);
-    const recorded = `jsondecode(terraform_data.${record.friendlyUniqueId}.input)`;
+    const recorded = named(this, "recorded", `jsondecode(terraform_data.${record.friendlyUniqueId}.input)`);
     const own = `aws_instance.${instance.friendlyUniqueId}`;
     // After an interrupted deploy, the record can be newer than the instance. Version 5 of the provider stores the
     // SHA-1 of user data in the state, version 6 the text.

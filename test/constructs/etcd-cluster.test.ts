@@ -247,7 +247,9 @@ describe("certificates", () => {
     const stack = userStack();
     new EtcdCluster(stack, "etcd", props);
     const locals = Object.entries(Synthesized.of(stack).json.locals ?? {});
-    return JSON.stringify(locals.find(([name]) => name.startsWith("etcd_unusable_certificates"))) ?? "";
+    return (
+      JSON.stringify(locals.find(([name]) => name.startsWith("etcd_unusable_certificates_checks"))) ?? ""
+    );
   }
 
   test("are not required for synthesis", async () => {

@@ -104,3 +104,9 @@ export function environmentOf(userData: string, variable: string): string | unde
   const lines = files.find(({ path }) => path === "/etc/etcd/etcd.env")?.content.split("\n") ?? [];
   return lines.find((line) => line.startsWith(`${variable}=`))?.slice(variable.length + 1);
 }
+
+/** Lines of a `cdk.tf.json` that are too long for a review. Those of user data do not count. */
+export function longLines(text: string): string[] {
+  const withoutUserData = text.replaceAll(/^ {4}"[\w-]+_user_data\w*": \[$[^]*?^ {4}\]/gm, "");
+  return withoutUserData.split("\n").filter((line) => line.length > 400);
+}

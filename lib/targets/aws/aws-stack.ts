@@ -22,8 +22,7 @@ export class AwsStack extends EtcdStack {
   constructor(scope: Construct, cluster: AwsCluster) {
     super(scope, cluster);
     new AwsProvider(this, "aws", { region: cluster.aws.region, maxRetries: MAX_RETRIES });
-    this.addOverride(
-      "terraform.required_version",
+    this.requireTerraform(
       cluster.aws.state === undefined ? TERRAFORM_VERSIONS : TERRAFORM_VERSIONS_FOR_S3_STATE,
     );
     new EtcdCluster(this, CLUSTER_ID, { cluster });

@@ -9,7 +9,7 @@ import { PLANNED_FILES } from "../../constructs/bucket-objects";
 import { AwsStack } from "./aws-stack";
 
 interface SynthesizedStack {
-  /** Folder that only contains `cdk.tf.json`. */
+  /** Folder that only contains the configuration. */
   readonly folder: string;
   /** Folder to which `cdktf` synthesizes this stack. */
   readonly sharedFolder: string;

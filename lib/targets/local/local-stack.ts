@@ -21,7 +21,7 @@ export class LocalStack extends EtcdStack {
   /** @param trigger changes if `up` has something to do */
   constructor(scope: Construct, cluster: ResolvedCluster, trigger: string) {
     super(scope, cluster);
-    this.addOverride("terraform.required_version", TERRAFORM_VERSIONS);
+    this.requireTerraform(TERRAFORM_VERSIONS);
     const warning = plainHttpWarning(cluster);
     if (warning !== undefined) Annotations.of(this).addWarning(warning);
     const inCluster = new Construct(this, CLUSTER_ID);
