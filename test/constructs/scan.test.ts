@@ -1,4 +1,4 @@
-/** Security checks for all stack variants, like those of a scanner for infrastructure code. */
+/** Security checks for all stack variants. checkov.integration.test.ts has the general ones. */
 import { beforeAll, describe, expect, test } from "vitest";
 import { Testing } from "cdktf";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -114,15 +114,9 @@ describe.each(variants)("%s", (_, cluster) => {
     const { internet } = cluster.aws.network;
     const expected = { none: 0, nat: 1, public: cluster.members.length }[internet];
     expect(stack.all("aws_eip")).toHaveLength(expected);
-    for (const subnet of stack.all("aws_subnet")) expect(subnet["map_public_ip_on_launch"]).toBe(false);
-    for (const instance of stack.all("aws_instance"))
-      expect(instance).not.toHaveProperty("associate_public_ip_address");
   });
 
-  test("encrypts all data at rest", () => {
-    for (const volume of stack.all("aws_ebs_volume")) expect(volume["encrypted"]).toBe(true);
-    for (const instance of stack.all("aws_instance"))
-      expect(instance).toMatchObject({ root_block_device: { encrypted: true } });
+  test("encrypts the bucket with its key, and the state", () => {
     const given = cluster.aws.bucket.kmsKeyId;
     const key = "${local.storage_key_arn}";
     expect(stack.json.locals?.["storage_key_arn"]).toBe(given ?? "${aws_kms_key.storage_key.arn}");
@@ -136,24 +130,12 @@ describe.each(variants)("%s", (_, cluster) => {
       expect(object).toMatchObject({ server_side_encryption: "aws:kms", kms_key_id: key });
     expect(stack.all("aws_kms_key")).toHaveLength(given === undefined ? 1 : 0);
     for (const kmsKey of stack.all("aws_kms_key"))
-      expect(kmsKey).toMatchObject({ enable_key_rotation: true, deletion_window_in_days: 30 });
+      expect(kmsKey).toMatchObject({ deletion_window_in_days: 30 });
     if (cluster.aws.state !== undefined)
       expect(stack.json.terraform["backend"]).toMatchObject({ s3: { encrypt: true } });
   });
 
-  test("has a private, versioned bucket that requires TLS", () => {
-    expect(ofBucket(stack, "aws_s3_bucket_public_access_block")).toMatchObject({
-      block_public_acls: true,
-      block_public_policy: true,
-      ignore_public_acls: true,
-      restrict_public_buckets: true,
-    });
-    expect(ofBucket(stack, "aws_s3_bucket_versioning")).toMatchObject({
-      versioning_configuration: { status: "Enabled" },
-    });
-    expect(ofBucket(stack, "aws_s3_bucket_ownership_controls")).toMatchObject({
-      rule: { object_ownership: "BucketOwnerEnforced" },
-    });
+  test("has a bucket that requires TLS", () => {
     const policy = ofBucket(stack, "aws_s3_bucket_policy");
     expect(policy["policy"]).toBe("${data.aws_iam_policy_document.storage_tls_only.json}");
     expect(statements(stack, "storage_tls_only")).toEqual([
@@ -170,15 +152,9 @@ describe.each(variants)("%s", (_, cluster) => {
       expect(object["depends_on"]).toContain("aws_s3_bucket_policy.storage_policy");
   });
 
-  test("requires a session token for instance metadata", () => {
+  test("keeps instance metadata from containers, and has no SSH key", () => {
     for (const instance of stack.all("aws_instance")) {
-      expect(instance).toMatchObject({
-        metadata_options: {
-          http_endpoint: "enabled",
-          http_tokens: "required",
-          http_put_response_hop_limit: 1,
-        },
-      });
+      expect(instance).toMatchObject({ metadata_options: { http_put_response_hop_limit: 1 } });
       expect(instance).not.toHaveProperty("key_name");
     }
   });

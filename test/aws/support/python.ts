@@ -1,5 +1,5 @@
-/** Finds a Python with the emulator's packages, or creates a virtual environment in the test cache. */
-import { access } from "node:fs/promises";
+/** Finds a Python with the tests' packages, or creates a virtual environment in the test cache. */
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { runProgram } from "../../../lib/common/run-program";
 import { defaultCacheDir, publishFolder } from "../../../lib/downloads/cache";
@@ -12,14 +12,20 @@ const IMPORTS = "import boto3, flask, moto; print(moto.__version__)";
 /** Returns the path or name of the Python program. */
 export async function pythonWithMoto(): Promise<string> {
   if (await hasMoto("python3")) return "python3";
-  const folder = join(defaultCacheDir(), "test", `moto-${MOTO_RELEASE}`);
+  const python = await pythonWith(`moto-${MOTO_RELEASE}`, [`moto[server]==${MOTO_RELEASE}`]);
+  if (!(await hasMoto(python))) throw new Error(`${python} is broken: remove its environment and try again`);
+  return python;
+}
+
+/**
+ * Returns the Python program of a virtual environment in the test cache.
+ *
+ * @param packages arguments for `pip install`
+ */
+export async function pythonWith(name: string, packages: readonly string[]): Promise<string> {
+  const folder = join(defaultCacheDir(), "test", name);
   const python = join(folder, "bin", "python3");
-  const isThere = await access(python).then(
-    () => true,
-    () => false,
-  );
-  if (!isThere) await publishFolder(folder, install);
-  if (!(await hasMoto(python))) throw new Error(`${folder} is broken: remove it and try again`);
+  if (!existsSync(python)) await publishFolder(folder, (temporary) => install(temporary, packages));
   return python;
 }
 
@@ -28,18 +34,14 @@ async function hasMoto(python: string): Promise<boolean> {
   return exitCode === 0 && stdout.trim() === MOTO_RELEASE;
 }
 
-async function install(folder: string): Promise<void> {
-  const requirement = `moto[server]==${MOTO_RELEASE}`;
+async function install(folder: string, packages: readonly string[]): Promise<void> {
   const steps = [
     ["python3", "-m", "venv", folder],
-    [join(folder, "bin", "python3"), "-m", "pip", "install", "--quiet", requirement],
+    [join(folder, "bin", "python3"), "-m", "pip", "install", "--quiet", ...packages],
   ] as const;
   for (const [program, ...args] of steps) {
     const { failure, stderr } = await runProgram(program, args);
     if (failure !== undefined)
-      throw new Error(
-        `the tests against an AWS API emulator need Python with ${requirement}; ` +
-          `python3 does not have it, and "${[program, ...args].join(" ")}" failed: ${failure}\n${stderr}`,
-      );
+      throw new Error(`"${[program, ...args].join(" ")}" failed: ${failure}\n${stderr}`);
   }
 }
