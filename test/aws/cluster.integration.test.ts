@@ -95,6 +95,7 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
       { ...rule("backups/daily/", { NoncurrentDays: 7 }), Expiration: { Days: 30 } },
       rule("backups/manual/"),
       rule("restore/"),
+      { Status: "Enabled", AbortIncompleteMultipartUpload: { DaysAfterInitiation: 1 } },
     ]);
   });
 
@@ -273,6 +274,14 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     const { missing, unused } = await life.project.emulator.comparePolicy(policy);
     expect(missing).toEqual([]);
     expect(unused.filter((action) => !expected.includes(action))).toEqual([]);
+  });
+
+  test("docs/plan-policy.json: allows all requests that read, but no change and no decryption", async () => {
+    const { emulator } = life.project;
+    const { missing: all } = await emulator.comparePolicy({ Statement: [] });
+    const { missing } = await emulator.comparePolicy(await deployPolicy("demo", "plan-policy.json"));
+    expect(missing).toContain("kms:Decrypt *");
+    expect(missing).toEqual(all.filter((request) => !/^\w+:(Describe|Get|List)/.test(request)));
   });
 });
 

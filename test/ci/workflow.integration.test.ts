@@ -1,13 +1,14 @@
-import { existsSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
 import { defaultCacheDir } from "../../lib/downloads/cache";
 import { skipWithout } from "../support/skip";
 
 const RELEASE = "1.7.12";
 
-test("GitHub Actions: actionlint accepts the workflow", async (context) => {
+test("GitHub Actions: actionlint accepts our workflow, and the one in docs/aws.md", async (context) => {
   const folder = join(defaultCacheDir(), "test", "tools", `actionlint-${RELEASE}`);
   const actionlint = join(folder, "bin", "actionlint");
   if (!existsSync(actionlint)) {
@@ -16,6 +17,10 @@ test("GitHub Actions: actionlint accepts the workflow", async (context) => {
     const { exitCode, stderr } = await runProgram("micromamba", create);
     expect(exitCode, stderr).toBe(0);
   }
-  const { exitCode, stdout, stderr } = await runProgram(actionlint, [".github/workflows/ci.yml"]);
+  const temporary = mkdtempSync(join(tmpdir(), "cdktf-etcd-workflow-"));
+  onTestFinished(() => rmSync(temporary, { recursive: true }));
+  const documented = join(temporary, "plan.yml");
+  writeFileSync(documented, /^name: Plan$[^`]*/m.exec(readFileSync("docs/aws.md", "utf8"))?.[0] ?? "");
+  const { exitCode, stdout, stderr } = await runProgram(actionlint, [".github/workflows/ci.yml", documented]);
   expect(exitCode, stdout + stderr).toBe(0);
 });

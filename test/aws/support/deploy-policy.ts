@@ -6,9 +6,9 @@ interface Policy {
   readonly Statement: readonly { readonly Sid: string; readonly Action: readonly string[] }[];
 }
 
-/** The policy in docs/, for a cluster with this name. */
-export async function deployPolicy(clusterName: string): Promise<Policy> {
-  const text = await readFile(join(__dirname, "../../../docs/deploy-policy.json"), "utf8");
+/** A policy in docs/, for a cluster with this name. */
+export async function deployPolicy(clusterName: string, file = "deploy-policy.json"): Promise<Policy> {
+  const text = await readFile(join(__dirname, "../../../docs", file), "utf8");
   return JSON.parse(text.replaceAll("demo", clusterName)) as Policy;
 }
 
