@@ -20,7 +20,6 @@ import {
   describeUnknownKey,
   formatPath,
   isRecord,
-  overlaps,
   placeOf,
   VALID_KEYS,
   valueAt,
@@ -84,6 +83,8 @@ export const OMITTED_KEYS = [
   ...["members[].sshHost", "members[].hostKey"],
 ];
 
+const isOmitted = (place: string): boolean => OMITTED_KEYS.some((key) => `${place}.`.startsWith(`${key}.`));
+
 /** @throws {DefinitionError} with all errors in the props */
 export function clusterOf(scope: Construct, props: EtcdClusterProps | ValidatedClusterProps): AwsCluster {
   const { postDeployCheck: _, provider, dependsOn = [], ...definition } = props;
@@ -122,9 +123,8 @@ function define(
         : mistakeAt(place, "has no effect on AWS", "remove it"),
     )
     .filter(({ path }) => valueAt(input, path) !== undefined);
-  const isOmitted = ({ path }: PlacedMistake): boolean =>
-    omitted.some((other) => overlaps(placeOf(other.path), placeOf(path)) && path.length >= other.path.length);
-  mistakes.push(...omitted, ...found.filter((each) => !isOmitted(each)).map((each) => forProps(each, input)));
+  const others = found.filter(({ path }) => !isOmitted(placeOf(path)));
+  mistakes.push(...omitted, ...others.map((each) => forProps(each, input)));
   return cluster as AwsCluster | undefined;
 }
 
@@ -148,15 +148,16 @@ function forProps(mistake: PlacedMistake, input: unknown): PlacedMistake {
       remedy: "write the range itself: synthesis computes the members' addresses from it",
     };
   if (!atKey) return mistake;
-  const keys = new Map(
-    [...VALID_KEYS]
-      .filter(([parent]) => !OMITTED_KEYS.includes(parent))
-      .map(
-        ([parent, all]) =>
-          [parent, parent === "" ? [...all, "provider", "dependsOn", "postDeployCheck"] : all] as const,
-      )
-      .map(([parent, all]) => [parent, all.filter((key) => !OMITTED_KEYS.includes(placeOf([parent, key])))]),
-  );
+  const keys = new Map(VALID_KEYS).set("", [
+    ...VALID_KEYS.get("")!,
+    "provider",
+    "dependsOn",
+    "postDeployCheck",
+  ]);
+  for (const [parent, all] of keys) {
+    const own = all.filter((key) => !isOmitted(placeOf([parent, key])));
+    keys.set(parent, own);
+  }
   return { path, atKey, ...describeUnknownKey(String(path.at(-1)), placeOf(path.slice(0, -1)), keys) };
 }
 

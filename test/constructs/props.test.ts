@@ -3,7 +3,7 @@ import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
 import { Vpc } from "@cdktf/provider-aws/lib/vpc";
 import { App, TerraformStack, TerraformVariable } from "cdktf";
 import { describe, expect, test } from "vitest";
-import { DefinitionError, EtcdCluster, type EtcdClusterProps } from "../../lib";
+import { DefinitionError, EtcdCluster } from "../../lib";
 import { aws, REGION } from "../targets/definitions";
 import { Synthesized } from "./synthesized";
 import { useProject } from "./use-project";
@@ -20,7 +20,7 @@ function userStack(): TerraformStack {
 
 function mistakes(props: object, stack = userStack()): string[] {
   try {
-    new EtcdCluster(stack, "etcd", { name: "shop", ...props } as EtcdClusterProps);
+    new EtcdCluster(stack, "etcd", { name: "shop", ...props });
   } catch (error) {
     if (!(error instanceof DefinitionError)) throw error;
     return error.mistakes.map(({ path, message, remedy }) => `${path}: ${message}; ${remedy ?? ""}`);

@@ -160,7 +160,7 @@ function propsList(): string {
   return [...items.values()].join("\n");
 }
 
-/** Everything that lib/index.ts exports. The types of the definition are only named, because the props describe them. */
+/** Everything that lib/index.ts exports. The props describe the types of the definition, which are only named. */
 export function apiReference(): string {
   const sections: string[] = [];
   const otherTypes: string[] = [];
