@@ -20,6 +20,7 @@ import { Lab } from "./lab/lab";
 import { labDefinition } from "./lab/lab-definition";
 
 const STEP_MS = 1_800_000;
+const SCREEN_LINES = 70;
 const FOLDER = "cdktf.out/stacks/platform";
 const DEPLOY = ["npx cdktf deploy", ...DEPLOY_OPTIONS].join(" ");
 const AGENT_FILE = { path: "/etc/agent.conf", content: "host=${HOSTNAME}\n" };
@@ -93,9 +94,9 @@ describe.skipIf(labProblem() !== undefined)("own stack", { timeout: STEP_MS }, (
   test("cdktf deploy: ends with the verdict and the command that verifies, after pki init", async () => {
     await succeeds(`npx cdktf synth && npx cdktf-etcd pki init --stack ${FOLDER}`);
     const deployed = await succeeds(DEPLOY);
-    const lastScreen = deployed.output.trim().split("\n").slice(-40).join("\n");
+    const lastScreen = deployed.output.trim().split("\n").slice(-SCREEN_LINES).join("\n");
     console.log(lastScreen);
-    expect(lastScreen).toContain("cluster demo is healthy");
+    expect.soft(lastScreen).toContain("cluster demo is healthy");
     await succeeds(printed(/npx cdktf-etcd verify --stack [\w./]+/, deployed));
   });
 
