@@ -1,10 +1,10 @@
-import { DefaultTokenResolver, StringConcat, Token, Tokenization } from "cdktf";
 import type { Construct } from "constructs";
 import { awsId, clientCidr } from "../cluster/aws-value-types";
 import { isWiderThanPrivate } from "../cluster/ipv4";
 import { isRecord } from "../cluster/schema-mistakes";
 import { UsageError } from "../common/errors";
 import { quote } from "../common/messages";
+import { resolveTokens } from "./hcl-string";
 
 /**
  * Clients of a cluster: a security group or a prefix list (as a resource, a data source or an ID), or an IPv4 range.
@@ -44,7 +44,7 @@ const KINDS = [
 /** @throws {UsageError} if the peer is invalid, or wider than a /8 */
 export function peerOf(scope: Construct, peer: unknown): Peer {
   const given = isRecord(peer) && "terraformResourceType" in peer ? peer["id"] : peer;
-  const expression = typeof given === "string" ? expressionOf(scope, given) : "";
+  const expression = typeof given === "string" ? resolveTokens(scope, given) : "";
   const kind = KINDS.find(({ key, pattern }) => (isRecord(given) ? key in given : pattern.test(expression)));
   if (kind === undefined)
     throw new UsageError(
@@ -59,15 +59,4 @@ export function peerOf(scope: Construct, peer: unknown): Peer {
         "allow the clients' ranges, or list it in aws.clientAccess.cidrs and confirm with openToEveryone",
     });
   return { [kind.attribute]: parsed.value } as Peer;
-}
-
-/**
- * The Terraform text of a value. Unlike a token, it is the same for each reference to an attribute, and in each run.
- *
- * @param preparing distinguishes resources with the same address in different stacks
- */
-export function expressionOf(scope: Construct, value: string, preparing = false): string {
-  if (!Token.isUnresolved(value)) return value;
-  const resolver = new DefaultTokenResolver(new StringConcat());
-  return String(Tokenization.resolve(value, { scope, resolver, preparing }) ?? value);
 }

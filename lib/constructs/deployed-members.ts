@@ -17,7 +17,7 @@ import { memberAddresses } from "../cluster/members";
 import { MACHINE } from "../rendering/machine-layout";
 import { REMOVES_MEMBERS_VARIABLE } from "../terraform/deploy-variables";
 import { addLocal, named, namedList } from "./hcl-string";
-import { rollCommand } from "./instance-settings";
+import { rollCommand } from "./etcd-stack";
 import { CAS_TAG, CLUSTER_TAG, MEMBER_TAG, REPLACES_TAG } from "./tags";
 import { TerraformData } from "./terraform-data";
 

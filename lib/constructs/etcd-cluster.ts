@@ -22,7 +22,7 @@ import {
 import { checkDefaultTags } from "./default-tags";
 import { DeployedMembers } from "./deployed-members";
 import { addDnsRecords } from "./dns-records";
-import { addOutputs } from "./etcd-stack";
+import { addOutputs, stackOption } from "./etcd-stack";
 import { fixedSettings } from "./fixed-settings";
 import { interfaceEndpoints } from "./interface-endpoints";
 import { amiId, MemberInstance, placementGroup, type MemberInstanceProps } from "./member-instance";
@@ -34,7 +34,7 @@ import { useProvider } from "./provider";
 import { AWS_PROVIDER_VERSIONS } from "./provider-versions";
 import { RunningCheck } from "./running-check";
 import { SecurityGroup } from "./security-group";
-import { stackOption, writeDefinition } from "./stack-definition";
+import { writeDefinition } from "./stack-definition";
 import { vpcRestrictions } from "./vpc-restriction";
 import { ZoneChecks } from "./zone-checks";
 
@@ -150,12 +150,7 @@ export class EtcdCluster extends Construct {
     });
     if (props.postDeployCheck ?? true) addPostDeployCheck(this, cluster, this.outputs);
     const output = addOutputs(this, this.outputs);
-    writeDefinition(TerraformStack.of(this), () => ({
-      scope: this,
-      cluster: this.cluster,
-      output,
-      clients: [...this.clientNames],
-    }));
+    writeDefinition(this, output, this.clientNames);
   }
 
   /** The validated definition, with the addresses of all members, and with what {@link addCloudInit} has added. */

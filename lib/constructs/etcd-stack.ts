@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { stackId, stateFileName, type Cluster } from "../cluster/cluster";
 import { CLUSTER_OUTPUT, type ClusterOutputs } from "../cluster/outputs";
+import { commandFor } from "../project/definition-file";
 import { unescapedProjectFolder } from "./cli-command";
 
 /** Construct ID of the cluster. */
@@ -24,14 +25,9 @@ export abstract class EtcdStack extends TerraformStack {
 
   /** Writes `versions.tf`, because checkov cannot parse a JSON file with `required_version`, and then finds nothing. */
   protected requireTerraform(versions: string): void {
-    const { synthesizer } = this;
-    this.synthesizer = {
-      synthesize: (session) => {
-        synthesizer.synthesize(session);
-        const file = join(session.outdir, session.manifest.forStack(this).workingDirectory, "versions.tf");
-        writeFileSync(file, `terraform {\n  required_version = "${versions}"\n}\n`);
-      },
-    };
+    afterSynthesis(this, (folder) =>
+      writeFileSync(join(folder, "versions.tf"), `terraform {\n  required_version = "${versions}"\n}\n`),
+    );
   }
 
   /** CDKTF searches for references to other stacks here, which takes long. This stack has none. */
@@ -53,6 +49,27 @@ export abstract class EtcdStack extends TerraformStack {
   }
 }
 
+/** The value of `--stack` for advice; undefined in the stack of a `cluster.yaml`. */
+export function stackOption(scope: Construct): string | undefined {
+  const stack = TerraformStack.of(scope);
+  return stack instanceof EtcdStack ? undefined : `cdktf.out/stacks/${stack.node.id}`;
+}
+
+/** The command that changes the members of a cluster in this scope. */
+export const rollCommand = (scope: Construct): string =>
+  commandFor("roll", { stack: stackOption(scope) }, "aws");
+
+/** @param write gets the stack's folder */
+export function afterSynthesis(stack: TerraformStack, write: (folder: string) => void): void {
+  const { synthesizer } = stack;
+  stack.synthesizer = {
+    synthesize(session) {
+      synthesizer.synthesize(session);
+      write(join(session.outdir, session.manifest.forStack(stack).workingDirectory));
+    },
+  };
+}
+
 /**
  * Adds the Terraform outputs. They follow the verdict of a deploy, so each is one line.
  *
@@ -69,11 +86,13 @@ export function addOutputs(scope: Construct, outputs: ClusterOutputs): Terraform
   });
   new TerraformOutput(scope, "etcd_endpoints", { value: members.map(({ endpoint }) => endpoint).join(",") });
   if (aws !== undefined) new TerraformOutput(scope, "etcd_bucket", { value: aws.bucket });
-  const stack = TerraformStack.of(scope);
   const verifyCommand = (): string => {
-    if (stack instanceof EtcdStack) return `cdktf-etcd verify --target ${target}`;
-    const hasOthers = stack.node.findAll().filter(({ node }) => node.id === CLUSTER_OUTPUT).length > 1;
-    return `npx cdktf-etcd verify --stack ${hasOthers ? `${name}=` : ""}cdktf.out/stacks/${stack.node.id}`;
+    const all = TerraformStack.of(scope)
+      .node.findAll()
+      .filter(({ node }) => node.id === CLUSTER_OUTPUT);
+    const folder = stackOption(scope);
+    const stack = folder && all.length > 1 ? `${name}=${folder}` : folder;
+    return commandFor("verify", { stack, target });
   };
   new TerraformOutput(scope, "etcd_verify", { value: Lazy.stringValue({ produce: verifyCommand }) });
   return output;

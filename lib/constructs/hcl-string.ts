@@ -1,4 +1,4 @@
-import { TerraformLocal, Token } from "cdktf";
+import { DefaultTokenResolver, StringConcat, TerraformLocal, Token, Tokenization } from "cdktf";
 import type { Construct } from "constructs";
 
 /** Formats a value in a Terraform expression. Strings are quoted, references are not. */
@@ -29,6 +29,16 @@ export function named(scope: Construct, id: string, expression: string): string 
 export function namedList(scope: Construct, id: string, expressions: readonly string[]): string {
   const templates = expressions.map((expression) => `\${${expression}}`);
   return addLocal(scope, id, templates);
+}
+
+/**
+ * Replaces tokens with their Terraform text, which is the same for each reference to an attribute, and in each run.
+ *
+ * @param preparing distinguishes resources with the same address in different stacks
+ */
+export function resolveTokens<T>(scope: Construct, value: T, preparing = false): T {
+  const resolver = new DefaultTokenResolver(new StringConcat());
+  return (Tokenization.resolve(value, { scope, resolver, preparing }) as T | undefined) ?? value;
 }
 
 /** A Terraform local with the lines of a text. */

@@ -1,5 +1,5 @@
 import type { Instance } from "@cdktf/provider-aws/lib/instance";
-import { Lazy, TerraformElement, TerraformStack } from "cdktf";
+import { Lazy, TerraformElement } from "cdktf";
 import type { Construct } from "constructs";
 import { createHash } from "node:crypto";
 import { USER_DATA } from "../changes/compare";
@@ -9,7 +9,7 @@ import { namedSettings } from "../cluster/settings/named";
 import { envVariables } from "../rendering/env-file";
 import { renderAdditions, renderUserData } from "../rendering/user-data";
 import { casDigest } from "./certificate-check";
-import { EtcdStack } from "./etcd-stack";
+import { rollCommand } from "./etcd-stack";
 import { addLocal, literal, named } from "./hcl-string";
 import { CAS_TAG, REPLACES_TAG } from "./tags";
 import { TerraformData } from "./terraform-data";
@@ -132,11 +132,3 @@ function additionsDigest({ aws }: AwsCluster): string {
 }
 
 const digest = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 8);
-
-/** The command that changes the members of a cluster in this scope. */
-export function rollCommand(scope: Construct): string {
-  const stack = TerraformStack.of(scope);
-  return stack instanceof EtcdStack
-    ? "cdktf-etcd roll --target aws"
-    : `npx cdktf-etcd roll --stack cdktf.out/stacks/${stack.node.id}`;
-}

@@ -2,7 +2,7 @@ import { TerraformElement } from "cdktf";
 import type { Construct } from "constructs";
 import type { AwsCluster } from "../cluster/cluster";
 import { NOT_RUNNING } from "../terraform/json-output";
-import { rollCommand } from "./instance-settings";
+import { rollCommand } from "./etcd-stack";
 import type { MemberInstance } from "./member-instance";
 
 /** A Terraform `check` that warns about each instance that is not running. For Terraform, that is not a change. */

@@ -7,8 +7,8 @@ import { createHash } from "node:crypto";
 import type { AwsCluster } from "../cluster/cluster";
 import { LARGEST_PRIVATE_NETWORK } from "../cluster/ipv4";
 import { CLIENT_PORT, PEER_PORT } from "../cluster/members";
-import { expressionOf, type Peer } from "./client-peer";
-import { addLocal } from "./hcl-string";
+import type { Peer } from "./client-peer";
+import { addLocal, resolveTokens } from "./hcl-string";
 import type { Network } from "./network";
 import { tagsFor } from "./tags";
 
@@ -117,8 +117,8 @@ export class SecurityGroup extends Construct {
    */
   private nameOf(source: string): string {
     if (!Token.isUnresolved(source)) return source.replace(/[./]/g, "-");
-    const expression = expressionOf(this, source, true);
-    if (expression === expressionOf(this, this.id)) return "members";
+    const expression = resolveTokens(this, source, true);
+    if (expression === resolveTokens(this, this.id)) return "members";
     return createHash("sha256").update(expression).digest("hex").slice(0, 8);
   }
 

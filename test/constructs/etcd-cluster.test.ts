@@ -106,7 +106,7 @@ describe("EtcdCluster in a user's stack", () => {
         expect.stringContaining("aws_s3_bucket"),
         { name },
         expect.stringContaining("http://10.40.0.10:2379,"),
-        `npx cdktf-etcd verify --stack ${name}=cdktf.out/stacks/platform`,
+        `npx cdktf-etcd verify --stack '${name}=cdktf.out/stacks/platform'`,
       ]),
     );
     // The second cluster does not change the first one.
