@@ -267,7 +267,7 @@ export class DeployedMembers extends Construct {
    * Terraform ignores changes of that tag. Its planned value is therefore only the ID of an existing instance if the
    * plan replaces this instance. There is no other way for a condition to detect this.
    */
-  instanceIdOf({ name }: Member): string {
+  instanceIdOf({ name }: Pick<Member, "name">): string {
     return `try([for instance in ${this.instances} : instance.id if instance.tags["${MEMBER_TAG}"] == "${name}"][0], "none")`;
   }
 

@@ -134,7 +134,7 @@ export class EtcdCluster extends Construct {
     });
     deployed.preventParallelReplacements([...this.instances.values()].map(({ instance }) => instance));
     addCertificateCheck(this, cluster, { members: this.instances, deployedCas: deployed.casDigests() });
-    new RunningCheck(this, "running", cluster, this.instances);
+    new RunningCheck(this, "running", cluster, this.instances, deployed);
     addDnsRecords(this, cluster, network.vpcId);
 
     this.outputs = outputsOf(cluster, {
