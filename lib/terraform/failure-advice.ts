@@ -161,6 +161,11 @@ const ADVICE: readonly Advice[] = [
   ...CAPACITY_ADVICE,
   ...CONFLICT_ADVICE,
   {
+    pattern: /stopping EC2 Instance|waiting for EC2 Instance \(\S+\) stop/,
+    remedy:
+      "EC2 cannot stop the instance: run the same command again later. If its availability zone has failed, see docs/failed-instance.md of cdktf-etcd",
+  },
+  {
     pattern: /invalid AWS Region/i,
     remedy: "fix aws.region; `aws ec2 describe-regions --all-regions` lists the regions",
   },

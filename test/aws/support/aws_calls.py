@@ -26,6 +26,9 @@ def answer_to(call: dict[str, Any]) -> dict[str, Any]:
         body = json.dumps(call["parameters"]).encode()
         with urlopen(f"{os.environ['AWS_ENDPOINT_URL']}/deploy-permissions", body) as response:
             return {"ok": True, "response": json.load(response)}
+    if call["operation"] == "lose_zone":
+        with urlopen(f"{os.environ['AWS_ENDPOINT_URL']}/lost-zone", call["parameters"]["zone"].encode()):
+            return {"ok": True, "response": {}}
     client = client_of(call["service"], *credentials_of(call), call.get("fromVpc", False))
     try:
         response = getattr(client, call["operation"])(**call.get("parameters", {}))

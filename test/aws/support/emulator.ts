@@ -121,6 +121,11 @@ export class Emulator {
     return (await this.response("emulator", "compare_policy", { policy, requests })) as never;
   }
 
+  /** EC2 refuses to stop or delete anything in this availability zone from now on. `undefined` ends that. */
+  async loseZone(zone: string | undefined): Promise<void> {
+    await this.response("emulator", "lose_zone", { zone: zone ?? "" });
+  }
+
   /**
    * Returns the credentials of an instance with this role. The emulator checks the role's policies for all requests.
    */

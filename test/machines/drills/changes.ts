@@ -112,6 +112,11 @@ export const grownAndShrunk: Drill = {
     // The other new member does not have to wait for it.
     await vi.waitUntil(async () => hasEnded || ((await voters(lab)).includes("etcd-4") && refusal()), WAIT);
     await lab.network.endPartitions();
+    // The output of `up` does not show why a member does not respond.
+    if ((await growing).code !== 0)
+      console.log(
+        await lab.machine("etcd-3").run(["journalctl", "--unit=etcd", "--output=cat", "--lines=500"]),
+      );
     expect(created(await succeeds(growing)).toSorted()).toEqual(["etcd-3", "etcd-4"]);
     note(`etcd-3: ${refusal()}`);
     expect(await voters(lab)).toHaveLength(5);

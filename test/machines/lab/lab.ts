@@ -24,6 +24,7 @@ import { overrideUnits } from "../image/unit-overrides";
 import type { TlsFiles } from "../load/etcd-connection";
 import type { Refusal } from "../network/packet-filter";
 import { VpcNetwork } from "../network/vpc-network";
+import { memberOf } from "../network/vpc-plan";
 import { Ec2Services } from "../services/ec2-services";
 import { bootProblems } from "./boot-check";
 import { labDefinition, REGION } from "./lab-definition";
@@ -366,12 +367,6 @@ export class Lab {
     this.machinesByName.set(name, machine);
     return machine;
   }
-}
-
-function memberOf({ id, tags }: AwsInstance): string {
-  const member = tags["etcd-member"];
-  if (member === undefined) throw new Error(`${id} has no tag etcd-member`);
-  return member;
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Configuration of the VPC's router, derived from the state of AWS. */
 import { formatIpv4 } from "../../../lib/cluster/ipv4";
-import type { AwsRouteTable, AwsSecurityGroupRule, AwsState } from "../../aws/support/aws-state";
+import type { AwsInstance, AwsRouteTable, AwsSecurityGroupRule, AwsState } from "../../aws/support/aws-state";
 import { rangeOf } from "./addresses";
 
 export interface VpcPlan {
@@ -43,6 +43,13 @@ export interface PlannedRule {
   readonly port: number;
 }
 
+/** Not the tag `etcd-member`, which the instance of an exchanged member no longer has. */
+export function memberOf({ id, tags }: AwsInstance): string {
+  const [name, cluster] = [tags["Name"], tags["etcd-cluster"]];
+  if (name === undefined || cluster === undefined) throw new Error(`${id} is not an instance of a cluster`);
+  return name.slice(cluster.length + 1);
+}
+
 /** Returns the plan for the VPC with interfaces; `undefined` if there is none yet. */
 export function vpcPlan(state: AwsState): VpcPlan | undefined {
   const vpcId = state.subnets.find(({ id }) =>
@@ -70,7 +77,7 @@ export function vpcPlan(state: AwsState): VpcPlan | undefined {
     subnets,
     interfaces: state.interfaces.map(({ id, instanceId, privateIp, macAddress, subnetId }) => {
       const instance = state.instances.find((one) => one.id === instanceId && one.interfaceIds[0] === id);
-      const machine = instance?.tags["etcd-member"] ?? null;
+      const machine = instance === undefined ? null : memberOf(instance);
       return { machine, address: privateIp, macAddress, subnet: subnets.find((one) => one.id === subnetId)! };
     }),
     rules: rulesOf(state),

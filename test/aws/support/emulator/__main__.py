@@ -20,6 +20,7 @@ import image_parameters
 import instances
 import interfaces
 import lifecycle_rules
+import lost_zone
 import placement_groups
 import private_zones
 import refusals
@@ -79,6 +80,7 @@ def main() -> None:
         instances,
         interfaces,
         lifecycle_rules,
+        lost_zone,
         placement_groups,
         private_zones,
         refusals,
@@ -94,7 +96,8 @@ def main() -> None:
     # Log only errors of the emulator.
     logging.getLogger("werkzeug").setLevel(logging.ERROR)
     moto = DomainDispatcherApplication(create_backend_app)
-    application = DispatcherMiddleware(moto, {"/deploy-permissions": deploy_permissions.compare})
+    controls = {"/deploy-permissions": deploy_permissions.compare, "/lost-zone": lost_zone.set_zone}
+    application = DispatcherMiddleware(moto, controls)
     server = make_server("127.0.0.1", 0, one_at_a_time(at_most_once(application)), threaded=True)
     if "--exit-with-stdin" in sys.argv:
         threading.Thread(target=exit_with_stdin, daemon=True).start()

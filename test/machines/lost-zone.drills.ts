@@ -1,0 +1,3 @@
+import { describeLostZone } from "./lab/lost-zone";
+
+describeLostZone("cluster.yaml");
