@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
 import { writeBuild } from "../support/built-package";
 import { Terraform, TERRAFORM_TIMEOUT_MS } from "../support/terraform";
+import { longLines } from "./synthesized";
 
 const TSC = resolve("node_modules/typescript/bin/tsc");
 const PACKAGE = "node_modules/cdktf-etcd";
@@ -78,6 +79,7 @@ test(
     expect(existsSync(join(project, "pki/shop/clients/checkout.key"))).toBe(true);
     // Like `cdktf deploy`, which synthesizes again, now with the certificates.
     for (const example of examples) await node(`${basename(example, ".ts")}.js`);
+    for (const stack of stacks) expect(longLines(await stackText(project, stack))).toEqual([]);
   },
 );
 

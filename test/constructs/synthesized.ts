@@ -108,5 +108,5 @@ export function environmentOf(userData: string, variable: string): string | unde
 /** Lines of a `cdk.tf.json` that are too long for a review. Those of user data do not count. */
 export function longLines(text: string): string[] {
   const withoutUserData = text.replaceAll(/^ {4}"[\w-]+_user_data\w*": \[$[^]*?^ {4}\]/gm, "");
-  return withoutUserData.split("\n").filter((line) => line.length > 400);
+  return withoutUserData.split("\n").filter((line) => line.length > 400 && !/^ +"user_data":/.test(line));
 }
