@@ -1,7 +1,8 @@
 import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, symlink, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
+import { quoteForShell } from "../../lib/common/messages";
 import { runProgram, type ProgramResult } from "../../lib/common/run-program";
 import { AWS_PROVIDER, pathInMirror, PROVIDER_VERSION, providerFolder } from "./aws-provider";
 import { Reaper } from "./reaper";
@@ -87,7 +88,13 @@ export class Terraform {
     const mirror = await mkdtemp(join(this.folder, "mirror-"));
     const link = join(mirror, pathInMirror(version));
     await mkdir(dirname(link), { recursive: true });
-    await symlink(await providerFolder(version), link);
+    // Each command of Terraform computes the checksum of the provider's folder, which takes over a second for 1.3 GB.
+    const [real, launcher] = [await providerFolder(version), await mkdtemp(join(this.folder, "launcher-"))];
+    const program = (await readdir(real)).find((name) => name.startsWith("terraform-provider-aws"))!;
+    await writeFile(join(launcher, program), `#!/bin/sh\nexec ${quoteForShell(join(real, program))} "$@"\n`, {
+      mode: 0o755,
+    });
+    await symlink(launcher, link);
     await writeFile(join(this.folder, CONFIG_FILE), mirrorConfig(mirror));
   }
 
