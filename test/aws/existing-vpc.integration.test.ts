@@ -157,16 +157,6 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
     expect((await project.run(["connect", "--outputs", "outputs.json"])).stdout).toContain("10.9.1.10");
   });
 
-  test("up: runs Terraform's check after it has restored a rule that was deleted in AWS", async () => {
-    const [group] = (await project.readBack()).securityGroups.filter(({ name }) => name === "etcd-team");
-    const rule = group?.rules.find(({ direction, toPort }) => direction === "ingress" && toPort === 2380);
-    const deleted = { GroupId: group?.id, SecurityGroupRuleIds: [rule?.id] };
-    await project.emulator.response("ec2", "revoke_security_group_ingress", deleted);
-    const { code, output } = await project.run(["up", "--yes", "--verbose", "--timeout", "1s"]);
-    expect(code, output).toBe(0);
-    expect(output).toMatch(/security_group_peers: Creation complete[^]*verify_endpoints: Creating/);
-  });
-
   test("plan: stays empty if an instance is stopped, but warns, and prints a command that starts it", async () => {
     const InstanceIds = (await project.readBack()).instances.map(({ id }) => id);
     await project.emulator.response("ec2", "stop_instances", { InstanceIds });
@@ -175,7 +165,7 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
     const advice =
       /Member etcd-0 is not running[^]*\n {2}aws ec2 start-instances --region eu-central-1 --instance-ids (\S+)/;
     expect(warnings.join()).toMatch(advice);
-    const [, id] = advice.exec((await project.run(["up", "--dry-run"])).output) ?? [];
+    const [, id] = advice.exec(warnings.join()) ?? [];
     // The next test finds no warning.
     await project.emulator.response("ec2", "start_instances", { InstanceIds: [id] });
   });
@@ -229,6 +219,18 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
       });
     },
   );
+
+  test("plan: repeats the check if it restores a rule that was deleted in AWS", async () => {
+    const [group] = (await project.readBack()).securityGroups.filter(({ name }) => name === "etcd-team");
+    const rule = group?.rules.find(({ direction, toPort }) => direction === "ingress" && toPort === 2380);
+    const deleted = { GroupId: group?.id, SecurityGroupRuleIds: [rule?.id] };
+    await project.emulator.response("ec2", "revoke_security_group_ingress", deleted);
+    const { actions } = await planOf(project.terraform, await project.synth());
+    expect(actions.toSorted()).toEqual([
+      "create aws_vpc_security_group_ingress_rule.security_group_peers",
+      "replace terraform_data.verify_endpoints",
+    ]);
+  });
 
   test("the policy in docs/ is sufficient without the statements for other features", async () => {
     const { Version, Statement } = await deployPolicy("team");

@@ -103,6 +103,14 @@ test("up: does not summarize a plan that failed", async () => {
   expect(stdout + stderr).not.toMatch(/to destroy\.|Check block/);
 });
 
+test("up: passes on the warning about a stopped instance", async () => {
+  const detail = "Member etcd-1 is not running. To start its instance, run:\n\n  aws ec2 start-instances";
+  const diagnostic = { severity: "warning", summary: "Check block assertion failed", detail };
+  useTerraform({ plan: [{ type: "diagnostic", diagnostic }], planExitCode: 0 });
+  const { stdout, stderr } = await cli("up", "--target", "aws", "--dry-run");
+  expect(stdout + stderr).toMatch(/^warning: Member etcd-1 is not running.*\n {2}aws ec2 start-instances$/m);
+});
+
 test("up: explains once why AWS may not start instances", async () => {
   const waiting = (elapsed: number): object => ({
     type: "apply_progress",
