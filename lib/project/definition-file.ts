@@ -39,8 +39,8 @@ export function commandFor(
   const { stack } = options;
   if (stack !== undefined) {
     const own = `npx ${commandWith(command.replace(/^up\b/, "roll"), { stack })}`;
-    // In the user's own stack, these two commands do the work of `up`.
-    return /^up\b/.test(command) ? `npx cdktf deploy ${quoteForShell(basename(stack))} && ${own}` : own;
+    // In the user's own stack, these two do the work of `up`. The deploy can fail on what only `roll` repairs.
+    return /^up\b/.test(command) ? `npx cdktf deploy ${quoteForShell(basename(stack))}; ${own}` : own;
   }
   const target = foundOn === DEFAULT_TARGET ? options.target : foundOn;
   return commandWith(command, { cluster: options.cluster, target });

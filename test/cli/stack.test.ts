@@ -1,6 +1,7 @@
 /** Commands with `--stack`, in a project without `cluster.yaml`. test/machines/own-stack has a deployed cluster. */
 import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
 import { App, TerraformStack } from "cdktf";
+import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
@@ -12,26 +13,30 @@ const FOLDER = "cdktf.out/stacks/platform";
 const STACK = ["--stack", FOLDER];
 const SHOP = { name: "shop", aws: { region: "eu-central-1" } };
 const ENDPOINT = "http://127.0.0.1:1";
+const MEMBER = { name: "etcd-0", endpoint: ENDPOINT, peerUrl: "http://127.0.0.1:2", address: "127.0.0.1" };
+const OUTPUTS = { schemaVersion: 2, name: "shop", target: "aws", members: [MEMBER], learners: [] };
 
 beforeEach(() => void inEmptyFolder());
 
-function synth(clusters: readonly EtcdClusterProps[] = [SHOP], extend?: (etcd: EtcdCluster) => void): void {
+function synth(
+  clusters: readonly EtcdClusterProps[] = [SHOP],
+  extend?: (etcd: EtcdCluster) => void,
+  id?: string,
+): void {
   const app = new App({ outdir: "cdktf.out" });
   const stack = new TerraformStack(app, "platform");
   new AwsProvider(stack, "aws", { region: "eu-central-1" });
   for (const props of clusters) {
-    const etcd = new EtcdCluster(stack, props.name, props);
+    const etcd = new EtcdCluster(stack, id ?? props.name, props);
     extend?.(etcd);
   }
   app.synth();
 }
 
 /** Writes the state of CDKTF's default backend, as a deploy of the only cluster would. */
-function deploy(): void {
+function deploy(value: object = OUTPUTS): void {
   const { output } = JSON.parse(readFileSync(`${FOLDER}/cdk.tf.json`, "utf8")) as { output: object };
   const name = Object.keys(output).find((key) => key.includes("etcd_cluster"))!;
-  const member = { name: "etcd-0", endpoint: ENDPOINT, peerUrl: "http://127.0.0.1:2", address: "127.0.0.1" };
-  const value = { schemaVersion: 2, name: "shop", target: "aws", members: [member], learners: [] };
   writeFileSync("terraform.platform.tfstate", JSON.stringify({ outputs: { [name]: { value } } }));
 }
 
@@ -83,6 +88,13 @@ test.each([
   expect(code).not.toBe(EXIT.ok);
   expect(stderr).toContain("cluster shop is not deployed (no terraform.platform.tfstate)");
   expect(stderr).toContain("`npx cdktf deploy platform");
+});
+
+test("--stack: the advice for `up` also runs `roll` if the deploy fails, as it does for an unhealthy cluster", async () => {
+  synth();
+  const [, advice = ""] = /`(npx cdktf deploy .*?)`/.exec((await cli("status", ...STACK)).stderr) ?? [];
+  const { stdout } = spawnSync("/bin/sh", ["-c", `npx() { echo "$@"; false; }; ${advice}`]);
+  expect(String(stdout)).toBe(`cdktf deploy platform\ncdktf-etcd roll --stack ${FOLDER}\n`);
 });
 
 test("--stack: selects one of several clusters by its name", async () => {
