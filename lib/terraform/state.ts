@@ -37,11 +37,13 @@ const WRITE_TIMEOUT_MS = 2000;
 /** If S3 does not respond, Terraform retries for minutes. */
 const REMOTE_TIMEOUT_MS = 60_000;
 
-export function stateInFile(file: string, output = CLUSTER_OUTPUT): StateLocation {
+const clusterOutput = (outputs: Outputs): unknown => outputs[CLUSTER_OUTPUT]?.value;
+
+export function stateInFile(file: string, select = clusterOutput): StateLocation {
   return {
     name: file,
     isRemote: false,
-    readOutput: async () => (await readStateFile(file))?.outputs?.[output]?.value,
+    readOutput: async () => select((await readStateFile(file))?.outputs ?? {}),
   };
 }
 
@@ -97,7 +99,7 @@ export function stateInBucket({ bucket, key, region }: AwsState): StateLocation 
       await writeFile(join(folder, "main.tf.json"), JSON.stringify(backend));
       const env = { TF_DATA_DIR: join(folder, ".terraform"), TF_WORKSPACE: "default" };
       await terraform({ name, remedy, folder, env }, "init", "-input=false");
-      return await readWithTerraform({ name, remedy, folder, env }, CLUSTER_OUTPUT);
+      return clusterOutput(await readWithTerraform({ name, remedy, folder, env }));
     } finally {
       await rm(folder, { recursive: true, force: true });
     }
@@ -105,18 +107,18 @@ export function stateInBucket({ bucket, key, region }: AwsState): StateLocation 
 }
 
 /** The state of the user's own stack, in any backend and workspace. */
-export function stateOfStack(folder: string, output: string): StateLocation {
+export function stateOfStack(folder: string, select: typeof clusterOutput): StateLocation {
   const file = localStateFile(folder);
-  if (file !== undefined) return stateInFile(file, output);
+  if (file !== undefined) return stateInFile(file, select);
   const remedy = `check your credentials, and run \`terraform -chdir=${quoteForShell(folder)} init\``;
   const source = { name: `of ${folder}`, remedy, folder, env: {} };
-  const readOutput = (): Promise<unknown> =>
-    readWithTerraform(source, output).catch(async () => {
+  const read = (): Promise<Outputs> =>
+    readWithTerraform(source).catch(async () => {
       // In a new checkout, the backend is not initialized.
       await terraform(source, "init", "-input=false");
-      return readWithTerraform(source, output);
+      return readWithTerraform(source);
     });
-  return { name: `outputs in ${folder}`, isRemote: true, readOutput };
+  return { name: `outputs in ${folder}`, isRemote: true, readOutput: () => read().then(select) };
 }
 
 /** Reading a file needs neither Terraform nor providers. Undefined if only Terraform knows where the state is. */
@@ -139,10 +141,10 @@ interface StateSource {
   readonly env: NodeJS.ProcessEnv;
 }
 
-async function readWithTerraform(source: StateSource, output: string): Promise<unknown> {
+async function readWithTerraform(source: StateSource): Promise<Outputs> {
   const { stdout } = await terraform(source, "output", "-json");
   const origin = `Terraform's output of ${source.name}`;
-  return (parseOutputJson(stdout, origin, "run the same command again") as Outputs)[output]?.value;
+  return parseOutputJson(stdout, origin, "run the same command again") as Outputs;
 }
 
 async function terraform(

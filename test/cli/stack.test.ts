@@ -14,6 +14,7 @@ const STACK = ["--stack", FOLDER];
 const SHOP = { name: "shop", aws: { region: "eu-central-1" } };
 const ENDPOINT = "http://127.0.0.1:1";
 const MEMBER = { name: "etcd-0", endpoint: ENDPOINT, peerUrl: "http://127.0.0.1:2", address: "127.0.0.1" };
+const AWS = { ...SHOP.aws, vpcId: "", subnetIds: [], routeTableIds: [], securityGroupId: "", bucket: "b" };
 const OUTPUTS = { schemaVersion: 2, name: "shop", target: "aws", members: [MEMBER], learners: [] };
 
 beforeEach(() => void inEmptyFolder());
@@ -95,6 +96,19 @@ test("--stack: the advice for `up` also runs `roll` if the deploy fails, as it d
   const [, advice = ""] = /`(npx cdktf deploy .*?)`/.exec((await cli("status", ...STACK)).stderr) ?? [];
   const { stdout } = spawnSync("/bin/sh", ["-c", `npx() { echo "$@"; false; }; ${advice}`]);
   expect(String(stdout)).toBe(`cdktf deploy platform\ncdktf-etcd roll --stack ${FOLDER}\n`);
+});
+
+test("--stack: does not advise a deploy, which would destroy the cluster, if its construct has a new ID", async () => {
+  synth();
+  deploy({ ...OUTPUTS, aws: AWS });
+  synth([SHOP], undefined, "renamed");
+  for (const command of ["backup", "roll", "status"]) {
+    const { stderr } = await cli(command, ...STACK);
+    expect(stderr).toContain("cluster shop is deployed with a different construct path");
+    expect(stderr).not.toContain("npx cdktf deploy");
+  }
+  synth();
+  expect((await cli("connect", ...STACK)).stdout).toContain(ENDPOINT);
 });
 
 test("--stack: selects one of several clusters by its name", async () => {

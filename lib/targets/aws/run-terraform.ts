@@ -2,12 +2,18 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync 
 import { homedir, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { stateFileName, type AwsCluster } from "../../cluster/cluster";
-import { CLUSTER_OUTPUT } from "../../cluster/outputs";
+import { CLUSTER_OUTPUT, parseOutputs } from "../../cluster/outputs";
 import { ExternalError, UsageError } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
 import { commandFor, definitionFile } from "../../project/definition-file";
 import { splitClusterName } from "../../project/outputs-file";
-import { stateInBucket, stateInFile, stateOfStack, type StateLocation } from "../../terraform/state";
+import {
+  stateInBucket,
+  stateInFile,
+  stateOfStack,
+  type Outputs,
+  type StateLocation,
+} from "../../terraform/state";
 import { Terraform } from "../../terraform/terraform";
 import type { AwsSession } from "./session";
 
@@ -25,8 +31,20 @@ const folderOf = ({ stackOption = "" }: AwsCluster): string => splitClusterName(
 
 export function stateOf(cluster: AwsCluster): StateLocation {
   const { state } = cluster.aws;
-  if (cluster.stack !== undefined) return stateOfStack(folderOf(cluster), cluster.stack.output);
+  if (cluster.stack !== undefined) return stateOfStack(folderOf(cluster), (all) => outputIn(all, cluster));
   return state === undefined ? stateInFile(stateFileName(cluster)) : stateInBucket(state);
+}
+
+/** The names of the output and of all resources depend on the construct's path. */
+function outputIn(outputs: Outputs, { name, aws, stack }: AwsCluster): unknown {
+  const own = outputs[stack!.output]?.value;
+  const all = Object.values(outputs).map((one) => parseOutputs(one?.value));
+  if (own !== undefined || !all.some((one) => one?.name === name && one.aws?.region === aws.region))
+    return own;
+  throw new UsageError(`cluster ${name} is deployed with a different construct path`, {
+    remedy:
+      "if you have renamed or moved its construct, undo that and synthesize: a deploy would destroy the cluster",
+  });
 }
 
 /**
