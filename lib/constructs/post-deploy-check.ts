@@ -46,6 +46,9 @@ export function addPostDeployCheck(parent: Construct, cluster: AwsCluster, outpu
     aws: { ...aws, settings: undefined, definedSettings: undefined, installedAt: undefined },
   }));
   const input = addLocal(scope, "input", Lazy.anyValue({ produce: () => ({ ...outputs, members }) }));
+  // Otherwise, the check would advise commands for the cluster in `cluster.yaml`.
+  const stack =
+    cluster.stackOption === undefined ? [] : ["--stack", `${cluster.name}=${cluster.stackOption}`];
   new TerraformData(scope, "endpoints", {
     // A digest is one line in the plan.
     triggersReplace: { resources: `\${sha1(jsonencode(${ids}))}` },
@@ -54,7 +57,7 @@ export function addPostDeployCheck(parent: Construct, cluster: AwsCluster, outpu
     },
     provisioners: [
       {
-        ...cliCommand(scope, ["verify", "--post-deploy"]),
+        ...cliCommand(scope, ["verify", "--post-deploy", ...stack]),
         environment: { [OUTPUTS_VARIABLE]: `\${jsonencode(${input})}` },
       },
     ],

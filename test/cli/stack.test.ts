@@ -7,6 +7,7 @@ import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { EtcdCluster, type EtcdClusterProps } from "../../lib";
 import { down } from "../../lib/operations";
+import { OUTPUTS_VARIABLE } from "../../lib/terraform/deploy-variables";
 import { cli, inEmptyFolder } from "./in-process";
 
 const FOLDER = "cdktf.out/stacks/platform";
@@ -109,6 +110,15 @@ test("--stack: does not advise a deploy, which would destroy the cluster, if its
   }
   synth();
   expect((await cli("connect", ...STACK)).stdout).toContain(ENDPOINT);
+});
+
+test("post-deploy check: advises commands for its own cluster, not for the one in cluster.yaml", async () => {
+  synth([SHOP, { ...SHOP, name: "locks" }]);
+  const [, words = ""] =
+    /(verify --post-deploy[^"]*shop[^"]*)/.exec(readFileSync(`${FOLDER}/cdk.tf.json`, "utf8")) ?? [];
+  vi.stubEnv(OUTPUTS_VARIABLE, JSON.stringify(OUTPUTS));
+  const { stdout } = await cli(...words.split(" "), "--wait", "1s", "--output", "json");
+  expect(stdout).toContain(`npx cdktf-etcd roll --stack 'shop=${FOLDER}'`);
 });
 
 test("--stack: selects one of several clusters by its name", async () => {

@@ -111,7 +111,7 @@ test("examples: provisioners run the CLI of the installed package", async () => 
   const text = await stackText(project, "platform");
   const program = `${PACKAGE}/dist/bin/cdktf-etcd.js`;
   for (const command of ["verify --post-deploy", "aws fetch-tarball"]) {
-    expect(text).toContain(`"command": "node ${program} ${command}"`);
+    expect(text).toContain(`"command": "node ${program} ${command}`);
     const words = command.split(" ").filter((word) => !word.startsWith("-"));
     expect(await node(program, ...words, "--help")).toContain(`cdktf-etcd ${words.join(" ")}`);
   }
