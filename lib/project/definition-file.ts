@@ -10,8 +10,8 @@ import { oneOf } from "./options";
 const DEFAULT_DEFINITION_FILE = "cluster.yaml";
 
 /**
- * Options that select the definition. The first two also have environment variables, because `cdktf` does not accept our
- * options.
+ * Options that select the definition. The first two also have environment variables, because `cdktf` does not accept
+ * our options.
  */
 export interface DefinitionOptions {
   /** @default - `$CLUSTER`, else `cluster.yaml` */
