@@ -44,6 +44,8 @@ const VERIFY_TIMEOUT_MS = 60_000;
  * @throws {ExternalError} if the cluster is locked or cannot be deployed
  */
 export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
+  if (options.stack !== undefined)
+    throw new UsageError("`up` does not deploy your own stack", { remedy: "use `npx cdktf deploy`" });
   return deploy(await loadCluster(options, "local"), {}, options, io);
 }
 

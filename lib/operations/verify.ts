@@ -4,7 +4,7 @@ import type { ClusterOutputs } from "../cluster/outputs";
 import type { Progress } from "../common/print";
 import { clientOptions, withEndpoints, type ConnectionOptions } from "../connection/connect";
 import { MissingCredentials } from "../project/credentials";
-import { isNearMembers } from "../project/network-access";
+import { hasAccess } from "../project/network-access";
 import { deployedOn } from "../targets";
 import {
   verify,
@@ -103,11 +103,7 @@ export async function verifyCluster(
       };
       if (report.verdict !== "unreachable")
         return { ...details, report, isHealthy: report.verdict === "healthy" };
-      if (
-        options.afterDeploy === true &&
-        outputs !== undefined &&
-        !(await (await deployedOn(outputs.target)).hasAccess(outputs))
-      )
+      if (options.afterDeploy === true && outputs !== undefined && !hasAccess(outputs))
         return { ...details, notVerified: outOfReach(outputs.name), isHealthy: true };
       return { ...details, report, isHealthy: options.allowUnreachable === true };
     });
@@ -165,8 +161,7 @@ async function runChecks(
   const timeoutMs = waitMs === "default" ? defaultMs : waitMs;
   const display = showWait?.(connection, timeoutMs);
   const isDeploy = options.afterDeploy === true && outputs !== undefined;
-  const isFar = isDeploy && outputs.aws !== undefined && !isNearMembers(outputs);
-  const unreachableAfterMs = isFar ? NO_ROUTE_AFTER_MS : UNREACHABLE_AFTER_MS;
+  const unreachableAfterMs = isDeploy && !hasAccess(outputs) ? NO_ROUTE_AFTER_MS : UNREACHABLE_AFTER_MS;
   const wait = (until: AbortSignal): Promise<VerificationReport> =>
     waitUntilHealthy({
       ...all,

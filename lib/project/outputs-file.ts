@@ -16,7 +16,7 @@ export function readOutputsFile(option: string): ClusterOutputs {
   if (file === "") throw new UsageError("--outputs is empty", { remedy: "use --outputs FILE" });
   const origin = file === "-" ? "standard input" : file;
   const json = parseOutputJson(readText(file), origin, "write it with `terraform output -json`");
-  const value = selectCluster(json, name, origin, (first) => `--outputs ${first}=${file}`);
+  const value = selectCluster(json, name, origin, file);
   if (value === undefined)
     throw new UsageError(`no output of an etcd cluster found in ${origin}`, {
       remedy:
@@ -59,15 +59,14 @@ export function splitClusterName(option: string): { name: string | undefined; pa
 /**
  * Finds a cluster in Terraform's outputs.
  *
- * @param optionFor returns the option that selects a cluster, for advice
  * @returns undefined if they contain no cluster
  * @throws {UsageError} if they contain several, or none with this name
  */
-export function selectCluster(
+function selectCluster(
   json: unknown,
   name: string | undefined,
   origin: string,
-  optionFor: (name: string) => string,
+  file: string,
 ): object | undefined {
   const clusters = withUniqueNames(clustersIn(json));
   const names = joinAnd([...clusters.keys()]);
@@ -75,7 +74,7 @@ export function selectCluster(
   if (first === undefined) return undefined;
   if (name === undefined && others.length > 0)
     throw new UsageError(`${origin} contains several clusters: ${names}`, {
-      remedy: `select one, for example with ${optionFor(first[0])}`,
+      remedy: `select one, for example with --outputs ${first[0]}=${file}`,
     });
   const value = name === undefined ? first[1] : clusters.get(name);
   if (value === undefined)

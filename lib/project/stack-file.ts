@@ -4,7 +4,7 @@ import { readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { AwsCluster, OwnStack } from "../cluster/cluster";
 import { UsageError } from "../common/errors";
-import { joinAnd, quoteForShell } from "../common/messages";
+import { joinAnd, joinOr, quoteForShell } from "../common/messages";
 import { packageVersion } from "../common/package-root";
 import { splitClusterName } from "./outputs-file";
 
@@ -48,7 +48,7 @@ export function readStackFile(option: string): AwsCluster {
     name === undefined
       ? `${folder} contains several clusters: ${joinAnd(keys)}`
       : `cluster ${name} not found in ${folder}, which contains ${joinAnd(keys)}`,
-    { remedy: `select one, for example with --stack ${quoteForShell(`${keys[0]}=${folder}`)}` },
+    { remedy: `use ${joinOr(keys.map((key) => `--stack ${quoteForShell(`${key}=${folder}`)}`))}` },
   );
 }
 

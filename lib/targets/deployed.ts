@@ -30,8 +30,6 @@ export interface DeployedTarget {
   /** Holds the cluster's lock without its definition. Undefined if the outputs are not enough for that. */
   readonly withLock:
     (<T>(outputs: ClusterOutputs, options: OpenOptions, use: () => Promise<T>) => Promise<T>) | undefined;
-  /** Whether this machine is meant to reach the members. If not, a deploy succeeds without its last check. */
-  readonly hasAccess: (outputs: ClusterOutputs) => Promise<boolean>;
   /** Finds drift from the definition. Undefined if the outputs are the definition itself. */
   readonly settings: SettingsReader | undefined;
   /** Rejects when a member exits, and resolves when the signal is aborted. Undefined if systemd restarts members. */

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { EtcdCluster, type EtcdClusterProps } from "../../lib";
-import { down } from "../../lib/operations";
+import { down, up } from "../../lib/operations";
 import { OUTPUTS_VARIABLE } from "../../lib/terraform/deploy-variables";
 import { cli, inEmptyFolder } from "./in-process";
 
@@ -126,9 +126,7 @@ test("--stack: selects one of several clusters by its name", async () => {
   const { code, stderr } = await cli("pki", "init", ...STACK);
   expect(code).toBe(EXIT.usage);
   expect(stderr).toContain(`${FOLDER} contains several clusters: shop and locks`);
-  expect((await cli("pki", "init", "--stack", /--stack '?([^\s']+)'?$/m.exec(stderr)![1]!)).code).toBe(
-    EXIT.ok,
-  );
+  expect((await cli("pki", "init", "--stack", /--stack '?([^\s']+)'?/.exec(stderr)![1]!)).code).toBe(EXIT.ok);
   expect([existsSync("pki/shop"), existsSync("pki/locks")]).toEqual([true, false]);
   expect((await cli("pki", "init", "--stack", `cart=${FOLDER}`)).stderr).toContain("cluster cart not found");
 });
@@ -162,8 +160,9 @@ test("pki init --stack: creates no CAs outside the project's folder", async () =
   expect(existsSync("pki")).toBe(false);
 });
 
-test("down: does not destroy the user's own stack", async () => {
+test("up and down: leave the user's own stack to cdktf", async () => {
   synth();
   const io = { signal: new AbortController().signal, onLine: () => undefined, ask: () => Promise.resolve() };
+  await expect(up({ stack: FOLDER }, io)).rejects.toThrow("does not deploy your own stack");
   await expect(down({ stack: FOLDER }, io)).rejects.toThrow("does not destroy your own stack");
 });

@@ -46,6 +46,7 @@ function warningsOf(etcd: EtcdCluster, programs: readonly string[] = []): string
 test.each([
   ["the defaults", {}],
   ["a security group", { clientAccess: { securityGroupIds: ["sg-0123456789abcdef0"] } }],
+  ["a range that is wider than a VPC", { clientAccess: { cidrs: ["127.0.0.0/8"] } }],
   ["0.0.0.0/0", { clientAccess: { cidrs: ["0.0.0.0/0"], openToEveryone: true } }],
 ])("post-deploy check: warns that this machine has no way to the members with %s", (_, aws) => {
   expect(warningsOf(cluster(aws))).toEqual([
@@ -55,7 +56,7 @@ test.each([
 
 test("post-deploy check: does not warn if an address of this machine is allowed", () => {
   const etcd = cluster();
-  etcd.allowFrom("127.0.0.0/8");
+  etcd.allowFrom("127.0.0.0/16");
   expect(warningsOf(etcd)).toEqual([]);
 });
 

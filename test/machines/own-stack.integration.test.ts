@@ -145,9 +145,9 @@ describe.skipIf(labProblem() !== undefined)("own stack", { timeout: STEP_MS }, (
   });
 
   test("pki rotate-ca: applies no change of the stack outside the cluster", async () => {
-    await writeApp({ maxTxnOps: 256 }, 'new SecurityGroup(stack, "other", { vpcId: etcd.vpcId });');
+    await writeApp({ maxTxnOps: 256 }, 'new (require("cdktf").DataResource)(stack, "other");');
     const { code, output } = await shell(`node main.js && ${cli("pki rotate-ca --yes")}`);
-    expect(output).toMatch(/changes outside the cluster: aws_security_group\.other\n.*`npx cdktf deploy`/);
+    expect(output).toMatch(/does not define: terraform_data\.other\n.*`npx cdktf deploy`/);
     expect(code).not.toBe(0);
     expect(existsSync(join(lab.project.folder, "pki/demo/new-cas.crt"))).toBe(false);
   });

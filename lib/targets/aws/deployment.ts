@@ -16,7 +16,7 @@ import type { Deployment, OpenOptions, Survey, SurveyRequest, Teardown, Teardown
 import { BucketClient } from "./backups/bucket-client";
 import { BucketStore } from "./backups/bucket-store";
 import { AwsRestoreMachines } from "./backups/restore-machines";
-import { plannedMembers } from "./planned-members";
+import { plannedMembers, refuseOutsideChanges } from "./planned-members";
 import { initStack, stateOf } from "./run-terraform";
 import type { AwsSession } from "./session";
 import { readOutputs, surveyStack } from "./survey";
@@ -73,7 +73,6 @@ export class AwsDeployment implements Deployment {
       prepare: async (steps, situation) => {
         const preparation = await survey.prepare(steps, situation);
         const { resources = [] } = preparation;
-        this.refuseOutsideChanges(resources);
         if (!dryRun) await this.fetchUploads(resources);
         return {
           ...preparation,
@@ -125,18 +124,6 @@ export class AwsDeployment implements Deployment {
     return commandFor(words, this.options, "aws");
   }
 
-  /** The synthesized stack may be out of date, so only the user's deploy changes the rest of it. */
-  private refuseOutsideChanges(changes: readonly PlannedChange[]): void {
-    const own = this.cluster.stack?.resources;
-    const others = changes
-      .map(({ address }) => address)
-      .filter((address) => own?.includes(address.replace(/\[.*/, "")) === false);
-    if (others.length === 0) return;
-    throw new UsageError(`the stack also has changes outside the cluster: ${joinAnd(others)}`, {
-      remedy: "run `npx cdktf deploy`, then the same command again",
-    });
-  }
-
   /** Downloads etcd before anything is changed, if the plan uploads it to the cluster's bucket. */
   private async fetchUploads(changes: readonly PlannedChange[]): Promise<void> {
     const key = tarballKey(this.cluster);
@@ -162,12 +149,13 @@ export class AwsDeployment implements Deployment {
     const { resources } = await stack.terraform.plan();
     // A new instance and a new volume both need a new attachment.
     if (!resources.some(({ type }) => type === "aws_volume_attachment")) return outputs;
+    const json = await stack.terraform.planJson();
     // This refuses plans that delete data.
-    plannedMembers(await stack.terraform.planJson(), {
+    plannedMembers(json, {
       ...outputs,
       members: outputs.members.map((member) => ({ ...member, aws: {} })),
     });
-    this.refuseOutsideChanges(resources);
+    refuseOutsideChanges(json, stack.ownResources);
     options.onResources?.(resources);
     await options.ask(APPLY_QUESTION);
     await this.session.checkLock();

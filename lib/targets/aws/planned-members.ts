@@ -145,3 +145,25 @@ export function refuseOtherChanges(changes: readonly PlannedChange[], resource: 
     { remedy: "run the same command again to review these changes" },
   );
 }
+
+/**
+ * The synthesized stack may be out of date, so only the user's deploy changes the rest of it. The check of another
+ * cluster is no reason to refuse: it keeps failing that deploy until its cluster is repaired.
+ *
+ * @param own addresses of the cluster's resources; undefined if the stack has no others
+ * @throws {UsageError} if the plan changes other resources
+ */
+export function refuseOutsideChanges(plan: PlanJson, own: readonly string[] | undefined): void {
+  const others = (plan.resource_changes ?? [])
+    .filter(({ change }) => change.actions.some((action) => !["no-op", "read"].includes(action)))
+    .map(({ address }) => address)
+    .filter((address) => own?.includes(address.replace(/\[.*/, "")) === false)
+    .filter((address) => !/^terraform_data\..*verify_endpoints/.test(address));
+  if (others.length === 0) return;
+  throw new UsageError(
+    `the stack also changes resources that the cluster does not define: ${joinAnd(others)}`,
+    {
+      remedy: "run `npx cdktf deploy`, then the same command again",
+    },
+  );
+}

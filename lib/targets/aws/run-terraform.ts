@@ -23,6 +23,8 @@ export interface Stack {
   readonly terraform: Terraform;
   /** Name of the cluster's Terraform output. */
   readonly output: string;
+  /** Addresses of the cluster's resources. @default - the stack has no others */
+  readonly ownResources?: readonly string[];
   /** `cdktf-etcd roll` with the options for this cluster, for advice. */
   readonly rollCommand: string;
 }
@@ -64,7 +66,13 @@ export async function initStack(
   const rollCommand = commandFor("roll", options, "aws");
   if (cluster.stack !== undefined) {
     const terraform = await initOwnStack(cluster, session);
-    return { terraform, output: cluster.stack.output, rollCommand, warnings: [] };
+    return {
+      terraform,
+      output: cluster.stack.output,
+      ownResources: cluster.stack.resources,
+      rollCommand,
+      warnings: [],
+    };
   }
   const workspace = process.env["TF_WORKSPACE"] ?? "";
   if (!["", "default"].includes(workspace))

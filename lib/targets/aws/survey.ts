@@ -10,7 +10,7 @@ import type { Survey, SurveyRequest } from "../target";
 import { AwsAccess } from "./access";
 import { ALLOW_REMOVALS, AwsChange } from "./change";
 import { AwsMachines } from "./machines";
-import { plannedMembers, type PlannedOutput } from "./planned-members";
+import { plannedMembers, refuseOutsideChanges, type PlannedOutput } from "./planned-members";
 import type { Stack } from "./run-terraform";
 import type { AwsSession } from "./session";
 
@@ -62,6 +62,8 @@ export async function surveyStack(
   const options = { ...session.options, ...stack, ...request, access, checkLock: session.checkLock };
   const machines = new AwsMachines(planned, { ...options, requested });
   const change = new AwsChange(plan, planned, machines, { ...options, accessAdvice, changesMembers });
+  // A removal applies only its own part of the plan.
+  if (!change.onlyRemoves) refuseOutsideChanges(json, stack.ownResources);
   const users = memberUsers(deployed, deployed.tls, planned.wanted);
   return {
     situation: changesMembers ? await machines.observe() : machines.assume(),

@@ -13,7 +13,6 @@ import { readRecord } from "./process/record";
 export const deployed: DeployedTarget = {
   route: undefined,
   withLock: undefined,
-  hasAccess: () => Promise.resolve(true),
   settings: {
     running({ name }, member) {
       const variables = readEnvFile(memberFolder(stateDirOf(name), member.name).envFile);

@@ -19,7 +19,6 @@ export const deployed: DeployedTarget = {
     };
   },
   withLock: undefined,
-  hasAccess: () => Promise.resolve(true),
   // `up --dry-run` compares the settings.
   settings: undefined,
   watchForExit: undefined,

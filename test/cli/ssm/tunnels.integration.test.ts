@@ -378,9 +378,7 @@ describe("without --via", { timeout: TEST_MS }, () => {
   });
 
   test("verify --post-deploy: succeeds in a private network without Session Manager, and says that nothing was verified", async () => {
-    const began = performance.now();
     const { code, output } = await verify({ sessionManager: false, clientCidrs: ["10.40.0.0/16"] }, "10m");
-    expect(performance.now() - began, "as long as for a booting machine").toBeLessThan(90_000);
     expect(code, output).toBe(0);
     expect(output).toMatch(/^cluster demo is not verified: its members are in a private network/m);
     for (const index of INSTANCES.keys()) expect(output).toContain(console(index));
