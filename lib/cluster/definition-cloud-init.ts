@@ -44,7 +44,7 @@ const fileKeys = keys({
   /** Text of the file, which is written unchanged. */
   content: required(lines("text")),
   /** Octal mode, in quotes. The owner is root. @default "0644" */
-  permissions: optional(text(/^0?[0-7]{3}$/, 'an octal mode like "0644"')),
+  permissions: optional(text(/^0[0-7]{3}$/, 'an octal mode like "0644"')),
 });
 
 export const cloudInitKeys = keys({

@@ -1,17 +1,20 @@
 import { DataAwsIamPolicyDocument } from "@cdktf/provider-aws/lib/data-aws-iam-policy-document";
 import { IamRolePolicy } from "@cdktf/provider-aws/lib/iam-role-policy";
-import { Token } from "cdktf";
 import { Construct } from "constructs";
 import { existsSync } from "node:fs";
 import { clientPrefix } from "../cluster/bucket";
 import type { AwsCluster } from "../cluster/cluster";
-import { checkClientNames } from "../cluster/pki-layout";
+import { checkClientNames, OPERATOR } from "../cluster/pki-layout";
 import { UsageError } from "../common/errors";
 import { quote } from "../common/messages";
 import { planPki } from "../pki/plan";
 import type { Storage } from "./bucket";
 import { NOT_FOUND, tlsObject } from "./bucket-objects";
+import { resolveTokens } from "./hcl-string";
 import { decryptStatement } from "./member-role";
+
+/** A name, or a reference other than an ARN or a security group. */
+const ROLE_NAME = /^[\w+=,.@-]{1,64}$|\$\{(?!aws_security_group\.|.*\.arn\}$)/;
 
 /** S3 URLs of an application's PEM files, for `aws s3 cp`. */
 export interface ClientFiles {
@@ -33,8 +36,12 @@ export function clientCertificate(
   storage: Storage,
   { clientName, roleName }: { clientName: string; roleName: unknown },
 ): ClientFiles {
+  if (typeof clientName !== "string")
+    throw new UsageError("grantClient: pass the client's name, then its role");
   checkClientNames([clientName]);
-  if (typeof roleName !== "string" || !(Token.isUnresolved(roleName) || /^[\w+=,.@-]{1,64}$/.test(roleName)))
+  if ([OPERATOR, "root", ...cluster.members.map(({ name }) => name)].includes(clientName))
+    throw new UsageError(`the client name ${clientName} is reserved for an administrator or a member`);
+  if (typeof roleName !== "string" || !ROLE_NAME.test(resolveTokens(parent, roleName)))
     throw new UsageError(`the name of an IAM role is required, got ${quote(roleName)}`, {
       remedy: "pass the role or its name, not its ARN",
     });

@@ -187,7 +187,7 @@ export class EtcdCluster extends Construct {
    *
    * @param name common name of the certificate, which is the application's user in etcd
    * @param role an `IamRole` or `DataAwsIamRole` in the cluster's AWS account, or its name
-   * @throws {UsageError} if a name is invalid or already granted, or if `tls` is set
+   * @throws {UsageError} if a name is invalid, reserved or already granted, or if `tls` is set
    */
   grantClient(name: string, role: string | { readonly name: string }): ClientFiles {
     const roleName = typeof role === "object" ? role.name : role;

@@ -45,7 +45,9 @@ const VERIFY_TIMEOUT_MS = 60_000;
  */
 export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
   if (options.stack !== undefined)
-    throw new UsageError("`up` does not deploy your own stack", { remedy: "use `npx cdktf deploy`" });
+    throw new UsageError("`up` does not deploy your own stack", {
+      remedy: `run \`${commandFor("up", options)}\``,
+    });
   return deploy(await loadCluster(options, "local"), {}, options, io);
 }
 

@@ -4,6 +4,7 @@ import type { ClusterOutputs } from "../cluster/outputs";
 import type { Progress } from "../common/print";
 import { clientOptions, withEndpoints, type ConnectionOptions } from "../connection/connect";
 import { MissingCredentials } from "../project/credentials";
+import { commandFor } from "../project/definition-file";
 import { hasAccess } from "../project/network-access";
 import { deployedOn } from "../targets";
 import {
@@ -104,7 +105,11 @@ export async function verifyCluster(
       if (report.verdict !== "unreachable")
         return { ...details, report, isHealthy: report.verdict === "healthy" };
       if (options.afterDeploy === true && outputs !== undefined && !hasAccess(outputs))
-        return { ...details, notVerified: outOfReach(outputs.name), isHealthy: true };
+        return {
+          ...details,
+          notVerified: outOfReach(outputs.name, commandFor("verify", options, outputs.target)),
+          isHealthy: true,
+        };
       return { ...details, report, isHealthy: options.allowUnreachable === true };
     });
   } catch (error) {
@@ -144,9 +149,9 @@ async function consoleCommands(
     .flatMap(({ member = "" }) => consoleCommand?.(outputs, member) ?? []);
 }
 
-const outOfReach = (clusterName: string): string =>
+const outOfReach = (clusterName: string, verifyCommand: string): string =>
   `cluster ${clusterName} is not verified: its members are in a private network, which this machine cannot reach\n` +
-  "  To connect from here, set aws.sessionManager: true, and deploy. Or run `cdktf-etcd verify --target aws` on a machine in the VPC; for your own stack, with --stack FOLDER instead.";
+  `  To connect from here, set aws.sessionManager: true, and deploy. Or run \`${verifyCommand}\` on a machine in the VPC.`;
 
 async function runChecks(
   connection: ClusterConnection,

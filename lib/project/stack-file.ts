@@ -61,7 +61,7 @@ function readContent(folder: string): StackContent {
     if (checksum === checksumOf(content)) return content;
   } catch (cause) {
     throw new UsageError(`--stack: ${folder} is not the folder of a synthesized stack with an EtcdCluster`, {
-      remedy: "run `npx cdktf synth`, and use --stack cdktf.out/stacks/NAME",
+      remedy: "use --stack cdktf.out/stacks/NAME, which `npx cdktf synth` writes",
       cause,
     });
   }

@@ -347,7 +347,7 @@ describe("--outputs", () => {
     );
     expect((await status("--outputs", "")).stderr).toContain("--outputs is empty");
     expect((await status("--target", "aws")).stderr).toContain(
-      "for an EtcdCluster in TypeScript, use --outputs FILE",
+      "for a cluster that was deployed elsewhere, use --outputs FILE",
     );
   });
 });

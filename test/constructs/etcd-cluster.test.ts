@@ -192,6 +192,10 @@ describe("EtcdCluster in a user's stack", () => {
     ["*", "app", "a client name must"],
     ["../etcd-0", "app", "a client name must"],
     ["app", "arn:aws:iam::111122223333:role/app", "the name of an IAM role is required"],
+    ["operator", "app", "operator is reserved"],
+    ["root", "app", "root is reserved"],
+    ["etcd-1", "app", "etcd-1 is reserved"],
+    ["app", "${aws_iam_role.app.arn}", "the name of an IAM role is required"],
   ])("grantClient: rejects client %s with role %s", (client, role, message) => {
     const etcd = new EtcdCluster(userStack(), "etcd", { name: "locks", aws: { region: REGION } });
     expect(() => etcd.grantClient(client, role)).toThrow(message);

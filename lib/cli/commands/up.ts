@@ -1,3 +1,4 @@
+import { Option } from "commander";
 import { UsageError } from "../../common/errors";
 import { printLine, printNotice } from "../../common/print";
 import type { UpOptions } from "../../operations/up";
@@ -11,6 +12,8 @@ export function declare(program: CliCommand, run: Run): void {
     .command("up")
     .description("Deploy the cluster and verify it; runs locally by default")
     .commonOptions("cluster", "target")
+    // Only for the error, which names the right commands.
+    .addOption(new Option("--stack <folder>").hideHelp())
     .option(
       "--timeout <duration>",
       "how long to wait until the cluster is healthy (default: 60s; 10m for new AWS instances)",
