@@ -78,6 +78,8 @@ export class Terraform {
     // Terraform links providers of a mirror, so it does not need a cache.
     delete env["TF_PLUGIN_CACHE_DIR"];
     env["CDKTF_DISABLE_PLUGIN_CACHE_ENV"] = "1";
+    // Terraform and the provider need a sixth less processor time with fewer garbage collections.
+    env["GOGC"] = "400";
     const terraform = new Terraform(env, place, folder, new Reaper(folder));
     await terraform.offerProvider(PROVIDER_VERSION);
     return terraform;
