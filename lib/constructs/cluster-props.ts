@@ -87,7 +87,7 @@ const isOmitted = (place: string): boolean => OMITTED_KEYS.some((key) => `${plac
 
 /** @throws {DefinitionError} with all errors in the props */
 export function clusterOf(scope: Construct, props: EtcdClusterProps | ValidatedClusterProps): AwsCluster {
-  if (props === undefined) throw new DefinitionError([{ path: "name", message: "is missing" }]);
+  if (typeof props !== "object") throw new DefinitionError([{ path: "name", message: "is missing" }]);
   const { postDeployCheck: _, provider, dependsOn = [], ...definition } = props;
   const isDependable = (each: unknown): boolean => isRecord(each) && "fqn" in each;
   const mistakes =

@@ -1,6 +1,6 @@
 /**
- * An `EtcdCluster` in the user's own stack: a project with the packed tarball and no `cluster.yaml`, on booted machines.
- * The tests share one cluster and run in this order.
+ * An `EtcdCluster` in the user's own stack, on booted machines. The project has the packed tarball and no
+ * `cluster.yaml`. The tests share one cluster and run in this order.
  */
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
