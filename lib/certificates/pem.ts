@@ -27,16 +27,32 @@ export function encodedCertificatesIn(file: Buffer): string[] {
     .map(({ body }) => body.replace(/\s/g, ""));
 }
 
+/** More than the files of seven members. */
+const CACHE_SIZE = 64;
+
+/** OpenSSL takes a millisecond for each block, and the checks of one synthesis read each file about ten times. */
+function cached<T>(parse: (base64: string) => T): (base64: string) => T {
+  const results = new Map<string, T>();
+  return (base64) => {
+    if (results.size > CACHE_SIZE) results.clear();
+    if (!results.has(base64)) results.set(base64, parse(base64));
+    return results.get(base64)!;
+  };
+}
+
+const parseCertificate = cached(certificateOf);
+const parseKey = cached((base64) => keyOf(Buffer.from(base64, "base64")));
+
 /** All certificates in the order of the file, without invalid ones. */
 export function certificatesIn(file: Buffer = Buffer.alloc(0)): X509Certificate[] {
-  return encodedCertificatesIn(file).flatMap((encoded) => certificateOf(encoded) ?? []);
+  return encodedCertificatesIn(file).flatMap((encoded) => parseCertificate(encoded) ?? []);
 }
 
 /** The first private key that is not encrypted. */
 export function privateKeyIn(file: Buffer): KeyObject | undefined {
   return blocksIn(file)
     .filter(({ label }) => label.endsWith("PRIVATE KEY"))
-    .map(({ body }) => keyOf(Buffer.from(body, "base64")))
+    .map(({ body }) => parseKey(body))
     .find((key) => key !== undefined);
 }
 
