@@ -30,8 +30,8 @@ export const unitFile = (name: string, context?: object): MachineFile =>
   textFile(`${MACHINE.unitFolder}/${name}`, renderTemplate(name, context));
 
 function compile(name: string): CompiledTemplate {
-  // Loaded on demand, because most commands do not need it.
-  const Handlebars = lazyRequire("handlebars") as typeof HandlebarsModule;
+  // Loaded on demand, because most commands do not need it. This build is one file, and loads faster than the default.
+  const Handlebars = lazyRequire("handlebars/dist/handlebars.js") as typeof HandlebarsModule;
   const read = (file: string): string =>
     readFileSync(join(packageRoot(), "templates", `${file}.hbs`), "utf8");
   const template = Handlebars.compile(read(name), {
