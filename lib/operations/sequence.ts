@@ -16,7 +16,7 @@ import { CdktfEtcdError, ExternalError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
 import { APPLY_QUESTION, type Io } from "../project/io";
 import { selectMembers } from "../project/options";
-import type { ChangeableCluster, OpenOptions, Preparation, Survey, SurveyRequest } from "../targets/target";
+import type { Deployment, OpenOptions, Preparation, Survey, SurveyRequest } from "../targets/target";
 import type { PlannedChange } from "../terraform/json-output";
 
 export interface ChangeContext extends OpenOptions {
@@ -69,7 +69,7 @@ interface Plan {
  * @throws {ExternalError} if data is missing, or a step fails
  */
 export async function change(
-  deployment: ChangeableCluster,
+  deployment: Deployment,
   request: ChangeRequest,
   context: ChangeContext,
 ): Promise<ChangeResult> {
@@ -88,11 +88,7 @@ export async function change(
 }
 
 /** It has a question of its own, because the guards and the plan need running members. */
-async function cancelRestore(
-  deployment: ChangeableCluster,
-  { dryRun }: ChangeRequest,
-  io: Io,
-): Promise<void> {
+async function cancelRestore(deployment: Deployment, { dryRun }: ChangeRequest, io: Io): Promise<void> {
   if (deployment.cancelRestore === undefined) return;
   const restore = await deployment.readRestore();
   refuseDuringRestore(restore);
@@ -106,7 +102,7 @@ async function cancelRestore(
 
 /** Changes nothing but the certificates in `pki/`, and in a dry run not even these. */
 export async function planChange(
-  deployment: ChangeableCluster,
+  deployment: Deployment,
   request: ChangeRequest,
   context: ChangeContext,
 ): Promise<Plan> {
@@ -118,7 +114,7 @@ export async function planChange(
 }
 
 async function planSteps(
-  deployment: ChangeableCluster,
+  deployment: Deployment,
   request: ChangeRequest,
   context: ChangeContext,
   certificates: readonly string[],
@@ -235,7 +231,7 @@ async function runChange(plan: Plan, context: ChangeContext): Promise<ChangeResu
 
 /** If the cluster has lost its data, names what it can be restored from. */
 async function withRestoreAdvice<T>(
-  deployment: ChangeableCluster,
+  deployment: Deployment,
   survey: Survey,
   { command, stack }: ChangeContext,
   work: () => Promise<T> | T,

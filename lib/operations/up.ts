@@ -9,7 +9,7 @@ import { commandFor, loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { selectMembers } from "../project/options";
 import { targetOf } from "../targets";
-import type { ChangeableCluster, OpenOptions } from "../targets/target";
+import type { Deployment, OpenOptions } from "../targets/target";
 import { openOptions, timeoutOf, type ClusterOptions } from "./options";
 import { change, isEmpty, type ChangeContext, type ChangeRequest, type ChangeResult } from "./sequence";
 import { verifyDeploy, type Verification, type VerifyProgress } from "./verify";
@@ -86,7 +86,7 @@ async function deploy(
 }
 
 export function changeContext(
-  deployment: ChangeableCluster,
+  deployment: Deployment,
   cluster: Cluster,
   traits: Traits,
   options: OpenOptions,

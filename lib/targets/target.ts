@@ -61,14 +61,7 @@ export interface OpenOptions extends DefinitionOptions, Io {
 }
 
 /** An open cluster. It may not exist yet. */
-export interface Deployment extends ChangeableCluster {
-  /** After `preflight`. @param findLeader returns the leader's endpoint, if a member responds */
-  restoreMachines(findLeader: () => Promise<string | undefined>): RestoreMachines;
-  teardown(request: TeardownRequest): Promise<Teardown>;
-}
-
-/** What `up` and `roll` need. */
-export interface ChangeableCluster {
+export interface Deployment {
   /** @throws {ExternalError} if the backups are part of the cluster, and it is not deployed */
   backups(): BackupStore;
   /** The latest restore. */
@@ -86,6 +79,9 @@ export interface ChangeableCluster {
   preflight(): Promise<void>;
   /** Observes the cluster, after {@link preflight}. Changes nothing, and can be repeated. */
   survey(request: SurveyRequest): Promise<Survey>;
+  /** After `preflight`. @param findLeader returns the leader's endpoint, if a member responds */
+  restoreMachines(findLeader: () => Promise<string | undefined>): RestoreMachines;
+  teardown(request: TeardownRequest): Promise<Teardown>;
 }
 
 export interface SurveyRequest {
