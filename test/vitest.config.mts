@@ -4,7 +4,7 @@ import LongestFirst from "./support/longest-first.mjs";
 
 const INTEGRATION = "test/**/*.integration.test.ts";
 /** For `npm run drills`. */
-const DRILLS = ["test/machines/{deployed,own-stack}.integration.test.ts", "test/machines/*.drills.ts"];
+const DRILLS = ["test/machines/deployed.integration.test.ts", "test/machines/*.drills.ts"];
 
 export default defineConfig({
   root: fileURLToPath(new URL("..", import.meta.url)),

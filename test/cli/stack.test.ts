@@ -1,4 +1,4 @@
-/** Commands with `--stack`, in a project without `cluster.yaml`. test/machines/own-stack has a deployed cluster. */
+/** Commands with `--stack`, in a project without `cluster.yaml`. The drill own-stack deploys one. */
 import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
 import { App, TerraformStack } from "cdktf";
 import { spawnSync } from "node:child_process";

@@ -9,8 +9,8 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 const LONGEST = [
   "test/machines/deployed.integration.test.ts",
   "test/machines/scenarios",
-  "test/machines/own-stack.integration.test.ts",
   "test/aws/cluster.integration.test.ts",
+  "test/aws/existing-vpc.integration.test.ts",
   "test/machines/ssh.integration.test.ts",
   "test/verification/fault-matrix/",
   "test/discovery/fault-matrix/",

@@ -13,14 +13,13 @@ import { DEPLOY_OPTIONS, PARALLEL } from "../aws/support/aws-project";
 import { installPackage } from "../support/built-package";
 import type { CliResult } from "../support/cli";
 import { stopAfterFailure } from "../support/stop-after-failure";
-import { areAllRun } from "./drills";
 import { HANG_MS } from "./hypervisor/machine";
 import { labProblem } from "./image/requirements";
 import { Lab } from "./lab/lab";
 import { labDefinition } from "./lab/lab-definition";
 
 const STEP_MS = 1_800_000;
-const SCREEN_LINES = 70;
+const SCREEN_LINES = 50;
 const FOLDER = "cdktf.out/stacks/platform";
 const DEPLOY = ["npx cdktf deploy", ...DEPLOY_OPTIONS].join(" ");
 const AGENT_FILE = { path: "/etc/agent.conf", content: "host=${HOSTNAME}\n" };
@@ -95,8 +94,7 @@ describe.skipIf(labProblem() !== undefined)("own stack", { timeout: STEP_MS }, (
     await succeeds(`npx cdktf synth && npx cdktf-etcd pki init --stack ${FOLDER}`);
     const deployed = await succeeds(DEPLOY);
     const lastScreen = deployed.output.trim().split("\n").slice(-SCREEN_LINES).join("\n");
-    console.log(lastScreen);
-    expect.soft(lastScreen).toContain("cluster demo is healthy");
+    expect(lastScreen).toContain("cluster demo is healthy");
     await succeeds(printed(/npx cdktf-etcd verify --stack [\w./]+/, deployed));
   });
 
@@ -152,12 +150,11 @@ describe.skipIf(labProblem() !== undefined)("own stack", { timeout: STEP_MS }, (
     expect(existsSync(join(lab.project.folder, "pki/demo/new-cas.crt"))).toBe(false);
   });
 
-  if (areAllRun)
-    test("pki rotate-ca: replaces the CAs in three steps, after that deploy", async () => {
-      await succeeds(DEPLOY);
-      for (const step of [1, 2, 3])
-        expect((await succeeds(cli("pki rotate-ca --yes"))).stdout).toContain(`step ${step} of 3 is done`);
-      expect(lab.unsafeStops).toEqual([]);
-      expect(await colour(), "lost write").toBe("red");
-    });
+  test("pki rotate-ca: replaces the CAs in three steps, after that deploy", async () => {
+    await succeeds(DEPLOY);
+    for (const step of [1, 2, 3])
+      expect((await succeeds(cli("pki rotate-ca --yes"))).stdout).toContain(`step ${step} of 3 is done`);
+    expect(lab.unsafeStops).toEqual([]);
+    expect(await colour(), "lost write").toBe("red");
+  });
 });
