@@ -47,7 +47,7 @@ const fileKeys = keys({
   permissions: optional(text(/^0[0-7]{3}$/, 'an octal mode like "0644"')),
 });
 
-export const cloudInitKeys = keys({
+const ownKeys = keys({
   /** Files that are written before etcd is set up. @default - none */
   write_files: z.array(fileKeys).optional(),
   /** Packages that dnf or apt installs after etcd is set up. Their repository must be reachable. @default - none */
@@ -60,4 +60,7 @@ export const cloudInitKeys = keys({
   runcmd: z.array(required(lines("a shell command"))).optional(),
 });
 
-export interface CloudInitDefinition extends Immutable<z.input<typeof cloudInitKeys>> {}
+/** Naming the input type keeps the comments on the keys in the declaration files. */
+export const cloudInitKeys: z.ZodType<z.output<typeof ownKeys>, CloudInitDefinition> = ownKeys;
+
+export interface CloudInitDefinition extends Immutable<z.input<typeof ownKeys>> {}
