@@ -9,15 +9,15 @@ import { useProject } from "./use-project";
 
 useProject();
 
+const NO_PROBLEM = `${JSON.stringify('""')}\n`;
+
 test("AwsStack: a plan fails if the members cannot be upgraded to the new release", async () => {
   const problemOf = async (members: readonly string[], release: string): Promise<string> => {
     const { json } = await synthesize(aws({ members: 1, etcd: { release }, aws: { region: REGION } }));
-    const locals = {
-      deployed_releases: members,
-      deployed_release_problem: json.locals?.["deployed_release_problem"],
-    };
+    const parts = Object.entries(json.locals ?? {}).filter(([name]) => /^deployed_.*release_/.test(name));
+    const locals = { ...Object.fromEntries(parts), deployed_releases: members };
     await writeFile("main.tf.json", JSON.stringify({ locals }));
-    const input = "jsonencode(local.deployed_release_problem)";
+    const input = "jsonencode(local.deployed_oldest_release_problem)";
     return execFileSync(terraformBinary(), ["console"], {
       input,
       encoding: "utf8",
@@ -29,6 +29,6 @@ test("AwsStack: a plan fails if the members cannot be upgraded to the new releas
   expect(await problemOf(["3.5.33", "3.5.19", "3.5.33"], "3.6.17")).toMatch(steps);
   expect(await problemOf(["3.6.17", "3.6.17"], "3.5.33")).toContain("set etcd.release to 3.6.17.");
   // The second one is a return from an unfinished upgrade.
-  expect(await problemOf(["3.5.32", "3.5.100"], "3.6.17")).toBe('"[]"\n');
-  expect(await problemOf(["3.6.17", "3.5.33"], "3.5.33")).toBe('"[]"\n');
+  expect(await problemOf(["3.5.32", "3.5.100"], "3.6.17")).toBe(NO_PROBLEM);
+  expect(await problemOf(["3.6.17", "3.5.33"], "3.5.33")).toBe(NO_PROBLEM);
 });
