@@ -20,7 +20,7 @@ const STATES = "states-of-the-team";
 const KEY = "cdktf-etcd/team-aws.tfstate";
 const CIDR = "10.9.1.0/24";
 const BOUNDARY = "arn:aws:iam::aws:policy/PowerUserAccess";
-const STEP_MS = 240_000;
+const STEP_MS = 600_000;
 const SCREEN_LINES = 40;
 
 let project: AwsProject;

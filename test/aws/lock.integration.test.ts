@@ -8,7 +8,7 @@ import { AwsProject } from "./support/aws-project";
 import { makeRole } from "./support/test-role";
 
 const REGION = "us-east-1";
-const TEST_MS = 240_000;
+const TEST_MS = 600_000;
 /** `defrag` only gets this far if the lock has not stopped it. */
 const PAST_THE_LOCK = "127.0.0.1:1";
 const DEFRAG = ["defrag", "--timeout", "1s"];

@@ -14,7 +14,7 @@ import { existingResources } from "./support/aws-state";
 import { planOf, type Plan } from "./support/plan";
 
 const REGION = "eu-central-1";
-const STEP_MS = 240_000;
+const STEP_MS = 600_000;
 
 const DEFINITION = {
   name: "demo",
