@@ -386,7 +386,7 @@ describe("without --via", { timeout: TEST_MS }, () => {
 
   test("verify --post-deploy: fails if this machine is in the network of the clients", async () => {
     const setUp =
-      "ip link add lan type veth peer far && ip link set lan up && ip address add 10.40.9.9/16 dev lan";
+      "ip link add lan type veth peer far && ip link set lan up && ip link set far up && ip address add 10.40.9.9/16 dev lan";
     const { code, output } = await run(["/bin/sh", "-c", setUp]);
     expect(code, output).toBe(0);
     expect(await verify({ clientCidrs: ["10.40.0.0/16"] })).toMatchObject({ code: 3 });
