@@ -19,7 +19,7 @@ import { findEtcd, preflightMembersOf } from "./find-etcd";
 import { LocalMachines, stopMembers } from "./machines";
 import { checkOwnCertificates } from "./own-certificates";
 import { recordLostProcesses } from "./process/lost-processes";
-import { databasesOf, hasLog, memberFolder } from "./process/member-folder";
+import { databasesOf, dataStateOf, memberFolder } from "./process/member-folder";
 import { preflight } from "./process/preflight";
 import { runningMembers } from "./process/record";
 import { LocalRestoreMachines } from "./restore-machines";
@@ -125,7 +125,9 @@ export class LocalDeployment implements Deployment {
     const { onLine, user } = this.options;
     await this.findLostMembers();
     const running = runningMembers(stateDir);
-    const isOnlyCopy = !deleteData && running.some(({ member }) => !hasLog(memberFolder(stateDir, member)));
+    const isOnlyCopy =
+      !deleteData &&
+      running.some(({ member }) => dataStateOf(memberFolder(stateDir, member), true) === "lost");
     const endpoints = running.map(({ clientUrl }) => clientUrl);
     // A backup that `down` takes after this is not among them.
     const folder = backupsDirOf(stateDir);

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { relative } from "node:path";
 import type { FoundEtcd } from "../../binaries/etcd-source";
 import type { Step } from "../../changes/compare";
@@ -28,6 +28,7 @@ import { lastRunOf } from "./current-etcd";
 import {
   databaseIn,
   dataReleaseOf,
+  dataStateOf,
   hasData,
   hasLog,
   wasReady,
@@ -133,7 +134,7 @@ export class LocalMachines implements Machines {
     const isRunning = state.kind === "running";
     const variables = readEnvFile(folder.envFile) ?? new Map<string, string>();
     const release = lastRunOf(folder)?.release;
-    const data = hasLog(folder) ? "kept" : isRunning || existsSync(folder.dataReleaseFile) ? "lost" : "none";
+    const data = dataStateOf(folder, isRunning);
     const lastPeerUrl = isRunning ? state.record.peerUrl : variables.get("ETCD_INITIAL_ADVERTISE_PEER_URLS");
     return {
       name,

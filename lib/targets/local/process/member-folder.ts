@@ -11,6 +11,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, join, relative, resolve } from "node:path";
+import type { ActualMember } from "../../../changes/situation";
 import { parseRelease } from "../../../cluster/etcd-release";
 import { ExternalError } from "../../../common/errors";
 import { reasonOf } from "../../../common/messages";
@@ -70,7 +71,10 @@ export function dataReleaseOf(folder: MemberFolder): DataRelease | undefined {
   }
 }
 
-/** Written to a separate file, because the process record is deleted when the member stops. */
+/**
+ * Written to a separate file, because the process record is deleted when the member stops. The file also shows that the
+ * member has had a write-ahead log.
+ */
 export function writeDataRelease(folder: MemberFolder, { release, etcd }: DataRelease): void {
   writeFileSync(folder.dataReleaseFile, `${release}\n${etcd}\n`);
 }
@@ -90,6 +94,13 @@ export function hasLog(folder: MemberFolder): boolean {
 /** Whether etcd has logged that it has joined a quorum: `serve` in etcd's server/embed/serve.go. */
 export const wasReady = ({ logFile }: MemberFolder): boolean =>
   existsSync(logFile) && readFileSync(logFile).includes("ready to serve client requests");
+
+/** etcd creates its write-ahead log some time after its start. Before that, it has nothing to lose. */
+export function dataStateOf(folder: MemberFolder, isRunning: boolean): ActualMember["data"] {
+  if (hasLog(folder)) return "kept";
+  if (existsSync(folder.dataReleaseFile)) return "lost";
+  return isRunning && (!existsSync(folder.logFile) || wasReady(folder)) ? "lost" : "none";
+}
 
 /**
  * The beginning of the write-ahead log, which differs between members: etcd writes the IDs of the member and its

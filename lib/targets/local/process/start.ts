@@ -25,7 +25,7 @@ import { makePrivateFolder } from "../../../common/private-folder";
 import { MACHINE } from "../../../rendering/machine-layout";
 import { parseEnvFile } from "../../../rendering/parse-env-file";
 import { exitError, upgradedFrom } from "./exit";
-import { hasData, writeDataRelease, type MemberFolder } from "./member-folder";
+import { hasData, hasLog, writeDataRelease, type MemberFolder } from "./member-folder";
 import { startTimeOf } from "./process-identity";
 import { isRunning, readRecord, recordOf, removeRecord, writeRecord, type ProcessRecord } from "./record";
 import { stopProcess } from "./stop";
@@ -106,9 +106,8 @@ async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
     await endChild(child);
     removeRecord(folder);
     // Until it was interrupted, it may have accepted writes, or upgraded the data.
-    const isInterrupted = options.signal?.aborted === true;
-    if (isInterrupted && hasData(folder)) writeDataRelease(folder, options);
-    if (!isInterrupted && !hadData) rmSync(folder.dataDir, { recursive: true, force: true });
+    if (options.signal?.aborted === true && hasLog(folder)) writeDataRelease(folder, options);
+    else if (!hadData) rmSync(folder.dataDir, { recursive: true, force: true });
     // If the member is taken out of the definition next, it needs settings that work until it has left.
     if (lastEnv !== undefined) writeFileSync(folder.envFile, lastEnv);
     throw error;

@@ -3,7 +3,7 @@ import { lstat } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { ExternalError } from "../../../common/errors";
 import { pollUntil } from "../../../common/poll";
-import { hasData, writeDataRelease, type MemberFolder } from "./member-folder";
+import { hasLog, writeDataRelease, type MemberFolder } from "./member-folder";
 import { isRunning, readRecord, removeRecord, type ProcessIdentity } from "./record";
 
 /**
@@ -37,7 +37,7 @@ export async function stopMember(options: StopOptions): Promise<StopResult> {
   const { folder, memberName } = options;
   const state = readRecord(folder);
   // A run that was killed during the start has only recorded the process.
-  if ("record" in state && hasData(folder)) writeDataRelease(folder, state.record);
+  if ("record" in state && hasLog(folder)) writeDataRelease(folder, state.record);
   switch (state.kind) {
     case "unknown":
       throw new ExternalError(`member "${memberName}": ${state.problem}, so its process is unknown`, {
