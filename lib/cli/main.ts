@@ -1,5 +1,6 @@
 import { CommanderError } from "commander";
-import { ExternalError } from "../common/errors";
+import { CdktfEtcdError, ExternalError } from "../common/errors";
+import type { DefinitionOptions } from "../project/definition-file";
 import { writeStepError } from "../terraform/step-error";
 import { EXIT } from "./exit-codes";
 import { reportError, withMissingChecksums } from "./report-error";
@@ -24,6 +25,7 @@ export async function main(argv: readonly string[]): Promise<never> {
 /** Parses `argv`, runs the command and reports its errors. */
 export async function runCli(argv: readonly string[], signal: AbortSignal): Promise<number> {
   let result: number = EXIT.ok;
+  let stack: string | undefined;
   try {
     checkNode(process.versions.node);
     const { program } = await import("./program.js");
@@ -31,10 +33,18 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
       const code = await body(signal);
       if (typeof code === "number") result = code;
     });
+    commands.hook(
+      "preAction",
+      (_, command) => void ({ stack } = command.optsWithGlobals<DefinitionOptions>()),
+    );
     await commands.parseAsync([...argv], { from: "user" });
     return result;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
+    if (stack !== undefined && error instanceof CdktfEtcdError && error.remedy !== undefined) {
+      const { adviceForStack } = await import("../project/definition-file.js");
+      Object.assign(error, { remedy: adviceForStack(error.remedy, stack) });
+    }
     const code = reportError(await withMissingChecksums(error, signal));
     const [message = ""] = (error instanceof Error ? error.message : String(error)).split("\n");
     writeStepError(message);

@@ -7,7 +7,9 @@ import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { EtcdCluster, type EtcdClusterProps } from "../../lib";
 import { down, up } from "../../lib/operations";
+import { adviceForStack } from "../../lib/project/definition-file";
 import { OUTPUTS_VARIABLE } from "../../lib/terraform/deploy-variables";
+import { failureAdvice } from "../../lib/terraform/failure-advice";
 import { cli, inEmptyFolder } from "./in-process";
 
 const FOLDER = "cdktf.out/stacks/platform";
@@ -97,6 +99,17 @@ test("--stack: the advice for `up` also runs `roll` if the deploy fails, as it d
   const [, advice = ""] = /`(npx cdktf deploy .*?)`/.exec((await cli("status", ...STACK)).stderr) ?? [];
   const { stdout } = spawnSync("/bin/sh", ["-c", `npx() { echo "$@"; false; }; ${advice}`]);
   expect(String(stdout)).toBe(`cdktf deploy platform\ncdktf-etcd roll --stack ${FOLDER}\n`);
+});
+
+test("--stack: is part of the commands that an error advises", async () => {
+  synth();
+  const { stderr } = await cli("restore", "--from", "nothing", ...STACK);
+  expect(stderr).toContain(`\`npx cdktf-etcd backup --stack ${FOLDER}\` lists the names`);
+  const advice = adviceForStack(failureAdvice("BucketNotEmpty") ?? "", `shop=${FOLDER}`);
+  expect(advice.match(/(?<=`)npx [^`]*/g)).toEqual([
+    `npx cdktf deploy platform; npx cdktf-etcd roll --stack 'shop=${FOLDER}'`,
+    "npx cdktf destroy platform",
+  ]);
 });
 
 test("--stack: does not advise a deploy, which would destroy the cluster, if its construct has a new ID", async () => {
