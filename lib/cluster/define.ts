@@ -42,7 +42,7 @@ export function defineCluster(
  *
  * @throws {DefinitionError} with all mistakes in the additions
  */
-export function withCloudInit(cluster: AwsCluster, cloudInit: CloudInitDefinition): AwsCluster {
+export function withCloudInit(cluster: AwsCluster, cloudInit: CloudInitDefinition = {}): AwsCluster {
   const { name, aws } = cluster;
   const mistakes = schemaMistakes({ name, aws: { region: aws.region, cloudInit } });
   if (mistakes.length > 0) {
