@@ -4,7 +4,7 @@
  */
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { CliProject, type CliResult } from "../../support/cli";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 
@@ -123,6 +123,8 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
 
   test("up: does not start a member on the ports of a different one", async () => {
     await project.signal("etcd-0", "SIGKILL");
+    // It may have been the leader.
+    await vi.waitFor(() => put("/kept", "yes"), STEP_MS);
     const { clientUrl, peerUrl } = project.running()["etcd-1"]!;
     const [clientPort, peerPort] = [clientUrl, peerUrl].map((url) => Number(new URL(url).port));
     await project.define({ local: { clientPort, peerPort } });

@@ -57,8 +57,12 @@ export function describeMatrix(title: string, releaseIndex: number): void {
   });
 }
 
-/** Unexpected findings or skipped checks because a healthy member responded too late, as on a busy machine. */
-const LATE = /^skipped:[^]*?(timed out|took longer|no time left|not respond|no response)[^]*?^all:/m;
+/**
+ * Unexpected findings or skipped checks because a response came too late, as on a busy machine. If that happens to the
+ * probe of an endpoint, the finding only has the client's error, such as `speaks-plain-text`.
+ */
+const LATE =
+  /^skipped:[^]*?(timed out|took longer|no time left|not respond|no response|speaks-plain-text)[^]*?^all:/m;
 
 /** @param attempts for faults that must happen during a verification, which a busy machine can miss */
 async function testFault(fault: Fault, setup: FaultSetup, record: FaultRecord, attempts = 3): Promise<void> {
