@@ -3,8 +3,12 @@ import { defineConfig } from "vitest/config";
 import LongestFirst from "./support/longest-first.mjs";
 
 const INTEGRATION = "test/**/*.integration.test.ts";
-/** For `npm run drills`. */
-const DRILLS = ["test/machines/deployed.integration.test.ts", "test/machines/*.drills.ts"];
+/** For `npm run drills`. CI leaves out the slowest tests of the first two files. */
+const DRILLS = [
+  "test/machines/deployed.integration.test.ts",
+  "test/aws/existing-vpc.integration.test.ts",
+  "test/machines/*.drills.ts",
+];
 
 export default defineConfig({
   root: fileURLToPath(new URL("..", import.meta.url)),

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
 import { failureAdvice } from "../../lib/terraform/failure-advice";
+import { areAllRun } from "../machines/drills";
 import { CLI } from "../support/cli";
 import { AwsProject, DEPLOY_OPTIONS, SHORT_CHECK } from "./support/aws-project";
 import { deployPolicy, UNTESTED_STATEMENTS } from "./support/deploy-policy";
@@ -193,32 +194,33 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
     expect(errors.join()).toContain("Member etcd-0 already has an instance");
   });
 
-  test(
-    "up: moves the role of an existing member only if the user replaces it, even if AWS has no capacity at first",
-    { timeout: 2 * STEP_MS },
-    async () => {
-      const before = await readFile(join(project.folder, "cluster.yaml"), "utf8");
-      const moved = before.replace("/platform/", "/moved/");
-      await project.write("cluster.yaml", moved);
-      expect(await planOf(project.terraform, await project.synth())).toMatchObject({ isEmpty: true });
-      const replaced = ["aws_iam_role.etcd-0_role", "aws_instance.etcd-0_instance"];
-      await project.write("cluster.yaml", moved.replace(".small", ".2xlarge"));
-      const refused = await project.run(["up", "--yes"], {
-        TF_CLI_ARGS_plan: replaced.map((address) => `-replace=${address}`).join(" "),
-      });
-      expect(refused.code, refused.output).toBe(4);
-      expect(refused.output).toContain("AWS has no capacity for this instance type");
-      await project.write("cluster.yaml", moved);
-      const { code, output } = await project.deploy();
-      expect(code, output).toBe(0);
-      expect((await project.readBack()).roles).toMatchObject([{ path: "/moved/" }]);
-      // The new role has its policy, and its instance profile.
-      expect(await planOf(project.terraform, await project.synth())).toMatchObject({
-        isEmpty: true,
-        errors: [],
-      });
-    },
-  );
+  if (areAllRun)
+    test(
+      "up: moves the role of an existing member only if the user replaces it, even if AWS has no capacity at first",
+      { timeout: 2 * STEP_MS },
+      async () => {
+        const before = await readFile(join(project.folder, "cluster.yaml"), "utf8");
+        const moved = before.replace("/platform/", "/moved/");
+        await project.write("cluster.yaml", moved);
+        expect(await planOf(project.terraform, await project.synth())).toMatchObject({ isEmpty: true });
+        const replaced = ["aws_iam_role.etcd-0_role", "aws_instance.etcd-0_instance"];
+        await project.write("cluster.yaml", moved.replace(".small", ".2xlarge"));
+        const refused = await project.run(["up", "--yes"], {
+          TF_CLI_ARGS_plan: replaced.map((address) => `-replace=${address}`).join(" "),
+        });
+        expect(refused.code, refused.output).toBe(4);
+        expect(refused.output).toContain("AWS has no capacity for this instance type");
+        await project.write("cluster.yaml", moved);
+        const { code, output } = await project.deploy();
+        expect(code, output).toBe(0);
+        expect((await project.readBack()).roles).toMatchObject([{ path: "/moved/" }]);
+        // The new role has its policy, and its instance profile.
+        expect(await planOf(project.terraform, await project.synth())).toMatchObject({
+          isEmpty: true,
+          errors: [],
+        });
+      },
+    );
 
   test("plan: repeats the check if it restores a rule that was deleted in AWS", async () => {
     const [group] = (await project.readBack()).securityGroups.filter(({ name }) => name === "etcd-team");

@@ -7,9 +7,6 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { parseDocument } from "yaml";
 import { planOf } from "../aws/support/plan";
-import { awsDriver } from "../scenarios/drivers/aws";
-import { testScenarios } from "../scenarios/scenario";
-import { sharingCluster } from "../scenarios/table";
 import { OLDEST_PROVIDER_VERSION, PROVIDER_VERSION } from "../support/aws-provider";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { areAllRun, DRILLS } from "./drills";
@@ -168,7 +165,4 @@ describe.skipIf(labProblem() !== undefined)("deployed cluster", { timeout: STEP_
     expect(code, output).toBe(0);
     expect(output).toMatch(/warning: invalid.yaml is invalid[^]*saved /);
   });
-
-  // The drills run these rows in `scenarios-aws-*.drills.ts`.
-  if (!areAllRun) testScenarios("aws", sharingCluster("aws"), () => awsDriver(lab));
 });

@@ -3,7 +3,7 @@ import * as faults from "./ssh/faults";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { sshDriver } from "../scenarios/drivers/ssh";
 import { testScenarios } from "../scenarios/scenario";
-import { sharingCluster } from "../scenarios/table";
+import { SHARING_SSH_CLUSTER } from "../scenarios/table";
 import { ENDPOINT_STATUS, parseEndpointStatus } from "../support/endpoint-status";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS } from "./hypervisor/machine";
@@ -184,7 +184,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     await lab.define({ members: THREE });
   });
 
-  testScenarios("ssh", sharingCluster("ssh"), () => sshDriver(lab, THREE));
+  testScenarios("ssh", SHARING_SSH_CLUSTER, () => sshDriver(lab, THREE));
 
   test("down: stops the members only with confirmation, and keeps the data for the next up", async () => {
     expect(await refuses(lab, ["down"])).toContain("--yes");

@@ -1,6 +1,5 @@
 /** What must hold on every target: for edits, for commands that must refuse, and after failures and interruptions. */
 import { expect } from "vitest";
-import type { Target } from "../../lib/cluster/cluster";
 import type { Member } from "./drivers/driver";
 import type { Scenario } from "./scenario";
 import type { Testbed } from "./testbed";
@@ -92,7 +91,7 @@ export const REFUSALS: readonly Scenario[] = [
   {
     title: "up: refuses a quota below the size of the database",
     from: THREE,
-    sharesClusterOn: ["ssh", "aws"],
+    sharesSshCluster: true,
     async run(bed) {
       await fill(bed, 20);
       await bed.edit({ settings: { quotaBackendBytes: "2MiB" } });
@@ -117,7 +116,7 @@ export const REFUSALS: readonly Scenario[] = [
   {
     title: "roll: restarts a member, and meanwhile restore, defrag and pki rotate-ca are refused",
     from: THREE,
-    sharesClusterOn: ["ssh"],
+    sharesSshCluster: true,
     async run(bed) {
       const { driver } = bed;
       await bed.succeeds(["backup", "take", "--call-timeout", "60s"]);
@@ -147,7 +146,7 @@ export const REFUSALS: readonly Scenario[] = [
     title: "up: lists renewed certificates in its plan, and asks before it installs them",
     from: THREE,
     notOn: { local: "members read their certificates from the project's folder" },
-    sharesClusterOn: ["ssh"],
+    sharesSshCluster: true,
     async run(bed) {
       await bed.succeeds(["pki", "renew", bed.driver.nameOf("a")]);
       const { work, resources } = await bed.changesNothing(() => bed.plan());
@@ -160,7 +159,7 @@ export const REFUSALS: readonly Scenario[] = [
     title: "pki rotate-ca: reports what it has changed if the machines are unreachable",
     from: THREE,
     notOn: { local: "the members are on the operator's machine" },
-    sharesClusterOn: ["ssh"],
+    sharesSshCluster: true,
     async run(bed) {
       const rotate = ["pki", "rotate-ca", "--yes"];
       await bed.driver.setReachable(false);
@@ -345,5 +344,4 @@ export const REPAIRS: readonly Scenario[] = [
 
 export const SCENARIOS: readonly Scenario[] = [...EDITS, ...REFUSALS, ...REPAIRS];
 
-export const sharingCluster = (target: Target): Scenario[] =>
-  SCENARIOS.filter(({ sharesClusterOn }) => sharesClusterOn?.includes(target));
+export const SHARING_SSH_CLUSTER = SCENARIOS.filter(({ sharesSshCluster }) => sharesSshCluster);
