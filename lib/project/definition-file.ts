@@ -38,21 +38,25 @@ export function commandFor(
 ): string {
   const { stack } = options;
   if (stack !== undefined) {
-    const name = quoteForShell(basename(stack));
-    if (/^down\b/.test(command)) return `npx cdktf destroy ${name}`;
     const own = `npx ${commandWith(command.replace(/^up\b/, "roll"), { stack })}`;
     // In the user's own stack, these two do the work of `up`. The deploy can fail on what only `roll` repairs.
-    return /^up\b/.test(command) ? `npx cdktf deploy ${name}; ${own}` : own;
+    return /^up\b/.test(command) ? `${deployCommand(stack)}; ${own}` : own;
   }
   const target = foundOn === DEFAULT_TARGET ? options.target : foundOn;
   return commandWith(command, { cluster: options.cluster, target });
 }
 
+const deployCommand = (stack: string): string => `npx cdktf deploy ${quoteForShell(basename(stack))}`;
+
 /** Rewrites the commands in advice that assumes a `cluster.yaml`, for a cluster in the user's own stack. */
 export const adviceForStack = (advice: string, stack: string): string =>
   advice.replaceAll(
     /`cdktf-etcd (?!etcdutl|schema|services|[^`]*--stack)([^`]+?)(?: --target aws)?`/g,
-    (_, command: string) => `\`${commandFor(command, { stack })}\``,
+    (_, command: string) =>
+      // `cdktf destroy` would also destroy the rest of the stack.
+      /^down\b/.test(command)
+        ? `\`${deployCommand(stack)}\` without the EtcdCluster`
+        : `\`${commandFor(command, { stack })}\``,
   );
 
 /** A command with those of the options that have a value. */

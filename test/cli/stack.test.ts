@@ -106,10 +106,8 @@ test("--stack: is part of the commands that an error advises", async () => {
   const { stderr } = await cli("restore", "--from", "nothing", ...STACK);
   expect(stderr).toContain(`\`npx cdktf-etcd backup --stack ${FOLDER}\` lists the names`);
   const advice = adviceForStack(failureAdvice("BucketNotEmpty") ?? "", `shop=${FOLDER}`);
-  expect(advice.match(/(?<=`)npx [^`]*/g)).toEqual([
-    `npx cdktf deploy platform; npx cdktf-etcd roll --stack 'shop=${FOLDER}'`,
-    "npx cdktf destroy platform",
-  ]);
+  expect(advice).toContain(`\`npx cdktf deploy platform; npx cdktf-etcd roll --stack 'shop=${FOLDER}'\``);
+  expect(advice).toContain("then `npx cdktf deploy platform` without the EtcdCluster");
 });
 
 test("--stack: does not advise a deploy, which would destroy the cluster, if its construct has a new ID", async () => {
