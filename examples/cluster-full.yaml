@@ -12,8 +12,8 @@ name: full
 # Default: `aws` for `cdktf`, `local` for the `cdktf-etcd` commands
 target: local
 
-# Number of members (1, 3, 5 or 7), or a list of members. More members tolerate more failures, but make writes
-# slower.
+# Number of members (1 to 7), or a list of members. Three tolerate one failure, five tolerate two. An even
+# number tolerates no more than the odd number below it.
 # Default: 3
 members:
   - # `ETCD_NAME` of the member, unique in the cluster: letters, digits, `.`, `_` and `-`, at most 63 characters.

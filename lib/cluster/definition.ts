@@ -32,7 +32,7 @@ const port = integer({ min: 1, max: 65535 });
  * More members make writes slower without a benefit.
  * https://etcd.io/docs/v3.6/faq/#what-is-maximum-cluster-size
  */
-export const MEMBER_COUNTS: readonly number[] = [1, 3, 5, 7];
+export const MEMBER_COUNTS: readonly number[] = [1, 2, 3, 4, 5, 6, 7];
 
 export const CLUSTER_NAME = /^[a-z](?:[a-z0-9-]{0,30}[a-z0-9])?$/;
 export const MEMBER_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
@@ -210,13 +210,13 @@ export const definitionSchema = keys({
    */
   target: optional(oneOf(TARGETS)),
   /**
-   * Number of members (1, 3, 5 or 7), or a list of members. More members tolerate more failures, but make writes
-   * slower.
+   * Number of members (1 to 7), or a list of members. Three tolerate one failure, five tolerate two. An even number
+   * tolerates no more than the odd number below it.
    * @default 3
    */
   members: z
     .union([z.number().meta({ type: "integer", enum: MEMBER_COUNTS }), z.array(memberKeys)], {
-      error: "must be 1, 3, 5 or 7, or a list of members",
+      error: "must be a number from 1 to 7, or a list of members",
     })
     .optional(),
   /**

@@ -1,5 +1,5 @@
 import { joinAnd } from "../common/messages";
-import { failureTolerance, type AwsCluster, type AwsSubnet } from "./cluster";
+import { failureTolerance, type AwsCluster, type AwsSubnet, type Cluster } from "./cluster";
 import type { ParsedAws, ParsedDefinition } from "./definition";
 import {
   contains,
@@ -192,13 +192,24 @@ export function localIndexes(names: readonly string[], known: readonly MemberInd
   });
 }
 
-/** @returns undefined if the quorum survives the failure of any availability zone, or there is only one member */
+/** @returns undefined for an odd number of members */
+export function evenCountWarning({ name, members: { length } }: Cluster): string | undefined {
+  if (length % 2 === 1) return undefined;
+  const risk =
+    length === 2
+      ? "if either fails, the quorum is lost"
+      : `they tolerate no more failures than ${length - 1}`;
+  return `${name} has ${length} members: ${risk}. Add a member when you can`;
+}
+
+/** @returns undefined if the quorum survives the failure of any availability zone, or not even that of a member */
 export function zoneWarning({ members }: AwsCluster): string | undefined {
   const zones = members.map(({ subnet }) => subnet.availabilityZone);
   const critical = zones.find(
     (zone) => zones.filter((other) => other === zone).length > failureTolerance(members.length),
   );
-  if (critical === undefined || members.length === 1) return undefined;
+  if (critical === undefined || failureTolerance(members.length) === 0) return undefined;
   const names = members.flatMap(({ name }, index) => (zones[index] === critical ? [name] : []));
-  return `${joinAnd(names)} are in the same availability zone: if it fails, the quorum is lost. Use three zones in aws.network.subnets`;
+  const remedy = members.length === 4 ? "Use five members, and three zones" : "Use three zones";
+  return `${joinAnd(names)} are in the same availability zone: if it fails, the quorum is lost. ${remedy} in aws.network.subnets`;
 }

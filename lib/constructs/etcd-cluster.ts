@@ -3,7 +3,7 @@ import { Construct } from "constructs";
 import type { AwsCluster } from "../cluster/cluster";
 import { withCloudInit } from "../cluster/define";
 import type { CloudInitDefinition } from "../cluster/definition-cloud-init";
-import { zoneWarning } from "../cluster/members";
+import { evenCountWarning, zoneWarning } from "../cluster/members";
 import { outputsOf, type ClusterOutputs } from "../cluster/outputs";
 import { plainHttpWarning } from "../cluster/plain-http";
 import { pkiWarnings } from "../pki/mistakes";
@@ -216,7 +216,7 @@ export class EtcdCluster extends Construct {
     const { cluster } = this;
     for (const { message, remedy } of pkiWarnings(cluster))
       Annotations.of(this).addWarning(`${message}: ${remedy}`);
-    for (const warning of [plainHttpWarning(cluster), zoneWarning(cluster)])
+    for (const warning of [plainHttpWarning(cluster), evenCountWarning(cluster), zoneWarning(cluster)])
       if (warning !== undefined) Annotations.of(this).addWarning(warning);
   }
 

@@ -80,7 +80,7 @@ test.each([
 
 const MANY = `name: Demo Cluster
 target: azure
-members: 4
+members: 8
 etcd:
   settings:
     heartbeatInterval: 500

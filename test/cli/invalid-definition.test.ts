@@ -17,7 +17,7 @@ test("status, verify, backup, etcdctl and down: use a running local cluster, wit
   const valid = readFileSync(join(project.folder, "cluster.yaml"), "utf8");
   await project.write(
     "cluster.yaml",
-    `${valid.replace("members: 1", "members: 2")}etcd: { release: 3, a: 1 }\n`,
+    `${valid.replace("members: 1", "members: 8")}etcd: { release: 3, a: 1 }\n`,
   );
   const run = async (line: string): Promise<string> => {
     const { code, stdout, stderr, output } = await project.run(line.split(" "));
@@ -105,7 +105,7 @@ describe("invalid definition", () => {
     "name: demo\ntarget aws\n",
     "name: demo\ntarget: local\ntarget: aws\n",
     "name: demo\netcd:\n  target: aws\n",
-    "name: other\nmembers: 2\n",
+    "name: other\nmembers: 8\n",
     `${AWS}  stat: { bucket: states }\n`,
     `${AWS}state: { bucket: states }\n`,
     `${AWS}  state: { bucket: states, kye: a }\n`,
@@ -131,7 +131,7 @@ describe("invalid definition", () => {
 
 test("parseValidPart: keeps the location of a state in S3", () => {
   const text =
-    "name: demo\nmembers: 2\naws: { region: eu-west-1, state: { bucket: states, key: a, kmsKeyId: 5 } }";
+    "name: demo\nmembers: 8\naws: { region: eu-west-1, state: { bucket: states, key: a, kmsKeyId: 5 } }";
   const sources = { target: "aws" as const, readMembers: () => undefined, recordedMembers: () => undefined };
   expect(parseValidPart(text, sources)).toMatchObject({
     aws: { state: { bucket: "states", key: "a", region: "eu-west-1" } },

@@ -68,7 +68,7 @@ describe("render", () => {
   });
 
   test("does not require `aws` in a definition with other mistakes", async () => {
-    writeFileSync("cluster.yaml", "name: open\nmembers: 4\n");
+    writeFileSync("cluster.yaml", "name: open\nmembers: 8\n");
     const { stderr } = await cli("render", "etcd-0");
     expect(stderr).toMatch(/^cluster\.yaml:2:10 members: .*\n.*\n1 error in the definition/);
   });

@@ -30,7 +30,7 @@ test.each([
   [{}, "must have required property 'name'"],
   [{ name: "Demo" }, "must match pattern"],
   [{ name: "demo", member: 3 }, "must NOT have additional properties"],
-  [{ name: "demo", members: 4 }, "must be equal to one of the allowed values"],
+  [{ name: "demo", members: 8 }, "must be equal to one of the allowed values"],
   [{ name: "demo", etcd: { release: 3.6 } }, "must be string"],
   [{ name: "demo", local: { address: "::1" } }, 'must match format "ipv4"'],
   [{ name: "demo", local: { clientPort: 0 } }, "must be >= 1"],

@@ -59,6 +59,6 @@ describe("parseCluster: rejects a file that is not a definition", () => {
 test("parseCluster: shortens long values and lists in messages", () => {
   expect(mistakesOf(`name: ${"a".repeat(5000)}\n`).length).toBeLessThan(400);
   const message = mistakesOf(`name: demo\nmembers:\n${"  - name: a\n".repeat(2000)}`);
-  expect(message).toContain("must have 1, 3, 5 or 7 members, got 2000");
+  expect(message).toContain("must have 1 to 7 members, got 2000");
   expect(message.split("\n").length).toBeLessThan(500);
 });

@@ -36,10 +36,10 @@ describe("bin/app.ts", () => {
   });
 
   test("reports an invalid definition without a stack trace", async () => {
-    await project.write("cluster.yaml", `${DEFINITION}members: 4\n`);
+    await project.write("cluster.yaml", `${DEFINITION}members: 8\n`);
     const { exitCode, stderr } = await project.run("bin/app.ts");
     expect(exitCode).toBe(2);
-    expect(stderr).toContain("cluster.yaml:3:10 members: must have 1, 3, 5 or 7 members, got 4");
+    expect(stderr).toContain("cluster.yaml:3:10 members: must have 1 to 7 members, got 8");
     expect(stderr).not.toMatch(/\n\s+at /);
     await expect(access(join(project.folder, "cdktf.out"))).rejects.toThrow("ENOENT");
   });

@@ -314,7 +314,7 @@ describe("invalid props", () => {
   test("fail with all errors", () => {
     const found = mistakes({
       name: "Locks",
-      members: 4,
+      members: 8,
       etcd: { release: "3.6", settings: { heartbeatInterval: "1s", electionTimeout: "2s" } },
       aws: { region: "eu-central-1", instancetype: "m7g.large", dataVolume: { size: "4608MiB" } },
     });

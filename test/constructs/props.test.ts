@@ -49,7 +49,7 @@ describe("region", () => {
   ])("is required with %s", (_, prepare) => {
     const [stack, advised] = [emptyStack(), emptyStack()];
     for (const each of [stack, advised]) prepare(each);
-    expect(mistakes({ members: 2 }, stack).toSorted()).toEqual([
+    expect(mistakes({ members: 8 }, stack).toSorted()).toEqual([
       expect.stringMatching(/^aws\.region: is missing, .*before the cluster, or set aws\.region$/),
       expect.stringMatching(/^members: /),
     ]);

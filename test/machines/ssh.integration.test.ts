@@ -177,7 +177,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
   });
 
   test("backup take and verify: use the deployed cluster if the definition is invalid", async () => {
-    await lab.define({ members: THREE.slice(0, 2) });
+    await lab.define({ members: [] });
     const output = await succeeds(lab, "backup", "take", "--call-timeout", "60s");
     expect(output).toMatch(/warning: cluster.yaml is invalid[^]*saved /);
     expect(await succeeds(lab, "verify", "--wait", TIMEOUT)).toContain("etcd03");

@@ -15,13 +15,10 @@ export const memberRules: readonly Rule[] = [
     *check({ members = DEFAULT_MEMBER_COUNT }) {
       const count = typeof members === "number" ? members : members.length;
       if (MEMBER_COUNTS.includes(count)) return;
-      const isEven = count > 0 && count < 8 && count % 2 === 0;
       yield mistakeAt(
         "members",
-        `must have 1, 3, 5 or 7 members, got ${count}`,
-        isEven
-          ? `use ${count - 1} or ${count + 1}: a cluster of ${count} tolerates no more failures than a cluster of ${count - 1}`
-          : "3 members tolerate one failure, 5 tolerate two",
+        `must have 1 to 7 members, got ${count}`,
+        "3 members tolerate one failure, 5 tolerate two",
       );
     },
   },

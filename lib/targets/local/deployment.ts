@@ -5,6 +5,7 @@ import { describe, isWanted, type Step } from "../../changes/compare";
 import type { Situation } from "../../changes/situation";
 import type { LocalCluster } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
+import { evenCountWarning } from "../../cluster/members";
 import { plainHttpWarning } from "../../cluster/plain-http";
 import { joinAnd } from "../../common/messages";
 import { backupsDirOf, stateDirOf } from "../../project/folders";
@@ -47,8 +48,8 @@ export class LocalDeployment implements Deployment {
   async preflight(): Promise<void> {
     const { cluster, stateDir } = this;
     const { onLine } = this.options;
-    const warning = plainHttpWarning(cluster);
-    if (warning !== undefined) onLine(`warning: ${warning}`);
+    for (const warning of [plainHttpWarning(cluster), evenCountWarning(cluster)])
+      if (warning !== undefined) onLine(`warning: ${warning}`);
     checkOwnCertificates(cluster);
     await this.findLostMembers();
     const { pkiFolder, client } = cluster.tls ?? {};

@@ -2,6 +2,7 @@ import { Annotations } from "cdktf";
 import { Construct } from "constructs";
 import type { LocalCluster as ResolvedCluster } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
+import { evenCountWarning } from "../../cluster/members";
 import { plainHttpWarning } from "../../cluster/plain-http";
 import { cliCommand } from "../../constructs/cli-command";
 import { addOutputs, CLUSTER_ID, EtcdStack } from "../../constructs/etcd-stack";
@@ -22,8 +23,8 @@ export class LocalStack extends EtcdStack {
   constructor(scope: Construct, cluster: ResolvedCluster, trigger: string) {
     super(scope, cluster);
     this.requireTerraform(TERRAFORM_VERSIONS);
-    const warning = plainHttpWarning(cluster);
-    if (warning !== undefined) Annotations.of(this).addWarning(warning);
+    for (const warning of [plainHttpWarning(cluster), evenCountWarning(cluster)])
+      if (warning !== undefined) Annotations.of(this).addWarning(warning);
     const inCluster = new Construct(this, CLUSTER_ID);
     // A resource of its own, because Terraform would otherwise stop all members for every change.
     const down = new TerraformData(inCluster, "down", {

@@ -2,6 +2,7 @@ import type { Restore, RestoreMachines } from "../../backups/backup";
 import type { Step } from "../../changes/compare";
 import type { Situation } from "../../changes/situation";
 import { outputsOf } from "../../cluster/outputs";
+import { evenCountWarning } from "../../cluster/members";
 import { plainHttpWarning } from "../../cluster/plain-http";
 import { ExternalError, UsageError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
@@ -45,8 +46,8 @@ export class SshDeployment implements Deployment {
 
   async preflight(): Promise<void> {
     const { fleet, options } = this;
-    const warning = plainHttpWarning(fleet.cluster);
-    if (warning !== undefined) options.onLine(`warning: ${warning}`);
+    for (const warning of [plainHttpWarning(fleet.cluster), evenCountWarning(fleet.cluster)])
+      if (warning !== undefined) options.onLine(`warning: ${warning}`);
     this.machines = new SshMachines(fleet, options, await preflight(fleet, options.onLine));
     checkCas(fleet, options);
   }

@@ -23,7 +23,7 @@ describe("cdktf", { timeout: STEP_MS }, () => {
   stopAfterFailure();
 
   test("synth: reports all errors in the definition", async () => {
-    await project.write("wrong.yaml", "name: Bare_\nmembers: 2\nlocals: {}\n");
+    await project.write("wrong.yaml", "name: Bare_\nmembers: 8\nlocals: {}\n");
     const { code, output } = await project.cdktf(["synth"], { env: { CLUSTER: "wrong.yaml" } });
     expect(code).not.toBe(0);
     expect(output).toMatch(/wrong\.yaml:1:7 name: /);
