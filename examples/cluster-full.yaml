@@ -309,10 +309,12 @@ etcd:
   # Default: the last 24 are kept, and one per day for 30 days
   # backup:
 
-# `false` for plain HTTP, or your own PEM files, which must already be on the machines.
+# `false` for plain HTTP, extra names for the certificates, or your own PEM files, which must already be on the
+# machines.
 # Default: mutual TLS with the certificates of `cdktf-etcd pki` in `pki/<name>`
 tls:
-  # For connections between clients and members, on each member.
+  # Your own files for connections between clients and members, on each member. Needs `peer` and `operator`.
+  # Default: from `pki/<name>`
   client:
     # PEM file of the CA that signed the other side's certificate.
     caFile: /etc/etcd/tls/client-ca.crt
@@ -323,7 +325,8 @@ tls:
     # PEM private key; `{member}` stands for the member's name.
     keyFile: /etc/etcd/tls/{member}.key
 
-  # For connections between members, on each member.
+  # Your own files for connections between members, on each member.
+  # Default: from `pki/<name>`
   peer:
     # PEM file of the CA that signed the other side's certificate.
     caFile: /etc/etcd/tls/peer-ca.crt
@@ -334,7 +337,8 @@ tls:
     # PEM private key; `{member}` stands for the member's name.
     keyFile: /etc/etcd/tls/{member}-peer.key
 
-  # For `verify` and `status`, on this machine.
+  # Your own files for `verify` and `status`, on this machine.
+  # Default: from `pki/<name>`
   operator:
     # PEM file of the CA that signed the other side's certificate.
     caFile: /home/operator/etcd/client-ca.crt
@@ -344,6 +348,11 @@ tls:
 
     # PEM private key; `{member}` stands for the member's name.
     keyFile: /home/operator/etcd/operator.key
+
+  # More DNS names and IP addresses for the members' server certificates, e.g. those of a load balancer. Cannot be
+  # combined with your own files.
+  # Default: []
+  # extraNames:
 
 # Settings for the target `local`.
 # Default: loopback, client ports from 2379, peer ports from 2380

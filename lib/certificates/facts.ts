@@ -45,14 +45,15 @@ export const subjectOf = (certificate: X509Certificate): string => shortName(cer
 
 /** The host names and addresses in the certificate. */
 export function namesOf(certificate: X509Certificate): string[] {
-  return (
-    (certificate.subjectAltName ?? "")
-      .split(", ")
-      .flatMap((entry) => /^(?:DNS|IP Address):(.+)$/.exec(entry)?.[1] ?? [])
-      // `0:0:0:0:0:0:0:1` -> `::1`
-      .map((name) => (isIPv6(name) ? new URL(`http://[${name}]`).hostname.slice(1, -1) : name))
-  );
+  return (certificate.subjectAltName ?? "")
+    .split(", ")
+    .flatMap((entry) => /^(?:DNS|IP Address):(.+)$/.exec(entry)?.[1] ?? [])
+    .map(canonicalName);
 }
+
+/** `0:0:0:0:0:0:0:1` -> `::1` */
+export const canonicalName = (name: string): string =>
+  isIPv6(name) ? new URL(`http://[${name}]`).hostname.slice(1, -1) : name;
 
 /** The curves that etcd supports for certificates of CAs. */
 export const CURVES: Readonly<Record<string, string>> = {

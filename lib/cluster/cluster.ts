@@ -39,6 +39,8 @@ export interface TlsFiles {
 export interface Tls {
   /** Folder of the certificates that `cdktf-etcd pki` manages; undefined if the definition has its own files. */
   readonly pkiFolder: string | undefined;
+  /** More DNS names and IP addresses for the members' server certificates. */
+  readonly extraNames?: readonly string[] | undefined;
   readonly client: TlsFiles;
   readonly peer: TlsFiles;
   /** The client certificate of `verify`, on the operator's machine. */

@@ -144,6 +144,7 @@ const PLACEHOLDERS: Readonly<Record<string, (index: number) => unknown>> = {
   "members[]": () => ({}),
   "members[].name": (index) => `unnamed-${index}`,
   "learners[]": (index) => `unnamed-learner-${index}`,
+  "tls.extraNames[]": () => "unnamed",
   "aws.region": () => "us-east-1",
   "aws.network.subnets[]": () => ({}),
   "aws.network.subnets[].cidr": (index) => `10.0.${index}.0/24`,

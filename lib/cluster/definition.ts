@@ -7,6 +7,7 @@ import { mustBe } from "./units";
 import {
   absolutePath,
   baseUrl,
+  hostName,
   integer,
   ipv4Address,
   keys,
@@ -167,14 +168,34 @@ const tlsFilesKeys = keys({
   keyFile: required(absolutePath("/etc/etcd/tls/{member}.key")),
 });
 
+const OWN_FILES = ["client", "peer", "operator"];
+
 const tlsKeys = keys({
-  /** For connections between clients and members, on each member. */
-  client: tlsFilesKeys,
-  /** For connections between members, on each member. */
-  peer: tlsFilesKeys,
-  /** For `verify` and `status`, on this machine. */
-  operator: tlsFilesKeys,
-});
+  /**
+   * More DNS names and IP addresses for the members' server certificates, e.g. those of a load balancer. Cannot be
+   * combined with your own files.
+   * @default []
+   */
+  extraNames: z.array(required(hostName)).optional(),
+  /**
+   * Your own files for connections between clients and members, on each member. Needs `peer` and `operator`.
+   * @default - from `pki/<name>`
+   */
+  client: tlsFilesKeys.optional(),
+  /** Your own files for connections between members, on each member. @default - from `pki/<name>` */
+  peer: tlsFilesKeys.optional(),
+  /** Your own files for `verify` and `status`, on this machine. @default - from `pki/<name>` */
+  operator: tlsFilesKeys.optional(),
+}).check(...OWN_FILES.map(requiredWithOwnFiles));
+
+/** Unlike a rule, this check also runs if the other keys are invalid, so that one run reports all mistakes. */
+function requiredWithOwnFiles(key: string): z.core.$ZodCheck<Record<string, unknown>> {
+  return z.refine((tls) => tls[key] !== undefined || OWN_FILES.every((other) => tls[other] === undefined), {
+    path: [key],
+    error: "is missing; it needs caFile, certFile and keyFile",
+    when: ({ value }) => typeof value === "object" && value !== null,
+  });
+}
 
 const localKeys = keys({
   /** Loopback address of all members. @default "127.0.0.1" */
@@ -230,12 +251,14 @@ export const definitionSchema = keys({
    */
   etcd: etcdKeys.optional(),
   /**
-   * `false` for plain HTTP, or your own PEM files, which must already be on the machines.
+   * `false` for plain HTTP, extra names for the certificates, or your own PEM files, which must already be on the
+   * machines.
    * @default - mutual TLS with the certificates of `cdktf-etcd pki` in `pki/<name>`
    */
   tls: z
     .union([z.literal(false), tlsKeys], {
-      error: "must be false (plain HTTP), a mapping with client, peer and operator, or omitted (mutual TLS)",
+      error:
+        "must be false (plain HTTP), a mapping with extraNames or your own files, or omitted (mutual TLS)",
     })
     .optional(),
   /**

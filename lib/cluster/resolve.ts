@@ -211,11 +211,13 @@ function resolveState(clusterName: string, region: string, state: NonNullable<Pa
 /** Paths of certificates: managed by `cdktf-etcd pki`, or from the definition; undefined for plain HTTP. */
 function resolveTls({ name, tls }: ParsedDefinition, target: Target): Tls | undefined {
   if (tls === false) return undefined;
-  if (tls !== undefined) return { pkiFolder: undefined, ...tls };
+  const { extraNames, client, peer, operator } = tls ?? {};
+  if (client && peer && operator) return { pkiFolder: undefined, client, peer, operator };
   const layout = pkiLayout(name);
   const { isOnThisMachine } = TRAITS[target];
   return {
     pkiFolder: layout.folder,
+    ...(extraNames && { extraNames }),
     client: isOnThisMachine
       ? tlsFiles(layout.clientCa, layout.server("{member}"))
       : machineTlsFiles("client-ca", "server"),

@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import * as z from "zod";
 import { joinOr, quote } from "../common/messages";
 import { parseCidr, parseIpv4 } from "./ipv4";
@@ -221,6 +222,20 @@ export const domainName: ValueType<string> = text(
   /^(?=.{1,253}$)[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?)+$/,
   'a domain like "etcd.example.internal"',
   "use lowercase letters, at least two labels and no trailing dot",
+);
+
+/** A DNS name or an IP address. The last label starts with a letter, so that `10.1.0.300` is not a name. */
+export const hostName: ValueType<string> = textAcceptedBy(
+  (text) =>
+    (isIP(text) !== 0 && !text.includes("%")) ||
+    /^(?=.{1,253}$)(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(text)
+      ? { ok: true, value: text }
+      : mustBe(
+          "a DNS name or an IP address",
+          text,
+          "use lowercase letters, and no port, wildcard or brackets",
+        ),
+  "a DNS name or an IP address",
 );
 
 /** An absolute path without control characters, which would break the env file. */

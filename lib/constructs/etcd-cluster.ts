@@ -42,8 +42,9 @@ import { ZoneChecks } from "./zone-checks";
  * An etcd cluster on EC2. Each member has an instance, a fixed private address, an encrypted data volume and a role.
  * Members get their certificates, keys and etcd from a private bucket.
  *
- * The stack needs an `AwsProvider`, and Terraform 1.5 or newer, or OpenTofu. Unless `tls` is set, create the
- * certificates before you deploy: `npx cdktf synth`, then `npx cdktf-etcd pki init --stack cdktf.out/stacks/NAME`.
+ * The stack needs an `AwsProvider`, and Terraform 1.5 or newer, or OpenTofu. Unless `tls` is false or has your own
+ * files, create the certificates before you deploy: `npx cdktf synth`, then
+ * `npx cdktf-etcd pki init --stack cdktf.out/stacks/NAME`.
  *
  * The defaults create these billed resources: three m7g.large instances with 8 GiB root volumes and 20 GiB data
  * volumes, a KMS key and an S3 bucket. `network.internet: nat` adds a NAT gateway with a public address, and `public` a
@@ -187,7 +188,7 @@ export class EtcdCluster extends Construct {
    *
    * @param name common name of the certificate, which is the application's user in etcd
    * @param role an `IamRole` or `DataAwsIamRole` in the cluster's AWS account, or its name
-   * @throws {UsageError} if a name is invalid, reserved or already granted, or if `tls` is set
+   * @throws {UsageError} if a name is invalid, reserved or already granted, or if `tls` is false or has your own files
    */
   grantClient(name: string, role: string | { readonly name: string }): ClientFiles {
     const roleName = typeof role === "object" ? role.name : role;

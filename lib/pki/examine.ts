@@ -1,7 +1,7 @@
 /** Certificates and keys as they are on disk, and what is wrong with them. */
 import type { X509Certificate } from "node:crypto";
 import { join } from "node:path";
-import { endOf, isSignedBy } from "../certificates/facts";
+import { canonicalName, endOf, isSignedBy, namesOf } from "../certificates/facts";
 import {
   certificateProblems,
   isPemFile,
@@ -89,6 +89,27 @@ export function examineLeaf(plan: LeafPlan, authority: Authority, { projectDir, 
     certificate: certificatesIn(cert.content)[0],
     problems: [...problems, ...faults.filter(({ kind }) => kind !== "outdated-ca")],
   };
+}
+
+/** The names in a server certificate that a new one would not have. */
+export function droppedNames({ plan, certificate }: Leaf): string[] {
+  if (certificate === undefined || plan.purpose !== "server") return [];
+  const planned = plan.names.map(canonicalName);
+  return namesOf(certificate).filter((name) => !planned.includes(name));
+}
+
+/**
+ * Reports a server certificate with names that were removed from `tls.extraNames`. Names that the peer certificate has
+ * too are not extra names: they can belong to a target that this run does not know.
+ */
+export function withRemovedNames(leaf: Leaf, { layout, projectDir }: Pki): Leaf {
+  const dropped = droppedNames(leaf);
+  if (dropped.length === 0 || leaf.problems.length > 0) return leaf;
+  const peer = readPemFile(layout.peer(leaf.plan.owner).certFile, undefined, projectDir);
+  const shared = isPemFile(peer) ? certificatesIn(peer.content).flatMap(namesOf) : [];
+  if (dropped.every((name) => shared.includes(name))) return leaf;
+  const message = `${leaf.plan.certFile} has names that are not in the definition`;
+  return { ...leaf, problems: [{ kind: "unsuitable", message, remedy: "" }] };
 }
 
 /** Whether the certificate ends with its CA, so that a new one would not last longer. */

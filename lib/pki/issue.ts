@@ -3,12 +3,15 @@ import { endOf, ENDS_SOON_MS } from "../certificates/facts";
 import { summarize, type FileProblem } from "../certificates/files";
 import { checkClientNames, rejectSharedNames, type KeyPairFiles } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../common/errors";
+import { joinAnd } from "../common/messages";
 import {
+  droppedNames,
   endsWithItsCa,
   examineAuthority,
   examineLeaf,
   modeProblems,
   reasons,
+  withRemovedNames,
   type Authority,
   type Leaf,
 } from "./examine";
@@ -210,6 +213,7 @@ function examineAll(pki: Pki, work: Work, readAuthorities: typeof authoritiesOf)
   const needsNewCa = work.authorities && rotationOf(pki)?.step === 2;
   const leaves = work.leaves
     .map((leaf) => examineLeaf(leaf, authorities[leaf.plane], pki))
+    .map((leaf) => withRemovedNames(leaf, pki))
     .map((leaf) => (needsNewCa ? withOldCaProblem(leaf, authorities[leaf.plan.plane]) : leaf));
   const planes = PLANES.filter(
     (plane) => work.authorities || work.leaves.some((leaf) => leaf.plane === plane),
@@ -314,8 +318,13 @@ function mustIssue(leaf: Leaf, { replaceValid }: Work): boolean {
 function changeOf(leaf: Leaf, pki: Pki): PkiChange {
   const { certFile, keyFile } = leaf.plan;
   const isFirst = !fileExists(certFile, pki) && !fileExists(keyFile, pki);
-  const reason = isFirst || leaf.problems.length === 0 ? undefined : reasons(certFile, leaf.problems);
-  return { kind: isFirst ? "created" : "reissued", certFile, reason };
+  if (isFirst) return { kind: "created", certFile, reason: undefined };
+  const dropped = joinAnd(droppedNames(leaf));
+  const notes = [
+    reasons(certFile, leaf.problems),
+    dropped && `the new one is not valid for ${dropped} (to keep a name, add it to tls.extraNames)`,
+  ];
+  return { kind: "reissued", certFile, reason: notes.filter(Boolean).join("; ") || undefined };
 }
 
 /** Keeps a valid certificate, and makes its key readable for its owner only. */

@@ -1,7 +1,7 @@
 import { generateKeyPair, randomBytes, webcrypto, type KeyObject, type X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { promisify } from "node:util";
-import { CURVES } from "../certificates/facts";
+import { canonicalName, CURVES } from "../certificates/facts";
 import { ExternalError } from "../common/errors";
 import { lazyRequire } from "../common/lazy-require";
 import type { LeafPlan } from "./plan";
@@ -67,7 +67,7 @@ export async function createLeaf(plan: LeafPlan, validity: Validity, signer: Sig
             new x509.SubjectAlternativeNameExtension(
               plan.names.map((value) => ({
                 type: isIP(value) === 0 ? ("dns" as const) : ("ip" as const),
-                value,
+                value: canonicalName(value),
               })),
             ),
           ]),

@@ -73,8 +73,9 @@ export function planPki(clusters: Clusters, options: PkiOptions = {}): Pki {
     leaves: [
       ...memberNames.flatMap((owner): LeafPlan[] => {
         const names = subjectNames(all, owner);
+        const serverNames = [...new Set([...names, ...(first.tls?.extraNames ?? [])])];
         return [
-          { ...layout.server(owner), purpose: "server", plane: "client", owner, names },
+          { ...layout.server(owner), purpose: "server", plane: "client", owner, names: serverNames },
           { ...layout.peer(owner), purpose: "peer", plane: "peer", owner, names },
         ];
       }),

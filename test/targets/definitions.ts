@@ -29,7 +29,7 @@ export function local(definition: Partial<ClusterDefinition> = {}): LocalCluster
 /** A file name with characters that need escaping in HCL, JSON and shells. */
 const SPECIAL_CHARACTERS = `/etc/my "keys"/C:\\new\\table 'a' $HOME %d # é 🙂`;
 
-export const TLS: TlsDefinition = {
+export const TLS = {
   client: {
     caFile: "/etc/etcd/pki/client-ca.crt",
     certFile: "/etc/etcd/pki/{member}.crt",
@@ -41,7 +41,7 @@ export const TLS: TlsDefinition = {
     keyFile: "/etc/etcd/pki/{member}-peer.key",
   },
   operator: { caFile: "/pki/client-ca.crt", certFile: "/pki/operator.crt", keyFile: "/pki/operator.key" },
-};
+} satisfies TlsDefinition;
 
 const KMS_KEY = "arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab";
 

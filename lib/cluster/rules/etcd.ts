@@ -183,7 +183,8 @@ export const etcdRules: readonly Rule[] = [
       const suites = etcd?.settings?.cipherSuites;
       // HTTP/2, which gRPC uses, does not allow CBC: https://www.rfc-editor.org/rfc/rfc9113#appendix-A
       if (
-        tls === undefined &&
+        tls !== false &&
+        tls?.client === undefined &&
         suites?.every((suite) => !suite.includes("_ECDSA_") || suite.includes("_CBC_"))
       )
         yield mistakeAt(
@@ -194,12 +195,23 @@ export const etcdRules: readonly Rule[] = [
     },
   },
   {
+    id: "extra-names-need-managed-certificates",
+    *check({ tls }) {
+      if (tls !== false && tls?.extraNames !== undefined && tls.client !== undefined)
+        yield mistakeAt(
+          "tls.extraNames",
+          "has no effect with your own certificates",
+          "remove it, and add the names to the certificate in tls.client.certFile",
+        );
+    },
+  },
+  {
     id: "tls-files-visible-to-etcd",
     *check({ tls }, target) {
       if (tls === undefined || tls === false || TRAITS[target].isOnThisMachine) return;
       for (const plane of ["client", "peer"] as const)
         for (const file of ["caFile", "certFile", "keyFile"] as const)
-          if (HIDDEN_FROM_ETCD.test(tls[plane][file]))
+          if (tls[plane] !== undefined && HIDDEN_FROM_ETCD.test(tls[plane][file]))
             yield mistakeAt(
               `tls.${plane}.${file}`,
               `must be readable by etcd, got "${tls[plane][file]}"`,
