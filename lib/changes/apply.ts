@@ -9,6 +9,7 @@ import { DamagedDataError, LostDataError, SituationChangedError, type Machines }
 import { abandonedDowngradeIn } from "./releases";
 import { isAway, votersOf, type Corruption, type Situation } from "./situation";
 import { carryOut, discardFirstAttempt, noQuorum, setDamagedDataAside, untilObserved } from "./steps";
+import { mustWait } from "./unreachable";
 
 export interface ApplyOptions extends WaitOptions, Pick<Situation, "restart" | "corruption"> {
   /** Whether a restart may cost the quorum. @default false */
@@ -27,7 +28,7 @@ export interface ApplyOptions extends WaitOptions, Pick<Situation, "restart" | "
  * @throws {ExternalError} at the first step that fails; the other members are left as they are
  */
 export async function applyChanges(machines: Machines, options: ApplyOptions): Promise<Situation> {
-  const { signal, onLine, only } = options;
+  const { signal, onLine, only, allowDowntime = false } = options;
   const done = new Map<string, Step>();
   const restart = new Set(options.restart);
   let { corruption } = options;
@@ -55,7 +56,9 @@ export async function applyChanges(machines: Machines, options: ApplyOptions): P
     isWithoutQuorum &&= !observed.hasQuorum;
     const mustRestartTogether = observed.mustRestartTogether === true || isWithoutQuorum;
     const situation = { restart, ...observed, corruption, mustRestartTogether };
-    const steps = compare(situation).filter(({ kind }) => kind === (only ?? kind));
+    const steps = compare(situation).filter(
+      (step) => step.kind === (only ?? step.kind) && !mustWait(step, situation, allowDowntime),
+    );
     // Without a quorum, the steps of this kind are not known.
     if (only !== undefined && !situation.hasQuorum) {
       if (await untilObserved(machines, options, ({ hasQuorum }) => hasQuorum)) continue;
@@ -75,7 +78,7 @@ export async function applyChanges(machines: Machines, options: ApplyOptions): P
       if (isWithoutQuorum && !steps.some(({ kind }) => kind === "restart")) throw noQuorum();
       continue;
     }
-    if (options.allowDowntime !== true) refuseOutage(next, situation);
+    if (!allowDowntime) refuseOutage(next, situation);
     await machines.checkLock?.();
     await options.beforeSteps?.(situation);
     for (const step of next) {

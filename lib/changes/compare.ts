@@ -1,6 +1,6 @@
 import { failureTolerance, initialCluster } from "../cluster/cluster";
 import type { ListedMember } from "../verification";
-import { isAway, votersOf, type Situation, type WantedMember } from "./situation";
+import { isAway, isUnreachable, votersOf, type Situation, type WantedMember } from "./situation";
 
 /**
  * - `create`: starts for the first time, as part of a new cluster
@@ -52,7 +52,7 @@ export function compare(situation: Situation): Step[] {
   const { wanted, actual, listed, hasQuorum, leaderId, learners, mustRestartTogether = false } = situation;
   const pairs = wanted.map((member) => ({ member, own: ownEntry(member, situation) }));
   const steps = pairs.flatMap(({ member, own }) => {
-    const step = stepFor(member, own, situation);
+    const step = isUnreachable(member.name, situation) ? undefined : stepFor(member, own, situation);
     if (step === undefined) return [];
     const isLeader = own !== undefined && own.id === leaderId;
     return [{ step, isLeader, mustWait: needsPortOfOther(member, own, listed) }];
@@ -121,7 +121,12 @@ export function restartCostsQuorum(situation: Situation): boolean {
       return false;
     return machine === undefined || (machine.data === "kept" && !(hasQuorum && isAway(one.name, situation)));
   });
-  return failureTolerance(wanted.length + others.length) === 0;
+  const { unreachable = [] } = situation;
+  // While a machine is not reachable, new members wait.
+  const staying = wanted.filter(
+    (one) => unreachable.length === 0 || ownEntry(one, situation)?.isLearner === false,
+  );
+  return failureTolerance(staying.length + others.length) <= unreachable.length;
 }
 
 const DISARM: Step = { kind: "disarm", member: "alarm CORRUPT", reason: "a majority has the same data" };

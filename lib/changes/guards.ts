@@ -8,6 +8,7 @@ import { describe, isWanted, needsPortOfOther, restartCostsQuorum, type Step } f
 import { LostDataError } from "./machines";
 import { dataReleasesIn, releaseRefusal, wantedReleaseIn } from "./releases";
 import { isRunning, votersOf, type ActualMember, type Situation } from "./situation";
+import { otherMinorRelease } from "./unreachable";
 
 export interface GuardContext {
   readonly situation: Situation;
@@ -18,6 +19,7 @@ export interface GuardContext {
 const GUARDS = [
   otherScheme,
   unsupportedRelease,
+  startWithOtherRelease,
   unannouncedPorts,
   startOnUsedPort,
   removalWithNewCas,
@@ -60,6 +62,20 @@ function unsupportedRelease({ situation }: GuardContext): UsageError | undefined
   if (oldest === undefined || latest === undefined || to === undefined) return undefined;
   // An unfinished upgrade can be undone, but not together with a downgrade.
   return releaseRefusal(canDowngrade(oldest, to) ? latest : oldest, to, situation.hasQuorum);
+}
+
+function startWithOtherRelease({ situation, steps }: GuardContext): UsageError | undefined {
+  const [away] = situation.unreachable ?? [];
+  const from = away && otherMinorRelease(situation);
+  const started = steps.find(
+    ({ kind, member }) =>
+      kind === "start" && situation.actual.some((one) => one.name === member && one.dataRelease === from),
+  );
+  if (from === undefined || started === undefined) return undefined;
+  return new UsageError(
+    `${started.member} cannot start with etcd ${wantedReleaseIn(situation)} while ${away?.name} is not reachable`,
+    { remedy: `set etcd.release to ${from}, and run the same command again` },
+  );
 }
 
 /** No member could start: `allowedVersionRange` in etcd's server/etcdserver/cluster_util.go. */

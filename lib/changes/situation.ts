@@ -34,6 +34,15 @@ export interface ActualMember {
   readonly initialCluster?: string | undefined;
 }
 
+/** A member of both the definition and the cluster, whose machine cannot be reached. */
+export interface UnreachableMember {
+  readonly name: string;
+  /** For example `No route to host`. */
+  readonly cause: string;
+  /** A command that shows whether the machine is back. */
+  readonly check: string;
+}
+
 export interface Situation {
   readonly wanted: readonly WantedMember[];
   readonly actual: readonly ActualMember[];
@@ -55,6 +64,8 @@ export interface Situation {
   readonly corruption?: Corruption | undefined;
   /** Whether members with the old and the new settings cannot connect to each other. @default false */
   readonly mustRestartTogether?: boolean | undefined;
+  /** They get no steps. In `actual`, they are stopped and have no data. @default - none */
+  readonly unreachable?: readonly UnreachableMember[] | undefined;
 }
 
 /** What the members report while they have a leader. */
@@ -118,6 +129,9 @@ export const unaskedMember = (name: string, peerUrl: string): ListedMember => ({
 
 export const isRunning = (name: string, { actual }: Situation): boolean =>
   actual.some((one) => one.name === name && one.isRunning);
+
+export const isUnreachable = (name: string, { unreachable = [] }: Situation): boolean =>
+  unreachable.some((one) => one.name === name);
 
 /** Whether the quorum does not depend on this member, because it is stopped, frozen or cut off. */
 export function isAway(name: string, situation: Situation): boolean {

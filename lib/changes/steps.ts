@@ -13,7 +13,7 @@ import {
   type Machines,
   type StartOptions,
 } from "./machines";
-import { isAway, votersOf, type Situation } from "./situation";
+import { isAway, isUnreachable, votersOf, type Situation } from "./situation";
 
 interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOthers"> {
   readonly situation: Situation;
@@ -24,7 +24,8 @@ const POLL_MS = 100;
 
 export const noQuorum = (): ExternalError =>
   new ExternalError("the members have no quorum, so they cannot be changed", {
-    remedy: "see `cdktf-etcd verify`",
+    remedy:
+      "see `cdktf-etcd verify`; if most members are lost, remove them from the definition, and run `cdktf-etcd restore`",
   });
 
 /** @returns false if it timed out */
@@ -198,7 +199,7 @@ async function untilOthersHealthy(
   { situation, machines, timeoutMs }: StepContext,
 ): Promise<void> {
   const others = votersOf(othersThan(name, situation.listed)).filter(
-    (one) => one.clientUrls.length > 0 && !isCorrupt(one, situation),
+    (one) => one.clientUrls.length > 0 && !isCorrupt(one, situation) && !isUnreachable(one.name, situation),
   );
   if (others.length === 0) return;
   await machines.etcd.untilHealthy(others, {

@@ -17,6 +17,7 @@ import {
   type SourceMember,
 } from "../backups/take";
 import { findLeader } from "../changes/stop-all";
+import { requireAllMembers } from "../changes/unreachable";
 import { commonNameOf } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
@@ -254,6 +255,7 @@ export async function restore({ from, startOver, ...options }: RestoreOptions, i
       findLeader(clientUrls(connection), connection),
     ).catch(() => undefined);
   const run = async (deployment: Deployment): Promise<Restore> => {
+    requireAllMembers("run this command again to restore the others", deployment.unreachable);
     const store = deployment.backups();
     await deployment.preflight();
     await ensureCertificates(cluster, options, io);

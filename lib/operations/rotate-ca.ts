@@ -1,5 +1,6 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { requireAllMembers } from "../changes/unreachable";
 import type { Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
 import { ExternalError, UsageError } from "../common/errors";
@@ -43,6 +44,7 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
     traits.stepTimeoutMs,
   );
   return (await targetOf(cluster)).open("change", open, (deployment) => {
+    requireAllMembers("run this command again", deployment.unreachable);
     const context = changeContext(deployment, cluster, traits, open);
     const hasPendingMembers = async (): Promise<boolean> => {
       isQuiet = true;

@@ -9,6 +9,7 @@ import { checkGuards } from "../changes/guards";
 import { LostDataError } from "../changes/machines";
 import { isUpgrade, planReleaseChange, type ReleaseChange } from "../changes/releases";
 import type { Situation } from "../changes/situation";
+import { mustWait, unreachableError } from "../changes/unreachable";
 import { checkV2Data } from "../changes/v2-data";
 import type { ClusterOutputs } from "../cluster/outputs";
 import type { Traits } from "../cluster/traits";
@@ -66,7 +67,7 @@ interface Plan {
  * Changes the cluster until it is as defined. If it is interrupted, the next run continues.
  *
  * @throws {UsageError} if the change would harm the cluster, or the user does not agree
- * @throws {ExternalError} if data is missing, or a step fails
+ * @throws {ExternalError} if data is missing, or a step fails; at the end, if a member's machine is not reachable
  */
 export async function change(
   deployment: Deployment,
@@ -76,7 +77,10 @@ export async function change(
   await cancelRestore(deployment, request, context);
   const plan = await planChange(deployment, request, context);
   showPlan(plan, request, context);
-  if (request.dryRun === true) return plan.changes;
+  if (request.dryRun === true) {
+    requireReachable(plan.situation, allowsDowntime(context));
+    return plan.changes;
+  }
   const askAndRun = async (): Promise<ChangeResult> => {
     if (needsConsent(plan, context.traits)) await context.ask(APPLY_QUESTION);
     return runChange(plan, context);
@@ -85,6 +89,12 @@ export async function change(
     plan.changes.certificates,
     withRestoreAdvice(deployment, plan.survey, context, askAndRun),
   );
+}
+
+function requireReachable(situation: Situation, allowDowntime: boolean): void {
+  if ((situation.unreachable ?? []).length === 0) return;
+  const waiting = compare(situation).filter((step) => mustWait(step, situation, allowDowntime));
+  throw unreachableError(waiting, situation);
 }
 
 /** It has a question of its own, because the guards and the plan need running members. */
@@ -125,7 +135,10 @@ async function planSteps(
   const restart = new Set(selectMembers({ members: survey.situation.wanted }, request.restart ?? []));
   const corruption = machines && (await findCorruption(survey.situation, machines.etcd));
   const situation = { ...survey.situation, restart, corruption };
-  const steps = compare(situation).filter(({ kind }) => kind === (only ?? kind));
+  const steps = compare(situation).filter(
+    (step) => step.kind === (only ?? step.kind) && !mustWait(step, situation, allowsDowntime(context)),
+  );
+  const canChangeRelease = machines !== undefined && (situation.unreachable ?? []).length === 0;
   // A dry run shows the outage, and members that cannot be reached are not restarted.
   const allowDowntime = allowsDowntime(context) || dryRun || !machines;
   await withRestoreAdvice(deployment, survey, context, () =>
@@ -134,10 +147,10 @@ async function planSteps(
   const v2Notes = await checkV2Data(situation, survey.checkV2Store);
   const preparation = await survey.prepare(steps, situation);
   const notes = [...v2Notes, ...(preparation.notes ?? [])];
-  const release = machines === undefined || only !== undefined ? undefined : planReleaseChange(situation);
+  const release = canChangeRelease && only === undefined ? planReleaseChange(situation) : undefined;
   const backupKind = release?.needsBackup === true ? "before-upgrade" : rescueKind(situation);
   const backsUpLater =
-    machines !== undefined &&
+    canChangeRelease &&
     !situation.hasQuorum &&
     isUpgrade(situation) &&
     steps.some(({ kind }) => kind === "restart");
@@ -169,7 +182,8 @@ const allowsDowntime = ({ allowDowntime = false, traits }: ChangeContext): boole
 const rescueKind = ({ actual, hasQuorum }: Situation): BackupKind | undefined =>
   hasQuorum && actual.some(({ isRunning, data }) => isRunning && data === "lost") ? "regular" : undefined;
 
-function showPlan({ changes, notes, preparation }: Plan, { dryRun = false }: ChangeRequest, io: Io): void {
+function showPlan(plan: Plan, { dryRun = false }: ChangeRequest, io: Io): void {
+  const { changes, notes, preparation, situation } = plan;
   const { steps, work, certificates, resources = [] } = changes;
   notes.forEach((line) => io.onLine(line));
   if (resources.length > 0) io.onResources?.(resources);
@@ -177,7 +191,9 @@ function showPlan({ changes, notes, preparation }: Plan, { dryRun = false }: Cha
   // For a new cluster, the lines about the start say enough.
   if (dryRun || steps.some(({ kind }) => kind !== "create"))
     steps.forEach((step) => io.onLine(preparation.describe?.(step) ?? describe(step)));
-  if (isEmpty(changes) && notes.length === 0 && !(dryRun && certificates.length > 0)) io.onLine("no changes");
+  const hasNews =
+    notes.length + (situation.unreachable?.length ?? 0) > 0 || (dryRun && certificates.length > 0);
+  if (isEmpty(changes) && !hasNews) io.onLine("no changes");
 }
 
 /** Whether the cluster and its machines stay as they are. */
@@ -226,7 +242,9 @@ async function runChange(plan: Plan, context: ChangeContext): Promise<ChangeResu
         `the steps for ${joinAnd(pending)} remain, because the members were not reachable: ${accessAdvice}`,
       );
   }
-  return { ...changes, backup, outputs: await preparation.finish(situation) };
+  const outputs = await preparation.finish(situation);
+  requireReachable(situation, allowsDowntime(context));
+  return { ...changes, backup, outputs };
 }
 
 /** If the cluster has lost its data, names what it can be restored from. */

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { createHash, type X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
 import { existsSync, readFileSync } from "node:fs";
 import { isPemFile, readPemFile } from "../certificates/files";
@@ -43,14 +43,23 @@ export function trustOf(tls: Tls | undefined, memberName: string): string | unde
 export function trustInFiles(caFiles: readonly string[]): string | undefined {
   const files = caFiles.map((file) => readPemFile(file));
   if (!files.every(isPemFile)) return undefined;
-  return files
-    .map(({ content }) =>
-      certificatesIn(content)
-        .map(({ raw }) => createHash("sha256").update(raw).digest("hex").slice(0, 8))
-        .sort()
-        .join(),
-    )
-    .join(" ");
+  return files.map(({ content }) => certificatesIn(content).map(hashOf).sort().join()).join(" ");
+}
+
+const hashOf = ({ raw }: X509Certificate): string =>
+  createHash("sha256").update(raw).digest("hex").slice(0, 8);
+
+/**
+ * Whether every member has loaded the CA in `caFile` that has issued a certificate. False if a file is missing.
+ *
+ * @param loaded for each member, the part of {@link trustOf} for clients or for peers
+ */
+export function isAcceptedBy(loaded: readonly string[], certFile: string, caFile: string): boolean {
+  const [[certificate] = [], cas = []] = [certFile, caFile]
+    .map((file) => readPemFile(file))
+    .map((file) => (isPemFile(file) ? certificatesIn(file.content) : []));
+  const issuers = cas.filter(({ publicKey }) => certificate?.verify(publicKey)).map(hashOf);
+  return loaded.every((hashes) => hashes.split(",").some((hash) => issuers.includes(hash)));
 }
 
 /** Whether members with the old and the new CAs can connect to each other: for peers and clients, one CA stays. */

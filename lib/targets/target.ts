@@ -5,7 +5,7 @@ import type { EtcdTools } from "../binaries/tools";
 import type { Step, StepKind } from "../changes/compare";
 import type { Machines } from "../changes/machines";
 import type { MemberUsers } from "../changes/member-users";
-import type { Situation } from "../changes/situation";
+import type { Situation, UnreachableMember } from "../changes/situation";
 import type { V2StoreCheck } from "../changes/v2-data";
 import type { UserCredentials } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
@@ -62,6 +62,8 @@ export interface OpenOptions extends DefinitionOptions, Io {
 
 /** An open cluster. It may not exist yet. */
 export interface Deployment {
+  /** They are not a problem for {@link preflight}. @default - the target needs no connection to the machines */
+  readonly unreachable?: readonly UnreachableMember[];
   /** @throws {ExternalError} if the backups are part of the cluster, and it is not deployed */
   backups(): BackupStore;
   /** The latest restore. */

@@ -204,6 +204,17 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     expect(await lab.on("etcd01", log)).toContain("starting initial corruption check");
   });
 
+  test("roll: starts the other members while a machine is off, and names the restarts that have to wait", async () => {
+    await lab.machine("etcd03").powerOff();
+    await lab.on("etcd02", "systemctl disable --now etcd etcd-backup.timer");
+    const { code, output } = await lab.run("roll", "etcd01", "--yes", "--timeout", TIMEOUT);
+    expect(code, output).toBeGreaterThan(0);
+    expect(output).toMatch(/etcd02: started[^]*etcd03 is not reachable[^]*have to wait:\s+etcd01: restart/);
+    expect(await lab.on("etcd02", "systemctl is-active etcd-backup.timer")).toBe("active");
+    expect(await refuses(lab, RESTORE, ["etcd01", "etcd02"])).toContain("remove etcd03 from the definition");
+    await lab.powerOn("etcd03");
+  });
+
   test("down --delete-data: removes everything that up installed, but no backups", async () => {
     await succeeds(lab, "down", "--yes", "--delete-data");
     expect(await lab.fingerprint()).toEqual(emptyMachines);

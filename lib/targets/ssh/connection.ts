@@ -42,6 +42,8 @@ export class SshConnection {
   isRoot = false;
   /** Why there is no connection. */
   failure: TunnelFailure | undefined;
+  /** Why the machine does not respond, e.g. `No route to host`. Undefined if it only refuses the login. */
+  unreachableCause: string | undefined;
   /** Local address that leads to the client port, after {@link openTunnel}. */
   tunnel: Address | undefined;
   private readonly folder = mkdtempSync(
@@ -205,12 +207,16 @@ export class SshConnection {
     const lines = errors.split(/[\r\n]+/).filter((line) => line !== "");
     const reason =
       lines.findLast((line) => /^ssh:|denied|open failed/.test(line)) ?? lines.at(-1) ?? "no shell";
-    return reason.includes("denied")
-      ? { message: `login denied: ${reason}`, remedy: `check ssh.user and your key with \`${command}\`` }
-      : {
-          message: `not reachable: ${reason.split(": ").at(-1)}`,
-          remedy: `check \`${command}\`; if the machine is gone, give the member another address`,
-        };
+    if (reason.includes("denied"))
+      return {
+        message: `login denied: ${reason}`,
+        remedy: `check ssh.user and your key with \`${command}\``,
+      };
+    this.unreachableCause = reason.split(": ").at(-1);
+    return {
+      message: `not reachable: ${this.unreachableCause}`,
+      remedy: `check \`${command}\`; if the machine is gone, remove the member, or give it another address`,
+    };
   }
 }
 

@@ -1,6 +1,6 @@
 import type { Restore, RestoreMachines } from "../../backups/backup";
-import type { Step } from "../../changes/compare";
-import type { Situation } from "../../changes/situation";
+import { compare, type Step } from "../../changes/compare";
+import type { Situation, UnreachableMember } from "../../changes/situation";
 import { outputsOf } from "../../cluster/outputs";
 import { evenCountWarning } from "../../cluster/members";
 import { plainHttpWarning } from "../../cluster/plain-http";
@@ -36,6 +36,10 @@ export class SshDeployment implements Deployment {
     this.machines = new SshMachines(fleet, options);
   }
 
+  get unreachable(): readonly UnreachableMember[] {
+    return this.fleet.unreachable;
+  }
+
   backups(): SshBackupStore {
     return new SshBackupStore(this.fleet, this.options);
   }
@@ -63,17 +67,24 @@ export class SshDeployment implements Deployment {
       users: machines.users,
       checkV2Store: async (name) =>
         (await fleet.own.find(({ label }) => label === name)?.run([["check_v2_store"]]))?.["output"],
-      prepare: (steps) => Promise.resolve(this.prepare(steps, situation, plannedCertificates)),
+      prepare: (steps, planned) => Promise.resolve(this.prepare(steps, planned, plannedCertificates)),
     };
   }
 
-  private prepare(steps: readonly Step[], { listed }: Situation, planned: readonly string[]): Preparation {
+  private prepare(steps: readonly Step[], situation: Situation, planned: readonly string[]): Preparation {
     const { fleet, machines } = this;
+    const waiting = compare(situation).filter(({ member }) => !steps.some((one) => one.member === member));
     const updates = [...machines.installations].flatMap(([host, installation]) => {
+      const installed = fleet.installedOn(host);
       const kind = steps.find(({ member }) => member === host.label)?.kind;
+      if (waiting.some(({ member }) => member === host.label))
+        return machines.renewals.some(([one]) => one === host) ||
+          (installed.isRunning && installation.isPlanned(planned))
+          ? `${host.label}: update its certificates without a restart`
+          : [];
       // A new member gets all files with its step.
       if (kind !== undefined && kind !== "start" && kind !== "restart") return [];
-      const outdated = installation.outdated(fleet.installedOn(host), planned);
+      const outdated = installation.outdated(installed, planned);
       if (outdated === undefined || (kind !== undefined && outdated === "files")) return [];
       return `${host.label}: update its ${outdated}${kind === undefined ? " without a restart" : ""}`;
     });
@@ -88,11 +99,12 @@ export class SshDeployment implements Deployment {
       notes:
         receivers.length === 0 ? [] : [`copy etcd ${fleet.cluster.etcd.release} to ${joinAnd(receivers)}`],
       run: async () => {
+        await machines.renewCertificates();
         await machines.stageEtcd();
-        await machines.save(listed);
+        await machines.save(situation.listed);
       },
-      finish: async () => {
-        await machines.finish();
+      finish: async (last) => {
+        await machines.finish(fleet.unreachable.length > 0 ? compare(last) : []);
         return outputsOf(fleet.cluster);
       },
     };

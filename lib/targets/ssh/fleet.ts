@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import type { UnreachableMember } from "../../changes/situation";
 import type { SshCluster, SshMachine } from "../../cluster/cluster";
 import { ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
@@ -81,6 +82,19 @@ export class Fleet {
     return this.hosts.filter((host) => this.isOwn(host));
   }
 
+  /** The members in the definition whose machines do not respond, if the cluster is on any other machine. */
+  get unreachable(): (UnreachableMember & { readonly host: Host })[] {
+    return this.wanted.flatMap((host) => {
+      const { unreachableCause: cause, command: check } = host.connection;
+      if (cause === undefined || this.own.length === 0 || !this.isRecordedMember(host)) return [];
+      return { host, name: host.label, cause, check };
+    });
+  }
+
+  isRecordedMember({ machine }: Host): boolean {
+    return this.record.members.some(({ peerUrls }) => peerUrls[0]?.includes(`//${machine.address}:`));
+  }
+
   isOwn(host: Host): boolean {
     const { name, id } = this.recordOn(host) ?? {};
     return name === this.record.name && id === this.record.id;
@@ -139,7 +153,8 @@ export class Fleet {
     replaceFile(file, text);
     await Promise.all(
       [...new Set([...this.wanted, ...this.own])].map(async (host) => {
-        if (this.facts.get(host)?.["record"] === text) return;
+        if (host.connection.unreachableCause !== undefined || this.facts.get(host)?.["record"] === text)
+          return;
         await this.unlessBroken(host, host.change(["put", MACHINE.recordFile, "0644", text]));
         this.facts.set(host, { ...this.facts.get(host), record: text });
       }),

@@ -6,7 +6,7 @@ import type { Member, SshCluster } from "../../cluster/cluster";
 import { parseRelease, type Architecture } from "../../cluster/etcd-release";
 import { pkiLayout } from "../../cluster/pki-layout";
 import { namedSettings } from "../../cluster/settings/named";
-import { trustInFiles } from "../../project/trust";
+import { isAcceptedBy, trustInFiles } from "../../project/trust";
 import { MACHINE, type MachineFile } from "../../rendering/machine-layout";
 import { parseEnvFile } from "../../rendering/parse-env-file";
 import { renderSshFiles } from "../../rendering/user-data";
@@ -133,6 +133,20 @@ export function installedPaths(cluster: SshCluster): string[] {
   return renderSshFiles(cluster, cluster.members[0]!).map(({ path }) => path);
 }
 
+/** What `uninstall` does, for a machine that cannot be reached now. The record is last, as there. */
+export function cleanUpCommands(cluster: SshCluster): string[] {
+  const { dataDir, oldDataPrefix, binFolder, tlsFolder, releaseFile, startedMarker, recordFile } = MACHINE;
+  const tls = cluster.tls?.pkiFolder === undefined ? [] : [tlsFolder, `${tlsFolder}-cdktf.*`];
+  const binaries = ["etcd", "etcdctl", "etcdutl"].map((name) => `${binFolder}/${name}`);
+  return [
+    `sudo systemctl disable --now etcd.service ${BACKUP_TIMER}`,
+    `sudo mv -T ${dataDir} ${oldDataPrefix}$(date -u +%Y%m%dT%H%M%SZ)`,
+    `sudo rm -rf ${[...installedPaths(cluster), ...binaries].join(" ")}`,
+    `sudo rm -rf ${[...tls, releaseFile, startedMarker, recordFile].join(" ")}`,
+    "sudo systemctl daemon-reload",
+  ];
+}
+
 const hasFile = ({ checksums }: Installed, path: string, content: string): boolean =>
   checksums.split("\n").includes(`${sha256(content)}  ${path}`);
 
@@ -176,15 +190,39 @@ export class Installation {
    * @param planned in a dry run, the certificates that a real run would have issued; their files may not exist
    */
   outdated(installed: Installed, planned: readonly string[] = []): "certificates" | "files" | undefined {
-    const isPlanned = tlsSources(this.cluster, this.member.name).some(([, file]) => planned.includes(file));
-    if (isPlanned || this.writeTls(installed).length > 0) return "certificates";
+    if (this.isPlanned(planned) || this.writeTls(installed).length > 0) return "certificates";
     const hasUnits =
       installed.isEnabled && installed.takesBackups === (this.cluster.etcd.backup !== undefined);
     const hasFiles = this.write(installed, this.refreshedFiles()).length === 0;
     return hasUnits && hasFiles && !installed.hasPreparedRestore ? undefined : "files";
   }
 
-  /** Installs what needs no restart, such as renewed certificates. */
+  isPlanned(certificates: readonly string[]): boolean {
+    return tlsSources(this.cluster, this.member.name).some(([, file]) => certificates.includes(file));
+  }
+
+  /** Installs the certificates that these members accept with the CAs that they have loaded, and no CA files. */
+  renew(installed: Installed, running: readonly Installed[]): Call[] {
+    const { cluster, member, settings } = this;
+    // Until its restart, a member needs the certificate for its old address.
+    const isSameMember = ["name", "client URL"].every((key) => installed.settings[key] === settings[key]);
+    if (!installed.isRunning || !isSameMember || cluster.tls?.pkiFolder === undefined) return [];
+    const layout = pkiLayout(cluster.name);
+    const cas = { server: layout.clientCa, peer: layout.peerCa };
+    const files = (["server", "peer"] as const).flatMap((purpose, plane) => {
+      const { certFile, keyFile } = layout[purpose](member.name);
+      const loaded = running.map(({ trust = "" }) => trust.split(" ")[plane] ?? "");
+      if (!isAcceptedBy(loaded, certFile, cas[purpose].certFile)) return [];
+      return [
+        [`${purpose}.crt`, readFileSync(certFile, "utf8")],
+        [`${purpose}.key`, readFileSync(keyFile, "utf8")],
+      ] as const;
+    });
+    const isSame = files.every(([name, text]) => hasFile(installed, `${MACHINE.tlsFolder}/${name}`, text));
+    return isSame ? [] : [["put_tls", ...files.flat()]];
+  }
+
+  /** Installs what needs no restart. */
   refresh(installed: Installed): Call[] {
     return [
       ...this.writeTls(installed),

@@ -23,8 +23,8 @@ import type { ListedMember } from "../../verification";
 import type { OpenOptions } from "../target";
 import { isDirectlyReachable } from "./connection";
 import type { Fleet } from "./fleet";
-import type { Facts, Host } from "./host";
-import { Installation, wantedTrust } from "./installation";
+import type { Call, Facts, Host } from "./host";
+import { cleanUpCommands, Installation, wantedTrust } from "./installation";
 
 /** Exit code of `timeout`. */
 const TIMED_OUT = "124";
@@ -51,7 +51,9 @@ export class SshMachines implements Machines {
   ) {
     const { cluster, wanted } = fleet;
     this.etcd = etcdApi(() => this.connection, options);
-    this.emptied = wanted.filter((host) => !fleet.isOwn(host) && this.isRecordedMember(host));
+    this.emptied = wanted.filter(
+      (host) => host.failure === undefined && !fleet.isOwn(host) && fleet.isRecordedMember(host),
+    );
     this.installations = new Map(
       wanted.flatMap((host, index) => {
         const architecture = architectures.get(host);
@@ -120,12 +122,13 @@ export class SshMachines implements Machines {
     const membership = membershipOf(actual, answer && { ...answer, listed: known }, known);
     this.hasQuorum = membership.hasQuorum;
     const trust = wantedTrust(fleet.cluster);
+    const { unreachable } = fleet;
+    const away = fleet.cluster.members.filter(({ name }) => unreachable.some((one) => one.name === name));
     return {
-      wanted: [...this.installations.values()].map(({ member: { name, peerUrl }, settings }) => ({
-        name,
-        peerUrl,
-        settings,
-      })),
+      wanted: [...this.installations.values(), ...away.map((member) => ({ member, settings: {} }))].map(
+        ({ member: { name, peerUrl }, settings }) => ({ name, peerUrl, settings }),
+      ),
+      unreachable,
       actual,
       ...membership,
       listed: membership.listed.map((member) => this.identify(member)),
@@ -262,19 +265,42 @@ export class SshMachines implements Machines {
     if (moved !== undefined) this.options.onLine(`${memberName}: stopped, and moved its data to ${moved}`);
   }
 
-  /** When all steps are done: installs what needs no restart, and cleans up former machines. */
-  async finish(): Promise<void> {
+  /** Needs no quorum, and brings it back if the certificates have expired. */
+  async renewCertificates(): Promise<void> {
+    for (const [host, calls] of this.renewals) {
+      await host.change(...calls);
+      this.options.onLine(`${host.label}: updated its certificates without a restart`);
+      await this.fleet.inspect([host]);
+    }
+  }
+
+  /** The running members with new certificates that all running members accept. */
+  get renewals(): [Host, Call[]][] {
+    const { fleet } = this;
+    const running = fleet.own.map((host) => fleet.installedOn(host)).filter(({ isRunning }) => isRunning);
+    return [...this.installations].flatMap(([host, installation]) => {
+      const calls = installation.renew(fleet.installedOn(host), running);
+      return calls.length === 0 ? [] : [[host, calls]];
+    });
+  }
+
+  /**
+   * After the last step: installs what needs no restart, and cleans up former machines.
+   *
+   * @param waiting steps that remain. Their members keep their files, so that the next run sees the difference.
+   */
+  async finish(waiting: readonly Step[] = []): Promise<void> {
     const { fleet } = this;
     const { onLine } = this.options;
     for (const [host, installation] of this.installations) {
       const installed = fleet.installedOn(host);
       const outdated = installation.outdated(installed);
-      if (outdated === undefined) continue;
+      if (outdated === undefined || waiting.some(({ member }) => member === host.label)) continue;
       await host.change(...installation.refresh(installed));
       onLine(`${host.label}: updated its ${outdated} without a restart`);
     }
     if (!this.hasQuorum) return;
-    const gone = fleet.former.filter((host) => !this.isRecordedMember(host));
+    const gone = fleet.former.filter((host) => !fleet.isRecordedMember(host));
     const reachable = gone.filter((host) => fleet.isOwn(host));
     for (const host of gone) {
       if (fleet.own.includes(host)) {
@@ -285,7 +311,11 @@ export class SshMachines implements Machines {
             : `${host.label}: uninstalled etcd, and kept its data in ${MACHINE.mountPoint}`,
         );
       } else if (host.failure !== undefined)
-        onLine(`warning: ${host.label} keeps its data and private keys: ${host.failure.message}`);
+        [
+          `warning: ${host.label} keeps its data and private keys: ${host.failure.message}`,
+          `  if the machine returns, uninstall etcd there with these commands, which keep the data:`,
+          ...cleanUpCommands(fleet.cluster).map((command) => `    ${command}`),
+        ].forEach((line) => onLine(line));
     }
     this.warnAboutKeys([
       ...this.emptied,
@@ -293,10 +323,6 @@ export class SshMachines implements Machines {
     ]);
     fleet.former = fleet.former.filter((host) => !gone.includes(host));
     await fleet.save();
-  }
-
-  private isRecordedMember(host: Host): boolean {
-    return this.fleet.record.members.some(({ peerUrls }) => this.hostAt(peerUrls[0]) === host);
   }
 
   /** Certificates are not revoked, and etcd cannot distinguish the old and the new one of a member. */

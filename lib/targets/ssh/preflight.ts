@@ -65,7 +65,7 @@ export async function preflight(
     }),
   );
   const problems = [
-    ...unusable(wanted),
+    ...unusable(wanted.filter((host) => !fleet.unreachable.some((one) => one.host === host))),
     ...surveys.flatMap(({ host, facts }) =>
       [
         ...systemProblems(cluster, host, facts),
@@ -204,10 +204,9 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
       remedy: "set tls again; to replace them, run `cdktf-etcd down` and move that folder away",
     };
   const { isRunning, variables, restoreToken } = fleet.installedOn(host);
-  const { restore, members, serial } = fleet.record;
-  const isMember = members.some(({ peerUrls }) => peerUrls[0]?.includes(`//${host.machine.address}:`));
+  const { restore, serial } = fleet.record;
   // Such machines can have a quorum of their own, which `up` would take for the cluster.
-  if (isRunning && !isMember && record?.restore?.token !== restore?.token)
+  if (isRunning && !fleet.isRecordedMember(host) && record?.restore?.token !== restore?.token)
     yield {
       message: "runs etcd with the data from before the last restore",
       remedy: `run \`${host.connection.command} sudo systemctl disable --now etcd\``,

@@ -63,6 +63,8 @@ export interface Host {
   folder?: { settings: Settings; initialCluster: string; dataRelease?: string | undefined } | undefined;
   /** Whether its log says that it has joined a quorum. */
   wasReady?: boolean;
+  /** The machine cannot be reached, and keeps its files. */
+  isOff?: boolean;
 }
 
 export class Cluster {

@@ -90,7 +90,9 @@ export class ModelMachines implements Machines {
     const { members, settings } = project.definition;
     members.forEach((name) => network.host(name));
     project.forgetLostCluster();
-    const actual = [...network.hosts.values()].map(actualMemberOf);
+    const actual = [...network.hosts.values()].map((host) =>
+      actualMemberOf(host.isOff === true ? { name: host.name } : host),
+    );
     const answer = askMembers(network);
     // etcd lists a new member without its name until the member has published it.
     const listed = answer?.listed.map((one) => {
@@ -101,6 +103,9 @@ export class ModelMachines implements Machines {
       wanted: members.map((name) => ({ name, peerUrl: peerUrlOf(name), settings })),
       actual,
       learners: [],
+      unreachable: members.flatMap((name) =>
+        network.host(name).isOff === true ? { name, cause: "it is off", check: "ping" } : [],
+      ),
       ...membershipOf(actual, answer && listed && { ...answer, listed }, project.savedMembers),
     };
   }
@@ -111,6 +116,7 @@ export class ModelMachines implements Machines {
   ): Promise<void> {
     return this.run.change(`start ${name}`, () => {
       const host = this.network.host(name);
+      if (host.isOff === true) throw new Violation(`${name} is started while its machine is off`);
       if (kind !== "create" && kind !== "add" && host.disk === undefined)
         throw new ExternalError(`${name} has just lost its data`);
       if (host.process !== undefined) return;
@@ -140,6 +146,7 @@ export class ModelMachines implements Machines {
   setDataAside(name: string): Promise<void> {
     return this.run.change(`set the data of ${name} aside`, () => {
       const host = this.network.host(name);
+      if (host.isOff === true) return;
       const { cluster, id, isDamaged = false } = host.disk ?? {};
       if (host.process !== undefined) throw new Violation(`the data of ${name} is moved while it runs`);
       if (cluster?.entry(id)?.hasJoined === true && cluster === this.network.current && !isDamaged)

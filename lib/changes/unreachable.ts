@@ -1,0 +1,58 @@
+/** While a member's machine cannot be reached, a run does only what stops no healthy member. */
+import { minorVersion } from "../cluster/etcd-release";
+import { ExternalError } from "../common/errors";
+import { joinAnd } from "../common/messages";
+import { describe, type Step } from "./compare";
+import { dataReleasesIn, wantedReleaseIn } from "./releases";
+import { isAway, type Situation, type UnreachableMember } from "./situation";
+
+/** etcd refuses new members until it is connected to all others: `mayAddMember` in server/etcdserver/server.go. */
+export function mustWait({ kind, member }: Step, situation: Situation, allowDowntime: boolean): boolean {
+  if ((situation.unreachable ?? []).length === 0 || kind === "start") return false;
+  if (kind === "restart") return !allowDowntime || otherMinorRelease(situation) !== undefined;
+  return kind !== "remove" || !isAway(member, situation);
+}
+
+/**
+ * The release of a member's data, if the definition has a different minor version. The cluster keeps its version while
+ * a member is away, so the next upgrade would skip one.
+ */
+export function otherMinorRelease(situation: Situation): string | undefined {
+  const wanted = minorVersion(wantedReleaseIn(situation) ?? "");
+  return dataReleasesIn(situation).find((release) => minorVersion(release) !== wanted);
+}
+
+const namesOf = (members: readonly UnreachableMember[]): string => joinAnd(members.map(({ name }) => name));
+
+const causesOf = (members: readonly UnreachableMember[]): string =>
+  members.map(({ name, cause }) => `${name} is not reachable: ${cause}`).join("\n");
+
+const checksOf = (members: readonly UnreachableMember[]): string =>
+  `check ${joinAnd(members.map(({ check }) => `\`${check}\``))}, then run the same command again`;
+
+/** Ends a run that has done everything else. */
+export function unreachableError(waiting: readonly Step[], situation: Situation): ExternalError {
+  const { unreachable = [] } = situation;
+  const canRestart = waiting.some((step) => !mustWait(step, situation, true));
+  const steps = waiting.map((step) => `\n    ${describe(step)}`).join("");
+  return new ExternalError(`${causesOf(unreachable)}${steps && `\nthese steps have to wait:${steps}`}`, {
+    remedy: [
+      checksOf(unreachable),
+      `if a machine is gone, remove ${namesOf(unreachable)} from the definition, or set the address of a spare`,
+      ...(canRestart ? ["to restart members now, at the risk of an outage, add --allow-downtime"] : []),
+    ].join("\n"),
+  });
+}
+
+/**
+ * For commands that change all members.
+ *
+ * @param otherwise what to do after the members were removed from the definition
+ * @throws {ExternalError} if a machine cannot be reached
+ */
+export function requireAllMembers(otherwise: string, unreachable: readonly UnreachableMember[] = []): void {
+  if (unreachable.length > 0)
+    throw new ExternalError(`${causesOf(unreachable)}; nothing was changed`, {
+      remedy: `${checksOf(unreachable)}\nif a machine is gone, remove ${namesOf(unreachable)} from the definition, and ${otherwise}`,
+    });
+}
