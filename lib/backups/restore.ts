@@ -16,8 +16,8 @@ import { DamagedSnapshotError, isNewerThanTools, readStatus, unpack } from "./sn
 import { backupTime, fetchSnapshot, PROBE_KEY, sourceMembers, storeSnapshot, takeBackup } from "./take";
 
 export interface RestoreRequest extends Selection {
-  /** A snapshot or a member's database on this machine. */
-  readonly file?: string | undefined;
+  /** Snapshots or members' databases on this machine. The one with the highest revision is restored. */
+  readonly files?: readonly [string, ...string[]] | undefined;
   /** Do not continue an unfinished restore. */
   readonly startOver?: boolean | undefined;
 }
@@ -65,17 +65,9 @@ export async function restore(
   { io = IO, ...given }: RestoreContext & Partial<Context>,
 ): Promise<Restore> {
   const context = { ...given, io };
-  const { tools, onLine } = context;
-  if (compareReleases(tools.release, OLDEST_RELEASE) < 0)
-    throw new UsageError(
-      `etcd ${tools.release} cannot raise the revision in a restore, so clients would miss changes`,
-      {
-        remedy: `set etcd.release to ${OLDEST_RELEASE} or newer`,
-      },
-    );
-  const source = await openSource(request, hasMixedData(last) ? last : undefined, context);
+  const source = await openSource(request, last, context);
   if (last?.phase === "switching" && request.startOver !== true && isSame(last.backup, source.facts)) {
-    onLine(`continuing the restore of ${backupName(last.backup)}`);
+    context.onLine(`continuing the restore of ${backupName(last.backup)}`);
     return finish(last, context);
   }
   const { presentRevision, ...reviewed } = await io.review(source, last, context);
@@ -94,30 +86,68 @@ export async function restore(
   return finish(stopped, context);
 }
 
+/** Does the checks of a restore, and prints what it would change. */
+export async function rehearse(
+  request: RestoreRequest,
+  last: Restore | undefined,
+  context: RestoreContext,
+): Promise<void> {
+  await review(await openSource(request, last, { ...context, io: IO }), last, context);
+  context.onLine("dry run passed; no member was changed");
+}
+
 /** A file that was downloaded again has a different time. */
 const isSame = (a: BackupFacts, b: BackupFacts): boolean =>
   a.revision === b.revision && a.keys === b.keys && (b.kind === "imported" || a.time === b.time);
 
 async function openSource(
-  { file, name, at }: RestoreRequest,
-  unfinished: Restore | undefined,
+  { files, name, at }: RestoreRequest,
+  last: Restore | undefined,
   context: Context,
 ): Promise<Source> {
-  if (file === undefined) {
+  const { release } = context.tools;
+  if (compareReleases(release, OLDEST_RELEASE) < 0)
+    throw new UsageError(
+      `etcd ${release} cannot raise the revision in a restore, so clients would miss changes`,
+      {
+        remedy: `set etcd.release to ${OLDEST_RELEASE} or newer`,
+      },
+    );
+  if (files === undefined) {
     const facts =
-      unfinished !== undefined && (name ?? at) === undefined
-        ? unfinished.backup
+      last !== undefined && hasMixedData(last) && (name ?? at) === undefined
+        ? last.backup
         : await selectBackup(context.store, { name, at });
     return { facts, snapshot: await context.io.fetchSnapshot(facts, context) };
   }
-  const snapshot = await context.io.unpack(file, file, context);
-  const { revision, keys, version = "unknown" } = snapshot;
+  const snapshot = await unpackLatest(files, context);
+  const { label: file, revision, keys, version = "unknown" } = snapshot;
   const origin = parseBackupName(basename(file)) ?? {
     time: backupTime(statSync(file).mtime),
     member: "unknown",
     release: version,
   };
   return { snapshot, facts: { ...origin, kind: "imported", revision, keys } };
+}
+
+/**
+ * Of equal revisions, the last file counts: granting a lease or changing a user does not raise the revision, and the
+ * member that stopped last has seen the most. A damaged file is an error, because it may be the latest one.
+ */
+async function unpackLatest(
+  [first, ...others]: readonly [string, ...string[]],
+  context: Context,
+): Promise<Snapshot> {
+  const { io, onLine } = context;
+  let latest = await io.unpack(first, first, context);
+  for (const file of others) {
+    const next = await io.unpack(file, file, context);
+    const [skipped, kept] = next.revision < latest.revision ? [next, latest] : [latest, next];
+    onLine(`skipping ${skipped.label}: revision ${skipped.revision}`);
+    io.rmSync(skipped.file);
+    latest = kept;
+  }
+  return latest;
 }
 
 /** Does everything that is possible while the members still serve. */

@@ -5,7 +5,8 @@ import type { Operator } from "../backups/authentication";
 import { backupName, parseBackupName, type Backup, type BackupStore, type Restore } from "../backups/backup";
 import { checksumState } from "../backups/checksum";
 import { drill } from "../backups/drill";
-import { restore as restoreMembers, type RestoreRequest } from "../backups/restore";
+import { rehearse, restore as restoreMembers, type RestoreRequest } from "../backups/restore";
+import type { RestoreContext } from "../backups/review";
 import { formatCount, oldestFirst, parseTime, selectBackup, type Selection } from "../backups/select";
 import { DamagedSnapshotError, withTemporaryFolder } from "../backups/snapshot-file";
 import {
@@ -49,8 +50,11 @@ export interface BackupOptions extends Pick<
 }
 
 export interface RestoreOptions extends BackupOptions, Pick<ClusterOptions, "lock"> {
-  /** A file, or the name of a backup. @default - the latest backup */
-  readonly from?: string | undefined;
+  /**
+   * The name of a backup, or files. Of several files, the last one with the highest revision is restored.
+   * @default - the latest backup
+   */
+  readonly from?: string | readonly string[] | undefined;
   /** Do not continue an unfinished restore. @default false */
   readonly startOver?: boolean | undefined;
   /** How long to wait for the restored members. @default - 10m; 2m locally */
@@ -246,22 +250,45 @@ export async function drillBackup(options: BackupOptions, io: Io): Promise<void>
  * @throws {UsageError} if the backup does not exist or does not fit, or the user does not agree
  * @throws {ExternalError} if the cluster is locked, or a step fails
  */
-export async function restore({ from, startOver, ...options }: RestoreOptions, io: Io): Promise<Restore> {
-  const request = { ...(from === undefined ? selectionOf(options) : sourceOf(from)), startOver };
+export function restore(options: RestoreOptions, io: Io): Promise<Restore> {
+  return withRestore("change", options, io, restoreMembers);
+}
+
+/**
+ * Checks the machines and the backup as {@link restore} does, and downloads etcd. Changes no member.
+ *
+ * @throws {UsageError | ExternalError} if a restore would be refused; over SSH, an etcd that is in the way is a warning
+ */
+export function rehearseRestore(options: RestoreOptions, io: Io): Promise<void> {
+  return withRestore("read", options, io, rehearse);
+}
+
+async function withRestore<T>(
+  mode: "read" | "change",
+  { from = [], startOver, ...options }: RestoreOptions,
+  io: Io,
+  work: (request: RestoreRequest, last: Restore | undefined, context: RestoreContext) => Promise<T>,
+): Promise<T> {
+  const [first, ...others] = [from].flat();
+  const request = {
+    ...(first === undefined ? selectionOf(options) : sourceOf([first, ...others])),
+    startOver,
+  };
+  const dryRun = mode === "read";
   const cluster = await loadCluster(options, "local");
   const open = backupOpenOptions(cluster, options, io);
   const leader = (): Promise<string | undefined> =>
     withEndpoints(connectionTo(cluster, options), io.signal, (connection) =>
       findLeader(clientUrls(connection), connection),
     ).catch(() => undefined);
-  const run = async (deployment: Deployment): Promise<Restore> => {
+  const run = async (deployment: Deployment): Promise<T> => {
     requireAllMembers("run this command again to restore the others", deployment.unreachable);
     const store = deployment.backups();
-    await deployment.preflight();
-    await ensureCertificates(cluster, options, io);
+    await deployment.preflight(dryRun);
+    await ensureCertificates(cluster, { ...options, dryRun }, io);
     const last = await deployment.readRestore();
     return withContext(cluster, store, options, io, (context) =>
-      restoreMembers(request, last, {
+      work(request, last, {
         ...context,
         cluster,
         machines: deployment.restoreMachines(leader),
@@ -273,11 +300,16 @@ export async function restore({ from, startOver, ...options }: RestoreOptions, i
     );
   };
   // A restore stops all members in any case.
-  return (await targetOf(cluster)).open("change", { ...open, allowDowntime: true }, run).catch(explainAccess);
+  return (await targetOf(cluster)).open(mode, { ...open, allowDowntime: true }, run).catch(explainAccess);
 }
 
-function sourceOf(from: string): RestoreRequest {
-  if (existsSync(from) && statSync(from).isFile()) return { file: from };
+function sourceOf(files: readonly [string, ...string[]]): RestoreRequest {
+  const from = files.find((file) => !existsSync(file) || !statSync(file).isFile());
+  if (from === undefined) return { files };
+  if (files.length > 1)
+    throw new UsageError(`--from ${quoteForShell(from)} is not a file`, {
+      remedy: "name either files or one backup",
+    });
   if (parseBackupName(from) !== undefined) return { name: from };
   throw new UsageError(`--from ${quoteForShell(from)} is neither a file nor the name of a backup`, {
     remedy: "`cdktf-etcd backup` lists the names; in a data directory, the database is member/snap/db",

@@ -9,6 +9,7 @@ export { defrag, type DefragOptions } from "./defrag";
 export {
   backup,
   listBackups,
+  rehearseRestore,
   restore,
   type BackupOptions,
   type RestoreOptions,

@@ -76,9 +76,11 @@ export interface Deployment {
   /**
    * Checks the machines and the project's CAs, before certificates are issued. Changes nothing.
    *
+   * @param isRehearsal for `restore --dry-run`: an etcd that is to be taken over is only a warning, and the members'
+   * release is downloaded to the cache
    * @throws {UsageError | ExternalError} with all problems
    */
-  preflight(): Promise<void>;
+  preflight(isRehearsal?: boolean): Promise<void>;
   /** Observes the cluster, after {@link preflight}. Changes nothing, and can be repeated. */
   survey(request: SurveyRequest): Promise<Survey>;
   /** After `preflight`. @param findLeader returns the leader's endpoint, if a member responds */

@@ -1,17 +1,14 @@
 /** etcd 3.3, which Ubuntu 22.04 has, reports less than later releases. Needs micromamba to install it. */
-import { existsSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient } from "../../lib/client";
-import { runProgram } from "../../lib/common/run-program";
-import { defaultCacheDir } from "../../lib/downloads/cache";
 import type { VerificationJson } from "../../lib/verification/printers/json";
 import { cli, inEmptyFolder } from "../cli/in-process";
 import { defaultEtcd } from "../support/etcd";
+import { oldEtcdFolder } from "../support/old-etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { skipWithout } from "../support/skip";
 
-const RELEASE = "3.3.8";
 /** Removes the flags of `RawCluster` that this release does not have. */
 const WRAPPER = `#!/bin/sh
 for flag; do
@@ -22,16 +19,10 @@ exec "$REAL_ETCD" "$@"
 `;
 
 test("verify, status and defrag: do not use figures that etcd 3.3 does not report", async (context) => {
-  const prefix = join(defaultCacheDir(), "test", "tools", `etcd-${RELEASE}`);
-  if (!existsSync(join(prefix, "bin", "etcd"))) {
-    skipWithout(context, "micromamba");
-    const create = ["create", "--yes", "--prefix", prefix, "--channel=conda-forge", `etcd=${RELEASE}`];
-    const { exitCode, stderr } = await runProgram("micromamba", create);
-    expect(exitCode, stderr).toBe(0);
-  }
+  const folder = await oldEtcdFolder(context);
   const etcd = join(inEmptyFolder(), "etcd");
   writeFileSync(etcd, WRAPPER, { mode: 0o755 });
-  vi.stubEnv("REAL_ETCD", join(prefix, "bin", "etcd"));
+  vi.stubEnv("REAL_ETCD", join(folder, "etcd"));
   const cluster = await RawCluster.start({ binaries: await defaultEtcd(), binaryOf: () => etcd, tls: {} });
   onTestFinished(() => cluster.stop());
   const client = ClusterClient.open({

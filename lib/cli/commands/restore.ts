@@ -10,23 +10,24 @@ export function declare(program: CliCommand, run: Run): void {
     .description("Replace the data of all members with a backup")
     .commonOptions("cluster", "stack", "target")
     .addOption(new Option(...OPTIONS.at).conflicts("from"))
-    .option("--from <file>", "name of a backup, a snapshot file, or a member's database")
+    .option("--from <file...>", "name of a backup, or snapshot files or members' databases")
     .commonOptions("machine", "user", "cert", "key", "callTimeout")
     .option("--timeout <duration>", "how long to wait for the restored members (default: 10m; 2m locally)")
     .option("--start-over", "do not continue an unfinished restore")
-    .commonOptions("noLock")
+    .commonOptions("dryRun", "noLock")
     .option("-y, --yes", "restore without asking for the cluster's name")
-    .action((options: RestoreOptions & ConfirmOptions) =>
+    .action((options: RestoreOptions & ConfirmOptions & { dryRun?: boolean }) =>
       run(async (signal) => {
-        const { restore } = await import("../../operations/backups.js");
-        await restore(options, terminalIo(options, signal));
+        const { rehearseRestore, restore } = await import("../../operations/backups.js");
+        await (options.dryRun === true ? rehearseRestore : restore)(options, terminalIo(options, signal));
       }),
     )
     .examples(
       ["restore", "restore --at 14:05 --target aws", "restore --from snapshot.db"],
       `
 Restores the latest backup by default. The present state is saved first, so that a second restore
-can undo this one. If a restore is interrupted, the same command continues it.
+can undo this one. If a restore is interrupted, the same command continues it. Of several files,
+the last one with the highest revision is restored.
 `,
     );
 }

@@ -48,12 +48,13 @@ export class SshDeployment implements Deployment {
     return Promise.resolve(this.fleet.record.restore);
   }
 
-  async preflight(): Promise<void> {
+  async preflight(isRehearsal = false): Promise<void> {
     const { fleet, options } = this;
     for (const warning of [plainHttpWarning(fleet.cluster), evenCountWarning(fleet.cluster)])
       if (warning !== undefined) options.onLine(`warning: ${warning}`);
-    this.machines = new SshMachines(fleet, options, await preflight(fleet, options.onLine));
+    this.machines = new SshMachines(fleet, options, await preflight(fleet, options.onLine, isRehearsal));
     checkCas(fleet, options);
+    if (isRehearsal) await this.machines.downloadEtcd();
   }
 
   async survey({ plannedCertificates = [] }: SurveyRequest): Promise<Survey> {

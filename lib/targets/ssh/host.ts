@@ -220,4 +220,6 @@ export interface Problem {
   readonly remedy: string;
   /** etcd can run despite it. @default false */
   readonly isWarning?: boolean;
+  /** It ends when the etcd that is already on the machine is removed. @default false */
+  readonly isOldEtcd?: boolean;
 }

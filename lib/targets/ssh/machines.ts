@@ -171,21 +171,28 @@ export class SshMachines implements Machines {
     );
   }
 
-  /** Copies etcd to all machines that need it, before any member stops. */
-  async stageEtcd(): Promise<void> {
+  /** @returns the tarballs that the machines need, in the cache, by their checksums */
+  async downloadEtcd(): Promise<Map<string, string>> {
     const { fleet, options, unstaged } = this;
     const { release, downloadBaseUrl } = fleet.cluster.etcd;
-    if (unstaged.length === 0) return;
     const files = new Map<string, string>();
     for (const [, { architecture, sha256 }] of unstaged) {
       const url = tarballUrl(release, architecture, downloadBaseUrl);
       if (!files.has(sha256)) files.set(sha256, (await downloadTarball({ url, sha256 }, options)).file);
     }
+    return files;
+  }
+
+  /** Copies etcd to all machines that need it, before any member stops. */
+  async stageEtcd(): Promise<void> {
+    const { fleet, options, unstaged } = this;
+    if (unstaged.length === 0) return;
+    const files = await this.downloadEtcd();
     // From here on, `down` finds what is on the machines.
     await fleet.save();
     await Promise.all(
       unstaged.map(async ([host, { sha256 }]) => {
-        options.onLine(`${host.label}: installing etcd ${release}`);
+        options.onLine(`${host.label}: installing etcd ${fleet.cluster.etcd.release}`);
         await host.run([["stage", sha256]], files.get(sha256));
         this.staged.add(host);
       }),

@@ -1,6 +1,13 @@
 import { MACHINE } from "../../rendering/machine-layout";
 import type { Facts, Problem } from "./host";
 
+/** A problem that an etcd causes which `up` has not installed. @param otherwise the remedy if it is not taken over */
+export const oldEtcdProblem = (message: string, otherwise?: string): Problem => ({
+  message,
+  remedy: `to take it over, see "Take over an existing etcd" in docs/ssh.md${otherwise === undefined ? "" : `; ${otherwise}`}`,
+  isOldEtcd: true,
+});
+
 /**
  * Purging Debian's or Ubuntu's `etcd-server` deletes the data folder and the user `etcd`, and disables `etcd.service`,
  * even years after the package was removed. dpkg keeps the script that does this until then.
@@ -39,7 +46,10 @@ export function oldPackageProblems(
         `apt purge ${name}`,
       ];
       const line = commands.map((command) => `sudo ${command}`).join(" && ");
-      return { message, remedy: `if that etcd is unused, move its data away, then purge it: \`${line}\`` };
+      return oldEtcdProblem(
+        message,
+        `if that etcd is unused, move its data away, then purge it: \`${line}\``,
+      );
     },
   );
 }

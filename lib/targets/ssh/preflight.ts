@@ -13,7 +13,7 @@ import { MACHINE } from "../../rendering/machine-layout";
 import type { Fleet } from "./fleet";
 import type { Facts, Host, Problem } from "./host";
 import { installedPaths } from "./installation";
-import { oldPackageProblems } from "./old-package";
+import { oldEtcdProblem, oldPackageProblems } from "./old-package";
 
 export interface HostProblem extends Problem {
   readonly host: Host;
@@ -40,12 +40,14 @@ const MAX_CLOCK_DIFFERENCE_MS = 1000;
  * Checks the machines in the definition. What only degrades a member that already has data is a warning, so that it
  * does not prevent repairs.
  *
+ * @param isRehearsal whether an etcd that is already there is only a warning
  * @returns the architecture of each machine
  * @throws {ExternalError} with a table of all problems
  */
 export async function preflight(
   fleet: Fleet,
   onLine: (line: string) => void,
+  isRehearsal = false,
 ): Promise<Map<Host, Architecture>> {
   const { cluster, wanted } = fleet;
   const usable = wanted.filter(({ failure }) => failure === undefined);
@@ -72,7 +74,7 @@ export async function preflight(
         ...conflicts(fleet, host, facts),
         ...backupFolderProblems(cluster, facts),
         ...capacityProblems(cluster, facts, isNew(host)),
-      ].map((problem) => ({ host, ...problem })),
+      ].map((problem) => ({ host, isWarning: isRehearsal && problem.isOldEtcd === true, ...problem })),
     ),
     ...clockProblems(surveys).map((problem) => ({ ...problem, isWarning: !isNew(problem.host) })),
     ...(await firewallProblems(surveys, isNew)),
@@ -187,16 +189,16 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
     return;
   }
   const given = givenCertificates(cluster, host);
-  const foreign = lines(existing).find(
+  const foreign = lines(existing).filter(
     (path) => !given.includes(path) && !path.startsWith(MACHINE.oldDataPrefix),
   );
   const packages = oldPackageProblems(facts, record !== undefined);
   yield* packages;
-  if (record === undefined && foreign !== undefined && packages.length === 0)
-    yield {
-      message: `another etcd is installed: ${foreign}`,
-      remedy: "use another machine; if that etcd is unused, move its data away, then uninstall it",
-    };
+  if (record === undefined && foreign.length > 0 && packages.length === 0)
+    yield oldEtcdProblem(
+      `another etcd is installed: ${foreign.join(", ")}`,
+      "if it is unused, move its data away, then uninstall it",
+    );
   const hasOwnTls = record !== undefined && tlsLink === "" && lines(existing).includes(MACHINE.tlsFolder);
   if (hasOwnTls)
     yield {
@@ -229,11 +231,12 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
     const [, name, pid] = /\(\("(.{0,15})",pid=(\d+),/s.exec(facts[`listener${port}`] ?? "") ?? [];
     // systemd may have started the member since it was inspected.
     const isOwn = (isRunning || pid === mainPid) && urls.some((url) => url.endsWith(`:${port}`));
-    if (!isOwn && lines(ports).includes(String(port)))
-      yield {
-        message: `port ${port} is in use${name === undefined ? "" : ` by ${name} (pid ${pid})`}`,
-        remedy: "stop that program, or use another machine",
-      };
+    if (isOwn || !lines(ports).includes(String(port))) continue;
+    const message = `port ${port} is in use${name === undefined ? "" : ` by ${name} (pid ${pid})`}`;
+    // Without `ss`, the name is unknown.
+    yield record === undefined && (name === undefined ? foreign.length > 0 : name === "etcd")
+      ? oldEtcdProblem(message)
+      : { message, remedy: "stop that program, or use another machine" };
   }
 }
 
