@@ -65,7 +65,13 @@ test(
     expect(await project.run(`restore --yes --from ${v37.release}`, 4)).toContain(
       "is from etcd 3.7, which is newer",
     );
+    // The damaged file could be the latest one.
+    expect(await project.run(`restore --yes --from ${v36.release} file`, 4)).toContain("wrong checksum");
     await cli.write("file", gzipSync(database));
+    await cli.write("copy", database);
+    expect(await project.run(`restore --dry-run --from copy file ${v36.release}`)).toMatch(
+      /^checked file: [^]*dry run passed/m,
+    );
     await project.restore("--from file");
     expect(await project.keys(), "lost write").toEqual([`/app/${v35.release}`]);
     await use(v35);

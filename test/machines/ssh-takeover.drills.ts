@@ -74,12 +74,13 @@ function useMachines(names: readonly string[], typed: string): void {
 
 const plain = (name: string): string => `http://${lab.address(name)}:2379`;
 
-/** Runs commands of the page, and types the cluster's name if they ask for it. @returns their output */
+/** Runs commands of the page, and answers their question. @returns their output */
 async function attempt(commands: string): Promise<string> {
   await lab.write("step.sh", `cdktf-etcd() { "${CLI.join('" "')}" "$@"; }\n${variables}\n${commands}`);
   const words = ["bash", "-e", "step.sh"];
-  const output = [SWITCH, BACK].includes(commands)
-    ? await answerPrompt(lab, words, /type the cluster's name/, CLUSTER_NAME)
+  const answer = { [SWITCH]: CLUSTER_NAME, [BACK]: "yes" }[commands];
+  const output = answer
+    ? await answerPrompt(lab, words, /type the cluster's name|\[y\/N\]/, answer)
     : await lab.start(words).result.then(({ code, output }) => `${output}${code === 0 ? "" : "FAILED"}`);
   if (process.env["DRILLS"] === "all") console.log(`${commands}\n${output}`);
   return output;
@@ -215,13 +216,21 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
       expect(await old("ls /", 2)).toContain("/v2-key");
     });
 
-    test("with TLS: keeps every acknowledged write", async () => {
+    test("with TLS and authentication: keeps the keys and the users", async () => {
       variables = VARIABLES;
       await lab.shell("rm -r pki");
       await succeeds(lab, "pki", "init");
-      const load = await startLoad();
+      for (const user of ["root", "operator"]) {
+        await old(`user add ${user}:secret`);
+        if (user === "root") await old("role add root");
+        await old(`user grant-role ${user} root`);
+      }
+      await old("auth enable");
+      variables += 'etcdctl="$etcdctl --user root:secret"';
       await follow(REHEARSE, STOP, KEEP, SWITCH);
-      await expectWrites(load);
+      expect(await etcdctl(lab, "--user", "root:secret", "get", "colour")).toContain("green");
+      expect(await etcdctl(lab, "auth", "status")).toContain("Status: true");
+      await hourlyBackup(lab);
       expect(await up(lab)).toContain("no changes");
     });
   });

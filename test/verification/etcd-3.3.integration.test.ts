@@ -53,7 +53,7 @@ test("verify, status and defrag: do not use figures that etcd 3.3 does not repor
     "known-releases": "warned",
   });
   expect(endpoints[0]?.status).toMatchObject({
-    version: RELEASE,
+    version: "3.3.8",
     raftAppliedIndex: null,
     dbSizeInUseBytes: null,
   });
