@@ -9,7 +9,6 @@ export { defrag, type DefragOptions } from "./defrag";
 export {
   backup,
   listBackups,
-  rehearseRestore,
   restore,
   type BackupOptions,
   type RestoreOptions,
