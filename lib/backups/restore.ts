@@ -12,7 +12,7 @@ import { disarmRestoredAlarms } from "./alarms";
 import { backupName, parseBackupName, type BackupFacts, type Restore } from "./backup";
 import { review, type RestoreContext, type Source } from "./review";
 import { formatTime, selectBackup, type Selection } from "./select";
-import { DamagedSnapshotError, isNewerThanTools, readStatus, unpack } from "./snapshot-file";
+import { DamagedSnapshotError, isNewerThanTools, readStatus, unpack, type Snapshot } from "./snapshot-file";
 import { backupTime, fetchSnapshot, PROBE_KEY, sourceMembers, storeSnapshot, takeBackup } from "./take";
 
 export interface RestoreRequest extends Selection {

@@ -60,7 +60,7 @@ export interface LabDefinition {
   readonly settings?: SettingsInput;
   readonly etcd?: TestEtcd;
   readonly backup?: false | { readonly folder: string };
-  readonly tls?: false | Readonly<Record<"client" | "peer" | "operator", TlsFiles>>;
+  readonly tls?: false | Readonly<Record<"client" | "peer" | "operator", TlsFiles>> | undefined;
 }
 
 /**
