@@ -226,7 +226,7 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
         await old(`user grant-role ${user} root`);
       }
       await old("auth enable");
-      variables += 'etcdctl="$etcdctl --user root:secret"';
+      variables += 'etcdctl="ETCDCTL_USER=root:secret $etcdctl"';
       await follow(REHEARSE, STOP, KEEP, SWITCH);
       expect(await etcdctl(lab, "--user", "root:secret", "get", "colour")).toContain("green");
       expect(await etcdctl(lab, "auth", "status")).toContain("Status: true");
@@ -250,7 +250,8 @@ describe("the package etcd-server", OPTIONS, () => {
     expect(await refuses(lab, UP, ["etcd01"])).toMatch(problemRow("etcd01", `etcd-server.*${TITLE}`));
     await succeeds(lab, "pki", "init");
     // The first command fails, because the v2 API is off.
-    await follow(`! ${REHEARSE}`, STOP, KEEP, SWITCH);
+    expect(await follow(`! ${REHEARSE}`)).toContain("response is invalid json");
+    await follow(STOP, KEEP, SWITCH);
     expect(await etcdctl(lab, "get", "colour")).toContain("green");
     expect(await up(lab)).not.toContain("etcd-server");
     await follow(BACK);
