@@ -52,7 +52,7 @@ async function withoutEtcd03(...args: readonly string[]): Promise<string> {
   const { code, output } = await lab.run(...args);
   console.log(`$ cdktf-etcd ${args.join(" ")}\n${output}`);
   expect(code, output).toBeGreaterThan(0);
-  expect(output).toMatch(/^error: .*\n?.*etcd03/m);
+  expect(output).toMatch(/^error: [^]*etcd03 +(is )?not reachable/m);
   expect(output).not.toMatch(STACK);
   return output;
 }
@@ -191,6 +191,21 @@ describe("the dead one is removed", OPTIONS, () => {
     await lab.define({ members: THREE });
     await underLoad(lab, () => up(lab));
     await expectVoters(lab, THREE);
+  });
+});
+
+describe("pki rotate-ca while one is off", OPTIONS, () => {
+  useClusterWithDeadMachine();
+
+  test("pki rotate-ca: works after the member was removed from the definition, with --allow-downtime", async () => {
+    const rotate = ["pki", "rotate-ca", "--yes", "--timeout", TIMEOUT];
+    const ca = await pki("peer-ca.crt");
+    expect(await refuses(lab, rotate, TWO)).toContain("remove etcd03 from the definition");
+    await lab.define({ members: TWO });
+    expect(await refuses(lab, rotate, TWO)).toContain("--allow-downtime");
+    expect(await pki("peer-ca.crt")).toBe(ca);
+    await underLoad(lab, () => succeeds(lab, ...rotate, "--allow-downtime"), TWO);
+    await expectVoters(lab, TWO);
   });
 });
 
