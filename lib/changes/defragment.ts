@@ -1,12 +1,15 @@
 import { EndpointProblem, type ClusterClient, type MemberClient } from "../client";
+import { failureTolerance } from "../cluster/cluster";
 import { ExternalError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
 import type { ClusterConnection, ListedMember } from "../verification";
 import { haveSameAddress } from "../verification/addresses";
 import { humanizeBytes, humanizeDuration } from "../verification/printers/text";
 import { getStatus, listMembers, type MemberStatus } from "../verification/probes/member-status";
+import { downtimeError } from "./guards";
 import { untilHealthy, type WaitOptions } from "./health";
 import { decimal } from "./membership";
+import { votersOf } from "./situation";
 
 export interface DefragmentedMember {
   readonly name: string;
@@ -26,12 +29,13 @@ const MIN_FREE_PERCENT = 5;
  * first hands over to another member.
  *
  * @param client is connected to all members of `connection`
+ * @throws {UsageError} if the quorum needs every member, and downtime is not allowed
  * @throws {ExternalError} if the members are not healthy in time, or an endpoint may hide members that were not reached
  */
 export async function defragment(
   client: ClusterClient,
   connection: ClusterConnection,
-  { signal, onLine, timeoutMs }: WaitOptions,
+  { signal, onLine, timeoutMs, allowDowntime }: WaitOptions & { readonly allowDowntime: boolean },
 ): Promise<DefragmentedMember[]> {
   const results: DefragmentedMember[] = [];
   const problem = "members can only be defragmented while all of them are healthy";
@@ -39,6 +43,12 @@ export async function defragment(
     untilHealthy(connection, { signal, onLine, timeoutMs, problem });
   await untilAllHealthy();
   const listed = (await client.hedged(listMembers)).value;
+  if (failureTolerance(votersOf(listed).length) === 0) {
+    const outage =
+      "the cluster is down while a member is defragmented, because the quorum needs every member";
+    if (!allowDowntime) throw downtimeError(`${outage}; nothing was changed`);
+    onLine(outage);
+  }
   const names = new Map(listed.map(({ id, name }) => [id, name]));
   const members = await Promise.all(
     client.all.map(async (member) => ({ member, isLeader: (await getStatus(member)).isLeader })),

@@ -1,4 +1,5 @@
 import { defragment, type DefragmentedMember } from "../changes/defragment";
+import { TRAITS } from "../cluster/traits";
 import { withMembers, type ConnectionOptions } from "../connection/connect";
 import { loadDeployedCluster } from "../connection/deployed";
 import type { Io } from "../project/io";
@@ -8,6 +9,8 @@ import { timeoutOf, type ClusterOptions } from "./options";
 export interface DefragOptions extends ConnectionOptions, Pick<ClusterOptions, "lock"> {
   /** How long to wait before each member until all are healthy. @default "60s" */
   readonly timeout?: string | undefined;
+  /** Accept the outage of a cluster with one or two members. Local clusters do not need it. @default false */
+  readonly allowDowntime?: boolean | undefined;
 }
 
 const DEFAULT_TIMEOUT_MS = 60_000;
@@ -16,22 +19,26 @@ const DEFAULT_TIMEOUT_MS = 60_000;
  * Defragments one member at a time, the leader last. With endpoints from elsewhere, it takes no lock.
  *
  * @returns the members that it has reached, in that order
+ * @throws {UsageError} if the cluster would be down, without `allowDowntime`
  * @throws {ExternalError} if the cluster is locked, or the members are not healthy in time
  */
 export function defrag(options: DefragOptions, io: Io): Promise<DefragmentedMember[]> {
   const timeoutMs = timeoutOf(options, DEFAULT_TIMEOUT_MS);
   return withMembers(options, io.signal, async (client, connection, deployed) => {
-    const run = () => defragment(client, connection, { ...io, timeoutMs });
+    const run = (target = deployed?.target) => {
+      const allowDowntime = options.allowDowntime === true || (target !== undefined && !TRAITS[target].asks);
+      return defragment(client, connection, { ...io, timeoutMs, allowDowntime });
+    };
     if (connection.expectation === undefined) return run();
     const open = { ...options, ...io, user: connection.user, timeoutMs, deployed };
     const { withLock } = deployed === undefined ? {} : await deployedOn(deployed.target);
-    if (deployed !== undefined && withLock !== undefined) return withLock(deployed, open, run);
+    if (deployed !== undefined && withLock !== undefined) return withLock(deployed, open, () => run());
     if (options.outputs !== undefined) return run();
     const cluster = await loadDeployedCluster({
       ...options,
       target: deployed?.target ?? options.target,
       isWarned: true,
     });
-    return (await targetOf(cluster)).open("change", open, run);
+    return (await targetOf(cluster)).open("change", open, () => run(cluster.target));
   });
 }

@@ -1,7 +1,8 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { downtimeError } from "../changes/guards";
 import { requireAllMembers } from "../changes/unreachable";
-import type { Cluster } from "../cluster/cluster";
+import { failureTolerance, type Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
 import { ExternalError, UsageError } from "../common/errors";
 import { alsoDeployedOn } from "../connection/deployed";
@@ -45,6 +46,11 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
   );
   return (await targetOf(cluster)).open("change", open, (deployment) => {
     requireAllMembers("run this command again", deployment.unreachable);
+    // The guard of the deploy would refuse only after the files are written.
+    if (traits.asks && options.allowDowntime !== true && failureTolerance(cluster.members.length) === 0)
+      throw downtimeError(
+        "with fewer than three members, the cluster is down while one restarts with new CAs; nothing was changed",
+      );
     const context = changeContext(deployment, cluster, traits, open);
     const hasPendingMembers = async (): Promise<boolean> => {
       isQuiet = true;

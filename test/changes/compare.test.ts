@@ -139,6 +139,29 @@ test.each<[title: string, changes: Partial<Situation>, steps: string[]]>([
     ],
   ],
   [
+    "a setting was changed, and one of three members leaves",
+    { wanted: wanted("ab", { x: "1" }) },
+    [
+      "b: restart, x default → 1",
+      "a: restart, x default → 1 (leader, last)",
+      "c: remove, not in the definition",
+    ],
+  ],
+  [
+    "a setting was changed, and one of three members leaves that is down",
+    { wanted: wanted("ab", { x: "1" }), actual: [member("a"), member("b"), member("c", stopped)] },
+    [
+      "c: remove, not in the definition",
+      "b: restart, x default → 1 (the cluster is down during the restart)",
+      "a: restart, x default → 1 (the cluster is down during the restart)",
+    ],
+  ],
+  [
+    "a setting was changed, and two members get a third",
+    { wanted: wanted("abc", { x: "1" }), actual: [member("a"), member("b")], listed: listed("ab") },
+    ["c: add, new member", "b: restart, x default → 1", "a: restart, x default → 1 (leader, last)"],
+  ],
+  [
     "each member gets the port of the next one",
     {
       wanted: [url(2), url(3), url(4)].map((peerUrl, index) => ({

@@ -227,6 +227,8 @@ describe("EtcdCluster in a user's stack", () => {
     ["five members in two zones", { tls: TLS, members: 5, aws: TWO_ZONES }, 1],
     ["three members in one zone", { tls: TLS, aws: ONE_ZONE }, 1],
     ["one member", { tls: TLS, members: 1 }, 0],
+    ["two members", { tls: TLS, members: 2 }, 1],
+    ["four members, two of them in one zone", { tls: TLS, members: 4 }, 2],
   ])("%s: has the expected number of warnings", (_, props, warnings) => {
     const etcd = new EtcdCluster(userStack(), "etcd", { ...MINIMAL, ...props });
     expect(etcd.node.metadata.filter(({ type }) => type === "@cdktf/warn")).toHaveLength(warnings);

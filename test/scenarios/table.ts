@@ -1,5 +1,6 @@
 /** What must hold on every target: for edits, for commands that must refuse, and after failures and interruptions. */
 import { expect } from "vitest";
+import { TRAITS } from "../../lib/cluster/traits";
 import type { Member } from "./drivers/driver";
 import type { Scenario } from "./scenario";
 import type { Testbed } from "./testbed";
@@ -130,6 +131,32 @@ export const REFUSALS: readonly Scenario[] = [
       const added = (await bed.backups()).filter((name) => !backups.includes(name));
       expect(added.filter((name) => name.startsWith("before-"))).toEqual([]);
       await bed.expectAsDefined();
+    },
+  },
+  {
+    title: "up: changes 4 → 2 → 1 members; with two, each outage needs --allow-downtime",
+    from: { members: ["a", "b", "c", "d"] },
+    notOn: { aws: "members leave before others are replaced, so the first edit is an outage, too" },
+    isSlow: true,
+    async run(bed) {
+      await bed.edit({ members: ["a", "b"], settings: { snapshotCount: 5000 } });
+      const output = await bed.converges();
+      expect(output).toMatch(/warning: \S+ has 2 members/);
+      expect(output).not.toContain("the cluster is down");
+
+      const { asks } = TRAITS[bed.driver.target];
+      for (const line of ["roll --all --yes", "defrag", "pki rotate-ca --yes"]) {
+        const args = line.split(" ");
+        if (asks) expect(await bed.refuses(args)).toContain("the same command with --allow-downtime");
+        const accepted = await bed.succeeds([...args, ...(asks ? ["--allow-downtime"] : [])]);
+        expect(accepted.output).toContain("the cluster is down");
+      }
+      await bed.expectAsDefined();
+
+      await bed.edit(ONE);
+      await bed.interrupt(bed.up, "SIGKILL", /removed from the member list/);
+      await bed.succeeds(["down", "--yes"]);
+      await bed.converges();
     },
   },
   {

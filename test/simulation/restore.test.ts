@@ -33,7 +33,7 @@ const round = fc.record({
 });
 
 const sequences = fc.record({
-  size: fc.constantFrom(1, 3, 3, 5),
+  size: fc.constantFrom(1, 3, 3, 5, 2, 4),
   /** Then the clock cannot provide the new revision. */
   hasWrongClock: fc.boolean(),
   rounds: fc.array(round, { minLength: 1, maxLength: 4 }),

@@ -119,14 +119,19 @@ test("status: recognizes a load balancer that retries its dead member before it 
 test("defrag: names the members that the endpoints do not lead to, and fails through a load balancer", async () => {
   inEmptyFolder();
   const [first = "", second = ""] = plain.endpoints;
-  const balanced = await cli("defrag", "--endpoints", await listening(balancer(first, first)));
+  const refused = await cli("defrag", "--endpoints", first);
+  expect(refused.code).toBe(2);
+  expect(refused.stderr).toMatch(/the cluster is down .*; nothing was changed\n.*--allow-downtime/);
+
+  const defrag = (...options: string[]) => cli("defrag", "--allow-downtime", ...options);
+  const balanced = await defrag("--endpoints", await listening(balancer(first, first)));
   expect(balanced.code).toBe(4);
   expect(balanced.stderr).toMatch(/etcd-2 was not defragmented: \S+ may be a load balancer/);
-  const advised = await cli("defrag", ...(/--endpoints \S+/.exec(balanced.stderr)?.[0].split(" ") ?? []));
+  const advised = await defrag(...(/--endpoints \S+/.exec(balanced.stderr)?.[0].split(" ") ?? []));
   expect(advised.code, advised.stderr).toBe(0);
-  expect(advised.stdout.match(/^\S+/gm)?.toSorted()).toEqual(["etcd-1:", "etcd-2:"]);
+  expect(advised.stdout.match(/^etcd\S+/gm)?.toSorted()).toEqual(["etcd-1:", "etcd-2:"]);
 
-  const twice = await cli("defrag", "--endpoints", `${second},${second.replace("127.0.0.1", "localhost")}`);
+  const twice = await defrag("--endpoints", `${second},${second.replace("127.0.0.1", "localhost")}`);
   expect(twice.stdout.match(/^etcd-2:/gm)).toHaveLength(1);
   expect(twice.stdout + twice.stderr).toContain(
     "etcd-1 was not defragmented: the endpoints lead to only 1 of 2 members",

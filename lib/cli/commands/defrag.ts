@@ -17,6 +17,7 @@ members are checked and defragmented. A load balancer leads to only one, so the 
 `,
     )
     .option("--timeout <duration>", "how long to wait before each member until all are healthy", "60s")
+    .option("--allow-downtime", "accept the outage of a cluster with one or two members (not needed locally)")
     .commonOptions("noLock")
     .action((options: DefragOptions) =>
       run(async (signal) => {

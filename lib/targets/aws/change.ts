@@ -106,7 +106,7 @@ export class AwsChange {
     // The shared guard misses that the others leave first, and that a member that does not respond may be running.
     if (names.length > 0 && failureTolerance(wanted.length) === 0 && this.options.allowDowntime !== true)
       throw new UsageError(
-        `${joinAnd(names)} is the only member, so the cluster is down for minutes while its instance is replaced`,
+        `with fewer than three members, the cluster is down for minutes while the instance of ${joinAnd(names)} is replaced`,
         { remedy: "to accept this, run the same command with --allow-downtime" },
       );
   }

@@ -246,7 +246,7 @@ export class AwsMachines implements Machines {
           ({ id }) =>
             `if its data is damaged, remove the member: ${commandFor("etcdctl", this.options, "aws")} member remove ${id}`,
         ),
-      `if the machine is broken or the member was removed, replace the instance: ${rollCommand} ${name}${wanted.length === 1 ? " --allow-downtime" : ""}`,
+      `if the machine is broken or the member was removed, replace the instance: ${rollCommand} ${name}${wanted.length < 3 ? " --allow-downtime" : ""}`,
       ...(hasQuorum ? [] : ["only if the data is damaged, and the cluster has no quorum without it:"]),
     ].join("\n");
     const message = `timed out after ${humanizeDuration(timeoutMs)} waiting until ${name} ${goal}`;

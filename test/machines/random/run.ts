@@ -33,7 +33,7 @@ const ENABLE_AUTHENTICATION = [
 ];
 const ADVICE = /`cdktf-etcd ((?:restore --from \w+[_\d]|pki renew|pki init|roll |up)[^`]*)`/g;
 const ASKS = /^(up|down|roll|restore|pki rotate-ca)\b/;
-const RESTARTS = /^(up|roll|pki rotate-ca)\b/;
+const RESTARTS = /^(up|roll|defrag|pki rotate-ca)\b/;
 
 interface KnownBackup {
   readonly name: string;
