@@ -4,14 +4,15 @@ import type { BackupStore, Restore, RestoreMachines } from "../../backups/backup
 import { describe, isWanted, type Step } from "../../changes/compare";
 import type { Situation } from "../../changes/situation";
 import type { LocalCluster } from "../../cluster/cluster";
-import { outputsOf } from "../../cluster/outputs";
 import { evenCountWarning } from "../../cluster/members";
+import { outputsOf } from "../../cluster/outputs";
 import { plainHttpWarning } from "../../cluster/plain-http";
 import { joinAnd } from "../../common/messages";
 import { backupsDirOf, stateDirOf } from "../../project/folders";
 import { outputsFile, writeOutputs } from "../../project/local-record";
 import { operatorTls } from "../../project/trust";
 import { TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
+import { status } from "../../verification";
 import type { Deployment, OpenOptions, Preparation, Survey, Teardown, TeardownRequest } from "../target";
 import { discardPrepared, LocalBackupStore, readRestore } from "./backups";
 import { LOCK_FILE } from "./cluster-lock";
@@ -20,7 +21,7 @@ import { findEtcd, preflightMembersOf } from "./find-etcd";
 import { LocalMachines, stopMembers } from "./machines";
 import { checkOwnCertificates } from "./own-certificates";
 import { recordLostProcesses } from "./process/lost-processes";
-import { databasesOf, dataStateOf, memberFolder } from "./process/member-folder";
+import { databasesOf, dataStateOf, memberFolder, writeDataRelease } from "./process/member-folder";
 import { preflight } from "./process/preflight";
 import { runningMembers } from "./process/record";
 import { LocalRestoreMachines } from "./restore-machines";
@@ -161,6 +162,16 @@ export class LocalDeployment implements Deployment {
   private async findLostMembers(): Promise<void> {
     const { cluster, stateDir } = this;
     const names = await recordLostProcesses(stateDir);
+    // A killed run may not have recorded a start. A member that reports its status is past it, and has had data.
+    for (const record of runningMembers(stateDir)) {
+      const folder = memberFolder(stateDir, record.member);
+      if (dataStateOf(folder, true) !== "none") continue;
+      const { signal, user } = this.options;
+      const connection = { endpoints: [record.clientUrl], tls: operatorTls(cluster), user, signal };
+      // Unusable certificates must not prevent `down`, or their renewal.
+      const [row] = await status(connection).catch(() => []);
+      if (row?.status !== undefined) writeDataRelease(folder, record);
+    }
     if (names.length === 0) return;
     if (!existsSync(outputsFile(stateDir))) writeOutputs(stateDir, outputsOf(cluster));
     this.options.onLine(

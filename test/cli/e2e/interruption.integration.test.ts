@@ -108,6 +108,23 @@ test.each([
   },
 );
 
+test.each(["up", "down"])(
+  "%s: takes a backup if members lose their data after a killed first run, and their logs do not show a start",
+  { timeout: TEST_MS },
+  async (command) => {
+    const project = await CliProject.create({ etcd: { settings: { logLevel: "warn" } } });
+    expect((await project.run(["up"])).code).toBe(0);
+    for (const { dataDir, dataReleaseFile } of MEMBERS.map((name) => project.memberFolder(name))) {
+      // A run that is killed before it has seen the start does not write this file.
+      await rm(dataReleaseFile);
+      await rm(dataDir, { recursive: true });
+    }
+    const { code, output } = await project.run([command]);
+    expect(output, "lost write").toMatch(/^saved \S+\.db\.gz/m);
+    expect(code, output).toBe(0);
+  },
+);
+
 test(
   "up: can run twice at the same time without damage",
   async () => {
