@@ -1,8 +1,10 @@
-import { isOutOfReach, type TlsOptions } from "../../client";
+import { isOutOfReach, parseEndpoints, secureContextOf, type TlsOptions } from "../../client";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { printWarning } from "../../common/print";
+import type { DeployedCertificate } from "../../project/outdated-pki";
 import { MissingCredentials, readTlsFiles } from "../../project/credentials";
-import { status, type ClusterConnection } from "../../verification";
+import { defaultCallTimeoutMs, status, type ClusterConnection } from "../../verification";
+import { probeTls } from "../../verification/probes/tls-handshake";
 import type { OpenOptions } from "../target";
 import { openTunnels } from "./deployed";
 import type { SsmTunnels } from "./session-manager/tunnels";
@@ -59,6 +61,19 @@ export class AwsAccess {
   async reconnect(): Promise<void> {
     this.outputs = (await this.options.readOutputs()) ?? this.outputs;
     await this.connect();
+  }
+
+  /** The server certificates of the members that respond. Tunnels do not lead to the peer port. */
+  async servedCertificates(): Promise<DeployedCertificate[]> {
+    if (!this.isReachable || this.tls === undefined) return [];
+    const context = secureContextOf(this.tls);
+    const served = parseEndpoints(this.connection).map(async (endpoint) => {
+      const [certificate] = (await probeTls(endpoint, context, defaultCallTimeoutMs)).chain;
+      return certificate === undefined
+        ? []
+        : [{ member: endpoint.label, purpose: "server", certificate } as const];
+    });
+    return (await Promise.all(served)).flat();
   }
 
   async close(): Promise<void> {

@@ -67,7 +67,7 @@ export class AwsDeployment implements Deployment {
     const plannedFiles = dryRun ? plannedCertificates : [];
     const { warnings, ...stack } = await initStack(this.cluster, this.session, plannedFiles);
     for (const warning of warnings) this.options.onLine(`warning: ${warning}`);
-    const survey = await surveyStack(stack, request, this.session);
+    const survey = await surveyStack(this.cluster, stack, request, this.session);
     return {
       ...survey,
       prepare: async (steps, situation) => {

@@ -1,8 +1,11 @@
 /** What Terraform's plan and the members say about a cluster, in the stack of `cluster.yaml` or in the user's own. */
 import { memberUsers } from "../../changes/member-users";
+import type { AwsCluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";
+import { pkiLayout } from "../../cluster/pki-layout";
 import { ExternalError, UsageError } from "../../common/errors";
 import { selectMembers } from "../../project/options";
+import { refuseOutdatedFolder } from "../../project/outdated-pki";
 import { outputsFrom } from "../../project/outputs-file";
 import type { Outputs } from "../../terraform/state";
 import type { Plan } from "../../terraform/terraform";
@@ -21,16 +24,17 @@ export async function readOutputs(stack: Stack): Promise<ClusterOutputs | undefi
 }
 
 /**
- * @throws {UsageError} if the change would harm the cluster
+ * @throws {UsageError} if the change would harm the cluster, or `pki/` is out of date
  * @throws {ExternalError} if the plan fails, or `roll` cannot reach the members
  */
 export async function surveyStack(
+  cluster: AwsCluster,
   stack: Stack,
   request: SurveyRequest,
   session: AwsSession,
 ): Promise<Survey> {
   const { terraform, rollCommand } = stack;
-  const { membersOnly = false, restart = [] } = request;
+  const { membersOnly = false, restart = [], plannedCertificates = [] } = request;
   // A dry run must not make another run fail, which needs Terraform's lock for each member.
   const planOptions = request.dryRun === true ? ["-lock=false"] : [];
   const deployed = await readOutputs(stack);
@@ -41,6 +45,10 @@ export async function surveyStack(
   const access = new AwsAccess(deployed, { ...session.options, readOutputs: () => readOutputs(stack) });
   session.defer(() => access.close());
   await access.connect();
+  const served = (await access.servedCertificates()).filter(
+    ({ member }) => !plannedCertificates.includes(pkiLayout(cluster.name).server(member).certFile),
+  );
+  refuseOutdatedFolder(cluster, served, session.options);
   const plan = await terraform.plan([...planOptions, ALLOW_REMOVALS]);
   const json = await terraform.planJson();
   const output = json.output_changes?.[stack.output]?.after as PlannedOutput | undefined;

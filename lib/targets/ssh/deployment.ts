@@ -1,4 +1,5 @@
 import type { Restore, RestoreMachines } from "../../backups/backup";
+import { certificatesIn } from "../../certificates/pem";
 import { compare, type Step } from "../../changes/compare";
 import type { Situation, UnreachableMember } from "../../changes/situation";
 import { outputsOf } from "../../cluster/outputs";
@@ -6,6 +7,7 @@ import { evenCountWarning } from "../../cluster/members";
 import { plainHttpWarning } from "../../cluster/plain-http";
 import { ExternalError, UsageError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
+import { refuseOutdatedFolder, type DeployedCertificate } from "../../project/outdated-pki";
 import { keepsTrust } from "../../project/trust";
 import { MACHINE } from "../../rendering/machine-layout";
 import type {
@@ -54,6 +56,7 @@ export class SshDeployment implements Deployment {
       if (warning !== undefined) options.onLine(`warning: ${warning}`);
     this.machines = new SshMachines(fleet, options, await preflight(fleet, options.onLine, isRehearsal));
     checkCas(fleet, options);
+    refuseOutdatedFolder(fleet.cluster, installedCertificates(fleet), options);
     if (isRehearsal) await this.machines.downloadEtcd();
   }
 
@@ -176,6 +179,20 @@ function checkCas(fleet: Fleet, { allowDowntime = false, onLine }: OpenOptions):
   }
   throw new UsageError(`${message}; nothing was changed`, {
     remedy: `copy ${tls.pkiFolder} from the computer that last ran \`cdktf-etcd up\`, or from your backup\nif it is lost, run \`cdktf-etcd pki init\`, then this command${allowDowntime ? "" : " with --allow-downtime"}: all members restart at once, and all clients need new certificates`,
+  });
+}
+
+/** Without those of machines that have only different CAs, which {@link checkCas} handles. */
+function installedCertificates(fleet: Fleet): DeployedCertificate[] {
+  const wanted = wantedTrust(fleet.cluster) ?? "";
+  return fleet.wanted.flatMap((host) => {
+    const { trust, certificates } = fleet.installedOn(host);
+    if (trust === undefined || !keepsTrust(trust, wanted)) return [];
+    const hasOtherCa = trust.split(/[ ,]/).some((hash) => !wanted.includes(hash));
+    return (["server", "peer"] as const).flatMap((purpose) => {
+      const [certificate] = certificatesIn(Buffer.from(certificates[purpose]));
+      return certificate === undefined ? [] : { member: host.machine.name, purpose, certificate, hasOtherCa };
+    });
   });
 }
 

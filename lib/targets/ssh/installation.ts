@@ -25,6 +25,8 @@ export interface Installed extends Omit<ActualMember, "name" | "peerUrl"> {
   readonly build: string | undefined;
   readonly databaseBytes: number;
   readonly trust: string | undefined;
+  /** In PEM format. */
+  readonly certificates: Readonly<Record<"server" | "peer", string>>;
   readonly isEnabled: boolean;
   readonly takesBackups: boolean;
   readonly hasPreparedRestore: boolean;
@@ -72,6 +74,7 @@ export function parseInstalled(facts: Facts): Installed {
     dataId: /[1-9a-f]/.test(logStart) ? logStart : undefined,
     initialCluster: variables.get("ETCD_INITIAL_CLUSTER"),
     trust,
+    certificates: { server: facts["serverCertificate"] ?? "", peer: facts["peerCertificate"] ?? "" },
     checksums: files,
   };
 }

@@ -3,6 +3,7 @@ import { mkdir, mkdtemp, readFile, realpath, writeFile } from "node:fs/promises"
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { stringify } from "yaml";
+import type { ClusterDefinition } from "../../../lib/cluster/definition";
 import { OPERATOR, pkiLayout } from "../../../lib/cluster/pki-layout";
 import type { SettingsInput } from "../../../lib/cluster/settings";
 import { packageRoot } from "../../../lib/common/package-root";
@@ -60,7 +61,7 @@ export interface LabDefinition {
   readonly settings?: SettingsInput;
   readonly etcd?: TestEtcd;
   readonly backup?: false | { readonly folder: string };
-  readonly tls?: false | Readonly<Record<"client" | "peer" | "operator", TlsFiles>> | undefined;
+  readonly tls?: ClusterDefinition["tls"];
 }
 
 /**
