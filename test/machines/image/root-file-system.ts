@@ -16,29 +16,41 @@ import { withFileLock } from "./file-lock";
 import { MMDEBSTRAP_OPTIONS, SUITE } from "./recipe";
 import { ensureHostPackages } from "./requirements";
 
-/** Files that determine the image. If one changes, a new image is built. */
-const RECIPE_FILES = ["changes.ts", "recipe.ts"].map((name) =>
-  join(packageRoot(), "test", "machines", "image", name),
-);
+interface Recipe {
+  readonly suite: string;
+  /** Files in this folder that determine the image. If one changes, a new image is built. */
+  readonly files: readonly string[];
+  /** Arguments of mmdebstrap(1) besides target and mirror. */
+  readonly options: readonly string[];
+  readonly changes: readonly ImageChange[];
+}
+
+const DEBIAN_13: Recipe = {
+  suite: SUITE,
+  files: ["changes.ts", "recipe.ts"],
+  options: MMDEBSTRAP_OPTIONS,
+  changes: CHANGES,
+};
 
 const BUILD_TIMEOUT_MS = 20 * 60 * 1000;
 /** Old images are kept for a while, because another checkout may be using them. */
 const MAX_UNUSED_MS = 24 * 60 * 60 * 1000;
 
 /**
- * The root file system of the test machines: Debian 13 as on EC2. It is read-only; each machine has its own overlay.
- * Built once per machine and recipe. Needs root.
+ * The root file system of the test machines, by default Debian 13 as on EC2. It is read-only; each machine has its own
+ * overlay. Built once per machine and recipe. Needs root.
  * @returns its folder
  * @throws Error with mmdebstrap's output if it cannot be built
  */
-export async function rootFileSystem(): Promise<string> {
+export async function rootFileSystem(recipe = DEBIAN_13): Promise<string> {
   const cacheFolder = join(defaultCacheDir(), "test", "machines");
-  const name = await imageName();
+  const { suite } = recipe;
+  const name = await imageName(recipe);
   const image = join(cacheFolder, name);
   if (!existsSync(image)) {
-    await withFileLock(join(cacheFolder, "image.lock"), async () => {
-      if (!existsSync(image)) await build(image, join(cacheFolder, "unfinished"));
-      await removeUnused(cacheFolder, name);
+    await withFileLock(join(cacheFolder, `${suite}.lock`), async () => {
+      if (!existsSync(image)) await build(recipe, image, join(cacheFolder, `${suite}.unfinished`));
+      await removeUnused(cacheFolder, suite, name);
     });
   }
   const now = new Date();
@@ -46,24 +58,30 @@ export async function rootFileSystem(): Promise<string> {
   return join(image, "root");
 }
 
-async function imageName(): Promise<string> {
+async function imageName({ suite, files }: Recipe): Promise<string> {
   const hash = createHash("sha256");
-  for (const file of RECIPE_FILES) hash.update(await readFile(file));
-  return `${SUITE}-${hash.digest("hex").slice(0, 12)}`;
+  for (const file of files)
+    hash.update(await readFile(join(packageRoot(), "test", "machines", "image", file)));
+  return `${suite}-${hash.digest("hex").slice(0, 12)}`;
 }
 
 /** Runs with the lock, so an unfinished folder was left by a killed process. */
-async function build(image: string, unfinished: string): Promise<void> {
+async function build(recipe: Recipe, image: string, unfinished: string): Promise<void> {
   process.stderr.write(
-    `building the root file system of the test machines (Debian ${SUITE}), about two minutes, once per machine\n`,
+    `building the root file system of the test machines (Debian ${recipe.suite}), up to two minutes, once per machine\n`,
   );
   await ensureHostPackages();
   await remove(unfinished);
   try {
     await mkdir(unfinished);
     const root = join(unfinished, "root");
-    await bootstrap(root, await writeSources(unfinished), await writeAptOptions(unfinished));
-    for (const change of CHANGES) await apply(change, root);
+    await bootstrap(
+      recipe,
+      root,
+      await writeSources(recipe.suite, unfinished),
+      await writeAptOptions(unfinished),
+    );
+    for (const change of recipe.changes) await apply(change, root);
     await rename(unfinished, image);
   } finally {
     await remove(unfinished);
@@ -80,13 +98,13 @@ async function apply(change: ImageChange, root: string): Promise<void> {
   }
 }
 
-async function writeSources(folder: string): Promise<string> {
-  const source = sourceForSuite(await readAptSources(), await distributionCodename(), SUITE);
+async function writeSources(suite: string, folder: string): Promise<string> {
+  const source = sourceForSuite(await readAptSources(), await distributionCodename(), suite);
   if (source === undefined)
     throw new Error(
-      `the test machines run Debian ${SUITE}, but apt on this machine has no Debian mirror configured`,
+      `the test machines run Debian ${suite}, but apt on this machine has no Debian mirror configured`,
     );
-  const file = join(folder, `${SUITE}.sources`);
+  const file = join(folder, `${suite}.sources`);
   await writeFile(file, formatSources([source]));
   return file;
 }
@@ -103,10 +121,15 @@ async function writeAptOptions(folder: string): Promise<string> {
   return file;
 }
 
-async function bootstrap(root: string, sourcesFile: string, aptOptionsFile: string): Promise<void> {
+async function bootstrap(
+  { suite, options }: Recipe,
+  root: string,
+  sourcesFile: string,
+  aptOptionsFile: string,
+): Promise<void> {
   // In separate PID and mount namespaces, so that nothing is left if this process is killed.
   const contained = ["--pdeathsig", "KILL", "unshare", "--mount", "--pid", "--fork", "--kill-child"];
-  const build = [...MMDEBSTRAP_OPTIONS, `--aptopt=${aptOptionsFile}`, SUITE, root, sourcesFile];
+  const build = [...options, `--aptopt=${aptOptionsFile}`, suite, root, sourcesFile];
   const { failure, stderr } = await runProgram(
     "setpriv",
     [...contained, "--mount-proc", "mmdebstrap", ...build],
@@ -119,13 +142,13 @@ async function bootstrap(root: string, sourcesFile: string, aptOptionsFile: stri
   );
 }
 
-async function removeUnused(cacheFolder: string, current: string): Promise<void> {
+async function removeUnused(cacheFolder: string, suite: string, current: string): Promise<void> {
   for (const name of await readdir(cacheFolder)) {
-    if (name === current || !name.startsWith(`${SUITE}-`)) continue;
+    if (name === current || !name.startsWith(`${suite}-`)) continue;
     const folder = join(cacheFolder, name);
     if (Date.now() - (await stat(folder)).mtimeMs < MAX_UNUSED_MS) continue;
     // A partly deleted image must not keep its name.
-    const deleted = join(cacheFolder, "unwanted");
+    const deleted = join(cacheFolder, `${suite}.unwanted`);
     await remove(deleted);
     await rename(folder, deleted);
     await remove(deleted);

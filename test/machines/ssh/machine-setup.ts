@@ -34,7 +34,7 @@ export async function prepareRoot(root: string): Promise<void> {
 /** Runs during the first boot. Takes the operator's public key. */
 export const FIRST_BOOT = `
 until systemctl --quiet is-active multi-user.target; do sleep 0.1; done
-rm /usr/bin/python3* /usr/bin/curl
+rm -f /usr/bin/python3* /usr/bin/curl
 useradd --create-home --shell /bin/bash ${USER}
 install -d -m 0700 -o ${USER} ~${USER}/.ssh
 echo "$1" | install -m 0600 -o ${USER} /dev/stdin ~${USER}/.ssh/authorized_keys

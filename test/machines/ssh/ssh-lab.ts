@@ -14,6 +14,7 @@ import { defaultEtcd, type TestEtcd } from "../../support/etcd";
 import { Reaper } from "../../support/reaper";
 import { HANG_MS, Machine } from "../hypervisor/machine";
 import { MachineHost } from "../hypervisor/machine-host";
+import { DEBIAN_12 } from "../image/debian-12";
 import { rootFileSystem } from "../image/root-file-system";
 import type { TlsFiles } from "../load/etcd-connection";
 import { FINGERPRINT, FIRST_BOOT, prepareRoot, USER, WAIT_FOR_SSHD } from "./machine-setup";
@@ -193,11 +194,11 @@ export class SshLab {
     return (await this.machine(name).run(["/bin/sh", "-euc", commands, "sh", ...args])).trim();
   }
 
-  /** Boots empty machines at the next addresses, and accepts their host keys. */
+  /** Boots empty machines at the next addresses, and accepts their host keys. Only etcd03 has Debian 12. */
   async add(...names: readonly string[]): Promise<void> {
     const { host } = this;
-    const image = await rootFileSystem();
     for (const name of names) {
+      const image = await rootFileSystem(name === "etcd03" ? DEBIAN_12 : undefined);
       const address = `192.168.186.${FIRST_HOST + this.machines.size}`;
       const plugIn = async (): Promise<void> => {
         await host.shell(PLUG_IN, name, address);
