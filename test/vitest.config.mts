@@ -3,11 +3,17 @@ import { defineConfig } from "vitest/config";
 import LongestFirst from "./support/longest-first.mjs";
 
 const INTEGRATION = "test/**/*.integration.test.ts";
-/** For `npm run drills`. CI leaves out the slowest tests of the first two files. */
+/** For `npm run drills`. CI runs a part of the integration tests among them: see `areAllRun`. */
 const DRILLS = [
   "test/machines/deployed.integration.test.ts",
-  "test/aws/existing-vpc.integration.test.ts",
+  "test/aws/{cluster,existing-vpc}.integration.test.ts",
+  "test/verification/releases.integration.test.ts",
+  "test/*/fault-matrix/*.integration.test.ts",
   "test/machines/*.drills.ts",
+];
+const ONLY_IN_DRILLS = [
+  "test/discovery/fault-matrix/etcd-3.5.integration.test.ts",
+  "test/*/fault-matrix/etcd-3.7.integration.test.ts",
 ];
 
 export default defineConfig({
@@ -30,7 +36,7 @@ export default defineConfig({
         test: {
           ...(process.env["DRILLS"] === "all"
             ? { name: "drills", include: DRILLS }
-            : { name: "integration", include: [INTEGRATION] }),
+            : { name: "integration", include: [INTEGRATION], exclude: ONLY_IN_DRILLS }),
           globalSetup: ["test/support/integration-setup.ts"],
         },
       },

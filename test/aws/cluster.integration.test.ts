@@ -10,6 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { MEMBER_TLS_FILES } from "../../lib/cluster/bucket";
 import { programs } from "../../lib/rendering/programs";
 import { failureAdvice } from "../../lib/terraform/failure-advice";
+import { areAllRun } from "../support/skip";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { testHarmfulChanges } from "./cluster/harmful-changes";
 import { ClusterLife, instanceIds, instanceOf, MEMBERS } from "./cluster/life";
@@ -109,23 +110,24 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
   describe("certificates", () => {
     const pki = (name: string): string => join(life.project.folder, "pki", name);
 
-    test("up --dry-run: plans the uploads of new and renewed certificates, and writes none", async () => {
-      const renewed = pki("demo/members/etcd-0/peer.key");
-      await rename(renewed, pki("peer.key"));
-      // An earlier test has issued their certificates.
-      for (const name of ["etcd-3", "etcd-4"])
-        await rm(pki(`demo/members/${name}`), { recursive: true, force: true });
-      const files = () => readdir(pki("demo"), { recursive: true });
-      const before = { files: await files(), aws: await life.readBack() };
-      const { code, output } = await life.with({ members: 5 }, () => life.cli("up", "--dry-run"));
-      expect({ files: await files(), aws: await life.readBack() }).toEqual(before);
-      await rename(pki("peer.key"), renewed);
-      expect(code, output).toBe(0);
-      expect(output).toContain("would create 4 certificates in pki/demo");
-      expect(output).toContain("would renew pki/demo/members/etcd-0/peer.crt");
-      expect(output).toContain("etcd-4: add, new member");
-      expect(output).toMatch(/^change +aws_s3_object +etcd-0_peer_crt, etcd-0_peer_key$/m);
-    });
+    if (areAllRun)
+      test("up --dry-run: plans the uploads of new and renewed certificates, and writes none", async () => {
+        const renewed = pki("demo/members/etcd-0/peer.key");
+        await rename(renewed, pki("peer.key"));
+        // An earlier test has issued their certificates.
+        for (const name of ["etcd-3", "etcd-4"])
+          await rm(pki(`demo/members/${name}`), { recursive: true, force: true });
+        const files = () => readdir(pki("demo"), { recursive: true });
+        const before = { files: await files(), aws: await life.readBack() };
+        const { code, output } = await life.with({ members: 5 }, () => life.cli("up", "--dry-run"));
+        expect({ files: await files(), aws: await life.readBack() }).toEqual(before);
+        await rename(pki("peer.key"), renewed);
+        expect(code, output).toBe(0);
+        expect(output).toContain("would create 4 certificates in pki/demo");
+        expect(output).toContain("would renew pki/demo/members/etcd-0/peer.crt");
+        expect(output).toContain("etcd-4: add, new member");
+        expect(output).toMatch(/^change +aws_s3_object +etcd-0_peer_crt, etcd-0_peer_key$/m);
+      });
 
     test("plan: is empty after the deploy, and does not need private keys unless it uploads them", async () => {
       await life.define({});

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
 import { failureAdvice } from "../../lib/terraform/failure-advice";
-import { areAllRun } from "../machines/drills";
+import { areAllRun } from "../support/skip";
 import { CLI } from "../support/cli";
 import { AwsProject, DEPLOY_OPTIONS, SHORT_CHECK } from "./support/aws-project";
 import { deployPolicy, UNTESTED_STATEMENTS } from "./support/deploy-policy";

@@ -33,7 +33,7 @@ describe("addCloudInit", () => {
     const { stack, etcd } = create({ runcmd: ["echo first"] });
     etcd.addCloudInit({ write_files: [{ path: "/etc/agent.conf", content: "a=${HOME}\nb=%{x}\n" }] });
     etcd.addCloudInit({ runcmd: ["echo second"], packages: ["htop"] });
-    // As JavaScript passes a setting that is not set.
+    // JavaScript callers pass undefined for a missing setting.
     etcd.addCloudInit(undefined as never);
     expect(etcd.cluster.aws.cloudInit).toMatchObject({ runcmd: ["echo first", "echo second"] });
     const { text, userData } = Synthesized.of(stack);

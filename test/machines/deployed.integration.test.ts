@@ -8,8 +8,9 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { parseDocument } from "yaml";
 import { planOf } from "../aws/support/plan";
 import { OLDEST_PROVIDER_VERSION, PROVIDER_VERSION } from "../support/aws-provider";
+import { areAllRun } from "../support/skip";
 import { stopAfterFailure } from "../support/stop-after-failure";
-import { areAllRun, DRILLS } from "./drills";
+import { DRILLS } from "./drills";
 import type { DrillRecord } from "./drills/drill";
 import { DrillRunner } from "./drills/drill-runner";
 import { drillLine, recordDrills } from "./drills/table";

@@ -5,9 +5,5 @@ import { testScenarios } from "./scenario";
 import { REFUSALS } from "./table";
 
 describe("local target", () => {
-  testScenarios(
-    "local",
-    REFUSALS.filter(({ isSlow }) => isSlow !== true),
-    localDriver,
-  );
+  testScenarios("local", REFUSALS, localDriver);
 });

@@ -1,5 +1,6 @@
 import { onTestFinished, test } from "vitest";
 import type { Target } from "../../lib/cluster/cluster";
+import { areAllRun } from "../support/skip";
 import { etcdBinaries } from "../support/etcd";
 import type { Driver } from "./drivers/driver";
 import { Testbed, type Edit } from "./testbed";
@@ -33,7 +34,8 @@ export function testScenarios(
   scenarios: readonly Scenario[],
   open: () => Promise<Driver> | Driver,
 ): void {
-  for (const scenario of scenarios.filter(({ notOn }) => notOn?.[target] === undefined))
+  const possible = scenarios.filter(({ notOn }) => notOn?.[target] === undefined);
+  for (const scenario of possible.filter(({ isSlow }) => areAllRun || isSlow !== true))
     test(scenario.title, { timeout: SCENARIO_MS }, async () => {
       const bed = new Testbed(await open(), await etcdBinaries());
       onTestFinished(() => bed.stopWriting());

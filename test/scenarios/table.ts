@@ -39,6 +39,7 @@ export const EDITS: readonly Scenario[] = [
   },
   {
     title: "up: changes a setting",
+    isSlow: true,
     from: THREE,
     async run(bed) {
       await bed.edit({ settings: { quotaBackendBytes: "64MiB" } });
@@ -49,6 +50,7 @@ export const EDITS: readonly Scenario[] = [
   },
   {
     title: "up: changes 1 → 3 members",
+    isSlow: true,
     from: ONE,
     async run(bed) {
       await bed.edit(THREE);
@@ -58,6 +60,7 @@ export const EDITS: readonly Scenario[] = [
   },
   {
     title: "up: changes 3 → 1 members",
+    isSlow: true,
     from: THREE,
     async run(bed) {
       await bed.edit(ONE);
@@ -92,7 +95,6 @@ export const REFUSALS: readonly Scenario[] = [
   {
     title: "up: refuses a quota below the size of the database",
     from: THREE,
-    sharesSshCluster: true,
     async run(bed) {
       await fill(bed, 20);
       await bed.edit({ settings: { quotaBackendBytes: "2MiB" } });
@@ -252,7 +254,7 @@ const replacedMember = (title: string, fault: (bed: Testbed) => Promise<void>): 
 });
 
 export const REPAIRS: readonly Scenario[] = [
-  undoneEdit("3 → 5 members", THREE.members, ["a", "b", "c", "d", "e"]),
+  { ...undoneEdit("3 → 5 members", THREE.members, ["a", "b", "c", "d", "e"]), isSlow: true },
   { ...undoneEdit("a new name for the only member", ["a"], ["a2"]), notOn: { aws: NO_NEW_MAJORITY } },
   {
     ...undoneEdit("a new machine for the only member", ["a"], ["b"]),
@@ -313,10 +315,11 @@ export const REPAIRS: readonly Scenario[] = [
     },
   },
   replacedMember("has lost its data", ({ driver }) => driver.damage("c", DELETE_DATA)),
-  replacedMember("has lost all its files", ({ driver }) => driver.destroy("c")),
-  replacedMember("is frozen", ({ driver }) => driver.freeze("c")),
+  { ...replacedMember("has lost all its files", ({ driver }) => driver.destroy("c")), isSlow: true },
+  { ...replacedMember("is frozen", ({ driver }) => driver.freeze("c")), isSlow: true },
   {
     title: "up: cancels a downgrade that was killed and undone; until then, verify reports it",
+    isSlow: true,
     from: THREE,
     notOn: { aws: "downgrades are refused" },
     async run(bed) {

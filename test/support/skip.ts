@@ -16,3 +16,6 @@ export async function skipWithoutEtcd36({ skip }: TestContext): Promise<void> {
   const { release } = await defaultEtcd();
   skip(compareReleases(release, "3.6.0") < 0, `needs etcd 3.6 in PATH, found ${release}`);
 }
+
+/** Whether this is a run of the drills, which includes the slow tests that CI leaves out. */
+export const areAllRun = process.env["DRILLS"] === "all";

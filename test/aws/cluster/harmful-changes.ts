@@ -1,5 +1,6 @@
 /** Edits of the definition: the plan must fail for those that would harm a running cluster, and only for those. */
 import { expect, test } from "vitest";
+import { areAllRun } from "../../support/skip";
 import type { AwsState } from "../support/aws-state";
 import { instanceOf, MEMBERS, REGION, type Changes, type ClusterLife } from "./life";
 
@@ -90,26 +91,28 @@ export function testHarmfulChanges(life: () => ClusterLife, state: () => AwsStat
     }
   });
 
-  test("plan: fails if it would delete members that are only stopped", async () => {
-    const InstanceIds = ["etcd-1", "etcd-2"].map(idOf);
-    await ec2("stop_instances", { InstanceIds });
-    const { errors } = await life().plan("-refresh=false");
-    await ec2("start_instances", { InstanceIds });
-    expect(errors.join()).toContain(`its instance ${idOf("etcd-2")} is stopped. This deploy would delete`);
-  });
+  if (areAllRun)
+    test("plan: fails if it would delete members that are only stopped", async () => {
+      const InstanceIds = ["etcd-1", "etcd-2"].map(idOf);
+      await ec2("stop_instances", { InstanceIds });
+      const { errors } = await life().plan("-refresh=false");
+      await ec2("start_instances", { InstanceIds });
+      expect(errors.join()).toContain(`its instance ${idOf("etcd-2")} is stopped. This deploy would delete`);
+    });
 
   test.each(HARMFUL)("plan: fails if it would %s", async (_, edit, expected) => {
     const { errors } = await unprotected(edit, () => life().synthAndPlan());
     for (const text of expected) expect(errors.join()).toContain(text);
   });
 
-  test("plan: fails if it would destroy the key of the backups, even if the definition names this key", async () => {
-    const bucket = { kmsKeyId: state().kmsKeys[0]?.arn };
-    const { errors } = await life().with({ aws: { bucket } }, () => life().synthAndPlan());
-    expect(errors.join()).toMatch(
-      /aws.bucket.kmsKeyId cannot be changed[^]*\n {2}remove aws.bucket.kmsKeyId\n/,
-    );
-  });
+  if (areAllRun)
+    test("plan: fails if it would destroy the key of the backups, even if the definition names this key", async () => {
+      const bucket = { kmsKeyId: state().kmsKeys[0]?.arn };
+      const { errors } = await life().with({ aws: { bucket } }, () => life().synthAndPlan());
+      expect(errors.join()).toMatch(
+        /aws.bucket.kmsKeyId cannot be changed[^]*\n {2}remove aws.bucket.kmsKeyId\n/,
+      );
+    });
 
   test("plan: fails if it would replace an instance with termination protection", async () => {
     // From 6.8 on, the provider stops the instance before the replacement fails.
@@ -120,11 +123,12 @@ export function testHarmfulChanges(life: () => ClusterLife, state: () => AwsStat
     expect(errors.join()).toContain(idOf("etcd-1"));
   });
 
-  test("up: names a free address for a renamed member", async () => {
-    expect(await up({ members: named("etcd-0", "other", "etcd-2") })).toContain(
-      "- { name: other, address: 10.40.1.8 }",
-    );
-  });
+  if (areAllRun)
+    test("up: names a free address for a renamed member", async () => {
+      expect(await up({ members: named("etcd-0", "other", "etcd-2") })).toContain(
+        "- { name: other, address: 10.40.1.8 }",
+      );
+    });
 
   test("up: does not remove members if it cannot reach the cluster", async () => {
     expect(await up({ members: 1 })).toContain(
@@ -132,16 +136,17 @@ export function testHarmfulChanges(life: () => ClusterLife, state: () => AwsStat
     );
   });
 
-  test("plan: accepts harmless edits without a warning", async () => {
-    const { actions, ...plan } = await life().with(HARMLESS, async () => {
-      await life().pki("init");
-      return life().synthAndPlan();
+  if (areAllRun)
+    test("plan: accepts harmless edits without a warning", async () => {
+      const { actions, ...plan } = await life().with(HARMLESS, async () => {
+        await life().pki("init");
+        return life().synthAndPlan();
+      });
+      expect(plan).toMatchObject({ errors: [], warnings: [] });
+      expect(
+        actions.filter((action) => /^(delete|replace) aws_(instance|ebs|network_int)/.test(action)),
+      ).toEqual([]);
     });
-    expect(plan).toMatchObject({ errors: [], warnings: [] });
-    expect(
-      actions.filter((action) => /^(delete|replace) aws_(instance|ebs|network_int)/.test(action)),
-    ).toEqual([]);
-  });
 
   test("plan: uploads a new release, keeps the one that members run, and names what is outdated", async () => {
     const { release } = life().mirror;

@@ -108,10 +108,13 @@ test.each([
   },
 );
 
-test.each(["up", "down"])(
+test.each([
+  ["up --dry-run", /^take a backup$/m],
+  ["down", /^saved \S+\.db\.gz/m],
+])(
   "%s: takes a backup if members lose their data after a killed first run, and their logs do not show a start",
   { timeout: TEST_MS },
-  async (command) => {
+  async (command, backup) => {
     const project = await CliProject.create({ etcd: { settings: { logLevel: "warn" } } });
     expect((await project.run(["up"])).code).toBe(0);
     for (const { dataDir, dataReleaseFile } of MEMBERS.map((name) => project.memberFolder(name))) {
@@ -119,8 +122,8 @@ test.each(["up", "down"])(
       await rm(dataReleaseFile);
       await rm(dataDir, { recursive: true });
     }
-    const { code, output } = await project.run([command]);
-    expect(output, "lost write").toMatch(/^saved \S+\.db\.gz/m);
+    const { code, output } = await project.run(command.split(" "));
+    expect(output, "lost write").toMatch(backup);
     expect(code, output).toBe(0);
   },
 );

@@ -1,4 +1,5 @@
-import { grownAndShrunk, oneReplaced, settingChanged } from "./changes";
+import { areAllRun } from "../../support/skip";
+import { grownAndShrunk, oneAddedAndRemoved, oneReplaced, settingChanged } from "./changes";
 import { quotaExceeded, replacedWithAnEmptyDisk, volumeMissing } from "./disks";
 import type { Drill } from "./drill";
 import { bucketUnreachable, foreignCertificates, wrongTarball } from "./first-boot";
@@ -31,12 +32,11 @@ const ALL: readonly Drill[] = [
 /** One of each kind, for CI. */
 const SELECTED: readonly Drill[] = [
   oneReplaced,
-  grownAndShrunk,
+  oneAddedAndRemoved,
   etcdKilled,
   leaderCutOff,
   powerCut,
   replacedWithAnEmptyDisk,
 ];
 
-export const areAllRun = process.env["DRILLS"] === "all";
 export const DRILLS = areAllRun ? ALL : SELECTED;

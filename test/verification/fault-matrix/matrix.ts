@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, test, vi } from "vitest";
+import { areAllRun } from "../../support/skip";
 import { etcdBinaries } from "../../support/etcd";
 import type { Fault } from "./fault";
 import { families } from "./faults";
@@ -12,7 +13,8 @@ const DEFAULT_RELEASE = 1;
 
 /**
  * Injects faults into a cluster with TLS and one without, in parallel. After each fault, the clusters must recover.
- * Releases other than 3.6 are tested with one fault of each kind, except for docs/verification-faults.md.
+ * Releases other than 3.6 are tested with one fault of each kind, except for docs/verification-faults.md. CI tests
+ * a fault that does not depend on TLS with both clusters only if it is the first of its kind.
  */
 export function describeMatrix(title: string, releaseIndex: number): void {
   const record = new FaultRecord(title);
@@ -44,9 +46,8 @@ export function describeMatrix(title: string, releaseIndex: number): void {
 
   describe.each(selected)(`verify on ${title}: %s faults`, (_family, faults) => {
     test.each(faults)("$title", async (fault) => {
-      const used = setups.filter(
-        ({ isTls }) => fault.transport === undefined || (fault.transport === "mTLS") === isTls,
-      );
+      const transport = fault.transport ?? (areAllRun || fault === faults[0] ? undefined : "mTLS");
+      const used = setups.filter(({ isTls }) => transport === undefined || (transport === "mTLS") === isTls);
       const results = await Promise.allSettled(used.map((setup) => testFault(fault, setup, record)));
       const failures = results.flatMap((result, index) =>
         result.status === "rejected" ? [`${used[index]?.transport}: ${String(result.reason)}`] : [],
