@@ -19,9 +19,14 @@ members:
   - # `ETCD_NAME` of the member, unique in the cluster: letters, digits, `.`, `_` and `-`, at most 63 characters.
     name: etcd-a
 
-    # IPv4 address for clients and other members. Required for the target `ssh`. On AWS, it must be in a subnet.
+    # Address for other members and clients. Required for the target `ssh`: an IP address or a DNS name. On AWS, it
+    # must be an IPv4 address in a subnet.
     # Default: on AWS, the subnet's 11th address (`.10` in a /24), and then the following ones
     address: 10.50.1.21
+
+    # For the target `ssh`: IP address or DNS name for clients, if they use a different network.
+    # Default: `address`
+    # clientAddress:
 
     # For the target `ssh`: a public address, a host name, or a `Host` in `~/.ssh/config`.
     # Default: `address`
@@ -304,6 +309,23 @@ etcd:
     # Samples per million spans.
     # Default: 0
     distributedTracingSamplesPerMillion: 0
+
+  # Over SSH: port for clients.
+  # Default: 2379
+  # clientPort:
+
+  # Over SSH: port for other members.
+  # Default: 2380
+  # peerPort:
+
+  # Over SSH: whether the client port listens on all interfaces, e.g. for a virtual IP address. Requires TLS.
+  # Default: false
+  # listenOnAllInterfaces:
+
+  # Over SSH: folder on each machine for `data` and `old-data-*`. It must belong to root, and be empty or missing.
+  # It cannot be changed later.
+  # Default: /var/lib/etcd
+  # dataDir:
 
   # Hourly backups, or `false` for none. Local clusters have only those of `cdktf-etcd backup take`.
   # Default: the last 24 are kept, and one per day for 30 days

@@ -85,7 +85,9 @@ function parseEndpoint(text: string): { readonly url: string } | { readonly mist
     return { mistake: `${shown} is not an endpoint` };
   if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > 65535)
     return { mistake: `${shown} has an invalid port` };
-  const url = `${scheme}://${host}:${Number(port)}`.toLowerCase();
+  // An IPv6 address has many spellings.
+  const canonical = host.startsWith("[") ? new URL(`http://${host}`).hostname : host;
+  const url = `${scheme}://${canonical}:${Number(port)}`.toLowerCase();
   return path === "" ? { url } : { mistake: `${shown} has a path: use ${url}` };
 }
 

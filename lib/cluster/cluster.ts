@@ -13,8 +13,10 @@ export interface Member {
   readonly index: number;
   /** `ETCD_NAME`, unique in the cluster. */
   readonly name: string;
-  /** IPv4 address for clients and other members. */
+  /** For other members and clients: an IPv4 address, or over SSH also an IPv6 address or a DNS name. */
   readonly address: string;
+  /** Over SSH: replaces `address` for clients. */
+  readonly clientAddress?: string | undefined;
   /** URL for other members, e.g. `http://10.40.0.10:2380`. */
   readonly peerUrl: string;
   /** URL for clients, e.g. `http://10.40.0.10:2379`. */
@@ -62,6 +64,8 @@ export interface EtcdConfig {
   readonly settings: Readonly<Partial<EtcdSettings>>;
 }
 
+export const DEFAULT_DATA_DIR = "/var/lib/etcd";
+
 export const DEFAULT_BACKUP = { folder: "/var/backups/etcd", maxDiskPercent: 25 } as const;
 
 /** Where machines download etcd: from the cluster's bucket, or from the download URL. */
@@ -108,7 +112,7 @@ export interface OwnStack {
 }
 
 /** An existing machine for a member. */
-export interface SshMachine extends Pick<Member, "name" | "address"> {
+export interface SshMachine extends Pick<Member, "name" | "address" | "clientAddress"> {
   /** Undefined if `ssh` connects to the address. */
   readonly sshHost?: string | undefined;
   /** Undefined if it is in the user's known hosts. */
@@ -125,6 +129,10 @@ export interface SshCluster extends ClusterOf<Member & SshMachine> {
   readonly target: "ssh";
   readonly etcd: EtcdConfig & { readonly release: string };
   readonly ssh: SshLogin;
+  readonly ports: { readonly client: number; readonly peer: number };
+  readonly listenOnAllInterfaces: boolean;
+  /** The folder on each machine that holds `data` and `old-data-*`. */
+  readonly dataDir: string;
 }
 
 /** A valid definition with all names, addresses and defaults. */

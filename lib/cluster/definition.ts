@@ -1,12 +1,14 @@
 import * as z from "zod";
+import { memberAddress } from "./addresses";
 import { ETCD_SOURCES, TARGETS } from "./cluster";
 import { awsSchema } from "./definition-aws";
 import { parseRelease } from "./etcd-release";
 import { settingsSchema } from "./settings";
-import { mustBe } from "./units";
+import { mustBe, refuse } from "./units";
 import {
   absolutePath,
   baseUrl,
+  boolean,
   hostName,
   integer,
   ipv4Address,
@@ -28,6 +30,8 @@ export type * from "./definition-aws";
  */
 
 const port = integer({ min: 1, max: 65535 });
+/** etcd does not run as root. */
+const unprivilegedPort = integer({ min: 1024, max: 65535 });
 
 /**
  * More members make writes slower without a benefit.
@@ -64,14 +68,39 @@ export const SSH_USER = /^\w[\w.@-]*$/;
 /** Terraform's keys end with a line break. */
 export const HOST_KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [A-Za-z0-9+/]+=*(?: .*)?\n?$/;
 
+/** Needs no quotes in scripts and units. */
+const PLAIN_FOLDER = /^(?:\/\w[\w.-]*)+\/?$/;
+/** Folders that the system uses, empties or hides from etcd, and those that programs share. */
+const SYSTEM_FOLDER =
+  /^\/(?:(?:s?bin|boot|dev|etc|home|lib\d*|proc|root|run|sys|tmp|usr|var\/(?:cache|lock|run|tmp))(?:\/|$)|(?:media|mnt|opt|srv|var|var\/(?:backups|lib|local|log|opt))\/?$)/;
+
+export const dataFolder = textAcceptedBy(
+  (value) => {
+    if (!PLAIN_FOLDER.test(value))
+      return mustBe('an absolute path of letters, digits, ".", "_" and "-"', value, "use e.g. /srv/etcd");
+    return SYSTEM_FOLDER.test(value)
+      ? refuse(
+          "must be a folder for etcd alone, outside of the system's folders",
+          value,
+          "use e.g. /srv/etcd",
+        )
+      : { ok: true, value };
+  },
+  "an absolute path",
+  { pattern: PLAIN_FOLDER.source },
+);
+
 const memberKeys = keys({
   /** `ETCD_NAME` of the member, unique in the cluster: letters, digits, `.`, `_` and `-`, at most 63 characters. */
   name: required(memberName),
   /**
-   * IPv4 address for clients and other members. Required for the target `ssh`. On AWS, it must be in a subnet.
+   * Address for other members and clients. Required for the target `ssh`: an IP address or a DNS name. On AWS, it must
+   * be an IPv4 address in a subnet.
    * @default - on AWS, the subnet's 11th address (`.10` in a /24), and then the following ones
    */
-  address: optional(ipv4Address),
+  address: optional(memberAddress),
+  /** For the target `ssh`: IP address or DNS name for clients, if they use a different network. @default - `address` */
+  clientAddress: optional(memberAddress),
   /**
    * For the target `ssh`: a public address, a host name, or a `Host` in `~/.ssh/config`.
    * @default - `address`
@@ -140,6 +169,21 @@ const etcdKeys = keys({
    * @default - the cluster's name
    */
   initialClusterToken: optional(memberName),
+  /** Over SSH: port for clients. @default 2379 */
+  clientPort: optional(unprivilegedPort),
+  /** Over SSH: port for other members. @default 2380 */
+  peerPort: optional(unprivilegedPort),
+  /**
+   * Over SSH: whether the client port listens on all interfaces, e.g. for a virtual IP address. Requires TLS.
+   * @default false
+   */
+  listenOnAllInterfaces: optional(boolean()),
+  /**
+   * Over SSH: folder on each machine for `data` and `old-data-*`. It must belong to root, and be empty or missing. It
+   * cannot be changed later.
+   * @default "/var/lib/etcd"
+   */
+  dataDir: optional(dataFolder),
   /**
    * Port for `/metrics` and `/health` over plain HTTP; local members add `portStep`.
    * @default - none; both are served on the client URL only

@@ -146,6 +146,7 @@ export function memberAddresses(
 /** Where a member accepts connections. */
 export interface Listener {
   readonly address: string;
+  readonly clientAddress?: string | undefined;
   readonly clientPort: number;
   readonly peerPort: number;
   readonly metricsPort: number | undefined;

@@ -10,13 +10,16 @@ import { TRAITS } from "./traits";
  *
  * @see `HostWhitelist` in https://github.com/etcd-io/etcd/blob/release-3.6/server/embed/config.go
  */
-export function plainHttpSettings(cluster: Cluster, { name, address }: Member): Partial<EtcdSettings> {
+export function plainHttpSettings(
+  cluster: Cluster,
+  { name, address, clientAddress = address }: Member,
+): Partial<EtcdSettings> {
   if (cluster.tls !== undefined) return {};
   const domain = cluster.target === "aws" ? cluster.aws.dns?.domain : undefined;
   const names = [
     "localhost",
     "127.0.0.1",
-    address,
+    clientAddress,
     name,
     ...(domain === undefined ? [] : [`${name}.${domain}`]),
   ];
@@ -24,11 +27,11 @@ export function plainHttpSettings(cluster: Cluster, { name, address }: Member): 
 }
 
 /** @returns undefined for clusters with TLS */
-export function plainHttpWarning({ name, tls, target, etcd }: Cluster): string | undefined {
+export function plainHttpWarning({ name, tls, target, etcd, members }: Cluster): string | undefined {
   if (tls !== undefined) return undefined;
   const users = TRAITS[target].isOnThisMachine
     ? "every user of this machine"
-    : "everyone with access to port 2379";
+    : `everyone with access to port ${new URL(members[0]!.clientUrl).port}`;
   const pages = etcd.settings.enableGrpcGateway === true ? ", and every web page that they open," : "";
   return `${name} does not use TLS: ${users}${pages} can read and write all keys. Use it only for tests, or create a cluster without tls: false`;
 }

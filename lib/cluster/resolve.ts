@@ -1,5 +1,7 @@
+import { urlOf } from "./addresses";
 import {
   DEFAULT_BACKUP,
+  DEFAULT_DATA_DIR,
   stackId,
   type Aws,
   type AwsMember,
@@ -63,18 +65,28 @@ export function resolve(
   const release = definition.etcd?.release ?? DEFAULT_RELEASE;
   if (target === "ssh") {
     const { members, ssh: { user, port } = {} } = definition;
+    const {
+      clientPort = CLIENT_PORT,
+      peerPort = PEER_PORT,
+      listenOnAllInterfaces = false,
+      dataDir = DEFAULT_DATA_DIR,
+    } = definition.etcd ?? {};
     return {
       ...common,
       target,
       members: (Array.isArray(members) ? members : []).map(
-        ({ name, address = "", sshHost, hostKey }, index) => ({
-          ...member(index, name, scheme, { ...ports, address }),
+        ({ name, address = "", clientAddress, sshHost, hostKey }, index) => ({
+          ...member(index, name, scheme, { ...ports, clientPort, peerPort, address, clientAddress }),
+          clientAddress,
           sshHost,
           hostKey: hostKey?.trim(),
         }),
       ),
       etcd: { ...resolveEtcdConfig(definition, release), release },
       ssh: { user, port },
+      ports: { client: clientPort, peer: peerPort },
+      listenOnAllInterfaces,
+      dataDir: dataDir.replace(/\/$/, ""),
     };
   }
   const aws = definition.aws;
@@ -97,15 +109,15 @@ function member(
   index: number,
   name: string,
   scheme: "http" | "https",
-  { address, ...ports }: Listener,
+  { address, clientAddress = address, ...ports }: Listener,
 ): Member {
   return {
     index,
     name,
     address,
-    peerUrl: `${scheme}://${address}:${ports.peerPort}`,
-    clientUrl: `${scheme}://${address}:${ports.clientPort}`,
-    metricsUrl: ports.metricsPort === undefined ? undefined : `http://${address}:${ports.metricsPort}`,
+    peerUrl: urlOf(scheme, address, ports.peerPort),
+    clientUrl: urlOf(scheme, clientAddress, ports.clientPort),
+    metricsUrl: ports.metricsPort === undefined ? undefined : urlOf("http", clientAddress, ports.metricsPort),
   };
 }
 

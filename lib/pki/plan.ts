@@ -111,7 +111,9 @@ function subjectNames(clusters: readonly Cluster[], memberName: string): string[
   const names = clusters.flatMap((cluster) => {
     const domain = cluster.target === "aws" ? cluster.aws.dns?.domain : undefined;
     return [
-      ...cluster.members.filter(({ name }) => name === memberName).map(({ address }) => address),
+      ...cluster.members
+        .filter(({ name }) => name === memberName)
+        .flatMap(({ address, clientAddress = address }) => [address, clientAddress]),
       // For etcd's HTTP gateway, and for users on the machine.
       ...["127.0.0.1", "localhost", memberName],
       // etcd checks the domain itself in SRV discovery.

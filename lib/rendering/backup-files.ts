@@ -1,6 +1,6 @@
 import { BACKUP_KEYS, KEPT_BACKUPS, MAX_HASHED_BYTES, MAX_INSPECTED_KEYS } from "../cluster/bucket";
 import { DEFAULT_BACKUP, type EtcdConfig, type SshCluster } from "../cluster/cluster";
-import { MACHINE, type MachineFile } from "./machine-layout";
+import { dataPaths, MACHINE, type MachineFile } from "./machine-layout";
 import { escapeUnitValue, quoteValue, refuseUnwritable } from "./quoting";
 import { programFile, renderTemplate, unitFile } from "./template";
 
@@ -12,9 +12,13 @@ export const BACKUP_MEMORY_MIB = 160;
  * `etcd-backup.timer`.
  *
  * @param store the cluster's bucket, or a folder that no other cluster uses
+ * @param mountPoint the folder with etcd's data
  * @throws DefinitionError if the folder's name cannot be written safely
  */
-export function renderBackupFiles(store: NonNullable<EtcdConfig["backup"]> | "bucket"): MachineFile[] {
+export function renderBackupFiles(
+  store: NonNullable<EtcdConfig["backup"]> | "bucket",
+  mountPoint = MACHINE.mountPoint,
+): MachineFile[] {
   const isFolder = store !== "bucket";
   if (isFolder) refuseUnwritable([["etcd.backup.folder", store.folder]]);
   const program = renderTemplate("scripts/etcd-backup.sh", {
@@ -25,6 +29,7 @@ export function renderBackupFiles(store: NonNullable<EtcdConfig["backup"]> | "bu
     maxHashedBytes: MAX_HASHED_BYTES,
   });
   const context = {
+    ...dataPaths(mountPoint),
     folder: isFolder && escapeUnitValue(quoteValue(store.folder)),
     memoryMiB: BACKUP_MEMORY_MIB,
   };

@@ -1,3 +1,4 @@
+import { urlOf } from "../cluster/addresses";
 import { initialCluster, tlsFilesOf, type Cluster, type Member } from "../cluster/cluster";
 import { compareReleases } from "../cluster/etcd-release";
 import { plainHttpSettings } from "../cluster/plain-http";
@@ -21,6 +22,11 @@ export interface EnvFileOptions {
    * @default - the member is part of a new cluster
    */
   readonly existingCluster?: string | undefined;
+  /**
+   * IP addresses for the member's DNS names, because etcd does not listen on names.
+   * @default - the names are written as they are
+   */
+  readonly resolved?: ReadonlyMap<string, readonly string[]> | undefined;
 }
 
 interface Group {
@@ -54,7 +60,16 @@ export function envVariables(
 }
 
 function groupsOf(cluster: Cluster, member: Member, options: EnvFileOptions): Group[] {
-  const { release, dataDir, existingCluster } = options;
+  const { release, dataDir, existingCluster, resolved } = options;
+  const listenOn = (url: string): string => {
+    const { protocol, hostname, port } = new URL(url);
+    return (
+      resolved
+        ?.get(hostname)
+        ?.map((address) => urlOf(protocol.slice(0, -1), address, port))
+        .join(",") ?? url
+    );
+  };
   const settings = { ...plainHttpSettings(cluster, member), ...cluster.etcd.settings };
   return [
     { title: "Identity", variables: { ETCD_NAME: member.name, ETCD_DATA_DIR: dataDir } },
@@ -62,11 +77,11 @@ function groupsOf(cluster: Cluster, member: Member, options: EnvFileOptions): Gr
     {
       title: "Listen and advertised URLs",
       variables: {
-        ETCD_LISTEN_PEER_URLS: member.peerUrl,
-        ETCD_LISTEN_CLIENT_URLS: clientListeners(cluster, member).join(","),
+        ETCD_LISTEN_PEER_URLS: listenOn(member.peerUrl),
+        ETCD_LISTEN_CLIENT_URLS: clientListeners(cluster, member).map(listenOn).join(","),
         ETCD_INITIAL_ADVERTISE_PEER_URLS: member.peerUrl,
         ETCD_ADVERTISE_CLIENT_URLS: member.clientUrl,
-        ...(member.metricsUrl === undefined ? {} : { ETCD_LISTEN_METRICS_URLS: member.metricsUrl }),
+        ...(member.metricsUrl === undefined ? {} : { ETCD_LISTEN_METRICS_URLS: listenOn(member.metricsUrl) }),
       },
     },
     {
@@ -97,9 +112,10 @@ function platform({ release, architecture = process.arch }: EnvFileOptions): Gro
 /** On their own machines, members also listen on loopback, where etcdctl connects by default. */
 function clientListeners(cluster: Cluster, member: Member): string[] {
   if (TRAITS[cluster.target].isOnThisMachine) return [member.clientUrl];
-  const loopback = new URL(member.clientUrl);
-  loopback.hostname = "127.0.0.1";
-  return [member.clientUrl, loopback.origin];
+  const { protocol, port } = new URL(member.clientUrl);
+  // In Go, this wildcard includes IPv6.
+  if (cluster.target === "ssh" && cluster.listenOnAllInterfaces) return [`${protocol}//0.0.0.0:${port}`];
+  return [member.clientUrl, `${protocol}//127.0.0.1:${port}`];
 }
 
 function tls(cluster: Cluster, member: Member): Group[] {

@@ -1,7 +1,18 @@
+import { DEFAULT_DATA_DIR } from "../cluster/cluster";
 import { MACHINE_TLS_FOLDER } from "../cluster/pki-layout";
 
-const MOUNT_POINT = "/var/lib/etcd";
+const MOUNT_POINT = DEFAULT_DATA_DIR;
 const PROGRAM_FOLDER = "/usr/local/sbin";
+
+/** The paths that follow `etcd.dataDir`. Over SSH, they replace those in {@link MACHINE}. */
+export const dataPaths = (folder: string) => ({
+  /** Where the data volume is mounted. */
+  mountPoint: folder,
+  /** `ETCD_DATA_DIR`: below the mount point, which itself holds `lost+found` and belongs to root. */
+  dataDir: `${folder}/data`,
+  /** Folders with data that the member no longer uses. */
+  oldDataPrefix: `${folder}/old-data-`,
+});
 
 /** Paths and names on a member's machine. All templates can use them. */
 export const MACHINE = {
@@ -16,12 +27,9 @@ export const MACHINE = {
   dataVolumeIdFile: "/etc/etcd/data-volume",
   /** Link to the device of the data volume, which can change at each boot. */
   dataVolumeLink: "/run/etcd/data-volume",
-  /** Where the data volume is mounted. */
-  mountPoint: MOUNT_POINT,
+  ...dataPaths(MOUNT_POINT),
   /** systemd derives this name from the mount point. */
   mountUnit: "var-lib-etcd.mount",
-  /** `ETCD_DATA_DIR`: below the mount point, which itself holds `lost+found` and belongs to root. */
-  dataDir: `${MOUNT_POINT}/data`,
   /** Created when the member has joined the cluster for the first time. */
   bootstrappedMarker: `${MOUNT_POINT}/bootstrapped`,
   /** Exists while a voting member that lost its data leaves the cluster and joins it again. */
@@ -39,8 +47,6 @@ export const MACHINE = {
   /** Over SSH: allows one start without data. A reboot deletes it. */
   firstStartFile: "/run/etcd-first-start",
   checkDataScript: `${PROGRAM_FOLDER}/etcd-check-data`,
-  /** Folders with data that the member no longer uses. */
-  oldDataPrefix: `${MOUNT_POINT}/old-data-`,
   binFolder: "/usr/local/bin",
   /** Over SSH: the next release, until the member restarts. */
   stageFolder: "/usr/local/bin/.etcd-next",

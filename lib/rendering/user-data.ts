@@ -10,7 +10,7 @@ import {
 import { DefinitionError } from "../common/errors";
 import { backupFolderOf, renderBackupFiles } from "./backup-files";
 import { renderEnvFile, type EnvFileOptions } from "./env-file";
-import { MACHINE, type MachineFile } from "./machine-layout";
+import { dataPaths, MACHINE, type MachineFile } from "./machine-layout";
 import { programs, renderBucketProgram, renderSetupScript } from "./programs";
 import { escapeUnitValue, quoteValue, refuseUnwritable } from "./quoting";
 import { programFile, renderTemplate, textFile, unitFile } from "./template";
@@ -120,17 +120,18 @@ export function renderAdditions({ write_files: files, packages, runcmd }: CloudI
 export function renderSshFiles(
   cluster: SshCluster,
   member: Member,
-  options: Pick<EnvFileOptions, "architecture" | "existingCluster"> = { architecture: "amd64" },
+  options: Pick<EnvFileOptions, "architecture" | "existingCluster" | "resolved"> = { architecture: "amd64" },
 ): MachineFile[] {
   const { name, etcd } = cluster;
+  const paths = dataPaths(cluster.dataDir);
   return [
     textFile(
       MACHINE.envFile,
-      renderEnvFile(cluster, member, { ...options, release: etcd.release, dataDir: MACHINE.dataDir }),
+      renderEnvFile(cluster, member, { ...options, release: etcd.release, dataDir: paths.dataDir }),
     ),
-    programFile(MACHINE.checkDataScript, renderTemplate("scripts/etcd-check-data.sh")),
-    unitFile("etcd.service", { clusterName: name, isAws: false }),
-    ...renderBackupFiles(backupFolderOf(cluster)),
+    programFile(MACHINE.checkDataScript, renderTemplate("scripts/etcd-check-data.sh", paths)),
+    unitFile("etcd.service", { ...paths, clusterName: name, isAws: false }),
+    ...renderBackupFiles(backupFolderOf(cluster), cluster.dataDir),
     renderEtcdctlProfile(cluster, member),
   ];
 }

@@ -234,14 +234,14 @@ export const etcdRules: readonly Rule[] = [
   {
     id: "metrics-port-conflict",
     *check({ etcd, aws }, target) {
-      const port = etcd?.metricsPort;
+      const { metricsPort: port, clientPort = CLIENT_PORT, peerPort = PEER_PORT } = etcd ?? {};
       if (
         (aws !== undefined || !TRAITS[target].isOnThisMachine) &&
-        (port === CLIENT_PORT || port === PEER_PORT)
+        (port === clientPort || port === peerPort)
       )
         yield mistakeAt(
           "etcd.metricsPort",
-          `must not be the ${port === CLIENT_PORT ? "client" : "peer"} port of the members, got ${port}`,
+          `must not be the ${port === clientPort ? "client" : "peer"} port of the members, got ${port}`,
           "use e.g. 2381",
         );
     },

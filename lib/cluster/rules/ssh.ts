@@ -1,4 +1,15 @@
+import { DEFAULT_DATA_DIR } from "../cluster";
+import { parseIpv4 } from "../ipv4";
+import { CLIENT_PORT, PEER_PORT } from "../members";
 import { mistakeAt, type Rule } from "./rule";
+
+/** The keys of `etcd` that only the target `ssh` can change. */
+const SSH_DEFAULTS = {
+  clientPort: CLIENT_PORT,
+  peerPort: PEER_PORT,
+  listenOnAllInterfaces: false,
+  dataDir: DEFAULT_DATA_DIR,
+};
 
 /** The machines of the target `ssh`. */
 export const sshRules: readonly Rule[] = [
@@ -33,8 +44,76 @@ export const sshRules: readonly Rule[] = [
           yield mistakeAt(
             `members.${index}.address`,
             "is required for the target ssh",
-            "add the IPv4 address at which the other members reach this machine",
+            "add the IP address or DNS name at which the other members reach this machine",
           );
+    },
+  },
+  {
+    id: "keys-only-for-ssh",
+    needs: ["ssh", "target"],
+    *check({ members, etcd = {}, ssh, target: own }, target) {
+      // A local trial of a cluster for SSH has addresses, ports and folders of its own.
+      if (target === "ssh" || (target === "local" && (own === "ssh" || ssh !== undefined))) return;
+      const message = "is only supported for the target ssh";
+      for (const [key, value] of Object.entries(SSH_DEFAULTS)) {
+        if ((etcd[key as keyof typeof SSH_DEFAULTS] ?? value) === value) continue;
+        const remedy = target === "local" && key.endsWith("Port") ? `set local.${key} instead` : "remove it";
+        yield mistakeAt(`etcd.${key}`, message, remedy);
+      }
+      for (const [index, { address, clientAddress }] of (Array.isArray(members) ? members : []).entries()) {
+        if (clientAddress !== undefined)
+          yield mistakeAt(`members.${index}.clientAddress`, message, "remove it");
+        const parsed = address === undefined ? undefined : parseIpv4(address);
+        if (parsed?.ok === false)
+          yield mistakeAt(
+            `members.${index}.address`,
+            parsed.message,
+            "only the target ssh supports DNS names and IPv6",
+          );
+      }
+    },
+  },
+  {
+    id: "unique-client-addresses",
+    *check({ members }) {
+      if (!Array.isArray(members)) return;
+      for (const [index, { clientAddress }] of members.entries()) {
+        const other = members.findIndex(
+          (one, at) =>
+            (at !== index && one.address === clientAddress) ||
+            (at < index && one.clientAddress === clientAddress),
+        );
+        if (clientAddress !== undefined && other >= 0)
+          yield mistakeAt(
+            `members.${index}.clientAddress`,
+            `is already used by members[${other}], got "${clientAddress}"`,
+            "use an address of this machine; for a shared one, set etcd.listenOnAllInterfaces and tls.extraNames",
+          );
+      }
+    },
+  },
+  {
+    id: "client-and-peer-port-differ",
+    needs: ["etcd.clientPort", "etcd.peerPort"],
+    *check({ etcd = {} }) {
+      const { clientPort = CLIENT_PORT, peerPort = PEER_PORT } = etcd;
+      if (clientPort === peerPort)
+        yield mistakeAt(
+          etcd.peerPort === undefined ? "etcd.clientPort" : "etcd.peerPort",
+          `the client port and the peer port are both ${peerPort}`,
+          "use two different ports",
+        );
+    },
+  },
+  {
+    id: "all-interfaces-need-tls",
+    *check({ etcd, tls }) {
+      if (etcd?.listenOnAllInterfaces === true && tls === false)
+        yield mistakeAt(
+          "etcd.listenOnAllInterfaces",
+          "requires TLS: everyone on any network of the machines could read and write all keys",
+          "remove it, or remove tls: false",
+        );
     },
   },
 ];

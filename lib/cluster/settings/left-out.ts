@@ -42,10 +42,15 @@ const LEFT_OUT: readonly LeftOut[] = [
     remedy: "remove it, and set the names under members: - name: etcd-a",
   },
   {
-    flags: ["data-dir", "wal-dir"],
-    message: "cannot be changed",
+    flags: ["data-dir"],
+    message: "depends on the target",
     remedy:
-      "remove it; on AWS, data is on the volume that aws.dataVolume describes, and locally in .cdktf-etcd/",
+      "remove it; over SSH, set etcd.dataDir; on AWS, data is on the volume that aws.dataVolume describes, and locally in .cdktf-etcd/",
+  },
+  {
+    flags: ["wal-dir"],
+    message: "is not supported: the log is always beside the data",
+    remedy: "remove it; to give both a faster disk, set etcd.dataDir over SSH, or aws.dataVolume on AWS",
   },
   {
     flags: [
@@ -57,7 +62,7 @@ const LEFT_OUT: readonly LeftOut[] = [
     ],
     message: "is derived from the addresses and ports of the members",
     remedy:
-      "remove it; to change them, set the address under members on AWS, or local.address, local.clientPort and local.peerPort",
+      "remove it; over SSH, set address and clientAddress under members, or etcd.clientPort, etcd.peerPort and etcd.listenOnAllInterfaces; on AWS, address under members; locally, local.address, local.clientPort and local.peerPort",
   },
   {
     flags: ["listen-metrics-urls"],

@@ -6,8 +6,8 @@ import { connect, createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
+import { urlHost } from "../../cluster/addresses";
 import type { SshLogin, SshMachine } from "../../cluster/cluster";
-import { CLIENT_PORT } from "../../cluster/members";
 import { ExternalError } from "../../common/errors";
 import { findOnPath } from "../../common/run-program";
 import type { Address, TunnelFailure } from "../../verification";
@@ -52,6 +52,7 @@ export class SshConnection {
   private readonly socket = join(this.folder, "control");
   private master: Child | undefined;
   private server: Server | undefined;
+  private clientPort: number | undefined;
   private errors = "";
 
   private constructor(
@@ -150,8 +151,9 @@ export class SshConnection {
   }
 
   /** `ssh` cannot choose a free port, so it listens on a Unix socket. */
-  async openTunnel(): Promise<void> {
+  async openTunnel({ host, port }: Address): Promise<void> {
     if (this.server !== undefined) return;
+    this.clientPort = port;
     const file = join(this.folder, "client");
     const server = (this.server = createServer({ noDelay: true }, (near) => {
       const far = connect(file);
@@ -161,10 +163,7 @@ export class SshConnection {
     await once(server, "listening");
     // The banner and the output of login scripts must not count as errors of the tunnel.
     this.errors = "";
-    await once(
-      this.client(["-O", "forward", "-L", `${file}:${this.machine.address}:${CLIENT_PORT}`]),
-      "exit",
-    );
+    await once(this.client(["-O", "forward", "-L", `${file}:${urlHost(host)}:${port}`]), "exit");
     this.tunnel = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
   }
 
@@ -174,7 +173,7 @@ export class SshConnection {
     const reason = [...this.errors.matchAll(/open failed: (.*)/g)].at(-1)?.[1] ?? "";
     if (reason.includes("prohibited"))
       return {
-        message: `port ${CLIENT_PORT} is not reachable from here, and sshd does not allow tunnels`,
+        message: `port ${this.clientPort} is not reachable from here, and sshd does not allow tunnels`,
         remedy: "open the port for this computer, or set AllowTcpForwarding local in sshd_config",
       };
     if (!reason.includes("refused")) return undefined;
@@ -242,8 +241,8 @@ export function untilPrinted(
 const DIRECT_TIMEOUT_MS = 1000;
 
 /** Whether this computer can connect to the client port without SSH. */
-export async function isDirectlyReachable({ address }: Pick<SshMachine, "address">): Promise<boolean> {
-  const socket = connect(CLIENT_PORT, address);
+export async function isDirectlyReachable({ host, port }: Address): Promise<boolean> {
+  const socket = connect(port, host);
   try {
     await once(socket, "connect", { signal: AbortSignal.timeout(DIRECT_TIMEOUT_MS) });
     return true;

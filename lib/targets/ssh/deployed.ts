@@ -1,15 +1,17 @@
+import { addressOf } from "../../client";
 import { printNotice } from "../../common/print";
 import type { DeployedTarget } from "../deployed";
 import { isDirectlyReachable, SshConnection } from "./connection";
 
 export const deployed: DeployedTarget = {
   async route({ members, ssh = {} }, { isForced, signal }) {
+    const addresses = members.map(({ endpoint }) => addressOf(endpoint));
     if (!isForced) {
-      if ((await Promise.all(members.map(isDirectlyReachable))).includes(true)) return undefined;
+      if ((await Promise.all(addresses.map(isDirectlyReachable))).includes(true)) return undefined;
       printNotice("no client port is reachable from here; connecting through SSH");
     }
     const connections = await SshConnection.to(members, ssh, signal);
-    await Promise.all(connections.map((connection) => connection.openTunnel()));
+    await Promise.all(connections.map((connection, index) => connection.openTunnel(addresses[index]!)));
     const byEndpoint = new Map(members.map(({ endpoint }, index) => [endpoint, connections[index]]));
     return {
       connectTo: (endpoint) => byEndpoint.get(endpoint)?.tunnel,

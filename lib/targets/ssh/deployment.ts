@@ -2,6 +2,7 @@ import type { Restore, RestoreMachines } from "../../backups/backup";
 import { certificatesIn } from "../../certificates/pem";
 import { compare, type Step } from "../../changes/compare";
 import type { Situation, UnreachableMember } from "../../changes/situation";
+import { urlHost } from "../../cluster/addresses";
 import { outputsOf } from "../../cluster/outputs";
 import { evenCountWarning } from "../../cluster/members";
 import { plainHttpWarning } from "../../cluster/plain-http";
@@ -9,7 +10,7 @@ import { ExternalError, UsageError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
 import { refuseOutdatedFolder, type DeployedCertificate } from "../../project/outdated-pki";
 import { keepsTrust } from "../../project/trust";
-import { MACHINE } from "../../rendering/machine-layout";
+import { dataPaths } from "../../rendering/machine-layout";
 import type {
   Deployment,
   OpenOptions,
@@ -23,6 +24,7 @@ import { SshBackupStore } from "./backups";
 import type { Fleet } from "./fleet";
 import { wantedTrust } from "./installation";
 import { SshMachines } from "./machines";
+import { refuseMovedClients, refuseMovedPeers } from "./network";
 import { preflight, problemTable, unusable } from "./preflight";
 import { SshRestore } from "./restore-machines";
 
@@ -63,7 +65,9 @@ export class SshDeployment implements Deployment {
   async survey({ plannedCertificates = [] }: SurveyRequest): Promise<Survey> {
     const { fleet, machines } = this;
     await fleet.inspect();
+    refuseMovedClients(fleet);
     const situation = await machines.situation();
+    refuseMovedPeers(fleet, situation);
     refuseUnconfirmedMembers(fleet, situation);
     return {
       situation,
@@ -134,7 +138,8 @@ export class SshDeployment implements Deployment {
     const action = deleteData ? "uninstall etcd, and DELETE its data" : "stop etcd, and keep its data";
     const run = async (): Promise<void> => {
       await machines.stopAll(({ label }) => {
-        if (!deleteData) onLine(`${label}: stopped, data kept in ${MACHINE.dataDir}`);
+        if (!deleteData)
+          onLine(`${label}: stopped, data kept in ${dataPaths(fleet.cluster.dataDir).dataDir}`);
       });
       if (deleteData)
         await Promise.all(
@@ -199,7 +204,7 @@ function installedCertificates(fleet: Fleet): DeployedCertificate[] {
 /** `up` would take them for members that were added by hand, and forget their machines. */
 function refuseUnconfirmedMembers({ unconfirmed }: Fleet, { listed }: Situation): void {
   const names = unconfirmed
-    .filter(({ address }) => listed.some(({ peerUrls }) => peerUrls[0]?.includes(`//${address}:`)))
+    .filter(({ address }) => listed.some(({ peerUrls }) => peerUrls[0]?.includes(`//${urlHost(address)}:`)))
     .map(({ name, address }) => `${name} (${address})`);
   if (names.length > 0)
     throw new ExternalError(

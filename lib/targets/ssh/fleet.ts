@@ -3,6 +3,7 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { UnreachableMember } from "../../changes/situation";
+import { urlHost } from "../../cluster/addresses";
 import type { SshCluster, SshMachine } from "../../cluster/cluster";
 import { ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
@@ -92,7 +93,9 @@ export class Fleet {
   }
 
   isRecordedMember({ machine }: Host): boolean {
-    return this.record.members.some(({ peerUrls }) => peerUrls[0]?.includes(`//${machine.address}:`));
+    return this.record.members.some(({ peerUrls }) =>
+      peerUrls[0]?.includes(`//${urlHost(machine.address)}:`),
+    );
   }
 
   isOwn(host: Host): boolean {
@@ -132,7 +135,7 @@ export class Fleet {
 
   /** What the last {@link inspect} found. Machines that do not belong to the cluster count as empty. */
   installedOn(host: Host): Installed {
-    return parseInstalled(this.isOwn(host) ? this.facts.get(host)! : {});
+    return parseInstalled(this.isOwn(host) ? this.facts.get(host)! : {}, this.cluster.dataDir);
   }
 
   async inspect(hosts: readonly Host[] = this.own): Promise<void> {
@@ -144,7 +147,12 @@ export class Fleet {
   /** Writes the record where it differs. This makes the machines in the definition part of the cluster. */
   async save(changes: Partial<Pick<SshRecord, "members" | "restore">> = {}): Promise<void> {
     const machines = this.hosts.map(({ machine }) => machine);
-    const record = recordSchema.parse({ ...this.record, machines, ...changes });
+    const record = recordSchema.parse({
+      ...this.record,
+      dataDir: this.cluster.dataDir,
+      machines,
+      ...changes,
+    });
     if (JSON.stringify(record) !== JSON.stringify(this.record)) record.serial += 1;
     this.record = record;
     const text = JSON.stringify(record, undefined, 2);
@@ -195,7 +203,7 @@ export class Fleet {
     const hosts = (await SshConnection.to(machines, this.cluster.ssh, signal)).map((connection) => {
       const { name, address } = connection.machine;
       const label = this.hosts.some((host) => host.label === name) ? `${name} (${address})` : name;
-      return new Host(label, connection, signal);
+      return new Host(label, connection, this.cluster.dataDir, signal);
     });
     await Promise.all(hosts.map((host) => host.becomeRoot(() => sudoPassword(signal))));
     const usable = hosts.filter(({ failure }) => failure === undefined);

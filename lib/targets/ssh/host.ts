@@ -5,9 +5,10 @@ import { createReadStream, createWriteStream } from "node:fs";
 import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import type { SshMachine } from "../../cluster/cluster";
+import { DEFAULT_DATA_DIR, type SshMachine } from "../../cluster/cluster";
 import { ExternalError } from "../../common/errors";
 import { singleQuoted } from "../../common/messages";
+import { dataPaths } from "../../rendering/machine-layout";
 import { renderTemplate } from "../../rendering/template";
 import type { TunnelFailure } from "../../verification";
 import { LOST, untilPrinted, type SshConnection } from "./connection";
@@ -37,6 +38,8 @@ export interface Held {
 export class Host {
   /** If set, commands only run while it is held. */
   lock: Held | undefined;
+  /** The machine's IP addresses for the member's `address` and `clientAddress`, after the preflight. */
+  resolved: ReadonlyMap<string, readonly string[]> = new Map();
   private sudoFailure: TunnelFailure | undefined;
   private password: string | undefined;
 
@@ -44,6 +47,7 @@ export class Host {
   constructor(
     readonly label: string,
     readonly connection: SshConnection,
+    private readonly dataDir: string,
     private readonly signal: AbortSignal,
   ) {}
 
@@ -129,7 +133,12 @@ export class Host {
   private start(calls: readonly Call[]): Child {
     this.signal.throwIfAborted();
     if (this.lock?.isHeld() === false) throw this.error(SSH_FAILED, "");
-    const functions = renderTemplate("scripts/ssh-machine.bash", { holdSeconds: HOLD_SECONDS, tag: TAG });
+    const functions = renderTemplate("scripts/ssh-machine.bash", {
+      ...dataPaths(this.dataDir),
+      packageFolder: DEFAULT_DATA_DIR,
+      holdSeconds: HOLD_SECONDS,
+      tag: TAG,
+    });
     const child = this.shell();
     if (this.password !== undefined) delayInput(child);
     // Bash runs nothing before it has read the closing brace, and leaves the input after it to the calls.

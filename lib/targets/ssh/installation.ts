@@ -7,10 +7,10 @@ import { parseRelease, type Architecture } from "../../cluster/etcd-release";
 import { pkiLayout } from "../../cluster/pki-layout";
 import { namedSettings } from "../../cluster/settings/named";
 import { isAcceptedBy, trustInFiles } from "../../project/trust";
-import { MACHINE, type MachineFile } from "../../rendering/machine-layout";
+import { dataPaths, MACHINE, type MachineFile } from "../../rendering/machine-layout";
 import { parseEnvFile } from "../../rendering/parse-env-file";
 import { renderSshFiles } from "../../rendering/user-data";
-import type { Call, Facts } from "./host";
+import type { Call, Facts, Host } from "./host";
 
 const UNIT_FILE = "/etc/systemd/system/etcd.service";
 
@@ -37,7 +37,7 @@ export interface Installed extends Omit<ActualMember, "name" | "peerUrl"> {
 }
 
 /** @param facts those of `inspect` */
-export function parseInstalled(facts: Facts): Installed {
+export function parseInstalled(facts: Facts, dataFolder: string): Installed {
   const {
     unit = "",
     env = "",
@@ -69,7 +69,7 @@ export function parseInstalled(facts: Facts): Installed {
     dataRelease: parseRelease(dataRelease) && dataRelease,
     wasReady: started !== undefined,
     databaseBytes: Number(databaseBytes),
-    dataDir: MACHINE.dataDir,
+    dataDir: dataPaths(dataFolder).dataDir,
     // After a power cut, a log can be empty or all zeros.
     dataId: /[1-9a-f]/.test(logStart) ? logStart : undefined,
     initialCluster: variables.get("ETCD_INITIAL_CLUSTER"),
@@ -103,6 +103,7 @@ function settingsOf(
   return {
     name: variables.get("ETCD_NAME") ?? "none",
     "client URL": variables.get("ETCD_LISTEN_CLIENT_URLS") ?? "none",
+    "peer URL": variables.get("ETCD_LISTEN_PEER_URLS") ?? "none",
     ...namedSettings(variables),
     "etcd.release": release,
     "etcd binary": checksum.slice(0, 8),
@@ -138,7 +139,8 @@ export function installedPaths(cluster: SshCluster): string[] {
 
 /** What `uninstall` does, for a machine that cannot be reached now. The record is last, as there. */
 export function cleanUpCommands(cluster: SshCluster): string[] {
-  const { dataDir, oldDataPrefix, binFolder, tlsFolder, releaseFile, startedMarker, recordFile } = MACHINE;
+  const { dataDir, oldDataPrefix } = dataPaths(cluster.dataDir);
+  const { binFolder, tlsFolder, releaseFile, startedMarker, recordFile } = MACHINE;
   const tls = cluster.tls?.pkiFolder === undefined ? [] : [tlsFolder, `${tlsFolder}-cdktf.*`];
   const binaries = ["etcd", "etcdctl", "etcdutl"].map((name) => `${binFolder}/${name}`);
   return [
@@ -159,6 +161,7 @@ export class Installation {
     private readonly cluster: SshCluster,
     readonly member: Member,
     readonly architecture: Architecture,
+    private readonly resolved: Host["resolved"],
   ) {}
 
   get sha256(): string {
@@ -272,6 +275,7 @@ export class Installation {
   }
 
   private files(existingCluster?: string): MachineFile[] {
-    return renderSshFiles(this.cluster, this.member, { architecture: this.architecture, existingCluster });
+    const { architecture, resolved } = this;
+    return renderSshFiles(this.cluster, this.member, { architecture, resolved, existingCluster });
   }
 }

@@ -15,16 +15,15 @@ import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
 import { isV2Refusal, v2RefusalRemedy } from "../../changes/v2-data";
 import { addressOf, pause } from "../../client";
 import { tarballUrl, type Architecture } from "../../cluster/etcd-release";
-import { CLIENT_PORT, PEER_PORT } from "../../cluster/members";
 import { ExternalError } from "../../common/errors";
 import { keepsTrust, operatorTls } from "../../project/trust";
-import { MACHINE } from "../../rendering/machine-layout";
 import type { ListedMember } from "../../verification";
 import type { OpenOptions } from "../target";
 import { isDirectlyReachable } from "./connection";
 import type { Fleet } from "./fleet";
 import type { Call, Facts, Host } from "./host";
 import { cleanUpCommands, Installation, wantedTrust } from "./installation";
+import { clientUrlOf } from "./network";
 
 /** Exit code of `timeout`. */
 const TIMED_OUT = "124";
@@ -59,7 +58,7 @@ export class SshMachines implements Machines {
         const architecture = architectures.get(host);
         return architecture === undefined
           ? []
-          : [[host, new Installation(cluster, cluster.members[index]!, architecture)]];
+          : [[host, new Installation(cluster, cluster.members[index]!, architecture, host.resolved)]];
       }),
     );
   }
@@ -78,9 +77,8 @@ export class SshMachines implements Machines {
   /** Client URLs of the running members. */
   private get endpoints(): string[] {
     const { fleet } = this;
-    const scheme = fleet.cluster.tls === undefined ? "http" : "https";
     return fleet.own.flatMap((host) =>
-      fleet.installedOn(host).isRunning ? [`${scheme}://${host.machine.address}:${CLIENT_PORT}`] : [],
+      fleet.installedOn(host).isRunning ? [clientUrlOf(fleet.cluster, host)] : [],
     );
   }
 
@@ -141,8 +139,9 @@ export class SshMachines implements Machines {
 
   private async findWay(host: Host): Promise<void> {
     if (this.direct.has(host) || host.connection.tunnel !== undefined) return;
-    if (await isDirectlyReachable(host.machine)) this.direct.add(host);
-    else await host.connection.openTunnel();
+    const address = addressOf(clientUrlOf(this.fleet.cluster, host));
+    if (await isDirectlyReachable(address)) this.direct.add(host);
+    else await host.connection.openTunnel(address);
   }
 
   /**
@@ -154,13 +153,15 @@ export class SshMachines implements Machines {
     const host = this.hostAt(peerUrl);
     if (host === undefined || (member.name === "" && this.fleet.installedOn(host).data !== "kept"))
       return member;
-    return { ...member, name: host.label, clientUrls: [peerUrl.replace(/\d+$/, String(CLIENT_PORT))] };
+    return { ...member, name: host.label, clientUrls: [clientUrlOf(this.fleet.cluster, host)] };
   }
 
   private hostAt(url = ""): Host | undefined {
     const { host, port = 0 } = URL.canParse(url) ? addressOf(url) : {};
+    const { client, peer } = this.fleet.cluster.ports;
     return this.fleet.hosts.find(
-      ({ machine }) => machine.address === host && [CLIENT_PORT, PEER_PORT].includes(port),
+      ({ machine: { address, clientAddress = address } }) =>
+        (host === address && port === peer) || (host === clientAddress && port === client),
     );
   }
 
@@ -315,7 +316,7 @@ export class SshMachines implements Machines {
         onLine(
           fleet.own.includes(host)
             ? `warning: ${host.label} keeps its data and private keys: cannot uninstall etcd`
-            : `${host.label}: uninstalled etcd, and kept its data in ${MACHINE.mountPoint}`,
+            : `${host.label}: uninstalled etcd, and kept its data in ${fleet.cluster.dataDir}`,
         );
       } else if (host.failure !== undefined)
         [

@@ -1,7 +1,7 @@
 /** Finds all problems of the machines before anything is changed. */
+import { urlHost } from "../../cluster/addresses";
 import { tlsFilesOf, type SshCluster } from "../../cluster/cluster";
 import { checksumsUrl, type Architecture } from "../../cluster/etcd-release";
-import { CLIENT_PORT, PEER_PORT } from "../../cluster/members";
 import { effectiveSettings } from "../../cluster/settings";
 import { renderColumns } from "../../common/columns";
 import { ExternalError } from "../../common/errors";
@@ -9,10 +9,12 @@ import { counted, joinAnd } from "../../common/messages";
 import { BACKDATED_MS } from "../../pki/profile";
 import { sshRecordFile } from "../../project/folders";
 import { backupFolderOf } from "../../rendering/backup-files";
-import { MACHINE } from "../../rendering/machine-layout";
+import { dataPaths, MACHINE } from "../../rendering/machine-layout";
+import { dataFolderProblems } from "./data-folder";
 import type { Fleet } from "./fleet";
 import type { Facts, Host, Problem } from "./host";
 import { installedPaths } from "./installation";
+import { addressProblems, lookUp, resolveOwn } from "./network";
 import { oldEtcdProblem, oldPackageProblems } from "./old-package";
 
 export interface HostProblem extends Problem {
@@ -24,10 +26,7 @@ const ARCHITECTURES: Readonly<Record<string, Architecture>> = { x86_64: "amd64",
 const OLDEST_SYSTEMD = 239;
 const MIB = 2 ** 20;
 /** Room for etcd's five log files of 64 MB and a small database, and for two releases. */
-const MIN_FREE_MIB: Readonly<Record<string, number>> = {
-  [MACHINE.mountPoint]: 512,
-  [MACHINE.binFolder]: 256,
-};
+const MIN_FREE_MIB = { data: 512, programs: 256 };
 /** What the kernel leaves of 512 MiB. */
 const MIN_MEMORY_MIB = 400;
 /** https://etcd.io/docs/v3.6/faq/#what-does-the-etcd-warning-failed-to-send-out-heartbeat-on-time-mean */
@@ -58,26 +57,34 @@ export async function preflight(
       const sentAt = Date.now();
       const facts = await host.run([
         ["survey", ...paths],
+        lookUp(cluster),
+        ["check_data_folder"],
         ["listeners", ...portsOf(cluster)],
         ["check_backup_folder", backupFolderOf(cluster).folder],
         ...(isNew(host) ? [["measure_disk", DISK_WRITES]] : []),
       ]);
+      host.resolved = resolveOwn(cluster, host, facts);
       const clockMs = Number(facts["seconds"]) * 1000;
       return { host, facts, minAheadMs: clockMs - Date.now(), maxAheadMs: clockMs + 1000 - sentAt };
     }),
   );
   const problems = [
     ...unusable(wanted.filter((host) => !fleet.unreachable.some((one) => one.host === host))),
-    ...surveys.flatMap(({ host, facts }) =>
-      [
+    ...surveys.flatMap(({ host, facts }) => {
+      const found = [...conflicts(fleet, host, facts)];
+      // The advice for another etcd also covers its folder.
+      const hasConflict = found.some(({ isWarning }) => isWarning !== true);
+      return [
         ...systemProblems(cluster, host, facts),
-        ...conflicts(fleet, host, facts),
+        ...addressProblems(fleet, host, facts, isNew(host)),
+        ...found,
+        ...(hasConflict ? [] : dataFolderProblems(fleet, host, facts, isNew(host))),
         ...backupFolderProblems(cluster, facts),
         ...capacityProblems(cluster, facts, isNew(host)),
       ].map((problem) => ({ host, isWarning: isRehearsal && problem.isOldEtcd === true, ...problem })),
-    ),
+    }),
     ...clockProblems(surveys).map((problem) => ({ ...problem, isWarning: !isNew(problem.host) })),
-    ...(await firewallProblems(surveys, isNew)),
+    ...(await firewallProblems(surveys, isNew, cluster.ports.peer)),
   ].sort((a, b) => wanted.indexOf(a.host) - wanted.indexOf(b.host));
   const count = problems.filter(({ isWarning }) => isWarning !== true).length;
   if (count > 0)
@@ -110,9 +117,9 @@ const ownPaths = (cluster: SshCluster): string[] => [
   ...(cluster.tls?.pkiFolder === undefined ? [] : [MACHINE.tlsFolder]),
 ];
 
-const portsOf = ({ members }: SshCluster): (string | number)[] => [
-  CLIENT_PORT,
-  PEER_PORT,
+const portsOf = ({ members, ports }: SshCluster): (string | number)[] => [
+  ports.client,
+  ports.peer,
   ...(members[0]!.metricsUrl?.split(":").slice(-1) ?? []),
 ];
 
@@ -123,7 +130,7 @@ function givenCertificates({ tls }: SshCluster, { machine }: Host): string[] {
 }
 
 function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterable<Problem> {
-  const { architecture: reported = "", systemd = "", addresses = "", missing, existing, selinux } = facts;
+  const { architecture: reported = "", systemd = "", missing, existing, selinux } = facts;
   const { release, sha256, downloadBaseUrl } = cluster.etcd;
   const architecture = ARCHITECTURES[reported];
   if (architecture === undefined)
@@ -143,12 +150,6 @@ function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterabl
       remedy: `use a distribution with systemd ${OLDEST_SYSTEMD} or later`,
     };
   for (const program of lines(missing)) yield { message: `${program} not found`, remedy: "install it" };
-  const { address } = host.machine;
-  if (!addresses.split(/\s+/).includes(address))
-    yield {
-      message: `${address} is not an address of this machine`,
-      remedy: `set address to one that \`ip address\` shows there, and sshHost to ${host.machine.sshHost ?? address}`,
-    };
   for (const file of givenCertificates(cluster, host))
     if (!lines(existing).includes(file))
       yield {
@@ -190,7 +191,7 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
   }
   const given = givenCertificates(cluster, host);
   const foreign = lines(existing).filter(
-    (path) => !given.includes(path) && !path.startsWith(MACHINE.oldDataPrefix),
+    (path) => !given.includes(path) && !path.startsWith(dataPaths(cluster.dataDir).oldDataPrefix),
   );
   const packages = oldPackageProblems(facts, record !== undefined);
   yield* packages;
@@ -257,14 +258,14 @@ function* backupFolderProblems(cluster: SshCluster, { openFolder, linkedFolder }
 }
 
 function* capacityProblems(
-  { etcd }: SshCluster,
-  { mounts, memory = "", dd = "", dataFolderMode = "", purgeScripts }: Facts,
+  { etcd, dataDir }: SshCluster,
+  { mounts, memory = "", dd = "" }: Facts,
   isNew: boolean,
 ): Iterable<Problem> {
   const { quotaBackendBytes = 0 } = effectiveSettings(etcd.settings, etcd.release);
   for (const [path = "", blocks, blockBytes, options = ""] of lines(mounts).map((line) => line.split(" "))) {
     const freeMiB = Math.floor((Number(blocks) * Number(blockBytes)) / MIB);
-    const neededMiB = MIN_FREE_MIB[path] ?? 1;
+    const neededMiB = { [dataDir]: MIN_FREE_MIB.data, [MACHINE.binFolder]: MIN_FREE_MIB.programs }[path] ?? 1;
     const message = `only ${freeMiB} MiB of disk space for ${path}`;
     if (options.split(",").includes("ro"))
       yield {
@@ -274,18 +275,11 @@ function* capacityProblems(
     else if (freeMiB < neededMiB)
       yield { message, remedy: `make room for ${neededMiB} MiB`, isWarning: !isNew };
     // Defragmenting and restoring need a second copy.
-    else if (isNew && path === MACHINE.mountPoint && freeMiB * MIB < 2 * quotaBackendBytes)
+    else if (isNew && path === dataDir && freeMiB * MIB < 2 * quotaBackendBytes)
       yield { message, remedy: "make room for twice etcd.settings.quotaBackendBytes", isWarning: true };
     if (path === MACHINE.binFolder && options.split(",").includes("noexec"))
       yield { message: `${path} is mounted with noexec`, remedy: "mount it without noexec" };
   }
-  // The advice for an old package also replaces its folder.
-  if (dataFolderMode.endsWith("-") && !(isNew && purgeScripts))
-    yield {
-      message: `the user etcd cannot enter ${MACHINE.mountPoint}`,
-      remedy: `run \`sudo chmod o+x ${MACHINE.mountPoint}\``,
-      isWarning: !isNew,
-    };
   const memoryMiB = Math.round(Number(/\d+/.exec(memory)?.[0]) / 1024);
   if (memoryMiB < MIN_MEMORY_MIB)
     yield {
@@ -297,7 +291,7 @@ function* capacityProblems(
   if (writeMs > SLOW_DISK_MS)
     yield {
       message: `slow disk: a write takes ${Math.ceil(writeMs)} ms, and etcd needs less than ${SLOW_DISK_MS} ms`,
-      remedy: `mount an SSD at ${MACHINE.mountPoint}`,
+      remedy: `mount an SSD at ${dataDir}`,
       isWarning: true,
     };
 }
@@ -333,10 +327,11 @@ function clockProblems(surveys: readonly Survey[]): HostProblem[] {
 async function firewallProblems(
   surveys: readonly Survey[],
   isNew: (host: Host) => boolean,
+  port: number,
 ): Promise<HostProblem[]> {
   if (surveys.length < 2 || !surveys.some(({ host }) => isNew(host))) return [];
   const listening = surveys.flatMap(({ host, facts }) =>
-    lines(facts["ports"]).includes(String(PEER_PORT)) ? [host] : [],
+    lines(facts["ports"]).includes(String(port)) ? [host] : [],
   );
   // If this fails, another check names the reason.
   const listeners = await Promise.allSettled(
@@ -344,7 +339,7 @@ async function firewallProblems(
       .filter(({ host }) => isNew(host) && !listening.includes(host))
       .map(async ({ host }) => ({
         host,
-        held: await host.hold(["listen", host.machine.address, PEER_PORT]),
+        held: await host.hold(["listen", urlHost(host.resolved.get(host.machine.address)?.[0] ?? ""), port]),
       })),
   );
   const started = listeners.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
@@ -353,16 +348,14 @@ async function firewallProblems(
       const peers = [...listening, ...started.map((one) => one.host)].filter(
         (peer) => peer !== host && (isNew(peer) || isNew(host)),
       );
-      const { blocked } = await host.run([
-        ["reach", PEER_PORT, ...peers.map(({ machine }) => machine.address)],
-      ]);
+      const { blocked } = await host.run([["reach", port, ...peers.map(({ machine }) => machine.address)]]);
       const names = peers
         .filter(({ machine }) => lines(blocked).includes(machine.address))
         .map(({ label }) => label);
-      const remedy = `allow TCP port ${PEER_PORT} from ${host.machine.address} in the firewall`;
+      const remedy = `allow TCP port ${port} from ${host.machine.address} in the firewall`;
       return names.length === 0
         ? []
-        : [{ host, message: `cannot reach port ${PEER_PORT} of ${joinAnd(names)}`, remedy }];
+        : [{ host, message: `cannot reach port ${port} of ${joinAnd(names)}`, remedy }];
     });
     return (await Promise.all(problems)).flat();
   } finally {

@@ -2,8 +2,10 @@
 import * as z from "zod";
 import { isDeepStrictEqual } from "node:util";
 import { parseBackupName, type Restore } from "../../backups/backup";
+import { memberAddress } from "../../cluster/addresses";
 import { quorum } from "../../cluster/cluster";
-import { CLUSTER_NAME, HOST_KEY, MEMBER_NAME, SSH_HOST } from "../../cluster/definition";
+import { CLUSTER_NAME, dataFolder, HOST_KEY, MEMBER_NAME, SSH_HOST } from "../../cluster/definition";
+import { optional, required } from "../../cluster/value-types";
 
 const backupFile = z.string().refine((name) => parseBackupName(name) !== undefined);
 
@@ -49,11 +51,14 @@ const identitySchema = z.object({
 export const recordSchema = identitySchema.extend({
   /** Grows with each change. It is 0 if the record was never saved, or is invalid. */
   serial: z.number().nonnegative(),
+  /** `etcd.dataDir`; unknown if the serial is 0. */
+  dataDir: optional(dataFolder),
   /** Including those that are about to join or leave. */
   machines: z.array(
     z.object({
       name: z.string().regex(MEMBER_NAME),
-      address: z.ipv4(),
+      address: required(memberAddress),
+      clientAddress: optional(memberAddress),
       sshHost: z.string().regex(SSH_HOST).optional(),
       hostKey: z.string().regex(HOST_KEY).optional(),
     }),

@@ -5,7 +5,7 @@ import { restoreFlags, type Snapshot } from "../../backups/snapshot-file";
 import { unaskedMember } from "../../changes/situation";
 import { CdktfEtcdError } from "../../common/errors";
 import type { Progress } from "../../common/print";
-import { MACHINE } from "../../rendering/machine-layout";
+import { dataPaths, MACHINE } from "../../rendering/machine-layout";
 import type { Fleet } from "./fleet";
 import type { SshMachines } from "./machines";
 
@@ -62,7 +62,7 @@ export class SshRestore implements RestoreMachines {
     return Promise.all(
       hosts.map(async (host) => {
         const file = join(folder, host.machine.address);
-        await host.download(`${MACHINE.dataDir}/member/snap/db`, file);
+        await host.download(`${dataPaths(this.fleet.cluster.dataDir).dataDir}/member/snap/db`, file);
         return { member: host.machine.name, file };
       }),
     );

@@ -8,6 +8,7 @@ import { renderSshFiles } from "../../rendering/user-data";
 import type { StateLocation } from "../../terraform/state";
 import type { Deployment, DeploymentTarget, MemberFile, OpenOptions } from "../target";
 import { SshBackupStore } from "./backups";
+import { refuseOtherDataFolder } from "./data-folder";
 import { SshDeployment } from "./deployment";
 import { Fleet } from "./fleet";
 import { unusable } from "./preflight";
@@ -31,6 +32,7 @@ export class SshTarget implements DeploymentTarget {
   ): Promise<T> {
     return Fleet.with(this.cluster, { ...options, withoutLock: mode === "read" }, (fleet) => {
       fleet.warnings.forEach((line) => options.onLine(line));
+      refuseOtherDataFolder(fleet);
       return use(new SshDeployment(fleet, options));
     });
   }

@@ -66,7 +66,7 @@ const dataDisk = (message: string, option: string): Fault =>
     "umount /var/lib/etcd; rmdir /var/lib/etcd",
   );
 
-export const smallDisk = dataDisk("only 100 MiB of disk space", "size=100m");
+export const smallDisk = dataDisk("only 100 MiB of disk space", "size=100m,mode=0755");
 
 export const closedDataFolder = dataDisk("cannot enter /var/lib/etcd", "mode=0700");
 

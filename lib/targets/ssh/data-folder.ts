@@ -1,0 +1,48 @@
+/** Checks `etcd.dataDir` on the machines. `up` changes owners in this folder, and `down` deletes in it. */
+import { posix } from "node:path";
+import { UsageError } from "../../common/errors";
+import { backupFolderOf } from "../../rendering/backup-files";
+import type { Fleet } from "./fleet";
+import type { Facts, Host, Problem } from "./host";
+
+/** In another folder, the members' data would seem lost, and `down` would delete the wrong files. */
+export function refuseOtherDataFolder(fleet: Fleet): void {
+  for (const host of fleet.own) {
+    const installed = fleet.installedOn(host).variables.get("ETCD_DATA_DIR");
+    const folder = fleet.record.dataDir ?? (installed && posix.dirname(installed));
+    if (folder !== undefined && folder !== fleet.cluster.dataDir)
+      throw new UsageError(
+        `etcd.dataDir cannot be changed: the members have their data in ${folder}; nothing was changed`,
+        { remedy: `set etcd.dataDir: ${folder}` },
+      );
+  }
+}
+
+/** From the facts of `check_data_folder`. */
+export function* dataFolderProblems(
+  fleet: Fleet,
+  host: Host,
+  { openDataFolder, closedDataFolder, dataEntries = "" }: Facts,
+  isNew: boolean,
+): Iterable<Problem> {
+  const { dataDir } = fleet.cluster;
+  const backups = `${backupFolderOf(fleet.cluster).folder}/`;
+  const foreign = dataEntries.split("\n").find((path) => path !== "" && !backups.startsWith(`${path}/`));
+  if (foreign !== undefined && !fleet.isOwn(host))
+    yield {
+      message: `${dataDir} is not an empty folder: found ${foreign}`,
+      remedy: "move that away, or set etcd.dataDir to a new folder",
+    };
+  else if (openDataFolder !== undefined)
+    yield {
+      message: `${openDataFolder} must belong to root, and others must not be able to write to it`,
+      remedy: `if nothing else uses it, run \`sudo chown root: ${openDataFolder} && sudo chmod go-w ${openDataFolder}\``,
+      isWarning: !isNew,
+    };
+  else if (closedDataFolder !== undefined)
+    yield {
+      message: `the user etcd cannot enter ${closedDataFolder}`,
+      remedy: `run \`sudo chmod o+x ${closedDataFolder}\``,
+      isWarning: !isNew,
+    };
+}
