@@ -18,8 +18,9 @@ const ipAddressesIn = (texts: readonly string[]): string[] =>
     return parsed.ok && isIP(text) !== 0 ? parsed.value : [];
   });
 
-const addressesOf = ({ members }: SshCluster): string[] =>
-  members.flatMap(({ address, clientAddress = address }) => [address, clientAddress]);
+const addressesOf = ({ members }: SshCluster): string[] => [
+  ...new Set(members.flatMap(({ address, clientAddress = address }) => [address, clientAddress])),
+];
 
 export const lookUp = (cluster: SshCluster): Call => ["look_up", ...addressesOf(cluster)];
 

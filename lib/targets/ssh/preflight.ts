@@ -72,16 +72,18 @@ export async function preflight(
     ...unusable(wanted.filter((host) => !fleet.unreachable.some((one) => one.host === host))),
     ...surveys.flatMap(({ host, facts }) => {
       const found = [...conflicts(fleet, host, facts)];
-      // The advice for another etcd also covers its folder.
       const hasConflict = found.some(({ isWarning }) => isWarning !== true);
+      // The advice for another etcd also covers its folder, but a rehearsal names all that is in the way.
+      const ofFolder =
+        hasConflict && !isRehearsal ? [] : [...dataFolderProblems(fleet, host, facts, isNew(host))];
       return [
         ...systemProblems(cluster, host, facts),
         ...addressProblems(fleet, host, facts, isNew(host)),
         ...found,
-        ...(hasConflict ? [] : dataFolderProblems(fleet, host, facts, isNew(host))),
+        ...ofFolder.map((problem) => ({ ...problem, isOldEtcd: hasConflict })),
         ...backupFolderProblems(cluster, facts),
         ...capacityProblems(cluster, facts, isNew(host)),
-      ].map((problem) => ({ host, isWarning: isRehearsal && problem.isOldEtcd === true, ...problem })),
+      ].map((problem) => ({ host, isWarning: isRehearsal && problem.isOldEtcd === true, ...problem }));
     }),
     ...clockProblems(surveys).map((problem) => ({ ...problem, isWarning: !isNew(problem.host) })),
     ...(await firewallProblems(surveys, isNew, cluster.ports.peer)),

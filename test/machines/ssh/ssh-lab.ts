@@ -51,6 +51,7 @@ ip -n "$name" link set eth0 up
 export interface LabMember {
   readonly name: string;
   readonly address: string;
+  readonly clientAddress?: string;
   readonly sshHost?: string;
   readonly hostKey?: string;
 }
@@ -61,6 +62,8 @@ export interface LabDefinition {
   readonly ssh?: { readonly user?: string; readonly port?: number; readonly membersFrom?: string };
   readonly settings?: SettingsInput;
   readonly etcd?: TestEtcd;
+  /** More keys of `etcd`. */
+  readonly keys?: ClusterDefinition["etcd"];
   readonly backup?: false | { readonly folder: string };
   readonly tls?: ClusterDefinition["tls"];
 }
@@ -142,7 +145,14 @@ export class SshLab {
       ),
       ssh,
       tls,
-      etcd: { release, sha256, downloadBaseUrl: this.mirror.server.url, settings, backup },
+      etcd: {
+        release,
+        sha256,
+        downloadBaseUrl: this.mirror.server.url,
+        settings,
+        backup,
+        ...this.definition.keys,
+      },
     };
     await this.write("cluster.yaml", stringify(definition));
   }
