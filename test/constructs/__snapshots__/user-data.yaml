@@ -180,7 +180,7 @@ write_files:
      rm -rf /usr/local/sbin/.new
      mkdir /usr/local/sbin/.new && cd /usr/local/sbin/.new || return
      /usr/local/sbin/etcd-bucket get programs/programs.sha256 /etc/etcd/programs.sha256 || return
-     echo '9bdbc3b2402edab2dc0c89806e5ee8f5c0fc52834eed8d612b8a5926f1ec4e90  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return 2
+     echo 'd18cf0cd39bafac6b5dd9625ea5c25728af26f65356310207d2cfd6d236b5b21  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return 2
      sed 's|.* \(.*\)|programs/\1 \1|' /etc/etcd/programs.sha256 | xargs /usr/local/sbin/etcd-bucket get || return
      sha256sum --check --quiet --strict /etc/etcd/programs.sha256 || return 2
      install -m 0644 ./*.* /etc/systemd/system && rm ./*.* && chmod 0755 ./* && mv ./* ..
