@@ -1,11 +1,10 @@
 /** Addresses of members: IP addresses and DNS names. */
-import { isIPv6 } from "node:net";
 import { canonicalName } from "../certificates/facts";
 import { refuse, type Parsed } from "./units";
 import { hostName, type ValueType } from "./value-types";
 
 /** An address as it is written in a URL, or before a port. */
-export const urlHost = (address: string): string => (isIPv6(address) ? `[${address}]` : address);
+export const urlHost = (address: string): string => (address.includes(":") ? `[${address}]` : address);
 
 export const urlOf = (scheme: string, address: string, port: number | string): string =>
   `${scheme}://${urlHost(address)}:${port}`;

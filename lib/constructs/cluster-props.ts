@@ -61,7 +61,10 @@ export interface EtcdClusterProps extends DeployProps, Pick<ClusterDefinition, "
   readonly aws?: AwsProps | undefined;
 }
 
-interface EtcdProps extends Omit<EtcdDefinition, "backup"> {
+interface EtcdProps extends Omit<
+  EtcdDefinition,
+  "backup" | "clientPort" | "peerPort" | "listenOnAllInterfaces" | "dataDir"
+> {
   /** `false` for no hourly backups. @default - the last 24 are kept, and one per day for 30 days */
   readonly backup?: false | undefined;
 }
@@ -80,7 +83,8 @@ export interface ValidatedClusterProps extends DeployProps {
 /** Keys of `cluster.yaml` that the props do not have. */
 export const OMITTED_KEYS = [
   ...["target", "local", "ssh", "aws.state", "etcd.backup.folder", "etcd.backup.maxDiskPercent"],
-  ...["members[].sshHost", "members[].hostKey"],
+  ...["members[].sshHost", "members[].hostKey", "members[].clientAddress"],
+  ...["etcd.clientPort", "etcd.peerPort", "etcd.listenOnAllInterfaces", "etcd.dataDir"],
 ];
 
 const isOmitted = (place: string): boolean => OMITTED_KEYS.some((key) => `${place}.`.startsWith(`${key}.`));
