@@ -1,4 +1,3 @@
-import { isIP } from "node:net";
 import * as z from "zod";
 import { joinOr, quote } from "../common/messages";
 import { parseCidr, parseIpv4 } from "./ipv4";
@@ -227,7 +226,8 @@ export const domainName: ValueType<string> = text(
 /** A DNS name or an IP address. The last label starts with a letter, so that `10.1.0.300` is not a name. */
 export const hostName: ValueType<string> = textAcceptedBy(
   (text) =>
-    (isIP(text) !== 0 && !text.includes("%")) ||
+    parseIpv4(text).ok ||
+    (/^[\da-f:.]+$/i.test(text) && URL.canParse(`http://[${text}]`)) ||
     /^(?=.{1,253}$)(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(text)
       ? { ok: true, value: text }
       : mustBe(
