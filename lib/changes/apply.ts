@@ -34,9 +34,13 @@ export async function applyChanges(machines: Machines, options: ApplyOptions): P
   let { corruption } = options;
   let isWithoutQuorum = false;
   // A former member exits again if an interrupted run has already removed it. Then the others do not need it.
+  // If it is back in the definition, only the saved list shows this, where it is a learner.
+  const mayBeRemoved = (name: string, situation: Situation): boolean =>
+    !isWanted(name, situation) ||
+    (!situation.hasQuorum && situation.listed.some((one) => one.name === name && one.isLearner));
   const dueSteps = (steps: readonly Step[], situation: Situation): readonly Step[] =>
     nextSteps(steps, situation).filter(
-      (step) => step.kind !== "start" || isWanted(step.member, situation) || !done.has(describe(step)),
+      (step) => step.kind !== "start" || !mayBeRemoved(step.member, situation) || !done.has(describe(step)),
     );
   const untilLeaderOrWork = (): Promise<boolean> =>
     untilObserved(

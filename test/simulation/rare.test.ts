@@ -62,6 +62,19 @@ test("up: does not miss the data of a member that a killed run has removed", () 
     return outcome;
   }));
 
+test("up: adds a removed member again after one of the other two has failed, and the edit was undone", () =>
+  killedAnywhere(3, async (simulation, at) => {
+    await simulation.up();
+    const { project } = simulation;
+    const { definition } = project;
+    fail(simulation, ["crash", 1]);
+    project.definition = { ...definition, members: ["a", "c"] };
+    const outcome = await simulation.up({ at });
+    fail(simulation, ["crash", 0]);
+    project.definition = definition;
+    return outcome;
+  }));
+
 test("up: refuses etcd 3.5 if a member already has 3.7", () =>
   killedAnywhere(3, async (simulation, at) => {
     await simulation.up();

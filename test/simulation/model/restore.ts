@@ -3,8 +3,9 @@ import { backupName, type Restore, type RestoreMachines, type StopState } from "
 import { restore, type RestoreIo, type RestoreRequest } from "../../../lib/backups/restore";
 import type { RestoreContext } from "../../../lib/backups/review";
 import { DamagedSnapshotError, type Snapshot } from "../../../lib/backups/snapshot-file";
+import { unaskedMember } from "../../../lib/changes/situation";
 import { ExternalError } from "../../../lib/common/errors";
-import { minorOf, Violation, type Cluster, type Data, type Host, type Network } from "./cluster";
+import { minorOf, peerUrlOf, Violation, type Cluster, type Data, type Host, type Network } from "./cluster";
 import { ModelMachines, type Project } from "./machines";
 import { notModelled, poll, responder, TIMEOUT_MS } from "./requests";
 import type { Run } from "./run";
@@ -116,8 +117,8 @@ class ModelRestoreMachines implements RestoreMachines {
         restores.prepared.delete(`${token}/${host.name}`);
       });
     }
-    await run.read("forget the member list", () => (project.savedMembers = []));
     const machines = new ModelMachines(project, run);
+    await machines.save(members.map((name) => unaskedMember(name, peerUrlOf(name))));
     for (const member of members) await machines.start({ member, kind: "start" });
     return [];
   }
