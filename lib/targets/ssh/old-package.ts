@@ -1,10 +1,12 @@
 import { MACHINE } from "../../rendering/machine-layout";
 import type { Facts, Problem } from "./host";
 
-/** A problem that an etcd causes which `up` has not installed. @param otherwise the remedy if it is not taken over */
+const TAKE_OVER = 'to take it over, see "Take over an existing etcd" in docs/ssh.md';
+
+/** A problem with an etcd that `up` has not installed. @param otherwise the remedy if it is not taken over */
 export const oldEtcdProblem = (message: string, otherwise?: string): Problem => ({
   message,
-  remedy: `to take it over, see "Take over an existing etcd" in docs/ssh.md${otherwise === undefined ? "" : `; ${otherwise}`}`,
+  remedy: otherwise === undefined ? TAKE_OVER : `${TAKE_OVER}; ${otherwise}`,
   isOldEtcd: true,
 });
 
