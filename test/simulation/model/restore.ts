@@ -99,7 +99,9 @@ class ModelRestoreMachines implements RestoreMachines {
     const { project, network, restores, run } = this;
     const { members } = project.definition;
     const preparedFor = (name: string): Data | undefined => restores.prepared.get(`${token}/${name}`);
-    const missing = members.filter((name) => (preparedFor(name) ?? network.host(name).disk) === undefined);
+    const missing = members.filter(
+      (name) => (preparedFor(name) ?? network.host(name).disk)?.cluster.token !== token,
+    );
     if (missing.length > 0) throw new ExternalError(`the restored data of ${missing.join()} is missing`);
     for (const host of network.hosts.values())
       if (!members.includes(host.name) && host.process === undefined) await this.setAside(host, token);
