@@ -119,14 +119,30 @@ describeLab("DNS names, other ports and another data folder", (getLab) => {
 
   test("up: refuses another address of the same machine, even if the old one is gone", async () => {
     const lab = getLab();
-    await lab.define({
-      members: (await named(lab)).with(2, { name: "etcd03", address: lab.address("etcd03") }),
-    });
+    const members = (await named(lab)).with(2, { name: "etcd03", address: lab.address("etcd03") });
+    await lab.define({ members });
     expect(await refuses(lab, UP)).toContain("another member has the same machine");
     await lab.configureSsh(`Host ${nameOf("etcd03")}\nPort 1`);
     expect(await refuses(lab, UP)).toMatch(problemRow("etcd03", "whose address cannot be changed"));
-    await lab.configureSsh();
-    await lab.define({ members: await named(lab) });
+    await lab.define({ members: members.slice(0, 2) });
+    await up(lab);
+    await lab.define({ members });
+    await up(lab);
+    await expectVoters(lab, THREE);
+  });
+
+  test("up: follows a name to the machine's new IP address", async () => {
+    const lab = getLab();
+    const [old, now] = [lab.address("etcd02"), "192.168.186.242"];
+    await lab.host.shell(
+      'ip -n etcd02 -4 address flush dev eth0; ip -n etcd02 address add "$1/24" dev eth0',
+      now,
+    );
+    const rewrite = 'hosts=$(sed "s/^$1 /$2 /" /etc/hosts); echo "$hosts" >/etc/hosts';
+    await onAll(lab, rewrite, old, now);
+    await lab.shell('hosts=$(sed "s/^$1 /$2 /" hosts); echo "$hosts" >hosts', old, now);
+    expect(await up(lab)).toContain("cluster prod is healthy");
+    await expectSetting(lab, `ETCD_LISTEN_PEER_URLS=https://${now}:12380`, ["etcd02"]);
   });
 
   test("up: refuses other ports, and its advice changes them", async () => {
