@@ -117,8 +117,8 @@ export async function explainFailure(
   const { tls, user, expectation } = connection;
   const explained = (kind: ProblemKind, message: string, remedy: string): EndpointProblem =>
     new EndpointProblem(kind, message, { remedy, detail: error.detail, cause: error });
-  // A tunnel that leads nowhere closes connections, like a member without TLS.
-  if (error.kind === "speaks-plain-text") {
+  // A tunnel that leads nowhere closes connections, like a member with the other scheme.
+  if (error.kind === "speaks-plain-text" || error.kind === "speaks-tls") {
     const [tunnel] = clientUrls(connection).flatMap((url) => connection.tunnelFailure?.(url) ?? []);
     if (tunnel !== undefined) return explained(tunnel.kind ?? "unreachable", tunnel.message, tunnel.remedy);
   }

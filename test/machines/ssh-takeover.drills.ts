@@ -179,7 +179,7 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
       const watches = THREE.map((name) => lab.start(["etcdctl", "--endpoints", plain(name), "watch", "x"]));
       onTestFinished(() => watches.forEach(({ child }) => endGroup(child, "SIGKILL")));
       const began = Date.now();
-      await follow(STOP, KEEP, SWITCH);
+      expect(await follow(STOP, KEEP, SWITCH)).toContain("cannot read the present state: connection refused");
       const ended = await load.acknowledgedAfter(Date.now(), 3);
       console.log(`outage: ${load.longestGapMs(began, ended)} ms`);
       expect((await load.check()).problems).toEqual([]);
