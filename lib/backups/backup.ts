@@ -74,6 +74,8 @@ export interface Restore {
   readonly backup: Backup;
   /** The new `--initial-cluster-token`, which also identifies the restore. It is safe in file names. */
   readonly token: string;
+  /** Hash of the names and peer URLs that the new data contains. */
+  readonly members: string;
   /** Revision of the restored cluster. */
   readonly revision: number;
   /** For `etcdutl snapshot restore --mark-compacted --bump-revision`. */

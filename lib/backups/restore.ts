@@ -1,8 +1,8 @@
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { EndpointProblem, isAboutUser, readPosition, settle } from "../client";
-import { quorum } from "../cluster/cluster";
+import { initialCluster, quorum } from "../cluster/cluster";
 import { compareReleases, minorVersion, PINNED_RELEASES } from "../cluster/etcd-release";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { explainSystemError, reasonOf } from "../common/messages";
@@ -66,7 +66,8 @@ export async function restore(
 ): Promise<Restore> {
   const context = { ...given, io };
   const source = await openSource(request, last, context);
-  if (last?.phase === "switching" && request.startOver !== true && isSame(last.backup, source.facts)) {
+  const mayContinue = request.startOver !== true && last?.members === membersHash(context);
+  if (mayContinue && last.phase === "switching" && isSame(last.backup, source.facts)) {
     context.onLine(`continuing the restore of ${backupName(last.backup)}`);
     return finish(last, context);
   }
@@ -77,7 +78,10 @@ export async function restore(
     context,
     () => prepare(reviewed, presentRevision, last, context),
   );
-  const cancel = hasMixedData(prepared) ? "" : `, or \`${context.command("up")}\` to keep the present data`;
+  // During a takeover, `up` would create an empty cluster.
+  const mayBeNew = presentRevision === 0 && source.facts.kind === "imported";
+  const cancel =
+    hasMixedData(prepared) || mayBeNew ? "" : `, or \`${context.command("up")}\` to keep the present data`;
   const stopped = await withAdvice(
     `members may be stopped; run the same command again to continue${cancel}`,
     context,
@@ -95,6 +99,9 @@ export async function rehearse(
   await review(await openSource(request, last, { ...context, io: IO }), last, context);
   context.onLine("dry run passed; no member was changed");
 }
+
+const membersHash = ({ cluster }: Context): string =>
+  createHash("sha256").update(initialCluster(cluster.members).split(",").sort().join()).digest("hex");
 
 /** A file that was downloaded again has a different time. */
 const isSame = (a: BackupFacts, b: BackupFacts): boolean =>
@@ -164,6 +171,7 @@ async function prepare(
   const record: Restore = {
     backup: "id" in facts ? facts : await io.storeSnapshot(snapshot, facts, context),
     token: `${cluster.name}-${randomBytes(6).toString("hex")}`,
+    members: membersHash(context),
     revision,
     bumpRevision: revision - snapshot.revision,
     phase: "stopping",
@@ -245,7 +253,7 @@ async function stop(record: Restore, corrupt: readonly string[], context: Contex
 async function finish(record: Restore, context: Context): Promise<Restore> {
   const { cluster, machines, io, onLine, command } = context;
   const advice =
-    "the restore is not finished; run the same command again to continue it, or add --start-over if the members have changed";
+    "the restore is not finished; run the same command again to continue it, or add --start-over if a member has lost its new data";
   const oldData = await withAdvice(advice, context, async () => {
     const moved = await machines.start(record);
     await io.untilServing(record.revision, context);

@@ -7,8 +7,8 @@ import { joinAnd } from "../common/messages";
 import { describe, isWanted, needsPortOfOther, restartCostsQuorum, type Step } from "./compare";
 import { LostDataError } from "./machines";
 import { dataReleasesIn, releaseRefusal, wantedReleaseIn } from "./releases";
-import { isRunning, votersOf, type ActualMember, type Situation } from "./situation";
-import { otherMinorRelease } from "./unreachable";
+import { isRunning, isUnreachable, votersOf, type ActualMember, type Situation } from "./situation";
+import { otherMinorRelease, unreachableMajorityError } from "./unreachable";
 
 export interface GuardContext {
   readonly situation: Situation;
@@ -67,10 +67,7 @@ function unsupportedRelease({ situation }: GuardContext): UsageError | undefined
 function startWithOtherRelease({ situation, steps }: GuardContext): UsageError | undefined {
   const [away] = situation.unreachable ?? [];
   const from = away && otherMinorRelease(situation);
-  const started = steps.find(
-    ({ kind, member }) =>
-      kind === "start" && situation.actual.some((one) => one.name === member && one.dataRelease === from),
-  );
+  const started = steps.find(({ kind }) => kind === "start");
   if (from === undefined || started === undefined) return undefined;
   return new UsageError(
     `${started.member} cannot start with etcd ${wantedReleaseIn(situation)} while ${away?.name} is not reachable`,
@@ -175,7 +172,8 @@ function copiedData({ situation }: GuardContext): ExternalError | undefined {
 }
 
 /** Without this check, the members would start again as a new, empty cluster. */
-function lostData({ situation: { listed, actual, hasQuorum } }: GuardContext): ExternalError | undefined {
+function lostData({ situation }: GuardContext): ExternalError | undefined {
+  const { listed, actual, hasQuorum } = situation;
   const voters = votersOf(listed);
   // Members that run with deleted files can be replaced one after another.
   if (hasQuorum && voters.length > 1) return undefined;
@@ -185,6 +183,7 @@ function lostData({ situation: { listed, actual, hasQuorum } }: GuardContext): E
   // A member that is saved as a learner may have a vote, if its promotion or its removal was interrupted.
   const canElect = [voters, listed].some((all) => all.length - lostOf(all).length >= quorum(all.length));
   if (lost.length === 0 || canElect) return undefined;
+  if (lost.every(({ name }) => isUnreachable(name, situation))) return unreachableMajorityError(situation);
   const names = (members: readonly ActualMember[]): string =>
     joinAnd(members.map(({ name }) => name).toSorted());
   const running = lost.filter((one) => one.isRunning);

@@ -25,7 +25,7 @@ const POLL_MS = 100;
 export const noQuorum = (): ExternalError =>
   new ExternalError("the members have no quorum, so they cannot be changed", {
     remedy:
-      "see `cdktf-etcd verify`; if most members are lost, remove them from the definition, and run `cdktf-etcd restore`",
+      "see `cdktf-etcd verify`; members that still run must be in the definition until the quorum is back\nif most members are lost, remove them from the definition, and run `cdktf-etcd restore`",
   });
 
 /** @returns false if it timed out */

@@ -3,6 +3,7 @@ import { minorVersion } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { describe, type Step } from "./compare";
+import { LostDataError } from "./machines";
 import { dataReleasesIn, wantedReleaseIn } from "./releases";
 import { isAway, type Situation, type UnreachableMember } from "./situation";
 
@@ -14,12 +15,13 @@ export function mustWait({ kind, member }: Step, situation: Situation, allowDown
 }
 
 /**
- * The release of a member's data, if the definition has a different minor version. The cluster keeps its version while
- * a member is away, so the next upgrade would skip one.
+ * The release of the members' data, if the definition has a minor version that none of them has yet. The cluster keeps
+ * its version while a member is away, so the next upgrade would skip one.
  */
 export function otherMinorRelease(situation: Situation): string | undefined {
   const wanted = minorVersion(wantedReleaseIn(situation) ?? "");
-  return dataReleasesIn(situation).find((release) => minorVersion(release) !== wanted);
+  const releases = dataReleasesIn(situation);
+  return releases.some((release) => minorVersion(release) === wanted) ? undefined : releases[0];
 }
 
 const namesOf = (members: readonly UnreachableMember[]): string => joinAnd(members.map(({ name }) => name));
@@ -29,6 +31,21 @@ const causesOf = (members: readonly UnreachableMember[]): string =>
 
 const checksOf = (members: readonly UnreachableMember[]): string =>
   `check ${joinAnd(members.map(({ check }) => `\`${check}\``))}, then run the same command again`;
+
+/**
+ * If the members that can be reached are not a quorum.
+ *
+ * @returns a {@link LostDataError} only if none of them has a leader
+ */
+export function unreachableMajorityError({ unreachable = [], statuses = [] }: Situation): ExternalError {
+  const [causes, remedy] = [causesOf(unreachable), checksOf(unreachable)];
+  return statuses.some(({ leaderId }) => leaderId !== undefined)
+    ? new ExternalError(
+        `${causes}\nthe cluster has a leader, but too few members can be reached; nothing was changed`,
+        { remedy },
+      )
+    : new LostDataError(`${causes}\nthe other members have no quorum; nothing was changed`, { remedy });
+}
 
 /** Ends a run that has done everything else. */
 export function unreachableError(waiting: readonly Step[], situation: Situation): ExternalError {

@@ -26,7 +26,7 @@ export const OPTIONS = {
   dryRun: ["--dry-run", "only print what would change"],
   allowDowntime: [
     "--allow-downtime",
-    "on AWS and over SSH, restart members even with fewer than three, or no quorum",
+    "on AWS and over SSH, restart members even if this may cause an outage",
   ],
   noLock: ["--no-lock", "on AWS, do not take the lock in the cluster's bucket"],
   yes: ["-y, --yes", "do not ask for confirmation"],

@@ -228,13 +228,12 @@ export const hostName: ValueType<string> = textAcceptedBy(
   (text) =>
     parseIpv4(text).ok ||
     (/^[\da-f:.]+$/i.test(text) && URL.canParse(`http://[${text}]`)) ||
-    /^(?=.{1,253}$)(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(text)
+    (/^(?=.{1,253}$)(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(
+      text,
+    ) &&
+      URL.canParse(`http://${text}`))
       ? { ok: true, value: text }
-      : mustBe(
-          "a DNS name or an IP address",
-          text,
-          "use lowercase letters, and no port, wildcard or brackets",
-        ),
+      : mustBe("a DNS name or an IP address", text, "use e.g. etcd.example.com, 10.1.0.11 or fd00::11"),
   "a DNS name or an IP address",
 );
 

@@ -274,7 +274,14 @@ async function withRestoreAdvice<T>(
         ? [`to start an empty cluster instead, run \`${command("down")} --delete-data\` first`]
         : []),
     ];
-    const remedy = [error.remedy ?? [], sources.length > 0 ? sources : withoutSource].flat().join("\n");
+    const { actual, hasQuorum } = survey.situation;
+    const newer =
+      !hasQuorum && actual.some(({ isRunning, data }) => isRunning && data === "kept")
+        ? `a member that still runs may have newer data: save it with \`${command("backup take")} --without-quorum\`, and restore that instead`
+        : [];
+    const remedy = [error.remedy ?? [], sources.length > 0 ? sources : withoutSource, newer]
+      .flat()
+      .join("\n");
     throw new ExternalError(error.message, { remedy, cause: error });
   }
 }

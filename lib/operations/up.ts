@@ -15,7 +15,7 @@ import { change, isEmpty, type ChangeContext, type ChangeRequest, type ChangeRes
 import { verifyDeploy, type Verification, type VerifyProgress } from "./verify";
 
 export interface UpOptions extends ClusterOptions {
-  /** Restart members even if there is only one, or no quorum. @default false */
+  /** Restart members even if there are fewer than three, no quorum, or a dead machine. @default false */
   readonly allowDowntime?: boolean | undefined;
   /** Only report what would change. This leaves nothing behind. @default false */
   readonly dryRun?: boolean | undefined;

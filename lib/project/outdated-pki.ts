@@ -7,6 +7,7 @@ import { examineLeaf } from "../pki/examine";
 import { authoritiesOf } from "../pki/inventory";
 import { planPki, type PkiOptions } from "../pki/plan";
 import { BACKDATED_MS } from "../pki/profile";
+import { rotationOf } from "../pki/rotation-state";
 import { commandFor, type DefinitionOptions } from "./definition-file";
 
 /** A certificate that a member has. It is untrusted input. */
@@ -16,11 +17,13 @@ export interface DeployedCertificate {
   readonly certificate: X509Certificate;
   /** Whether the member trusts a CA that is not in the folder, besides one that is. @default false */
   readonly hasOtherCa?: boolean;
+  /** @default - the member's CAs are unknown */
+  readonly trusts?: (ca: X509Certificate) => boolean;
 }
 
 /**
  * Refuses to replace a valid certificate with one that the same CA issued earlier, or with one from the previous CA of
- * a rotation. When they expire does not matter.
+ * a rotation, or to trust a CA again that a rotation has removed. When they expire does not matter.
  *
  * @throws {UsageError} if the folder is out of date
  */
@@ -32,8 +35,18 @@ export function refuseOutdatedFolder(
   if (!hasManagedPki(cluster)) return;
   const pki = planPki(cluster, options);
   const authorities = authoritiesOf(pki);
-  const outdated = deployed.flatMap(({ member, purpose, certificate, hasOtherCa = false }) => {
+  const isRotating = rotationOf(pki) !== undefined;
+  const outdated = deployed.flatMap(({ member, purpose, certificate, hasOtherCa = false, trusts }) => {
     const plan = pki.leaves.find((leaf) => leaf.owner === member && leaf.purpose === purpose);
+    const [newCa, ...others] = plan
+      ? authorities[plan.plane].trusted.toSorted((a, b) => +beginOf(b) - +beginOf(a))
+      : [];
+    if (isRotating && newCa && trusts?.(newCa) === true && !others.every(trusts))
+      return {
+        member,
+        isSameCa: false,
+        line: `${member} no longer trusts the old CA of its ${purpose} certificate`,
+      };
     const own = plan && examineLeaf(plan, authorities[plan.plane], pki).certificate;
     if (!plan || own?.subject !== certificate.subject || !isCurrent(certificate, pki.now)) return [];
     const { trusted } = authorities[plan.plane];

@@ -46,7 +46,7 @@ export function trustInFiles(caFiles: readonly string[]): string | undefined {
   return files.map(({ content }) => certificatesIn(content).map(hashOf).sort().join()).join(" ");
 }
 
-const hashOf = ({ raw }: X509Certificate): string =>
+export const hashOf = ({ raw }: X509Certificate): string =>
   createHash("sha256").update(raw).digest("hex").slice(0, 8);
 
 /**

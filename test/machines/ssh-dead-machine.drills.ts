@@ -25,7 +25,7 @@ import {
   UP,
   voters,
 } from "./ssh/expectations";
-import { CLUSTER_NAME, SshLab, THREE } from "./ssh/ssh-lab";
+import { CLI, CLUSTER_NAME, SshLab, THREE } from "./ssh/ssh-lab";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
 const WAIT = { timeout: HANG_MS, interval: 200 };
@@ -152,7 +152,8 @@ describe("the dead one is removed", OPTIONS, () => {
     await succeeds(lab, "backup", "take");
     await lab.machine("etcd02").cutPower();
     await lab.define({ members: ["etcd01"] });
-    expect(await refuses(lab, UP, ["etcd01"])).toContain("cdktf-etcd restore");
+    expect(await refuses(lab, UP, ["etcd01"])).toMatch(/cdktf-etcd restore[^]*backup take --without-quorum/);
+    expect(await succeeds(lab, "backup", "take", "--without-quorum")).toContain("saved ");
     await lab.powerOn("etcd02");
   });
 
@@ -206,6 +207,59 @@ describe("pki rotate-ca while one is off", OPTIONS, () => {
     expect(await pki("peer-ca.crt")).toBe(ca);
     await underLoad(lab, () => succeeds(lab, ...rotate, "--allow-downtime"), TWO);
     await expectVoters(lab, TWO);
+  });
+});
+
+describe("a machine dies during a change", OPTIONS, () => {
+  stopAfterFailure();
+  beforeAll(async () => {
+    lab = await SshLab.create();
+    await up(lab);
+    await etcdctl(lab, "put", "colour", "green");
+    await succeeds(lab, "backup", "take");
+  }, STEP_MS);
+  afterAll(() => lab?.dispose(), STEP_MS);
+
+  test("up: does not advise a restore if only SSH fails on two machines", async () => {
+    for (const name of THREE.slice(1)) await lab.firewall(name, "tcp dport 22 reject with tcp reset");
+    const output = await refuses(lab, UP);
+    expect(output).toMatch(/etcd03 is not reachable: Connection refused\nthe cluster has a leader/);
+    expect(output).not.toContain("restore");
+    for (const name of THREE.slice(1)) await lab.firewall(name);
+  });
+
+  test("up: names the command that gives a returned machine the new client port", async () => {
+    await lab.machine("etcd03").cutPower();
+    await lab.define({ keys: { clientPort: 12_379 } });
+    await withoutEtcd03("down", "--yes");
+    await withoutEtcd03(...UP);
+    await lab.powerOn("etcd03");
+    await lab.on("etcd03", "systemctl start etcd");
+    expect((await lab.shell(/`(ssh .*)`/.exec(await refuses(lab, UP))![1]!)).code).toBe(0);
+    await up(lab);
+  });
+
+  test("restore: starts over without the member, whose old data does not join later", async () => {
+    await etcdctl(lab, "put", "colour", "red");
+    // Holds etcd03 between its stop and the switch of its data.
+    const hold =
+      "while systemctl is-active -q etcd; do sleep 0.02; done; flock /run/cdktf-etcd.change sleep infinity";
+    await lab.on("etcd03", 'systemd-run sh -c "$1"', hold);
+    const running = lab.start([...CLI, ...RESTORE]);
+    await vi.waitUntil(
+      async () => (await lab.on("etcd01", "cat /etc/etcd/*.json")).includes("switching"),
+      WAIT,
+    );
+    await lab.machine("etcd03").cutPower();
+    await running.result;
+    await lab.define({ members: TWO });
+    expect(await succeeds(lab, ...RESTORE)).not.toContain("continuing");
+    await expectVoters(lab, TWO);
+    await lab.powerOn("etcd03");
+    await lab.define({ members: THREE });
+    await up(lab);
+    await expectVoters(lab, THREE);
+    expect(await colour()).toBe("green\n");
   });
 });
 

@@ -121,9 +121,9 @@ describeLab("DNS names, other ports and another data folder", (getLab) => {
     const lab = getLab();
     const members = (await named(lab)).with(2, { name: "etcd03", address: lab.address("etcd03") });
     await lab.define({ members });
-    expect(await refuses(lab, UP)).toContain("another member has the same machine");
+    expect(await refuses(lab, UP)).toContain("leads to the same machine");
     await lab.configureSsh(`Host ${nameOf("etcd03")}\nPort 1`);
-    expect(await refuses(lab, UP)).toMatch(problemRow("etcd03", "whose address cannot be changed"));
+    expect(await refuses(lab, UP)).toMatch(/etcd03 has .* whose address cannot be changed/);
     await lab.define({ members: members.slice(0, 2) });
     await up(lab);
     await lab.define({ members });

@@ -77,6 +77,34 @@ describe("one member", OPTIONS, () => {
   });
 });
 
+describe("a machine with a new IP address", OPTIONS, () => {
+  useCluster(ONE);
+
+  test("up: refuses it, and its advice keeps the present data", async () => {
+    await succeeds(lab, "backup", "take");
+    await etcdctl(lab, "put", "colour", "red");
+    const [address, hostKey] = ["192.168.186.241", await lab.hostKey("etcd01")];
+    await lab.host.shell(
+      'ip -n etcd01 -4 address flush dev eth0; ip -n etcd01 address add "$1/24" dev eth0',
+      address,
+    );
+    await lab.define({ members: [{ name: "etcd01", address, hostKey }] });
+    expect(await refuses(lab, UP, ONE)).toContain("run `cdktf-etcd restore`, and then the undo");
+    const [, undo = ""] = /to undo this, run: cdktf-etcd restore --from (\S+)/.exec(
+      await succeeds(lab, ...RESTORE),
+    )!;
+    await succeeds(lab, ...RESTORE, "--from", undo);
+    expect(await colour()).toContain("red");
+  });
+
+  test("up and down --delete-data: do not take a folder old-data-2019 for their own", async () => {
+    await lab.on("etcd01", "mkdir /var/lib/etcd/old-data-2019");
+    await succeeds(lab, "down", "--yes", "--delete-data");
+    expect(await lab.on("etcd01", "ls /var/lib/etcd")).toBe("old-data-2019");
+    expect(await refuses(lab, UP, ONE)).toMatch(problemRow("etcd01", "not an empty folder"));
+  });
+});
+
 describe("three members", OPTIONS, () => {
   useCluster(THREE);
 

@@ -107,6 +107,19 @@ test("outdated pki/: accepts the next CA of a rotation, and refuses the previous
   }
 });
 
+test("outdated pki/: does not bring back a CA that a rotation has removed", async () => {
+  const project = await issuedDaysAgo(10);
+  const old = new X509Certificate(project.read("pki/demo/client-ca.crt"));
+  for (const days of [-5, -4])
+    await rotateCas(CLUSTER, { projectDir: project.folder, now: daysFromNow(days) });
+  const certificate = new X509Certificate(project.read(SERVER));
+  const refusalIf = (trusts: DeployedCertificate["trusts"] & {}): string | undefined =>
+    refusalOf(project, [{ member: "etcd-0", purpose: "server", certificate, trusts }]);
+  expect(refusalIf(({ raw }) => !raw.equals(old.raw))).toContain("etcd-0 no longer trusts the old CA");
+  expect(refusalIf(({ raw }) => raw.equals(old.raw))).toBeUndefined();
+  expect(refusalIf(() => true)).toBeUndefined();
+});
+
 test("outdated pki/: on AWS, compares with the certificate that a member serves", async () => {
   const old = await issuedDaysAgo(340);
   const current = await renewed(old);

@@ -1,9 +1,10 @@
 /** Random edits and kills while machines are off. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { UsageError } from "../../lib/common/errors";
 import { useSimulatedClock } from "./model/clock";
 import { RELEASES } from "./model/cluster";
-import { editOf, firstDefinition } from "./model/edits";
+import { editOf, firstDefinition, withSetting } from "./model/edits";
 import { faultOf } from "./model/faults";
 import { forAll } from "./model/property";
 import { Simulation } from "./simulation";
@@ -44,7 +45,14 @@ test("up: keeps the data and the quorum while machines are off, and finishes whe
       const error = await simulation.up(interruption);
       const isMissed = off.some((name) => project.definition.members.includes(name));
       if (isMissed) expect(error).toBeDefined();
-      if (error?.message.includes("is not reachable: it is off") !== true) continue;
+      if (error instanceof UsageError && error.message.includes("cannot start with")) {
+        const release = /\d+\.\d+\.\d+/.exec(error.remedy ?? "")![0];
+        project.definition = withSetting(project.definition, "etcd.release", release);
+        expect((await simulation.up())?.message, "the advice does not help").not.toContain(
+          "cannot start with",
+        );
+      }
+      if (!error?.message.includes("it is off") || error.message.includes("nothing was changed")) continue;
       expect(network.isServing(network.current!)).toBe(true);
       if (error.message.includes("have to wait")) waited += 1;
     }

@@ -128,6 +128,8 @@ test("restore: keeps an undo, never mixes old and new data, and finishes after a
       expect(await restore({ name, startOver: true })).toBeUndefined();
     }
     expect(restores.sources.get(network.current!), "the restored backup").toBe(name);
+    const restored = network.current!.entries.map(({ host }) => host);
+    expect(restored.toSorted(), "the restored members").toEqual(project.definition.members.toSorted());
     await simulation.repair();
   });
 

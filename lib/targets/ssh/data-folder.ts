@@ -1,6 +1,7 @@
 /** Checks `etcd.dataDir` on the machines. `up` changes owners in this folder, and `down` deletes in it. */
 import { posix } from "node:path";
 import { UsageError } from "../../common/errors";
+import { quoteForShell } from "../../common/messages";
 import { backupFolderOf } from "../../rendering/backup-files";
 import type { Fleet } from "./fleet";
 import type { Facts, Host, Problem } from "./host";
@@ -33,16 +34,16 @@ export function* dataFolderProblems(
       message: `${dataDir} is not an empty folder: found ${foreign}`,
       remedy: "move that away, or set etcd.dataDir to a new folder",
     };
-  else if (openDataFolder !== undefined)
+  if (openDataFolder !== undefined)
     yield {
       message: `${openDataFolder} must belong to root, and others must not be able to write to it`,
-      remedy: `if nothing else uses it, run \`sudo chown root: ${openDataFolder} && sudo chmod go-w ${openDataFolder}\``,
+      remedy: `if nothing else uses it, run \`sudo chown root: ${quoteForShell(openDataFolder)} && sudo chmod go-w ${quoteForShell(openDataFolder)}\``,
       isWarning: !isNew,
     };
-  else if (closedDataFolder !== undefined)
+  if (closedDataFolder !== undefined)
     yield {
       message: `the user etcd cannot enter ${closedDataFolder}`,
-      remedy: `run \`sudo chmod o+x ${closedDataFolder}\``,
+      remedy: `run \`sudo chmod o+x ${quoteForShell(closedDataFolder)}\``,
       isWarning: !isNew,
     };
 }

@@ -1,3 +1,4 @@
+import type { X509Certificate } from "node:crypto";
 import type { Restore, RestoreMachines } from "../../backups/backup";
 import { certificatesIn } from "../../certificates/pem";
 import { compare, type Step } from "../../changes/compare";
@@ -9,7 +10,7 @@ import { plainHttpWarning } from "../../cluster/plain-http";
 import { ExternalError, UsageError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
 import { refuseOutdatedFolder, type DeployedCertificate } from "../../project/outdated-pki";
-import { keepsTrust } from "../../project/trust";
+import { hashOf, keepsTrust } from "../../project/trust";
 import { dataPaths } from "../../rendering/machine-layout";
 import type {
   Deployment,
@@ -24,7 +25,7 @@ import { SshBackupStore } from "./backups";
 import type { Fleet } from "./fleet";
 import { wantedTrust } from "./installation";
 import { SshMachines } from "./machines";
-import { refuseMovedClients, refuseMovedPeers } from "./network";
+import { refuseMovedClients, refuseMovedPeers, refuseOtherAddress } from "./network";
 import { preflight, problemTable, unusable } from "./preflight";
 import { SshRestore } from "./restore-machines";
 
@@ -65,6 +66,7 @@ export class SshDeployment implements Deployment {
   async survey({ plannedCertificates = [] }: SurveyRequest): Promise<Survey> {
     const { fleet, machines } = this;
     await fleet.inspect();
+    refuseOtherAddress(fleet);
     refuseMovedClients(fleet);
     const situation = await machines.situation();
     refuseMovedPeers(fleet, situation);
@@ -194,9 +196,12 @@ function installedCertificates(fleet: Fleet): DeployedCertificate[] {
     const { trust, certificates } = fleet.installedOn(host);
     if (trust === undefined || !keepsTrust(trust, wanted)) return [];
     const hasOtherCa = trust.split(/[ ,]/).some((hash) => !wanted.includes(hash));
+    const trusts = (ca: X509Certificate): boolean => trust.includes(hashOf(ca));
     return (["server", "peer"] as const).flatMap((purpose) => {
       const [certificate] = certificatesIn(Buffer.from(certificates[purpose]));
-      return certificate === undefined ? [] : { member: host.machine.name, purpose, certificate, hasOtherCa };
+      return certificate === undefined
+        ? []
+        : { member: host.machine.name, purpose, certificate, hasOtherCa, trusts };
     });
   });
 }

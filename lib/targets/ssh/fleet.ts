@@ -229,12 +229,12 @@ export class Fleet {
       const [, holder] = error.message.split(": locked by ");
       if (holder === undefined) throw error;
       if (holder === RUN_NAME && waitSeconds > HOLD_SECONDS)
-        throw new ExternalError(`${host.label}: another member has the same machine`, {
+        throw new ExternalError(`${host.label}: another address of the cluster leads to the same machine`, {
           remedy:
-            "give each member a machine of its own; to change a member's address, first move it to another one",
+            "give each member a machine of its own\nto change an address, remove the member, run `cdktf-etcd up`, and add it with the new one; the only member needs a second machine meanwhile",
         });
       if (waitSeconds > HOLD_SECONDS) throw lockedBy(holder);
-      this.options.onLine(`${error.message}; checking whether that run has ended`);
+      if (holder !== RUN_NAME) this.options.onLine(`${error.message}; checking whether that run has ended`);
       await this.lock(host, HOLD_SECONDS + 5);
     }
   }

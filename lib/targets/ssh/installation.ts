@@ -209,10 +209,8 @@ export class Installation {
 
   /** Installs the certificates that these members accept with the CAs that they have loaded, and no CA files. */
   renew(installed: Installed, running: readonly Installed[]): Call[] {
-    const { cluster, member, settings } = this;
-    // Until its restart, a member needs the certificate for its old address.
-    const isSameMember = ["name", "client URL"].every((key) => installed.settings[key] === settings[key]);
-    if (!installed.isRunning || !isSameMember || cluster.tls?.pkiFolder === undefined) return [];
+    const { cluster, member } = this;
+    if (!installed.isRunning || cluster.tls?.pkiFolder === undefined) return [];
     const layout = pkiLayout(cluster.name);
     const cas = { server: layout.clientCa, peer: layout.peerCa };
     const files = (["server", "peer"] as const).flatMap((purpose, plane) => {

@@ -14,6 +14,7 @@ import { membershipOf, type Situation } from "../../changes/situation";
 import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
 import { isV2Refusal, v2RefusalRemedy } from "../../changes/v2-data";
 import { addressOf, pause } from "../../client";
+import { failureTolerance } from "../../cluster/cluster";
 import { tarballUrl, type Architecture } from "../../cluster/etcd-release";
 import { ExternalError } from "../../common/errors";
 import { keepsTrust, operatorTls } from "../../project/trust";
@@ -346,10 +347,11 @@ export class SshMachines implements Machines {
         `warning: the key of the old machine of ${name} (${address}) keeps its access${role} until its certificate expires`,
       );
     }
+    const flag = failureTolerance(members.length) === 0 ? " --allow-downtime" : "";
     const remedy =
       tls.pkiFolder === undefined
-        ? "replace your CAs and all certificates, and run `cdktf-etcd roll --all`"
-        : "run `cdktf-etcd pki rotate-ca --target ssh` three times";
+        ? `replace your CAs and all certificates, and run \`cdktf-etcd roll --all${flag}\``
+        : `run \`cdktf-etcd pki rotate-ca --target ssh${flag}\` three times`;
     onLine(`  if a machine or its disk may be in the wrong hands, ${remedy}`);
   }
 }

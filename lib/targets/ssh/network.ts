@@ -1,10 +1,11 @@
 /** Checks the addresses and ports of the machines. */
 import { isIP } from "node:net";
-import type { Situation } from "../../changes/situation";
+import { votersOf, type Situation } from "../../changes/situation";
 import { addressOf } from "../../client";
 import { parseAddress, urlHost, urlOf } from "../../cluster/addresses";
-import type { SshCluster } from "../../cluster/cluster";
+import { quorum, type SshCluster } from "../../cluster/cluster";
 import { UsageError } from "../../common/errors";
+import { joinAnd } from "../../common/messages";
 import { isLoopback } from "../../verification/addresses";
 import type { Fleet } from "./fleet";
 import type { Call, Facts, Host, Problem } from "./host";
@@ -48,13 +49,18 @@ const installedUrl = (fleet: Fleet, host: Host, variable: string): string | unde
 const PEER_URL = "ETCD_INITIAL_ADVERTISE_PEER_URLS";
 
 export function* addressProblems(fleet: Fleet, host: Host, facts: Facts, isNew: boolean): Iterable<Problem> {
-  const { cluster, record } = fleet;
+  const { cluster } = fleet;
   const { address: peerAddress, sshHost = peerAddress } = host.machine;
   for (const [address, own] of host.resolved) {
     const key = address === peerAddress ? "address" : "clientAddress";
     const found = lookedUp(cluster, facts, address);
-    const loopback = isIP(address) === 0 ? found.find(isLoopback) : undefined;
-    if (loopback !== undefined)
+    const loopback = found.find(isLoopback);
+    if (loopback === address)
+      yield {
+        message: `${address} is a loopback address`,
+        remedy: `set ${key} to one that the others can reach`,
+      };
+    else if (loopback !== undefined)
       yield {
         message: `${address} resolves to the loopback address ${loopback} on this machine`,
         remedy: `remove the name from that line of /etc/hosts, or set ${key} to an IP address`,
@@ -88,14 +94,25 @@ export function* addressProblems(fleet: Fleet, host: Host, facts: Facts, isNew: 
         isWarning: true,
       };
   }
-  const url = installedUrl(fleet, host, PEER_URL);
-  if (isNew || url === undefined || addressOf(url).host === peerAddress) return;
-  // It would count as a new machine, and its data would be set aside while the quorum still depends on it.
-  if (record.members.length === 0 || record.members.some(({ peerUrls }) => peerUrls.includes(url)))
-    yield {
-      message: `has the data of the member at ${addressOf(url).host}, whose address cannot be changed`,
-      remedy: "undo the change; or remove the member, run `cdktf-etcd up`, and add it with the new address",
-    };
+}
+
+/** It would count as a new machine, and its data would be set aside while the quorum still depends on it. */
+export function refuseOtherAddress(fleet: Fleet): void {
+  const { members } = fleet.record;
+  for (const host of fleet.wanted.filter((one) => fleet.installedOn(one).data === "kept")) {
+    const url = installedUrl(fleet, host, PEER_URL);
+    if (url === undefined || addressOf(url).host === host.machine.address) continue;
+    if (members.length === 0 || members.some(({ peerUrls }) => peerUrls.includes(url)))
+      throw new UsageError(
+        `${host.label} has the data of the member at ${addressOf(url).host}, whose address cannot be changed; nothing was changed`,
+        {
+          remedy: [
+            "undo the change; or remove the member, run `cdktf-etcd up`, and add it with the new address",
+            "if the others have no quorum, run `cdktf-etcd restore`, and then the undo that it prints, which has the present data",
+          ].join("\n"),
+        },
+      );
+  }
 }
 
 /** Where the definition, or for a former machine the record, expects its member. */
@@ -104,17 +121,28 @@ export const clientUrlOf = ({ tls, ports }: SshCluster, { machine }: Host): stri
 
 /** A member that runs at a different client URL would count as failed. */
 export function refuseMovedClients(fleet: Fleet): void {
-  for (const host of fleet.own.filter((one) => fleet.installedOn(one).isRunning)) {
+  const running = fleet.own.filter((one) => fleet.installedOn(one).isRunning);
+  const moved = running.flatMap((host) => {
     const wanted = clientUrlOf(fleet.cluster, host);
-    const url = installedUrl(fleet, host, "ETCD_ADVERTISE_CLIENT_URLS") ?? wanted;
-    const [old, now] = [addressOf(url), addressOf(wanted)];
-    if (old.host === now.host && old.port === now.port) continue;
-    const key = old.port === now.port ? "clientAddress" : "etcd.clientPort";
-    throw new UsageError(
-      `${key} cannot be changed while ${host.label} runs: its clients use ${urlHost(old.host)}:${old.port}; nothing was changed`,
-      { remedy: "undo the change, or accept an outage: run `cdktf-etcd down`, then `cdktf-etcd up`" },
-    );
-  }
+    const [old, now] = [
+      addressOf(installedUrl(fleet, host, "ETCD_ADVERTISE_CLIENT_URLS") ?? wanted),
+      addressOf(wanted),
+    ];
+    if (old.host === now.host && old.port === now.port) return [];
+    return { host, old, key: old.port === now.port ? "clientAddress" : "etcd.clientPort" };
+  });
+  if (moved[0] === undefined) return;
+  const { host, old, key } = moved[0];
+  const stops = moved.map((one) => `\`${one.host.connection.command} sudo systemctl stop etcd\``);
+  throw new UsageError(
+    `${key} cannot be changed while ${host.label} runs: its clients use ${urlHost(old.host)}:${old.port}; nothing was changed`,
+    {
+      remedy:
+        running.length - moved.length >= quorum(votersOf(fleet.record.members).length)
+          ? `the others are a quorum: run ${joinAnd(stops)}, then the same command again`
+          : "undo the change, or accept an outage: run `cdktf-etcd down`, then `cdktf-etcd up`",
+    },
+  );
 }
 
 /** The members would not be recognized in the member list. */

@@ -15,7 +15,7 @@ import type { Fleet } from "./fleet";
 import type { Facts, Host, Problem } from "./host";
 import { installedPaths } from "./installation";
 import { addressProblems, lookUp, resolveOwn } from "./network";
-import { oldEtcdProblem, oldPackageProblems } from "./old-package";
+import { oldEtcdProblem, oldPackageProblems, TAKE_OVER } from "./old-package";
 
 export interface HostProblem extends Problem {
   readonly host: Host;
@@ -93,7 +93,10 @@ export async function preflight(
     throw new ExternalError(
       `found ${counted(count, "problem")}; nothing was changed\n${problemTable(problems)}`,
     );
-  for (const { host, message, remedy } of problems) onLine(`warning: ${host.label}: ${message}; ${remedy}`);
+  for (const { host, message, remedy } of problems)
+    onLine(
+      `warning: ${host.label}: ${message}; ${remedy.startsWith(TAKE_OVER) ? "the takeover must remove it" : remedy}`,
+    );
   return new Map(
     surveys.map(({ host, facts: { architecture = "" } }) => [host, ARCHITECTURES[architecture]!]),
   );

@@ -15,6 +15,7 @@ const restoreSchema = z.object({
     .object({ id: backupFile, sizeBytes: z.int().nonnegative() })
     .transform((file) => ({ ...parseBackupName(file.id)!, ...file })),
   token: z.string().regex(/^\w[\w-]{0,63}$/),
+  members: z.hex(),
   revision: z.int().nonnegative(),
   bumpRevision: z.int().nonnegative(),
   phase: z.enum(["stopping", "switching", "done"]),
