@@ -1,4 +1,4 @@
-import { existsSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { stopStateOf, type Restore, type RestoreMachines, type StopState } from "../../backups/backup";
 import { createDataDir, restoreFlags, type Snapshot } from "../../backups/snapshot-file";
@@ -16,19 +16,9 @@ import type { OpenOptions } from "../target";
 import { discardPrepared, preparedDirOf, writeRestore } from "./backups";
 import { findLocalTools, preflightMembersOf } from "./find-etcd";
 import { LocalMachines, stopMembers } from "./machines";
-import {
-  databaseIn,
-  hasLog,
-  logFilesOf,
-  memberFolder,
-  writeDataRelease,
-  type MemberFolder,
-} from "./process/member-folder";
+import { databaseIn, hasLog, logFilesOf, memberFolder, writeDataRelease } from "./process/member-folder";
 import { preflight } from "./process/preflight";
 import { readRecords } from "./process/record";
-
-/** Distinguishes restored data from that of a member that was put back in the definition during the restore. */
-const markerIn = (dataDir: string, token: string): string => join(dataDir, "member", `restored-${token}`);
 
 /** Restores local members. Their new data waits in `restoring/TOKEN/MEMBER` until it is moved into place. */
 export class LocalRestoreMachines implements RestoreMachines {
@@ -67,8 +57,6 @@ export class LocalRestoreMachines implements RestoreMachines {
           ...restoreFlags(member, cluster.members, restore),
         ];
         await createDataDir(name, args, { tools: await this.tools(), signal: options.signal });
-        writeFileSync(markerIn(join(folder, name), restore.token), "");
-        flushToDisk(join(folder, name, "member"));
         options.onLine(`${name}: prepared the restored data`);
       }
       [folder, this.staging].forEach(flushToDisk);
@@ -100,10 +88,8 @@ export class LocalRestoreMachines implements RestoreMachines {
     const [machines, tools] = [await this.machines(), await this.tools()];
     const names = cluster.members.map(({ name }) => name);
     const prepared = (name: string): string => join(this.staging, token, name);
-    const isSwitched = (folder: MemberFolder): boolean =>
-      hasLog(folder) && existsSync(markerIn(folder.dataDir, token));
     const missing = names.filter(
-      (name) => !existsSync(prepared(name)) && !isSwitched(memberFolder(stateDir, name)),
+      (name) => !existsSync(prepared(name)) && !hasLog(memberFolder(stateDir, name)),
     );
     if (missing.length > 0) throw new ExternalError(`the restored data of ${joinAnd(missing)} is missing`);
     for (const [name, { kind }] of readRecords(stateDir))

@@ -99,9 +99,7 @@ class ModelRestoreMachines implements RestoreMachines {
     const { project, network, restores, run } = this;
     const { members } = project.definition;
     const preparedFor = (name: string): Data | undefined => restores.prepared.get(`${token}/${name}`);
-    const missing = members.filter(
-      (name) => (preparedFor(name) ?? network.host(name).disk)?.cluster.token !== token,
-    );
+    const missing = members.filter((name) => (preparedFor(name) ?? network.host(name).disk) === undefined);
     if (missing.length > 0) throw new ExternalError(`the restored data of ${missing.join()} is missing`);
     for (const host of network.hosts.values())
       if (!members.includes(host.name) && host.process === undefined) await this.setAside(host, token);
@@ -196,7 +194,10 @@ export function runRestore(restores: Restores, run: Run, request: RestoreRequest
     io: ioOf(project, run),
     machines: new ModelRestoreMachines(restores, run),
     store: storeOf(project),
-    cluster: { name: "demo" } as RestoreContext["cluster"],
+    cluster: {
+      name: "demo",
+      members: project.definition.members.map((name) => ({ name, peerUrl: peerUrlOf(name) })),
+    } as unknown as RestoreContext["cluster"],
     tools: { release } as RestoreContext["tools"],
     folder: "memory",
     signal: run.signal,

@@ -8,6 +8,7 @@ const BACKUP = "20261225T140500Z_r3214_k120_v3.6.14_etcd1.db.gz";
 const RESTORE = {
   backup: { id: BACKUP, sizeBytes: 9 },
   token: "prod-0123",
+  members: "0a",
   revision: 9000,
   bumpRevision: 1,
   phase: "switching",
