@@ -83,7 +83,11 @@ export async function preflight(
         ...ofFolder.map((problem) => ({ ...problem, isOldEtcd: hasConflict })),
         ...backupFolderProblems(cluster, facts),
         ...capacityProblems(cluster, facts, isNew(host)),
-      ].map((problem) => ({ host, isWarning: isRehearsal && problem.isOldEtcd === true, ...problem }));
+      ].map((problem) => ({
+        host,
+        ...problem,
+        ...(isRehearsal && problem.isOldEtcd === true && { isWarning: true }),
+      }));
     }),
     ...clockProblems(surveys).map((problem) => ({ ...problem, isWarning: !isNew(problem.host) })),
     ...(await firewallProblems(surveys, isNew, cluster.ports.peer)),
