@@ -13,7 +13,7 @@ import { renderTemplate } from "../../rendering/template";
 import type { TunnelFailure } from "../../verification";
 import { LOST, untilPrinted, type SshConnection } from "./connection";
 
-/** A function of `templates/scripts/ssh-machine.bash.hbs`, and its arguments. */
+/** A function of `templates/scripts/ssh-*.bash.hbs`, and its arguments. */
 export type Call = readonly (string | number)[];
 
 /** What the functions have reported with `fact`. */
@@ -152,12 +152,14 @@ export class Host {
   private start(calls: readonly Call[]): Child {
     this.signal.throwIfAborted();
     if (this.lock?.isHeld() === false) throw this.error(SSH_FAILED, "");
-    const functions = renderTemplate("scripts/ssh-machine.bash", {
+    const values = {
       ...dataPaths(this.dataDir),
       packageFolder: DEFAULT_DATA_DIR,
       holdSeconds: HOLD_SECONDS,
       tag: TAG,
-    });
+    };
+    const functions =
+      renderTemplate("scripts/ssh-machine.bash", values) + renderTemplate("scripts/ssh-backups.bash", values);
     const child = this.shell();
     if (this.password !== undefined) delayInput(child);
     // Bash runs nothing before it has read the closing brace, and leaves the input after it to the calls.
