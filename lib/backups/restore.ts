@@ -288,7 +288,7 @@ async function finish(record: Restore, context: Context): Promise<Restore> {
         `warning: cannot back up the restored cluster: ${reasonOf(error)}; run \`${command("backup take")}\``,
       ),
     );
-  await context.users?.advise();
+  context.users?.advise();
   if (users.status === "rejected") throw users.reason;
   return { ...record, phase: "done" };
 }

@@ -42,7 +42,7 @@ export interface RestoredUsers {
   /** Applies `auth: true` to the restored cluster. */
   apply(): Promise<void>;
   /** Prints the commands that give the applications their access back. */
-  advise(): Promise<void>;
+  advise(): void;
 }
 
 export interface Source {

@@ -36,6 +36,13 @@ export function managedUsers(cluster: Cluster): string[] {
   ];
 }
 
+/** Why a user with the name of a managed one may belong to an application; empty if it does not. */
+export function conflictOf(name: string, roles: readonly string[], withPassword: boolean): string[] {
+  if (withPassword) return [`${name} has a password`];
+  const isMember = name !== ROOT && name !== OPERATOR;
+  return isMember && roles.some((role) => role !== ROOT) ? [`${name} has other roles than root`] : [];
+}
+
 /** Names of users. */
 export interface MemberUsers {
   readonly wanted: readonly string[];
@@ -80,13 +87,11 @@ async function ensureMemberUsers(
     signal.throwIfAborted();
     const exists = users.includes(name);
     const roles = exists ? await rolesOf(member, name) : [];
-    if (roles.some((role) => role !== ROOT) || (exists && (await hasPassword(member, name))))
-      throw new ExternalError(
-        `the user ${name} has the name of a member, but has a password or other roles`,
-        {
-          remedy: `rename the member, or delete the user with \`etcdctl user delete ${name}\``,
-        },
-      );
+    const [conflict] = conflictOf(name, roles, exists && (await hasPassword(member, name)));
+    if (conflict !== undefined)
+      throw new ExternalError(`an application may have created the user of a member: ${conflict}`, {
+        remedy: `rename the member, or delete the user with \`etcdctl user delete ${name}\``,
+      });
     if (roles.includes(ROOT)) continue;
     await grantRoot(member, name, !exists);
     granted.push(name);

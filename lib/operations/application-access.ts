@@ -16,7 +16,7 @@ import type { LeafPlan } from "../pki/plan";
 import { clusterOn, commandFor, loadCluster } from "../project/definition-file";
 import { listMembers } from "../verification/probes/member-status";
 import { usersWithPassword } from "./authentication";
-import { listPermissions, passwordFileOf, prefixOf } from "./grant";
+import { listPermissions, passwordCommands, prefixOf } from "./grant";
 
 export interface ApplicationConfiguration extends ClientConfiguration {
   /** The prefixes that its user can read and write. @default - unknown */
@@ -142,22 +142,16 @@ function missingAccess(
   const grant = `${command("grant")} ${quoteForShell(name)}`;
   if (!needsPassword)
     return isRoot ? [] : [{ what: "a user with the role root", commands: [`${grant} --root`] }];
-  const grantPrefix = `${grant} --prefix ${quoteForShell(prefixes[0] || "/service/SCOPE/")} --read --write`;
+  const access = `--prefix ${quoteForShell(prefixes[0] || "/service/SCOPE/")} --read --write`;
   const hasKeys = isRoot || prefixes.length > 0;
   const keys = hasKeys
     ? []
     : [{ what: "access to its keys (SCOPE is the scope in patroni.yml)", commands: [] }];
-  if (exists && !lacksPassword) return keys.map(({ what }) => ({ what, commands: [grantPrefix] }));
+  if (exists && !lacksPassword) return keys.map(({ what }) => ({ what, commands: [`${grant} ${access}`] }));
   if (isRoot)
     throw new UsageError(`${name} has the role root and no password, so it is not Patroni's user`, {
       remedy: "use a different name",
     });
-  const file = passwordFileOf(leaf);
-  const commands = [
-    ...(existsSync(file) ? [] : [`(umask 077; openssl rand -hex 24 > ${file})`]),
-    // etcd cannot add a password to a user that was created without one.
-    ...(exists ? [`${command("etcdctl")} user delete ${quoteForShell(name)}`] : []),
-    `${grantPrefix} --password-file ${file}`,
-  ];
+  const commands = passwordCommands({ name, exists, access }, leaf.keyFile, command);
   return [{ what: "a user with a password", commands }, ...keys];
 }

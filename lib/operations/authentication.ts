@@ -1,7 +1,7 @@
 /** The key `auth` of the definition, for `up`, `roll` and `restore`. */
 import { OPEN, presentAuthentication } from "../backups/authentication";
 import { withTemporaryFolder } from "../backups/snapshot-file";
-import { managedUsers } from "../changes/member-users";
+import { conflictOf, managedUsers } from "../changes/member-users";
 import { untilAccepted } from "../changes/membership";
 import {
   grantRoot,
@@ -32,23 +32,18 @@ export interface AuthPlan {
   readonly summary: readonly string[];
 }
 
-/** The applications in `pki/` that are not among these users. */
-export const withoutUser = (cluster: Cluster, users: readonly string[]): LeafPlan[] =>
-  hasManagedPki(cluster)
-    ? applicationLeaves(planPki(cluster)).filter(({ owner }) => owner !== ROOT && !users.includes(owner))
-    : [];
+/** The applications in `pki/` that cannot log in. Without a common name, they need a user with a password. */
+export const lockedOut = (
+  cluster: Cluster,
+  users: readonly string[],
+  withPassword: readonly string[],
+): LeafPlan[] =>
+  (hasManagedPki(cluster) ? applicationLeaves(planPki(cluster)) : []).filter(
+    ({ owner, hasCommonName }) => owner !== ROOT && !(hasCommonName ? users : withPassword).includes(owner),
+  );
 
-export function lockoutWarning(cluster: Cluster, users: readonly string[]): string[] {
-  const names = joinAnd(withoutUser(cluster, users).map(({ owner }) => owner));
-  return names === "" ? [] : [`warning: applications that cannot log in will be locked out: ${names}`];
-}
-
-/** Why a user with the name of a managed one may belong to an application; empty if it does not. */
-export function conflictOf(name: string, roles: readonly string[], withPassword: boolean): string[] {
-  if (withPassword) return [`${name} has a password`];
-  const isMember = name !== ROOT && name !== OPERATOR;
-  return isMember && roles.some((role) => role !== ROOT) ? [`${name} has other roles than root`] : [];
-}
+export const lockoutWarning = (leaves: readonly LeafPlan[]): string =>
+  `warning: applications that cannot log in will be locked out: ${joinAnd(leaves.map(({ owner }) => owner))}`;
 
 /**
  * Compares the cluster with `auth`, which must be set. Changes nothing.
@@ -67,8 +62,8 @@ export async function planAuth(client: ClusterClient, cluster: Cluster, context:
   const managed = managedUsers(cluster);
   const existing = managed.filter((name) => users.includes(name));
   const enables = cluster.auth === true && !isEnabled;
-  const gatewayUsers = (enables ? withoutUser(cluster, []) : []).flatMap(({ owner, hasCommonName }) =>
-    !hasCommonName && users.includes(owner) ? owner : [],
+  const gatewayUsers = (enables ? lockedOut(cluster, users, []) : []).flatMap(({ owner }) =>
+    users.includes(owner) ? owner : [],
   );
   const withPassword = await usersWithPassword(member, [...existing, ...gatewayUsers], signal);
   const roles = await Promise.all(existing.map((name) => rolesOf(member, name)));
@@ -81,15 +76,14 @@ export async function planAuth(client: ClusterClient, cluster: Cluster, context:
   const summary = missing.length === 0 ? [] : [`grant the role root to ${joinAnd(missing)}`];
   if (switches && isEnabled) summary.push(`disable authentication: ${OPEN}`);
   if (enables) {
-    const usable = users.filter((name) => !gatewayUsers.includes(name) || withPassword.includes(name));
     summary.push(
       "enable authentication",
       "  Patroni and APISIX then need a password, and a certificate without a common name",
       `  open watches keep their access until the members restart: \`${command("roll")} --all\``,
-      ...lockoutWarning(cluster, usable).map(
-        (line) => `${line}; first create their users with \`${command("grant")}\``,
-      ),
     );
+    const leaves = lockedOut(cluster, users, withPassword);
+    if (leaves.length > 0)
+      summary.push(`${lockoutWarning(leaves)}; first create their users with \`${command("grant")}\``);
   }
   return { member, users, missing, switches, summary };
 }

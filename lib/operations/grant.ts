@@ -1,4 +1,5 @@
 /** Permissions of etcd's own users on keys. Each user that `grant` creates has one role, of the same name. */
+import { existsSync } from "node:fs";
 import {
   isAuthEnabled,
   prefixRange,
@@ -151,9 +152,24 @@ export function grantOptionsFor(roles: readonly Role[]): string[] {
   return known.length > 0 ? known : ["--prefix PREFIX --read --write"];
 }
 
-/** Where advice suggests keeping an application's password: beside its key, where Git ignores it. */
-export const passwordFileOf = ({ keyFile }: { readonly keyFile: string }): string =>
-  keyFile.replace(/\.key$/, ".password");
+/**
+ * The commands that create a user with a password. They keep it beside the client's key, where Git ignores it.
+ *
+ * @param user `exists` is whether it exists without a password; `access` has the options of `grant`
+ */
+export function passwordCommands(
+  { name, exists, access }: { name: string; exists: boolean; access: string },
+  keyFile: string,
+  command: (words: string) => string,
+): string[] {
+  const file = keyFile.replace(/\.key$/, ".password");
+  return [
+    ...(existsSync(file) ? [] : [`(umask 077; openssl rand -hex 24 > ${file})`]),
+    // etcd cannot add a password to a user that was created without one.
+    ...(exists ? [`${command("etcdctl")} user delete ${quoteForShell(name)}`] : []),
+    `${command("grant")} ${quoteForShell(name)} ${access} --password-file ${file}`,
+  ];
+}
 
 const isSameRange = (one: KeyRange, other: KeyRange): boolean =>
   one.key.equals(other.key) && endOf(one).equals(endOf(other));

@@ -1,16 +1,15 @@
 /** What `restore` does about `auth: true`, and about applications that have no user in the backup. */
-import { existsSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { presentAuthentication, readAuthentication, type Authentication } from "../backups/authentication";
 import type { RestoredUsers } from "../backups/review";
 import { sourceMembers, type BackupContext } from "../backups/take";
-import { managedUsers } from "../changes/member-users";
+import { conflictOf, managedUsers } from "../changes/member-users";
 import type { Cluster } from "../cluster/cluster";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
 import { commandFor, ignoreOwnError, type DefinitionOptions } from "../project/definition-file";
-import { applyAuth, conflictOf, lockoutWarning, withoutUser } from "./authentication";
-import { grantOptionsFor, listPermissions, passwordFileOf, type GrantReport } from "./grant";
+import { applyAuth, lockedOut, lockoutWarning } from "./authentication";
+import { grantOptionsFor, listPermissions, passwordCommands } from "./grant";
 
 /**
  * A token contains a Raft index, for which a member waits, and a restore resets the index: `isValidSimpleToken` in
@@ -38,10 +37,7 @@ export function restoredUsers(
 ): RestoredUsers {
   const { withClient, onLine, signal } = context;
   const command = (words: string): string => commandFor(words, options);
-  const readUsers = (): Promise<GrantReport | undefined> =>
-    withClient((client) => listPermissions(client, undefined, signal)).catch(ignoreOwnError);
-  // It stays unknown without a quorum, and if an interrupted restore is continued.
-  let before: GrantReport | undefined;
+  let commands: string[] = [];
   let inBackup: Authentication | undefined;
   return {
     async review({ file }) {
@@ -57,14 +53,25 @@ export function restoredUsers(
       if (!isEnabled && cluster.auth !== true) return;
       if (!isEnabled)
         onLine("this backup has no authentication; it is enabled when the members have started");
-      const hasGatewayClient = withoutUser(cluster, []).some(({ hasCommonName }) => !hasCommonName);
-      if (hasGatewayClient || [...users.values()].some(({ passwordHash }) => passwordHash !== ""))
+      const withPassword = [...users].flatMap(([name, { passwordHash }]) => (passwordHash ? name : []));
+      const leaves = lockedOut(cluster, [...users.keys()], withPassword);
+      if (withPassword.length > 0 || leaves.some(({ hasCommonName }) => !hasCommonName))
         onLine(RESTART_WARNING);
       if (cluster.auth === false) onLine(`to apply auth: false, run \`${command("up")}\` afterwards`);
-      const [warning] = lockoutWarning(cluster, [...users.keys()]);
-      if (warning === undefined) return;
-      onLine(warning);
-      before = await readUsers();
+      if (leaves.length === 0) return;
+      onLine(lockoutWarning(leaves));
+      // Without a quorum, the commands have placeholders for the present permissions.
+      const present = await withClient((client) => listPermissions(client, undefined, signal)).catch(
+        ignoreOwnError,
+      );
+      commands = leaves.flatMap(({ owner: name, hasCommonName, keyFile }) =>
+        grantOptionsFor(present?.users.find(({ user }) => user === name)?.roles ?? []).flatMap(
+          (access, index) =>
+            hasCommonName || index > 0
+              ? `${command("grant")} ${name} ${access}`
+              : passwordCommands({ name, exists: users.has(name), access }, keyFile, command),
+        ),
+      );
     },
     async apply() {
       if (cluster.auth !== true) return;
@@ -86,25 +93,11 @@ export function restoredUsers(
         });
       });
     },
-    async advise() {
-      const now = withoutUser(cluster, []).length === 0 ? undefined : await readUsers();
-      if (now?.isAuthEnabled !== true) return;
-      const users = now.users.map(({ user }) => user);
-      const commands = withoutUser(cluster, users).flatMap((leaf) =>
-        grantOptionsFor(before?.users.find(({ user }) => user === leaf.owner)?.roles ?? []).map(
-          (access, index) => {
-            const login =
-              leaf.hasCommonName || index > 0
-                ? ""
-                : ` --password-file ${existsSync(passwordFileOf(leaf)) ? passwordFileOf(leaf) : "FILE"}`;
-            return `  ${command("grant")} ${leaf.owner} ${access}${login}`;
-          },
-        ),
-      );
-      if (commands.length > 0)
-        ["applications without a user are locked out; to give them access, run:", ...commands].forEach(
-          (line) => onLine(line),
-        );
+    advise() {
+      if (commands.length > 0) onLine("to give the applications their access back, run:");
+      commands.forEach((line) => onLine(`  ${line}`));
+      if (commands.some((line) => line.includes("--password-file")))
+        onLine("the password in each file must match the configuration of its application");
     },
   };
 }

@@ -129,8 +129,17 @@ describe("with auth: true", () => {
     expect(await fails("up")).toMatch(/locked out: web;[^]*authentication was not changed/);
   });
 
+  test("restore: names a user that needs a password but has none in the backup, and replaces it", async () => {
+    await run("backup take");
+    const { stdout } = await run("restore --yes");
+    expect(stdout).toContain("will be locked out: web\n");
+    await follow(stdout);
+    await run(`etcdctl --client web --user web:${read("clients/web.password").trim()} put /web/a 1`);
+  });
+
   test("up and restore: refuse a user root with a password, and their advice replaces it", async () => {
     for (const words of [
+      "auth disable",
       "user delete root",
       "user add root:secret",
       "user grant-role root root",
