@@ -29,7 +29,7 @@ let lab: Lab;
 /** Writes the user's app. @param more further statements for the stack */
 async function writeApp(settings: SettingsInput = {}, more = ""): Promise<void> {
   const { name, etcd, aws } = labDefinition(lab.mirror);
-  const props = { name, etcd: { ...etcd, settings }, aws: { ...aws, region: undefined } };
+  const props = { name, auth: true, etcd: { ...etcd, settings }, aws: { ...aws, region: undefined } };
   await lab.project.write(
     "main.js",
     `const { AwsProvider } = require("@cdktf/provider-aws/lib/provider");
@@ -90,12 +90,16 @@ describe.skipIf(labProblem() !== undefined)("own stack", { timeout: STEP_MS }, (
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
 
-  test("cdktf deploy: ends with the verdict and the command that verifies, after pki init", async () => {
+  test("cdktf deploy: ends with the verdict and the commands that apply auth and verify", async () => {
     await succeeds(`npx cdktf synth && npx cdktf-etcd pki init --stack ${FOLDER}`);
     const deployed = await succeeds(DEPLOY);
     const lastScreen = deployed.output.trim().split("\n").slice(-SCREEN_LINES).join("\n");
     expect(lastScreen).toContain("cluster demo is healthy");
-    await succeeds(printed(/npx cdktf-etcd verify --stack [\w./]+/, deployed));
+    const verify = printed(/npx cdktf-etcd verify --stack [\w./]+/, deployed);
+    expect((await shell(verify)).output).toContain("authentication is not enabled");
+    const rolled = await succeeds(`${printed(/npx cdktf-etcd roll --stack [^`]+/, deployed)} --yes`);
+    expect(rolled.output).toContain("enabled authentication");
+    await succeeds(verify);
   });
 
   test("cdktf deploy: replaces no instance after a changed setting, and advises the command that does", async () => {

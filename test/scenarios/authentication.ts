@@ -28,6 +28,14 @@ export const AUTHENTICATION: readonly Scenario[] = [
       const report = await run(bed, "verify --checks gateway-access --call-timeout 60s --output json");
       expect(report.match(/rejects requests without a password/g)).toHaveLength(3);
       await run(bed, "pki issue --client patroni --no-common-name");
+      if (members.length === 0) return;
+
+      // Members also need their users if authentication was enabled by hand.
+      await bed.edit({ auth: undefined });
+      await bed.etcdctl(`user delete ${driver.nameOf("a")}`);
+      expect(await run(bed, "verify --checks full-access")).toMatch(/no member user[^]*Run `cdktf-etcd up/);
+      await bed.succeeds(bed.up);
+      expect(await bed.etcdctl(`user get ${driver.nameOf("a")}`)).toContain("Roles: root");
     },
   },
   {
@@ -76,6 +84,25 @@ export const AUTHENTICATION: readonly Scenario[] = [
       await bed.etcdctl("user add intruder:secret");
       expect(await run(bed, "restore --yes")).toMatch(/continuing[^]*a client changed user intruder before/);
       expect(await isEnabled(bed)).toBe(true);
+    },
+  },
+  {
+    title: "auth: after the loss of pki/, a member's certificate is enough to replace the CAs",
+    from: { members: ["a", "b", "c"] },
+    isSlow: true,
+    async run(bed) {
+      await bed.stopWriting();
+      await bed.edit({ auth: true });
+      await bed.succeeds(bed.up);
+      const member = bed.driver.nameOf("a");
+      if (!TRAITS[bed.driver.target].hasMemberUsers) await run(bed, `grant ${member} --root`);
+      await bed.shell(
+        `cd pki/*/ && rm *-ca.key && for kind in crt key; do cp members/${member}/server.$kind clients/operator.$kind; done`,
+      );
+      await bed.succeeds(bed.up);
+      for (const step of [1, 2, 3])
+        expect(await run(bed, "pki rotate-ca --yes")).toContain(`step ${step} of 3 is done`);
+      await bed.expectAsDefined();
     },
   },
   {
