@@ -3,18 +3,7 @@ import { defineConfig } from "vitest/config";
 import LongestFirst from "./support/longest-first.mjs";
 
 const INTEGRATION = "test/**/*.integration.test.ts";
-/** For `npm run drills`. CI runs a part of the integration tests among them: see `areAllRun`. */
-const DRILLS = [
-  "test/machines/deployed.integration.test.ts",
-  "test/aws/{cluster,existing-vpc}.integration.test.ts",
-  "test/verification/releases.integration.test.ts",
-  "test/*/fault-matrix/*.integration.test.ts",
-  "test/{applications,machines,monitoring}/*.drills.ts",
-];
-const ONLY_IN_DRILLS = [
-  "test/discovery/fault-matrix/etcd-3.5.integration.test.ts",
-  "test/*/fault-matrix/etcd-3.7.integration.test.ts",
-];
+const DRILLS = "test/**/*.drills.ts";
 
 export default defineConfig({
   root: fileURLToPath(new URL("..", import.meta.url)),
@@ -35,14 +24,14 @@ export default defineConfig({
         extends: true,
         test: {
           ...(process.env["DRILLS"] === "all"
-            ? { name: "drills", include: DRILLS }
-            : { name: "integration", include: [INTEGRATION], exclude: ONLY_IN_DRILLS }),
+            ? { name: "drills", include: [DRILLS] }
+            : { name: "integration", include: [INTEGRATION] }),
           globalSetup: ["test/support/integration-setup.ts"],
         },
       },
     ],
     setupFiles: ["test/support/worker-setup.ts"],
-    reporters: ["default", "./test/support/summary-reporter.mts"],
+    reporters: ["default", "./test/support/time-reporter.mts", "./test/support/summary-reporter.mts"],
     // Timeouts are long because they are meant for tests that hang, not for slow ones.
     testTimeout: 180_000,
     hookTimeout: 180_000,

@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { Reporter, SerializedError, TestModule, TestRunEndReason } from "vitest/node";
-import { isCi } from "./skip.js";
+import { areAllRun, isCi } from "./skip.js";
 
 /** CI systems keep only the end of a long log, and one error with a log of etcd can fill it. */
 const MAX_ERROR_LENGTH = 1500;
@@ -25,7 +25,8 @@ interface Failure {
 
 /**
  * Runs each failed file of the project `integration` once more, alone. Then prints the skipped tests, the failures, the
- * flaky files, and `N passed, N failed, N skipped`. Fails the run if no test ran, or if a test was skipped in CI.
+ * flaky files, and `N passed, N failed, N skipped`. Fails the run if no test ran, or if a test was skipped in CI or
+ * in the drills.
  */
 export default class SummaryReporter implements Reporter {
   async onTestRunEnd(
@@ -59,9 +60,10 @@ export default class SummaryReporter implements Reporter {
       if (!isFlaky && own.length > 0 && tests.every((test) => test.ok())) counts.failed += 1;
     }
 
-    const isSkipForbidden = counts.skipped > 0 && (isCi || isSecondRun);
+    const isSkipForbidden = counts.skipped > 0 && (isCi || areAllRun || isSecondRun);
     for (const test of skipped) console.log(`SKIPPED ${test}`);
-    if (isCi && skipped.length > 0) console.log("\nerror: tests must not be skipped in CI");
+    if (isSkipForbidden && skipped.length > 0)
+      console.log("\nerror: tests must not be skipped in CI or in the drills");
     for (const failure of failures) print("FAILED", failure);
     for (const failure of flaky) print("FLAKY (passed in a second run)", failure);
     console.log(`\n${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);

@@ -96,11 +96,12 @@ test("reporter: does not repeat quick tests, a lost write or a lost quorum", asy
   expect(stdout).toMatch(/0 passed, 6 failed, 0 skipped$/);
 });
 
-test("reporter: prints why a test was skipped, and fails in CI", async () => {
+test("reporter: prints why a test was skipped, and fails in CI and in the drills", async () => {
   const files = { "a.quick": `${PASSES} test("converts", ({ skip }) => skip("openssl not found in PATH"));` };
   const { exitCode, stdout } = await vitest(files, { CI: "false" });
   expect(exitCode).toBe(0);
   expect(stdout).toContain("SKIPPED a.quick.mjs > converts\n  openssl not found in PATH\n");
+  expect(await vitest(files, { DRILLS: "all" })).toMatchObject({ exitCode: 1 });
   expect(await vitest(files)).toMatchObject({
     exitCode: 1,
     stdout: expect.stringContaining("in CI") as string,

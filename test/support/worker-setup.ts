@@ -1,4 +1,13 @@
 /** Runs before each test file. Quick tests share a worker, so it may run several times in one process. */
+import { existsSync, readFileSync } from "node:fs";
+import { afterAll } from "vitest";
+
+declare module "vitest" {
+  interface TaskMeta {
+    /** The processor time of a file, for time-reporter.mts. */
+    cpuMs?: number;
+  }
+}
 
 // Without this, a worker would continue with its tests after the main process was killed.
 if (!process.listeners("disconnect").some(({ name }) => name === "exitWithMainProcess"))
@@ -9,3 +18,17 @@ if (!process.listeners("disconnect").some(({ name }) => name === "exitWithMainPr
 // The user's shell may be set up for a real cluster, which tests must not use.
 for (const name of Object.keys(process.env))
   if (/^(ETCD_|ETCDCTL_|TARGET$|CLUSTER$)/.test(name)) Reflect.deleteProperty(process.env, name);
+
+if (existsSync("/proc/self/stat")) {
+  const before = cpuMs();
+  // eslint-disable-next-line no-empty-pattern -- vitest requires a pattern here.
+  afterAll(({}, file) => void (file.meta.cpuMs = cpuMs() - before));
+}
+
+/** Includes child processes that have exited, but not daemons such as deployed members: proc_pid_stat(5). */
+function cpuMs(): number {
+  const fields = readFileSync("/proc/self/stat", "utf8")
+    .replace(/^.*\) /s, "")
+    .split(" ");
+  return fields.slice(11, 15).reduce((sum, ticks) => sum + 10 * Number(ticks), 0);
+}

@@ -7,7 +7,7 @@ import { scenarios } from "./scenarios";
 import { Testbed, type Transport } from "./testbed";
 import { isPageWritten } from "./time-limits";
 
-export interface Matrix {
+interface Matrix {
   readonly title: string;
   /** Index in `etcdBinaries()`; 0 is the oldest release. */
   readonly releaseIndex: number;
@@ -16,10 +16,18 @@ export interface Matrix {
   readonly isFull: boolean;
 }
 
+const MATRICES: readonly Matrix[] = [
+  { title: "etcd 3.5", releaseIndex: 0, transport: "plain text", isFull: false },
+  { title: "etcd 3.6", releaseIndex: 1, transport: "mTLS", isFull: true },
+  { title: "etcd 3.7", releaseIndex: 2, transport: "mTLS", isFull: false },
+];
+
 const timeoutMs = 120_000;
 
+describe.each(MATRICES)("$title", describeMatrix);
+
 /** Runs scenarios in one cluster, and repairs it after each. */
-export function describeMatrix({ title, releaseIndex, transport, isFull }: Matrix): void {
+function describeMatrix({ title, releaseIndex, transport, isFull }: Matrix): void {
   const selected =
     isFull || isPageWritten ? Object.values(scenarios).flat() : Object.values(scenarios).map(([one]) => one!);
   const rows: Measurement[] = [];
@@ -41,7 +49,7 @@ export function describeMatrix({ title, releaseIndex, transport, isFull }: Matri
       await writeMeasurements(title, `etcd ${release}, ${transport}`, rows);
   });
 
-  describe(`discovery on ${title}`, () => {
+  describe("discovery", () => {
     test.each(selected)("$title", { timeout: timeoutMs }, async ({ run }) => {
       if (testbed === undefined) throw new Error("the cluster did not start");
       try {

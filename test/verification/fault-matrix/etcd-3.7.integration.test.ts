@@ -1,3 +1,0 @@
-import { describeMatrix } from "./matrix";
-
-describeMatrix("etcd 3.7", 2);
