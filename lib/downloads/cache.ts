@@ -4,6 +4,7 @@ import { copyFile, link, mkdir, readdir, rename, rm, stat } from "node:fs/promis
 import { homedir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { makePrivateFolder } from "../common/private-folder";
+import { flushToDisk } from "../common/replace-file";
 
 const UNFINISHED = ".unfinished-";
 const UNFINISHED_KEPT_MS = 60 * 60 * 1000;
@@ -25,6 +26,9 @@ export async function publishFolder(target: string, fill: (folder: string) => Pr
     const fresh = join(scratch, "new");
     await mkdir(fresh);
     await fill(fresh);
+    // A power cut must not leave empty programs: unlike tarballs, they have no checksum that is checked at each use.
+    for (const entry of await readdir(fresh, { withFileTypes: true }))
+      if (entry.isFile()) flushToDisk(join(fresh, entry.name));
     await rename(fresh, target).catch((error: unknown) => {
       if (!isCode(error, "ENOTEMPTY", "EEXIST")) throw error;
     });

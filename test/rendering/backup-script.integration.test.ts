@@ -14,7 +14,7 @@ import { raiseCorruptAlarm, replaceInDatabase } from "../support/corruption";
 import { defaultEtcd, etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
 import { RawCluster, type RawClusterOptions } from "../support/raw-cluster";
 import { backupMachine } from "./support/backup-machine";
-import { isRoot, PrivateMachine } from "./support/private-machine";
+import { isRoot, OPEN_ACL, PrivateMachine } from "./support/private-machine";
 
 /** On a busy machine, members can lose their leader for a moment. */
 const RETRY = { timeout: 120_000, interval: 200 };
@@ -48,10 +48,11 @@ async function setUp(options: Partial<RawClusterOptions> = {}) {
 }
 
 describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
-  test("stores a private backup that etcd 3.4 to 3.7 can restore", async () => {
+  test("stores a private backup that etcd 3.4 to 3.7 can restore, even with a default ACL", async () => {
     for (const binaries of [await olderEtcd(), ...(await etcdBinaries())]) {
       const { cluster, folder, run } = await setUp({ binaries });
       await cluster.etcdctl(["put", "a", "1", "--command-timeout=60s"]);
+      expect(await run(`${OPEN_ACL} "$BACKUPS" /var/cache`)).toBe("");
       expect(await run("etcd-backup; ls -A /var/cache")).toMatch(/^etcd-backup: stored \S+$/);
       const names = await readdir(folder);
       expect(names.map(parseBackupName)).toMatchObject([
@@ -155,13 +156,12 @@ describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
       for DAY in $(seq 10 40); do touch 200101"$DAY"${nameAt("T00")}; done
       # Another user creates the link as soon as the name of the temporary file is known.
       printf '#!/bin/sh\\nln -s /run/victim .part; echo .part\\n' >/usr/local/bin/mktemp; chmod +x /usr/local/bin/mktemp
-      etcd-backup || rm /usr/local/bin/mktemp
-      etcd-backup; cat /run/victim; ls /run/other
+      etcd-backup; rm /usr/local/bin/mktemp; cat /run/victim; ls /run/other
       cd /; mv "$BACKUPS" "$BACKUPS.old"; ln -s /run/other "$BACKUPS"
       etcd-backup || ls /run/other
       rm "$BACKUPS"; mv "$BACKUPS.old" "$BACKUPS"`);
     expect(output).toMatch(
-      /File exists\n.*cannot write to .*\n.*stored \S+\nprecious\n.*is a link; replace it with a folder$/,
+      /^.*stored \S+\nprecious\n.*is a link; replace it with a folder$/,
     );
 
     for (const field of ["DBSize", "Count", "Revision", "Version"]) {

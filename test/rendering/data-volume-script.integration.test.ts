@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { runProgram, type ProgramResult } from "../../lib/common/run-program";
 import { MACHINE } from "../../lib/rendering/machine-layout";
 import { renderDataVolumeScript } from "../../lib/rendering/programs";
+import { createVolumeImage } from "../machines/hypervisor/data-volume";
 import { isRoot, PrivateMachine, sh } from "./support/private-machine";
 
 const LINK = "/run/etcd/data-volume";
@@ -24,7 +25,7 @@ describe.skipIf(!isRoot)("etcd-data-volume", () => {
   beforeEach(async () => {
     machine = await PrivateMachine.create();
     image = join(machine.folder, "volume");
-    await sh(`truncate -s 64M '${image}'`);
+    createVolumeImage(image, 160);
   });
 
   afterEach(async () => {
@@ -55,7 +56,7 @@ describe.skipIf(!isRoot)("etcd-data-volume", () => {
     await file.close();
   }
 
-  const contents = () => sh(`sha256sum <'${image}'`);
+  const contents = () => sh(`cksum <'${image}'`);
   const uuid = () => sh(`blkid -p -s UUID -o value '${image}'`);
   const type = () => sh(`blkid -p -s TYPE -o value '${image}'`);
 
@@ -72,16 +73,17 @@ printf '%-40s\\n' 'Amazon Elastic Block Store' >/sys/class/${name}/model`,
       .replaceAll(/\/sys\/class\/(?=nvme\d)/g, "/sys/class/nvme/");
   }
 
-  async function refuses(message: RegExp): Promise<void> {
+  async function refuses(message: RegExp): Promise<string> {
     const before = await contents();
     const { exitCode, stderr, stdout } = await runScript(await attach());
     expect(exitCode).not.toBe(0);
     expect(stderr).toMatch(message);
     expect(stdout).not.toContain("/dev/nvme1n1\n");
     expect(await contents()).toBe(before);
+    return stderr;
   }
 
-  test("formats a blank volume and links it for the mount unit", async () => {
+  test("formats a new volume, which has random bytes, and links it for the mount unit", async () => {
     const { failure, stdout } = await runScript(await attach());
     expect(failure).toBeUndefined();
     expect(stdout).toContain("/dev/nvme1n1 is blank: creating an ext4 file system");
@@ -118,15 +120,37 @@ printf '%-40s\\n' 'Amazon Elastic Block Store' >/sys/class/${name}/model`,
     await refuses(/neither blank nor ext4 \(blkid exit status 8/);
   });
 
-  test("rejects a volume with unknown data", async () => {
-    await sh(`head -c 4096 /dev/urandom | dd of='${image}' bs=1k seek=512 conv=notrunc status=none`);
+  // A power cut just before the last write of mkfs leaves the same state.
+  test("rejects one of our volumes whose start is destroyed; the advised repair brings its data back", async () => {
+    const mount = "mkdir -p /run/data; mount /dev/nvme1n1 /run/data";
+    await runScript(await attach());
+    await machine.run(`${await attach()}; ${mount}; echo precious >/run/data/file; umount /run/data`);
+    await sh(`dd if=/dev/zero of=${loop} bs=4k count=2 conv=fsync status=none`);
     expect((await runProgram("blkid", ["-p", image])).exitCode).toBe(2);
-    await refuses(/contains unknown data, and is not changed/);
+    const message = await refuses(/has a damaged file system, and is not changed/);
+    const advice = message.replace(/.*then run: /, "");
+    expect((await runScript(`${await attach()}; ${advice} || [ $? = 1 ]`)).failure).toBeUndefined();
+    expect((await machine.run(`${await attach()}; ${mount}; cat /run/data/file`)).stdout).toBe("precious");
+  });
+
+  test.each([0, 128])("rejects a volume with a read error at %i MiB", async (at) => {
+    // The volume is a sparse file with one block. That block is cut off the disk below it, so reading it gives EIO.
+    const { exitCode, stdout, stderr } = await runScript(`${await attachUnlinked("/dev/disk0")}
+      mkdir /run/files /run/disk; truncate -s 150M /run/files/volume
+      echo data | dd of=/run/files/volume bs=1M seek=${at} conv=notrunc status=none
+      mkfs.ext4 -q -b 4096 -d /run/files /dev/disk0; mount -o ro /dev/disk0 /run/disk
+      mkdir -p /run/dev ${BY_ID}; mount -t devtmpfs devtmpfs /run/dev
+      device=$(unshare --mount sh -c 'mount --bind /run/dev /dev; losetup -rf --show /run/disk/volume')
+      cp -a "/run$device" /dev/nvme1n1; ln -s /dev/nvme1n1 ${linkOf(ID)}
+      exec 9</dev/nvme1n1; losetup -d /dev/nvme1n1
+      truncate -s 4096 '${image}'; losetup --set-capacity /dev/disk0`);
+    expect(stderr).toMatch(new RegExp(`Input/output error\n.*cannot be read at ${at} MiB, and is not changed`));
+    expect({ exitCode, stdout }).toEqual({ exitCode: 1, stdout: "" });
   });
 
   test("rejects a file system that e2fsck cannot repair automatically", async () => {
     await sh(
-      `mkfs.ext4 -q '${image}'; head -c 8192 /dev/urandom | dd of='${image}' bs=1k seek=2 conv=notrunc status=none`,
+      `mkfs.ext4 -q -b 1024 '${image}'; head -c 8192 /dev/urandom | dd of='${image}' bs=1k seek=2 conv=notrunc status=none`,
     );
     const { exitCode, stderr } = await runScript(await attach());
     expect(exitCode).toBe(1);

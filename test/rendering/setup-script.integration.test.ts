@@ -14,6 +14,7 @@ import { defaultEtcd } from "../support/etcd";
 import { Ec2Surroundings } from "./support/ec2-surroundings";
 import { isRoot, type PrivateMachine } from "./support/private-machine";
 import { packRelease } from "./support/release-tarball";
+import { traceTo, unsyncedFiles } from "./support/sync-trace";
 
 /** The first run on a machine downloads etcd. */
 const FIRST_RUN_MS = 300_000;
@@ -117,6 +118,17 @@ describe.skipIf(!isRoot)("etcd-setup", { timeout: 120_000 }, () => {
     ]);
     for (const { path, content } of programs())
       expect(await readFile(machine.path(path), "utf8")).toBe(content);
+  });
+
+  test("syncs files before it renames them, marks etcd as installed, or disables itself", async () => {
+    const { failure, stderr } = await run(`${traceTo(machine.path("trace"))} sh -c '${SETUP}'`);
+    expect(failure, stderr).toBeUndefined();
+    const trace = await readFile(machine.path("trace"), "utf8");
+    const before = (call: RegExp): string => trace.slice(0, (call.exec(trace) ?? expect.fail(String(call))).index);
+    expect(unsyncedFiles(before(/installed", O_WRONLY/), /^\/usr\/local\/bin\//)).toEqual([]);
+    expect(unsyncedFiles(before(/"disable"/), /^\/(etc|usr|var)\//)).toEqual([]);
+    // systemctl does not sync the links that it creates.
+    expect(trace).toMatch(/"enable", "--now"[^]* syncfs\([^]*"disable"/);
   });
 
   test("retries until S3 is reachable", async () => {

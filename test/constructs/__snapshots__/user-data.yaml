@@ -96,6 +96,7 @@ write_files:
    ProtectHome=yes
    PrivateTmp=yes
    PrivateDevices=yes
+   DeviceAllow=/dev/console w
    PrivateUsers=yes
    PrivateIPC=yes
    PrivateMounts=yes
@@ -161,7 +162,6 @@ write_files:
   permissions: "0755"
   content: |
    #!/bin/sh
-   # etcd-setup.service runs this script until it succeeds. It is safe to run it again.
    set -eu
 
    START=$(date +%s)
@@ -177,17 +177,17 @@ write_files:
      done
    }
 
-   # Installs only programs with the expected checksums.
    fetch_programs() {
      rm -rf /usr/local/sbin/.new
      mkdir /usr/local/sbin/.new && cd /usr/local/sbin/.new || return
      /usr/local/sbin/etcd-bucket get programs/programs.sha256 /etc/etcd/programs.sha256 || return
-     echo 'd404094ac2710d1888e548653178bad4b68a882ccf964a2ff7eaf31cafadca03  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return 2
+     echo '050d1db5747e9023f126c334ddf7f6a5c3c461b735915da95f7e11fb9cea3bfa  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return 2
      sed 's|.* \(.*\)|programs/\1 \1|' /etc/etcd/programs.sha256 | xargs /usr/local/sbin/etcd-bucket get || return
      sha256sum --check --quiet --strict /etc/etcd/programs.sha256 || return 2
-     install -m 0644 ./*.* /etc/systemd/system && rm ./*.* && chmod 0755 ./* && mv ./* ..
+     install -m 0644 ./*.* /etc/systemd/system && rm ./*.* && chmod 0755 ./* && sync ./* && mv ./* ..
    }
 
+   step 0 sync -f /etc /usr/local/sbin
    step 600 fetch_programs
    step 600 /usr/local/sbin/etcd-sync keys
    step 600 /usr/local/sbin/etcd-install etcd/cb49ad3c3a72/etcd-v3.6.17-linux-arm64.tar.gz cb49ad3c3a722957c8ddfd77870539f7db89d00c2a970c014dead2cb62792814
@@ -195,6 +195,7 @@ write_files:
    step 0 systemctl enable etcd.service
    step 0 systemctl enable --now etcd-sync.timer etcd-restore etcd-backup.timer
    step 0 systemctl start --no-block etcd.service
+   step 0 sync -f /etc /usr/local/sbin
    step 0 systemctl disable etcd-setup.service
 - path: /usr/local/sbin/etcd-bucket
   permissions: "0755"
@@ -222,7 +223,7 @@ write_files:
 
    class NoRedirects(request.HTTPRedirectHandler):
        def redirect_request(self, *_):
-           return None  # they would get the credentials, even without TLS
+           return None
 
 
    def http(method, url, headers, body=None):
@@ -283,6 +284,8 @@ write_files:
                shutil.copyfileobj(answer, output)
                if answer.length:
                    raise OSError("incomplete response")
+               output.flush()
+               os.fsync(output)
            os.replace(file + ".part", file)
 
 

@@ -1,4 +1,20 @@
+import { createHash } from "node:crypto";
+import { closeSync, existsSync, openSync, writeSync } from "node:fs";
 import type { MachineHost } from "./machine-host";
+
+const MIB = 2 ** 20;
+
+/**
+ * Creates the image of a new encrypted volume, which reads as random bytes:
+ * https://github.com/kubernetes/kubernetes/issues/86064. To save memory, they are only where blkid and dumpe2fs look: at
+ * both ends, and at ext4's backup superblock. They are always the same, so that blkid finds no signature by chance.
+ */
+export function createVolumeImage(file: string, sizeMiB: number): void {
+  const bytes = createHash("shake128", { outputLength: MIB }).update("EBS").digest();
+  const descriptor = openSync(file, "w");
+  for (const at of [0, 1, 2, 3, 4, 128, sizeMiB - 2, sizeMiB - 1]) writeSync(descriptor, bytes, 0, MIB, at * MIB);
+  closeSync(descriptor);
+}
 
 /** An EBS volume: a sparse file that is a block device in the machine. */
 export class DataVolume {
@@ -15,8 +31,10 @@ export class DataVolume {
   }
 
   /** Creates the volume, unless it exists. */
-  async ensure(): Promise<void> {
-    await this.host.shell('[ -e "$1" ] || truncate -s "$2G" "$1"', this.file, String(this.sizeGiB));
+  ensure(): Promise<void> {
+    const file = this.host.outside(this.file);
+    if (!existsSync(file)) createVolumeImage(file, this.sizeGiB * 1024);
+    return Promise.resolve();
   }
 
   /** Deletes the volume. No machine must be using it. */

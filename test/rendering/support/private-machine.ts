@@ -21,6 +21,9 @@ export const isRoot = process.getuid?.() === 0;
 /** UID of the user etcd on these machines, which is unused on this one. */
 export const ETCD_UID = 4242;
 
+/** Gives a folder a default ACL, with which the umask is ignored: see acl(5). */
+export const OPEN_ACL = "setfacl --default --modify user:nobody:rwx,other::rwx";
+
 /** Folders that the rendered programs write to. They are separate for each machine. */
 const OWN_FOLDERS = ["/etc", "/run", "/var/lib", "/var/cache", "/usr/local/bin", "/usr/local/sbin"];
 

@@ -1,0 +1,49 @@
+/** How the functions of the ssh target write files. */
+import { readFile } from "node:fs/promises";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { dataPaths, MACHINE } from "../../lib/rendering/machine-layout";
+import { renderTemplate } from "../../lib/rendering/template";
+import { isRoot, OPEN_ACL, PrivateMachine } from "./support/private-machine";
+import { traceTo, unsyncedFiles } from "./support/sync-trace";
+
+const { mountPoint } = MACHINE;
+const VALUES = { ...dataPaths(mountPoint), packageFolder: mountPoint, holdSeconds: 1, tag: "tag" };
+const STORE = "echo secret | gzip | store_backup /var/lib/backups a.db.gz 30 100";
+
+describe.skipIf(!isRoot)("scripts of the ssh target", () => {
+  let machine: PrivateMachine;
+  beforeEach(async () => {
+    machine = await PrivateMachine.create();
+  });
+  afterEach(() => machine.remove());
+
+  async function run(commands: string, prefix = ""): Promise<string> {
+    const functions = renderTemplate("scripts/ssh-machine.bash", VALUES) + renderTemplate("scripts/ssh-backups.bash", VALUES);
+    const script = await machine.write("script", functions + commands);
+    const { failure, stdout, stderr } = await machine.run(`${prefix} bash '${script}'`);
+    expect(failure, stderr).toBeUndefined();
+    return stdout;
+  }
+
+  test("store_backup and put: keep files private from the start, even with a default ACL", async () => {
+    const modes = await run(`${OPEN_ACL} /var/lib; chmod() { :; }
+      ${STORE}; put /var/lib/command 0700 secret; stat -c %a /var/lib/backups/a.db.gz /var/lib/command`);
+    expect(modes).toBe("600\n600");
+  });
+
+  test.each(["ln -s", "ln"])("store_backup: does not write to a file that `%s` put in its way", async (link) => {
+    const output = await run(`cd /var/lib; echo precious >victim
+      mktemp() { ${link} /var/lib/victim .part; echo .part; }
+      ${STORE}; cat victim; zcat backups/a.db.gz`);
+    expect(output).toBe("precious\nsecret");
+  });
+
+  test("put, put_tls and store_backup: sync each file before its rename, and its folder after it", async () => {
+    for (const command of ["put /etc/etcd/a.env 0644 text", "put_tls a.key text", STORE]) {
+      await run(command, traceTo(machine.path("trace")));
+      const trace = await readFile(machine.path("trace"), "utf8");
+      expect(unsyncedFiles(trace, /\.(new|key|part)$/), command).toEqual([]);
+      expect(trace.split(/execve\("\S*\/(?:mv|ln)"/).at(-1), command).toMatch(/fsync\(\d+<\S*\/(etcd|backups)>/);
+    }
+  });
+});
