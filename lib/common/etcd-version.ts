@@ -25,8 +25,8 @@ export function watchForRejection(socket: TLSSocket): (code: string | undefined)
 }
 
 export interface VersionReply {
-  /** `silent`: there was no response, or the connection was closed. */
-  readonly server: "etcd" | "other" | "silent";
+  /** `silent`: the request timed out. `closed`: the connection ended earlier, without an HTTP response. */
+  readonly server: "etcd" | "other" | "silent" | "closed";
   /** Release of etcd, if it reports it. */
   readonly release?: string | undefined;
 }
@@ -50,10 +50,10 @@ export function getVersion(
   const options = { host, port, localAddress, path: "/version", agent: false } as const;
   const overTls: ConnectionOptions = { secureContext: tls, rejectUnauthorized: false };
   return new Promise((resolve) => {
-    let isAnswered = false;
+    let server: VersionReply["server"] | undefined;
     let isRejection: ReturnType<typeof watchForRejection> = () => false;
     const receive = (response: IncomingMessage): void => {
-      isAnswered = true;
+      server = "other";
       let text = "";
       response.setEncoding("utf8");
       response.on("data", (chunk: string) => {
@@ -73,13 +73,16 @@ export function getVersion(
       if (socket instanceof TLSSocket) isRejection = watchForRejection(socket);
     });
     // Not the socket's idle timeout, which does not limit the total time.
-    const timer = setTimeout(() => call.destroy(), timeoutMs);
+    const timer = setTimeout(() => {
+      server ??= "silent";
+      call.destroy();
+    }, timeoutMs);
     call.on("error", ({ code }: NodeJS.ErrnoException) => {
       if (isRejection(code)) resolve({ server: "etcd" });
     });
     call.on("close", () => {
       clearTimeout(timer);
-      resolve({ server: isAnswered ? "other" : "silent" });
+      resolve({ server: server ?? "closed" });
     });
     call.end();
   });

@@ -116,6 +116,22 @@ test("status: recognizes a load balancer that retries its dead member before it 
   expect(rows.map(({ problem }) => problem?.kind)).toEqual(["disconnected", "disconnected"]);
 });
 
+test("status: does not mistake a slow web server for one that closes connections", async () => {
+  // It rejects the call at once, but leaves the first probe without a response.
+  let [connections, requests] = [0, 0];
+  const slow = await listening(
+    closingListener((socket) => {
+      const isCall = ++connections === 1;
+      socket.once("data", (data) => {
+        if (isCall || (data.includes("GET /") && ++requests > 1))
+          socket.end("HTTP/1.1 400 Bad Request\r\n\r\n");
+      });
+    }),
+  );
+  const [row] = await status({ endpoints: [overHttps(slow)], tls: ours.tls, callTimeoutMs: 3000 });
+  expect(row?.problem?.message).toBe("the server is not etcd");
+});
+
 test("defrag: names the members that the endpoints do not lead to, and fails through a load balancer", async () => {
   inEmptyFolder();
   const [first = "", second = ""] = plain.endpoints;

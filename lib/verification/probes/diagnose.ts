@@ -42,25 +42,27 @@ export async function askStatus(
   const half = callTimeoutMs / 2;
   const answered = new AbortController();
   let probing: Promise<EndpointProbe | undefined> | undefined;
-  const probeOnce = (holdBackMs: number): Promise<EndpointProbe | undefined> =>
-    (probing ??= probeEndpoint(endpoint, peerUrls, tls, {
-      timeoutMs: half,
-      holdBackMs,
-      signal: answered.signal,
-    }));
-  const timer = setTimeout(() => void probeOnce(half / 2), half);
+  const probeFor = (timeoutMs: number, holdBackMs = 0): Promise<EndpointProbe | undefined> =>
+    probeEndpoint(endpoint, peerUrls, tls, { timeoutMs, holdBackMs, signal: answered.signal });
+  const timer = setTimeout(() => void (probing = probeFor(half, half / 2)), half);
   const answer = await settle(getStatus(member));
   clearTimeout(timer);
   if (answer.ok || !needsProbe(answer.problem)) {
     answered.abort();
     return answer;
   }
-  const probe = await probeOnce(0);
+  let probe = await (probing ?? probeFor(half));
+  // The server has ended the call, so the probe was too short: for a busy machine, or a load balancer that retries.
+  if (answer.problem.kind !== "timed-out" && probe && hasTimedOut(probe))
+    probe = await probeFor(callTimeoutMs);
   if (probe === undefined) return answer;
   const circumstances = { endpoint, tls: tls.options, callTimeoutMs, hasLeader: hasLeader(), ...others };
   const problem = diagnose({ problem: answer.problem, probe, ...circumstances });
   return { ok: false, problem: (await metricsPortProblem(problem, endpoint, tls.options, half)) ?? problem };
 }
+
+const hasTimedOut = ({ inTheClear: { server }, tls }: EndpointProbe): boolean =>
+  tls.chain.length === 0 && (server === "silent" || (server === "closed" && tls.error === undefined));
 
 /** On `--listen-metrics-urls`, etcd only serves /metrics and /health, which fails for an unhealthy member. */
 async function metricsPortProblem(
@@ -134,7 +136,7 @@ function diagnoseTls(evidence: Evidence): EndpointProblem {
       });
     }
     if (probe.inTheClear.server === "other") return notEtcd(problem);
-    if (tls.error === undefined && !wasClosed(problem)) return diagnoseSilence(evidence);
+    if (tls.error === undefined && problem.kind !== "speaks-plain-text") return diagnoseSilence(evidence);
     return privateNetwork ? notEtcd(problem) : (closedConnection(problem, probe) ?? problem);
   }
   const faultOfServer = serverCertificateFaults(tls, {
@@ -176,7 +178,7 @@ function diagnoseTls(evidence: Evidence): EndpointProblem {
 
 /** A server with a certificate of an unknown CA that does not answer may be anything. */
 const isUnknownServer = (probe: EndpointProbe, fault: ProblemKind | undefined): boolean =>
-  probe.overTls.server === "silent" && fault === "server-certificate-unknown-ca";
+  probe.overTls.server !== "etcd" && fault === "server-certificate-unknown-ca";
 
 function diagnosePlainText(evidence: Evidence): EndpointProblem {
   const { problem, probe, privateNetwork } = evidence;
@@ -194,20 +196,12 @@ function diagnosePlainText(evidence: Evidence): EndpointProblem {
   return privateNetwork ? notEtcd(problem) : (closedConnection(problem, probe) ?? problem);
 }
 
-/** A client takes a connection that is closed before any response for the wrong protocol. */
-const wasClosed = ({ kind }: EndpointProblem): boolean =>
-  kind === "speaks-plain-text" || kind === "speaks-tls";
-
-/**
- * A load balancer without a healthy member accepts connections, and closes them without a response. If it retries the
- * member first, it does so only after the probe has ended.
- */
+/** A load balancer without a healthy member accepts connections, and closes them without a response. */
 function closedConnection(
   problem: EndpointProblem,
   { tls, inTheClear }: EndpointProbe,
 ): EndpointProblem | undefined {
-  const isClosed = tls.error === undefined ? wasClosed(problem) : ["ECONNRESET", "EPIPE"].includes(tls.error);
-  if (inTheClear.server !== "silent" || !isClosed) return undefined;
+  if (inTheClear.server !== "closed" || !["ECONNRESET", "EPIPE"].includes(tls.error ?? "")) return undefined;
   return restate(problem, "disconnected", "accepts connections, and closes them without a response", {
     remedy: "If this is a load balancer or a proxy, check the members behind it, or use their client URLs.",
   });

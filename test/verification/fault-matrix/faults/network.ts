@@ -52,11 +52,8 @@ export const networkFaults: readonly Fault[] = [
     title: "the endpoint belongs to a web server",
     inject: async (setup) => {
       const server = await gateway();
-      return withOtherEndpoint(
-        setup,
-        inSchemeOf(setup, server),
-        { reason: /is not etcd|does not speak/ },
-        () => server.stop(),
+      return withOtherEndpoint(setup, inSchemeOf(setup, server), { reason: /is not etcd/ }, () =>
+        server.stop(),
       );
     },
   },
