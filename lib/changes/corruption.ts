@@ -87,7 +87,7 @@ function largestGroup<T>(items: readonly T[], key: (item: T) => unknown): T[] {
   return groups.sort((a, b) => b.length - a.length)[0] ?? [];
 }
 
-function judge(
+export function judge(
   members: readonly HashedMember[],
   alarms: readonly string[],
   voterIds: readonly string[],

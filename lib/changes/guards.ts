@@ -1,6 +1,6 @@
 /** Refuses changes that would lose data or the quorum, on every target, before anything is changed. */
 import { quorum } from "../cluster/cluster";
-import { canDowngrade } from "../cluster/etcd-release";
+import { canDowngrade, compareReleases, minorVersion } from "../cluster/etcd-release";
 import { formatSize, parseSize } from "../cluster/units";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
@@ -27,6 +27,7 @@ const GUARDS = [
   copiedData,
   lostData,
   joinDuringDowngrade,
+  removalOfOldRelease,
   downtime,
 ];
 
@@ -86,6 +87,26 @@ function joinDuringDowngrade({ situation, steps }: GuardContext): UsageError | u
   return new UsageError(`${joining.member} cannot join during a downgrade from etcd ${from} to ${to}`, {
     remedy: `set etcd.release to ${from}, run \`cdktf-etcd up\`, and then change the release`,
   });
+}
+
+/** When the last member with the old release leaves, etcd completes the upgrade, and rejects that release. */
+function removalOfOldRelease({ situation, steps }: GuardContext): UsageError | undefined {
+  const to = wantedReleaseIn(situation);
+  const staying = situation.actual.filter(
+    ({ name }) =>
+      isWanted(name, situation) && !steps.some((one) => one.member === name && one.kind === "replace"),
+  );
+  const [releases, kept] = [dataReleasesIn(situation), dataReleasesIn({ ...situation, actual: staying })];
+  const isNewer = (release: string): boolean =>
+    compareReleases(minorVersion(release), minorVersion(to ?? release)) > 0;
+  const from = releases.findLast(isNewer);
+  if (from === undefined || releases.every(isNewer) || !kept.every(isNewer)) return undefined;
+  return new UsageError(
+    `the cluster cannot return to etcd ${to} while the last member with that version leaves`,
+    {
+      remedy: `set etcd.release to ${from}, run \`cdktf-etcd up\`, and then change the release`,
+    },
+  );
 }
 
 /** Without a quorum, members cannot announce new ports, and would look for each other on the old ones. */

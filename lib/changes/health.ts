@@ -35,16 +35,18 @@ export interface HealthOptions {
 /**
  * Waits until members are healthy, so that the next change cannot cost the quorum.
  *
+ * @param check a simulation replaces it with a model
  * @throws {ExternalError} if they are not healthy in time, or waiting cannot help
  */
 export async function untilHealthy(
   connection: ClusterConnection,
   { signal, onLine, timeoutMs, problem, isRepair = false, onUnhealthy, command }: HealthOptions & Progress,
+  check = verify,
 ): Promise<void> {
   const began = performance.now();
   let isReported = false;
   for (;;) {
-    const { checks } = await verify({ ...connection, signal, checks: CHECKS });
+    const { checks } = await check({ ...connection, signal, checks: CHECKS });
     const failures = checks
       .flatMap(({ id, results }) => results.map((result) => ({ id, ...result })))
       // A full database does not endanger the quorum, and the way out needs changes.

@@ -30,7 +30,7 @@ const sequences = fc.record({
 test("up: keeps the data and the quorum while machines are off, and finishes when they return", async () => {
   let waited = 0;
 
-  await forAll(sequences, 400, async ({ size, release, first, off, rounds }, trace) => {
+  await forAll(sequences, 100, async ({ size, release, first, off, rounds }, trace) => {
     const simulation = new Simulation(firstDefinition(size, release), trace, new Set());
     const { network, project } = simulation;
     expect(await simulation.up()).toBeUndefined();

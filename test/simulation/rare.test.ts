@@ -1,11 +1,14 @@
 /** Sequences that the random ones reach about once in 3,000. Most are killed at every point. */
 import { expect, test } from "vitest";
+import { backupName } from "../../lib/backups/backup";
 import { resetClock, useSimulatedClock } from "./model/clock";
 import { RELEASES } from "./model/cluster";
 import { firstDefinition, withSetting } from "./model/edits";
 import type { FaultKind } from "./model/faults";
+import { Restores, runRestore } from "./model/restore";
 import { Killed } from "./model/run";
-import { Simulation } from "./simulation";
+import { addBackup } from "./model/up";
+import { Simulation, type Interruption } from "./simulation";
 
 useSimulatedClock();
 
@@ -85,6 +88,50 @@ test("up: refuses etcd 3.5 if a member already has 3.7", () =>
     if (releases.includes(V3_7)) expect((await simulation.up())?.message).toContain("directly");
     return outcome;
   }));
+
+test("up: refuses to undo an upgrade while the last member with the old release leaves", async () => {
+  let refusals = 0;
+  await killedAnywhere(3, async (simulation, at) => {
+    const { project } = simulation;
+    await simulation.up();
+    setRelease(simulation, V3_7);
+    const outcome = await simulation.up({ at });
+    fail(simulation, ["crash", 0]);
+    simulation.endFaults();
+    setRelease(simulation, V3_6);
+    project.definition = { ...project.definition, members: ["b", "c"] };
+    simulation.allowsDowntime = true;
+    const { message = "" } = (await simulation.up()) ?? {};
+    expect(message, "lost quorum").not.toContain("invalid downgrade");
+    if (message.includes("the last member with that version leaves")) refusals += 1;
+    return outcome;
+  });
+  expect(refusals).toBeGreaterThan(0);
+});
+
+test("restore: saves the writes to a member of an unfinished restore that thaws after the next one was killed", async () => {
+  resetClock();
+  const simulation = new Simulation(firstDefinition(1, V3_6), [], new Set());
+  const { project, network } = simulation;
+  const restores = new Restores(project);
+  await simulation.up();
+  const [first, second] = [1, 2].map((revision) => backupName(addBackup(project, "regular", revision)));
+  const restore = (name?: string, interruption?: Interruption): Promise<unknown> =>
+    simulation.run("restore", (run) => runRestore(restores, run, { name }), interruption);
+  fail(simulation, ["lose the data", 0]);
+  const [afterStart, beforeStop] = [21, 11];
+  await restore(first, { at: afterStart, fault: { fault: "freeze", machine: 0 } });
+  await restore(second, { at: beforeStop });
+  simulation.endFaults();
+  const thawed = network.current!;
+  expect(restores.sources.get(thawed)).toBe(first);
+
+  expect((await simulation.up())?.message).toContain("not finished");
+  expect(await restore(second)).toBeUndefined();
+
+  const undo = project.backups.find((one) => backupName(one) === project.restore?.undo);
+  expect(undo?.revision, "lost write").toBe(thawed.revision);
+});
 
 test("up: ends if the members stop while one is corrupt", async () => {
   resetClock();

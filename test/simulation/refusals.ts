@@ -89,6 +89,17 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
       }),
     follow: setAdvisedRelease,
   },
+  "removal of the old release": {
+    pattern: /the last member with that version leaves/,
+    isTrue: (project) =>
+      dataMinors(project).some((minor) => minor > wantedMinor(project)) &&
+      project.definition.members.every((name) => {
+        const { disk, folder } = project.network.host(name);
+        const stays = disk?.cluster.entry(disk.id) !== undefined && disk.isCorrupt !== true;
+        return !stays || minorOf(folder!.dataRelease!) > wantedMinor(project);
+      }),
+    follow: setAdvisedRelease,
+  },
   "downgrade without all members": {
     pattern: /not all members have prepared/,
     isTrue: ({ network }) => network.current!.entries.some((one) => !network.isConnected(one)),

@@ -8,7 +8,7 @@ import { resetClock, useSimulatedClock } from "./model/clock";
 import { RELEASES } from "./model/cluster";
 import { editOf, firstDefinition } from "./model/edits";
 import { ALL_FAULTS, faultOf } from "./model/faults";
-import { forAll } from "./model/property";
+import { expectCovered, forAll } from "./model/property";
 import { Restores, runRestore } from "./model/restore";
 import type { Run } from "./model/run";
 import { addBackup } from "./model/up";
@@ -45,7 +45,7 @@ const UNFINISHED = "a restore of this cluster is not finished";
 test("restore: keeps an undo, never mixes old and new data, and finishes after any interruption", async () => {
   const covered = new Set<string>();
 
-  await forAll(sequences, 1000, async ({ size, hasWrongClock, rounds, givesUp }, trace) => {
+  await forAll(sequences, 250, async ({ size, hasWrongClock, rounds, givesUp }, trace) => {
     if (hasWrongClock) resetClock(Date.UTC(2020, 0));
     const simulation = new Simulation(firstDefinition(size, RELEASES[1]), trace, covered);
     const { project, network } = simulation;
@@ -134,8 +134,5 @@ test("restore: keeps an undo, never mixes old and new data, and finishes after a
   });
 
   const expected = ["continued", "two undos", "up refused", "abandoned", "started over"];
-  expect(
-    expected.filter((one) => !covered.has(one)),
-    "never happened",
-  ).toEqual([]);
+  expectCovered(covered, expected);
 });

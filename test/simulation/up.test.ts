@@ -5,7 +5,7 @@ import { useSimulatedClock } from "./model/clock";
 import { RELEASES } from "./model/cluster";
 import { ALL_EDITS, editOf, firstDefinition } from "./model/edits";
 import { ALL_FAULTS, faultOf } from "./model/faults";
-import { forAll } from "./model/property";
+import { expectCovered, forAll } from "./model/property";
 import { REFUSALS } from "./refusals";
 import { Simulation } from "./simulation";
 
@@ -37,7 +37,7 @@ const sequences = fc.record({
 test("up: keeps the data and the quorum, and repairs every sequence of edits, faults and kills", async () => {
   const covered = new Set<string>();
 
-  await forAll(sequences, 2000, async ({ size, release, isNew, rounds, last }, trace) => {
+  await forAll(sequences, 500, async ({ size, release, isNew, rounds, last }, trace) => {
     const simulation = new Simulation(firstDefinition(size, release), trace, covered);
     if (!isNew) expect(await simulation.up()).toBeUndefined();
     for (const round of rounds) {
@@ -52,9 +52,8 @@ test("up: keeps the data and the quorum, and repairs every sequence of edits, fa
   });
 
   const steps = ["create", "start", "replace", "disarm", "add", "restart", "remove"];
-  const expected = [...steps, "promote", "enable the downgrade", "cancel the", ...Object.keys(REFUSALS)];
-  expect(
-    expected.filter((one) => !covered.has(one)),
-    "never happened",
-  ).toEqual([]);
+  // rare.test.ts has this one.
+  const refusals = Object.keys(REFUSALS).filter((one) => one !== "removal of the old release");
+  const expected = [...steps, "promote", "enable the downgrade", "cancel the", ...refusals];
+  expectCovered(covered, expected);
 });

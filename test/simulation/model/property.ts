@@ -1,9 +1,23 @@
 import fc from "fast-check";
+import { expect } from "vitest";
 import { resetClock } from "./clock";
 
 /** Fixed, so that CI does not fail by chance. */
-const SEED = Number(process.env["SIMULATION_SEED"] ?? 37);
+const DEFAULT_SEED = 37;
+const SEED = Number(process.env["SIMULATION_SEED"] ?? DEFAULT_SEED);
 const FACTOR = Number(process.env["SIMULATION_FACTOR"] ?? 1);
+
+/** The factor in `.ci/run`. */
+const CI_FACTOR = 4;
+
+/** Checks that the sequences of CI reach these events. Fewer or different ones may miss a rare event by chance. */
+export function expectCovered(covered: ReadonlySet<string>, events: readonly string[]): void {
+  if (SEED !== DEFAULT_SEED || FACTOR < CI_FACTOR) return;
+  expect(
+    events.filter((one) => !covered.has(one)),
+    "never happened",
+  ).toEqual([]);
+}
 
 /** Fails with the shortest sequence that breaks the property, and with all calls that it has led to. */
 export function forAll<T>(

@@ -1,10 +1,11 @@
 /** etcd's responses, including its rejections. */
-import type { DataComparison } from "../../../lib/changes/corruption";
+import { judge, type DataComparison } from "../../../lib/changes/corruption";
 import type { EtcdApi } from "../../../lib/changes/etcd-api";
+import { untilHealthy, type HealthOptions } from "../../../lib/changes/health";
 import type { MembersAnswer } from "../../../lib/changes/situation";
 import { ExternalError } from "../../../lib/common/errors";
 import { pollUntil } from "../../../lib/common/poll";
-import type { ListedMember, MemberStatus } from "../../../lib/verification";
+import type { ListedMember, MemberStatus, VerificationReport } from "../../../lib/verification";
 import {
   clientUrlOf,
   hostOf,
@@ -80,6 +81,22 @@ export function askMembers(network: Network): MembersAnswer | undefined {
   return { leaderId: cluster.leader.data.id, listed: listOf(cluster), statuses };
 }
 
+/** The failed checks of `verify`. */
+function reportOf(network: Network, members: Via): VerificationReport {
+  const responders = respondersOf(network, members);
+  const hashes = new Set(responders.map(({ entry }) => network.processOf(entry)!.data.isCorrupt));
+  const reasons = {
+    "member-answers": responders.length < members.length && "a member does not respond",
+    "one-leader": responders.some(({ cluster }) => !network.isServing(cluster)) && "no leader",
+    "same-data": hashes.size > 1 && "the members have different data",
+    "no-alarms": responders.some(({ cluster }) => cluster.alarms.length > 0) && "alarm CORRUPT",
+  };
+  const checks = Object.entries(reasons).flatMap(([id, reason]) =>
+    reason === false ? [] : { id, results: [{ outcome: "failed", reason }] },
+  );
+  return { checks } as unknown as VerificationReport;
+}
+
 class Rejection extends Error {}
 
 export class ModelEtcdApi implements EtcdApi {
@@ -130,25 +147,14 @@ export class ModelEtcdApi implements EtcdApi {
     });
   }
 
-  async untilHealthy(members: Via, options: Parameters<EtcdApi["untilHealthy"]>[1]): Promise<void> {
-    const { network, run } = this;
-    let problem: string | undefined;
-    const findProblem = (): string | undefined => {
-      run.hasUnseenFault = false;
-      const responders = respondersOf(network, members);
-      if (responders.length < members.length) return "a member does not respond";
-      if (!responders.every(({ cluster }) => network.isServing(cluster))) return "no leader";
-      const hashes = new Set(responders.map(({ entry }) => network.processOf(entry)!.data.isCorrupt));
-      const hasAlarm =
-        options.isRepair !== true && responders.some(({ cluster }) => cluster.alarms.length > 0);
-      return hashes.size > 1 || hasAlarm ? "CORRUPT" : undefined;
-    };
-    const isHealthy = await poll(async () => {
-      problem = await run.read("check health", findProblem);
-      if (problem !== undefined) await options.onUnhealthy?.();
-      return problem === undefined;
-    });
-    if (!isHealthy) throw new ExternalError(`${options.problem}: ${problem}`);
+  untilHealthy(members: Via, options: HealthOptions): Promise<void> {
+    const { run } = this;
+    return untilHealthy({ endpoints: [] }, { ...options, signal: run.signal, onLine: run.onLine }, () =>
+      run.read("check health", () => {
+        run.hasUnseenFault = false;
+        return reportOf(this.network, members);
+      }),
+    );
   }
 
   compareData(via: Via): Promise<DataComparison> {
@@ -161,10 +167,11 @@ export class ModelEtcdApi implements EtcdApi {
         status: statusOf(network, one),
         hash: Number(network.processOf(one.entry)!.data.isCorrupt === true),
       }));
-      const groups = [0, 1].map((hash) => members.filter((one) => one.hash === hash));
-      const majority = groups.find(({ length }) => length >= majorityOf(voters.length)) ?? [];
-      const differ = groups.every(({ length }) => length > 0);
-      return { members, differ, majority, sound: majority, alarms, voterIds: voters.map(({ id }) => id) };
+      return judge(
+        members,
+        alarms,
+        voters.map(({ id }) => id),
+      );
     });
   }
 
@@ -182,6 +189,10 @@ export class ModelEtcdApi implements EtcdApi {
     });
     const isPrepared = (): boolean =>
       cluster.version === minor &&
+      // An unfinished upgrade also has this version, but its members report no downgrade.
+      respondersOf(this.network, members)
+        .map((one) => statusOf(this.network, one))
+        .every((status) => minorOf(status.downgradeTarget ?? status.version) === minor) &&
       respondersOf(this.network, members).length ===
         members.filter(({ clientUrls }) => clientUrls.length > 0).length;
     if (!(await poll(() => this.run.read("read the storage versions", isPrepared))))

@@ -35,7 +35,8 @@ export class Restores {
     const { network } = project;
     network.onNewCluster = (cluster) => {
       if (network.current === undefined) return;
-      if (cluster.token !== project.restore?.token)
+      // Until a later restore moves data, it can still save these writes in its undo, which `setAside` checks.
+      if (cluster.token !== this.replaced.at(-1)?.token)
         throw new Violation(`lost write: ${cluster.key} serves, but is not the latest restore`);
       if (cluster.revision <= network.current.revision)
         throw new Violation(`the revision goes back from ${network.current.revision} to ${cluster.revision}`);
