@@ -14,4 +14,3 @@ aws:
   image: ubuntu-24.04
   network:
     internet: nat
-  sessionManager: true

@@ -88,6 +88,7 @@ interface ClusterOf<M extends Member> {
   readonly tls: Tls | undefined;
   /** Whether authentication is enabled. @default - it stays as it is */
   readonly auth?: boolean | undefined;
+  readonly postDeployCheck: boolean;
 }
 
 export interface LocalCluster extends ClusterOf<Member> {

@@ -255,9 +255,9 @@ const awsKeys = keys({
   preventDestroy: optional(boolean()),
   /**
    * Allows access to the members through AWS Systems Manager Session Manager: shell sessions and port forwarding. A new
-   * VPC gets interface endpoints for it, which AWS charges for, unless `network.internet` is `public`. Not available
-   * for Debian images, because they do not include the SSM Agent.
-   * @default false
+   * VPC gets two interface endpoints in each zone, unless `network.internet` is `public`. In three zones of
+   * eu-central-1, they cost 53 USD a month. Debian images need `false`, because they do not include the SSM Agent.
+   * @default - true in a new VPC, false in an existing one
    */
   sessionManager: optional(boolean()),
   /**

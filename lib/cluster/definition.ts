@@ -331,6 +331,13 @@ export const definitionSchema = keys({
    */
   auth: optional(boolean()),
   /**
+   * Verifies the cluster at the end of `cdktf deploy` and `up`, which fail if it is unhealthy or unreachable. The check
+   * needs this package and the operator's key, so turn it off for HCP Terraform. Even with `false`, commands that start
+   * or change members of an existing cluster wait until it is healthy.
+   * @default true
+   */
+  postDeployCheck: optional(boolean()),
+  /**
    * Settings for the target `local`.
    * @default - loopback, client ports from 2379, peer ports from 2380
    */

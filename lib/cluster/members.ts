@@ -66,6 +66,10 @@ export function newVpcCidr(aws: ParsedAws): string | undefined {
   return aws.network?.vpcId === undefined ? (aws.network?.cidr ?? DEFAULT_VPC_CIDR) : undefined;
 }
 
+/** No route leads into a new VPC, so the check after a deploy needs Session Manager there. */
+export const usesSessionManager = ({ sessionManager, network }: ParsedAws): boolean =>
+  sessionManager ?? network?.vpcId === undefined;
+
 /**
  * CIDR of the subnet for the NAT gateway of a new VPC: the last /28, which is the smallest subnet that AWS allows.
  *

@@ -28,6 +28,7 @@ import {
   newVpcCidr,
   PEER_PORT,
   placedMembers,
+  usesSessionManager,
   type Listener,
   type MemberIndex,
 } from "./members";
@@ -44,7 +45,8 @@ export function resolve(
   localMembers: KnownMembers = () => [],
 ): Cluster {
   const tls = resolveTls(definition, target);
-  const common = { name: definition.name, learners: definition.learners ?? [], tls, auth: definition.auth };
+  const { learners = [], auth, postDeployCheck = true } = definition;
+  const common = { name: definition.name, learners, tls, auth, postDeployCheck };
   const scheme = tls === undefined ? "http" : "https";
   if (target === "local") {
     const names = namedMembers(definition).map(({ name }) => name);
@@ -187,7 +189,7 @@ function resolveAws(clusterName: string, aws: ParsedAws): Aws {
     placement: aws.placement ?? "spread",
     terminationProtection: aws.terminationProtection ?? false,
     preventDestroy: aws.preventDestroy ?? true,
-    sessionManager: aws.sessionManager ?? false,
+    sessionManager: usesSessionManager(aws),
     dns: aws.dns === undefined ? undefined : { domain: aws.dns.domain, zoneId: aws.dns.zoneId },
     alarms: aws.alarms,
     state: aws.state === undefined ? undefined : resolveState(clusterName, aws.region, aws.state),
@@ -211,9 +213,10 @@ export function resolveCloudInit(...parts: readonly CloudInitDefinition[]): Clou
 const SESSION_MANAGER_SERVICES = ["ssm", "ssmmessages"] as const;
 
 /** There is only one NAT gateway. If Session Manager used it, the loss of its zone would cut off all members. */
-function interfaceEndpoints({ network = {}, sessionManager }: ParsedAws): string[] {
+function interfaceEndpoints(aws: ParsedAws): string[] {
+  const { network = {} } = aws;
   const isPrivate = network.vpcId === undefined && network.internet !== "public";
-  const required = sessionManager === true && isPrivate ? SESSION_MANAGER_SERVICES : [];
+  const required = usesSessionManager(aws) && isPrivate ? SESSION_MANAGER_SERVICES : [];
   return [...new Set([...required, ...(network.endpoints ?? [])])];
 }
 

@@ -30,14 +30,6 @@ import { providerRegion } from "./provider";
 
 interface DeployProps {
   /**
-   * Check the cluster's health at the end of each `cdktf deploy` that changes its resources. An unhealthy cluster fails
-   * the deploy. A cluster in a network that this machine has no access to does not: synthesis warns about that.
-   *
-   * The check needs this package on the machine that runs Terraform: disable it for HCP Terraform.
-   * @default true
-   */
-  readonly postDeployCheck?: boolean | undefined;
-  /**
    * The `AwsProvider` for all resources of the cluster. Set it if the stack has clusters in several regions or
    * accounts.
    * @default - the stack's `AwsProvider` without an alias
@@ -53,7 +45,7 @@ interface DeployProps {
 
 /** Props of {@link EtcdCluster}: the keys of `cluster.yaml` that have an effect on AWS. */
 export interface EtcdClusterProps
-  extends DeployProps, Pick<ClusterDefinition, "name" | "tls" | "auth" | "learners"> {
+  extends DeployProps, Pick<ClusterDefinition, "name" | "tls" | "auth" | "learners" | "postDeployCheck"> {
   /** Number of members (1 to 7), or a list of members. @default 3 */
   readonly members?: number | readonly Pick<MemberDefinition, "name" | "address">[] | undefined;
   /** etcd's release and settings. @default - the newest pinned 3.6 release, with default settings */
@@ -93,7 +85,7 @@ const isOmitted = (place: string): boolean => OMITTED_KEYS.some((key) => `${plac
 /** @throws {DefinitionError} with all errors in the props */
 export function clusterOf(scope: Construct, props: EtcdClusterProps | ValidatedClusterProps): AwsCluster {
   if (typeof props !== "object") throw new DefinitionError([{ path: "name", message: "is missing" }]);
-  const { postDeployCheck: _, provider, dependsOn = [], ...definition } = props;
+  const { provider, dependsOn = [], ...definition } = props;
   const isDependable = (each: unknown): boolean => isRecord(each) && "fqn" in each;
   const mistakes =
     Array.isArray(dependsOn) && dependsOn.every(isDependable)
@@ -154,12 +146,7 @@ function forProps(mistake: PlacedMistake, input: unknown): PlacedMistake {
       remedy: "write the range itself: synthesis computes the members' addresses from it",
     };
   if (!atKey) return mistake;
-  const keys = new Map(VALID_KEYS).set("", [
-    ...VALID_KEYS.get("")!,
-    "provider",
-    "dependsOn",
-    "postDeployCheck",
-  ]);
+  const keys = new Map(VALID_KEYS).set("", [...VALID_KEYS.get("")!, "provider", "dependsOn"]);
   for (const [parent, all] of keys) {
     const own = all.filter((key) => !isOmitted(placeOf([parent, key])));
     keys.set(parent, own);

@@ -32,7 +32,7 @@ import { ExistingNetwork, type Network } from "./network";
 import { NewNetwork } from "./new-network";
 import { addPostDeployCheck } from "./post-deploy-check";
 import { useProvider } from "./provider";
-import { AWS_PROVIDER_VERSIONS } from "./provider-versions";
+import { requireProviderVersion } from "./provider-versions";
 import { RunningCheck } from "./running-check";
 import { SecurityGroup } from "./security-group";
 import { writeDefinition } from "./stack-definition";
@@ -48,8 +48,8 @@ import { ZoneChecks } from "./zone-checks";
  * `npx cdktf-etcd pki init --stack cdktf.out/stacks/NAME`.
  *
  * The defaults create these billed resources: three m7g.large instances with 8 GiB root volumes and 20 GiB data
- * volumes, a KMS key and an S3 bucket. `network.internet: nat` adds a NAT gateway with a public address, and `public` a
- * public address per member. Without `public`, `sessionManager` adds two interface endpoints per zone.
+ * volumes, a KMS key, an S3 bucket, and six interface endpoints for `sessionManager`. `network.internet: nat` adds a
+ * NAT gateway with a public address. `public` adds a public address per member, and needs no interface endpoints.
  * https://calculator.aws
  *
  * @throws {DefinitionError} with all errors in the props
@@ -94,8 +94,7 @@ export class EtcdCluster extends Construct {
     addDependencies(this, props.dependsOn);
     this.node.addValidation({ validate: () => this.nameConflicts() });
 
-    // An override, because each `AwsProvider` in the stack sets the version, too.
-    TerraformStack.of(this).addOverride("terraform.required_providers.aws.version", AWS_PROVIDER_VERSIONS);
+    requireProviderVersion(this);
     checkDefaultTags(this, "default_tags", cluster);
     const deployed = new DeployedMembers(this, "deployed", cluster);
     const account = new Account(this, "account", cluster.aws.region);
@@ -151,8 +150,8 @@ export class EtcdCluster extends Construct {
       clientCidrs: securityGroup.clientCidrs,
       members: new Map([...this.instances].map(([name, { outputs }]) => [name, outputs])),
     });
-    if (props.postDeployCheck ?? true) addPostDeployCheck(this, cluster, this.outputs);
-    const output = addOutputs(this, this.outputs);
+    if (cluster.postDeployCheck) addPostDeployCheck(this, cluster, this.outputs);
+    const output = addOutputs(this, cluster, this.outputs);
     writeDefinition(this, output, this.clientNames);
   }
 

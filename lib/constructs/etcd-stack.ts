@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { stackId, stateFileName, type Cluster } from "../cluster/cluster";
 import { CLUSTER_OUTPUT, type ClusterOutputs } from "../cluster/outputs";
 import { commandFor } from "../project/definition-file";
+import { authReminder, uncheckedWarning } from "../project/deploy-warnings";
 import { unescapedProjectFolder } from "./cli-command";
 
 /** Construct ID of the cluster. */
@@ -75,7 +76,7 @@ export function afterSynthesis(stack: TerraformStack, write: (folder: string) =>
  *
  * @returns the one that the commands read
  */
-export function addOutputs(scope: Construct, outputs: ClusterOutputs): TerraformOutput {
+export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterOutputs): TerraformOutput {
   const { name, target, members, aws } = outputs;
   const output = new TerraformOutput(scope, CLUSTER_OUTPUT, {
     // With a plain object, CDKTF 0.21 calls `util.isArray`, for which Node 24 prints a deprecation warning.
@@ -86,15 +87,22 @@ export function addOutputs(scope: Construct, outputs: ClusterOutputs): Terraform
   });
   new TerraformOutput(scope, "etcd_endpoints", { value: members.map(({ endpoint }) => endpoint).join(",") });
   if (aws !== undefined) new TerraformOutput(scope, "etcd_bucket", { value: aws.bucket });
-  const verifyCommand = (): string => {
+  const command = (words: string): string => {
     const all = TerraformStack.of(scope)
       .node.findAll()
       .filter(({ node }) => node.id === CLUSTER_OUTPUT);
     const folder = stackOption(scope);
     const stack = folder && all.length > 1 ? `${name}=${folder}` : folder;
-    return commandFor("verify", { stack, target });
+    return commandFor(words, { stack, target });
   };
-  new TerraformOutput(scope, "etcd_verify", { value: Lazy.stringValue({ produce: verifyCommand }) });
+  new TerraformOutput(scope, "etcd_verify", {
+    value: Lazy.stringValue({ produce: () => command("verify") }),
+  });
+  if (cluster.postDeployCheck) return output;
+  const { auth } = cluster;
+  const produce = (): string =>
+    uncheckedWarning(name) + (auth === undefined ? "" : `; ${authReminder(auth, command("roll"))}`);
+  new TerraformOutput(scope, "etcd_warning", { value: Lazy.stringValue({ produce }) });
   return output;
 }
 

@@ -2,7 +2,7 @@ import { Annotations, Aspects, Lazy, TerraformResource } from "cdktf";
 import { Construct } from "constructs";
 import type { AwsCluster } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
-import { accessWarning } from "../project/network-access";
+import { accessWarning } from "../project/deploy-warnings";
 import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
 import { TARBALL_OBJECT_ID } from "./bucket-objects";
 import { cliCommand } from "./cli-command";

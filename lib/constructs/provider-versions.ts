@@ -1,3 +1,7 @@
+import { Annotations, Aspects, TerraformStack } from "cdktf";
+import type { Construct } from "constructs";
+import { valueAt } from "../cluster/schema-mistakes";
+
 /**
  * These releases plan a change of the bucket's encryption again after each deploy.
  *
@@ -24,8 +28,34 @@ const CORRUPTS_REQUESTS = "6.57.0";
 const FIRST_UNKNOWN_RELEASE = "6.67.0";
 
 /** Supported versions of the AWS provider. CDKTF's bindings would require exactly 6.25.0, which is not one of them. */
-export const AWS_PROVIDER_VERSIONS = [
+const AWS_PROVIDER_VERSIONS = [
   ">= 5.100.0",
   `< ${FIRST_UNKNOWN_RELEASE}`,
   ...[...WITHOUT_EMPTY_PLANS, CORRUPTS_REQUESTS].map((version) => `!= ${version}`),
 ].join(", ");
+
+/** Requires a supported version, unless the user has set one with `addOverride`, before or after this call. */
+export function requireProviderVersion(scope: Construct): void {
+  const [stack, path] = [TerraformStack.of(scope), "terraform.required_providers.aws.version"];
+  Aspects.of(scope).add({
+    visit: (node) => {
+      if (node !== scope) return;
+      // CDKTF has no getter for overrides. The version that each `AwsProvider` sets is not among them.
+      const pinned = valueAt(stack, ["rawOverrides", ...path.split(".")]);
+      if (typeof pinned !== "string") stack.addOverride(path, AWS_PROVIDER_VERSIONS);
+      else if (isKnownToFail(pinned))
+        Annotations.of(scope).addWarning(
+          `the stack pins the AWS provider to ${pinned}, which does not work with EtcdCluster: remove the override, or see "Versions of the AWS provider" in docs/aws.md of cdktf-etcd`,
+        );
+    },
+  });
+}
+
+/** Knows only the constraints `X.Y.Z`, `= X.Y.Z`, `~> X.Y.Z` and `~> X.Y`, which allows all later minor versions. */
+function isKnownToFail(constraint: string): boolean {
+  const [, operator, major, minor, patch] = /^(=|~>)? *(\d+)\.(\d+)(\.\d+)?$/.exec(constraint.trim()) ?? [];
+  if (Number(major) < 5) return true;
+  if (operator === "~>" && patch === undefined) return false;
+  const broken = operator === "~>" ? WITHOUT_EMPTY_PLANS : [...WITHOUT_EMPTY_PLANS, CORRUPTS_REQUESTS];
+  return (major === "5" && Number(minor) < 100) || broken.includes(`${major}.${minor}${patch ?? ".0"}`);
+}

@@ -184,8 +184,7 @@ async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
  * the first task has already failed.
  */
 async function verify(dueBy: Date | undefined, options: Options, io: Io): Promise<Result> {
-  const { report, isHealthy, notVerified = "" } = await verifyCluster(options, io);
-  if (report === undefined) return { summary: notVerified, isSkipped: true };
+  const { report, isHealthy } = await verifyCluster(options, io);
   const seeVerify = `run \`${commandFor("verify", options)}\`, and follow its advice`;
   const problems = report.checks.flatMap(({ id, title, results }) =>
     groupResults(

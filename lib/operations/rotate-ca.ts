@@ -97,7 +97,7 @@ async function rotate(
 
   const verification = await deploy().catch(admitCertificates);
   if (verification?.isHealthy === false) return { step, verification };
-  // On AWS, `up` can succeed without replacing the members, if it cannot reach them.
+  // On AWS, members that were unreachable at the start of the deploy have not been replaced.
   if (await hasPendingMembers())
     throw new ExternalError(`step ${step} of 3 has not reached all members`, {
       remedy: `${again} on a machine that can reach them`,

@@ -42,8 +42,8 @@ export interface AuthChange {
   readonly onlyIfNew: boolean;
   readonly plan: (client: ClusterClient) => Promise<AuthPlan>;
   readonly apply: (client: ClusterClient) => Promise<void>;
-  /** Waits for the members that Terraform has just created, if this machine can reach them. */
-  readonly applyAfterBoot: (outputs: ClusterOutputs) => Promise<void>;
+  /** Waits for the members that Terraform has just created, and returns false if it cannot reach a leader. */
+  readonly applyAfterBoot: (outputs: ClusterOutputs) => Promise<boolean>;
 }
 
 export type ChangeRequest = Omit<SurveyRequest, "plannedCertificates">;
@@ -64,6 +64,10 @@ export interface ChangeResult extends Changes {
   readonly backup?: Backup | undefined;
   /** The cluster after the run; undefined after a dry run, or if a deploy has to follow. */
   readonly outputs?: ClusterOutputs | undefined;
+  /** Whether the run has started or changed members of an existing cluster. */
+  readonly hasChangedMembers?: boolean | undefined;
+  /** Whether `auth` could not be applied, because no quorum was reachable. */
+  readonly isAuthPending?: boolean | undefined;
 }
 
 interface Plan {
@@ -199,16 +203,21 @@ async function planAuthentication(
   return plan.ok ? plan.value : "later";
 }
 
-/** It comes after the steps, which bring back the quorum, and give each gateway its certificate. */
+/**
+ * It comes after the steps, which bring back the quorum, and give each gateway its certificate.
+ *
+ * @returns false if it could not reach a quorum
+ */
 async function runAuthentication(
   { auth: planned, survey: { machines } }: Plan,
   { listed, hasQuorum }: Situation,
   outputs: ClusterOutputs | undefined,
   { auth, ask, onLine, signal }: ChangeContext,
-): Promise<void> {
-  if (auth === undefined || planned === undefined) return;
-  if (machines === undefined) return outputs && auth.applyAfterBoot(outputs);
-  if (!hasQuorum || (typeof planned === "object" && planned.summary.length === 0)) return;
+): Promise<boolean> {
+  if (auth === undefined) return true;
+  if (planned === undefined) return machines !== undefined || listed.length === 0;
+  if (machines === undefined) return outputs !== undefined && auth.applyAfterBoot(outputs);
+  if (!hasQuorum || (typeof planned === "object" && planned.summary.length === 0)) return hasQuorum;
   await machines.etcd.withClient(votersOf(listed), async (client) => {
     if (planned === "later") {
       const { summary, switches } = await untilAccepted({ purpose: "read the users" }, signal, () =>
@@ -219,6 +228,7 @@ async function runAuthentication(
     }
     await auth.apply(client);
   });
+  return true;
 }
 
 /** Throws a refusal with a true message after something was changed. */
@@ -308,9 +318,10 @@ async function runChange(plan: Plan, context: ChangeContext): Promise<ChangeResu
       );
   }
   const outputs = await preparation.finish(situation);
-  await runAuthentication(plan, situation, outputs, context);
+  const isAuthPending = !(await runAuthentication(plan, situation, outputs, context));
   requireReachable(situation, allowsDowntime(context));
-  return { ...changes, backup, outputs };
+  const hasChangedMembers = machines !== undefined && changes.steps.some(({ kind }) => kind !== "create");
+  return { ...changes, backup, outputs, hasChangedMembers, isAuthPending };
 }
 
 /** If the cluster has lost its data, names what it can be restored from. */

@@ -2,11 +2,12 @@
 import { votersOf } from "../changes/situation";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
 import { TRAITS, type Traits } from "../cluster/traits";
-import { UsageError } from "../common/errors";
+import { ExternalError, UsageError } from "../common/errors";
 import { counted } from "../common/messages";
 import { withMembers } from "../connection/connect";
 import { ensureCertificates } from "../project/certificates";
 import { commandFor, loadCluster } from "../project/definition-file";
+import { authReminder, uncheckedWarning } from "../project/deploy-warnings";
 import type { Io } from "../project/io";
 import { selectMembers } from "../project/options";
 import { targetOf } from "../targets";
@@ -37,7 +38,7 @@ export interface RollOptions extends UpOptions {
 }
 
 export interface UpResult extends ChangeResult {
-  /** The check at the end. An unhealthy cluster is not an error, so see `isHealthy`. Undefined without `outputs`. */
+  /** The check at the end, if it has run. An unhealthy or unreachable cluster is not an error, so see `isHealthy`. */
   readonly verification?: Verification | undefined;
 }
 
@@ -51,7 +52,7 @@ const VERIFY_TIMEOUT_MS = 60_000;
  *
  * @throws {DefinitionError} with all errors in the definition
  * @throws {UsageError} if the change would harm the cluster, or the user does not agree
- * @throws {ExternalError} if the cluster is locked or cannot be deployed
+ * @throws {ExternalError} if the cluster is locked or cannot be deployed, or the operator's key is missing
  */
 export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
   if (options.stack !== undefined)
@@ -93,7 +94,14 @@ async function deploy(
   const result = await target.open(dryRun ? "read" : "change", open, (deployment) =>
     change(deployment, { ...request, dryRun }, changeContext(deployment, cluster, traits, open)),
   );
-  return { ...result, verification: await verifyChanges(result, options, io) };
+  // Only the check waits for the last member of a roll, and compares the data of members that have started together.
+  if (cluster.postDeployCheck || dryRun || request.membersOnly === true || result.hasChangedMembers === true)
+    return { ...result, verification: await verifyChanges(result, options, io) };
+  io.onLine(uncheckedWarning(cluster.name));
+  if (cluster.auth === undefined || result.isAuthPending !== true) return result;
+  throw new ExternalError("the resources exist, but auth was not applied: cannot connect to a quorum", {
+    remedy: authReminder(cluster.auth, commandFor("roll", options, cluster.target)),
+  });
 }
 
 export function changeContext(
@@ -134,10 +142,10 @@ function authChange(cluster: Cluster, options: OpenOptions): AuthChange | undefi
     async applyAfterBoot(deployed) {
       const connection = { cluster: options.cluster, target: cluster.target, deployed, afterDeploy: true };
       const wait = { ...connection, checks: ["one-leader"], waitMs: options.timeoutMs };
-      // If this fails, so does the check at the end, which names the cause.
       const { report } = await verifyCluster(wait, options);
-      if (report?.endpoints.some(({ status }) => status?.isLeader) === true)
-        await withMembers(connection, options.signal, apply);
+      const hasLeader = report.endpoints.some(({ status }) => status?.isLeader);
+      if (hasLeader) await withMembers(connection, options.signal, apply);
+      return hasLeader;
     },
   };
 }

@@ -1,11 +1,12 @@
 /** Checks a cluster, for `verify` and at the end of a deploy. */
 import { ClusterClient, isOutOfReach, settle } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
+import { ExternalError } from "../common/errors";
 import type { Progress } from "../common/print";
 import { clientOptions, withEndpoints, type ConnectionOptions } from "../connection/connect";
 import { MissingCredentials } from "../project/credentials";
 import { clusterOn, commandFor, ignoreOwnError } from "../project/definition-file";
-import { hasAccess } from "../project/network-access";
+import { authReminder } from "../project/deploy-warnings";
 import { deployedOn } from "../targets";
 import {
   verify,
@@ -20,12 +21,11 @@ import { listMembers } from "../verification/probes/member-status";
 import { backupsToVerify } from "./backup-report";
 
 export interface Verification {
-  /** Whether the command succeeds. This includes a deploy from a machine that is not meant to verify the cluster. */
+  /** Whether the command succeeds. */
   readonly isHealthy: boolean;
-  /** Undefined exactly if `notVerified` is set. */
-  readonly report?: VerificationReport | undefined;
-  /** Why this machine cannot verify the cluster that it has deployed. */
-  readonly notVerified?: string | undefined;
+  readonly report: VerificationReport;
+  /** What to do, if this machine cannot reach the private network in which it has deployed the cluster. */
+  readonly notVerified?: ExternalError | undefined;
   /** Undefined if the endpoints are not those of a deployed cluster. */
   readonly outputs?: ClusterOutputs | undefined;
   /** Members that were not checked, because they are still joining. */
@@ -72,8 +72,6 @@ const DEFAULT_WAIT_IN_PRIVATE_NETWORK_MS = 600_000;
  * minute.
  */
 const UNREACHABLE_AFTER_MS = 90_000;
-/** After a deploy from a machine that is not expected to have a route. If it has one, an instance responds by then. */
-const NO_ROUTE_AFTER_MS = 10_000;
 /** These checks wait for a lease to expire, or between two measurements. */
 const WAITING_CHECKS = ["lease-expires", "clock", "disk-latency"];
 
@@ -89,6 +87,7 @@ export function verifyDeploy(
   );
 }
 
+/** @throws {ExternalError} if the operator's certificate or key is missing */
 export async function verifyCluster(
   options: VerifyClusterOptions,
   io: VerifyProgress,
@@ -101,28 +100,21 @@ export async function verifyCluster(
         ...options,
         target: outputs?.target ?? options.target,
       });
-      const details = {
+      const isUnreachable = report.verdict === "unreachable";
+      const aws = isUnreachable && options.afterDeploy === true ? outputs?.aws : undefined;
+      const wayOut = `${aws?.sessionManager === true ? "fix the connection through Session Manager" : "set aws.sessionManager: true"}, or use a machine with a route to the members`;
+      return {
+        isHealthy: report.verdict === "healthy" || (isUnreachable && options.allowUnreachable === true),
+        report,
+        notVerified: aws && (await notVerified("no member is reachable", wayOut, options)),
         outputs,
         joining: connection.expectation?.joining ?? [],
         consoleCommands: outputs === undefined ? [] : await consoleCommands(outputs, report),
       };
-      if (report.verdict !== "unreachable")
-        return { ...details, report, isHealthy: report.verdict === "healthy" };
-      if (options.afterDeploy === true && outputs !== undefined && !hasAccess(outputs))
-        return {
-          ...details,
-          notVerified:
-            outOfReach(outputs.name, commandFor("verify", options, outputs.target)) +
-            (await authReminder(options)),
-          isHealthy: true,
-        };
-      return { ...details, report, isHealthy: options.allowUnreachable === true };
     });
   } catch (error) {
-    // A machine that deploys, e.g. in CI, does not need the operator's key.
     if (options.afterDeploy !== true || !(error instanceof MissingCredentials)) throw error;
-    const notVerified = `cluster not verified: ${error.message}${await authReminder(options)}`;
-    return { isHealthy: true, notVerified, joining: [], consoleCommands: [] };
+    throw await notVerified(error.message, "copy each missing file from a machine that has it", options);
   }
 }
 
@@ -131,12 +123,19 @@ const beforeRoll = (connection: ClusterConnection): ClusterConnection =>
     ? connection
     : { ...connection, expectation: { ...connection.expectation, isAuthPending: true } };
 
-/** A machine that cannot verify the cluster cannot have applied `auth` either. */
-async function authReminder(options: ConnectionOptions): Promise<string> {
-  const { target } = await (await import("../connection/deployed.js")).deployedOutputs(options);
-  const auth = (await clusterOn(target, options))?.auth;
-  if (auth === undefined) return "";
-  return `\nwarning: this deploy has not applied auth: ${auth}; if it is new, run \`${commandFor("roll", options, target)}\` on a machine that can connect to the members`;
+async function notVerified(reason: string, wayOut: string, options: ConnectionOptions) {
+  const { name, target } = await (await import("../connection/deployed.js")).deployedOutputs(options);
+  const { auth, postDeployCheck = true } = (await clusterOn(target, options)) ?? {};
+  const remedy = [
+    "the resources exist, and only the check is missing; the next deploy repeats it",
+    `${wayOut}, then deploy again`,
+    // A machine that cannot verify the cluster cannot have applied `auth` either.
+    auth === undefined ? [] : authReminder(auth, commandFor("roll", options, target)),
+    postDeployCheck ? "to deploy without the check, set postDeployCheck: false" : [],
+  ];
+  return new ExternalError(`cluster ${name} is not verified: ${reason}`, {
+    remedy: remedy.flat().join("\n"),
+  });
 }
 
 /** Adds the certificates in `pki/` that no connection shows. Those of members only count as they are served. */
@@ -186,10 +185,6 @@ async function consoleCommands(
     .flatMap(({ member = "" }) => consoleCommand?.(outputs, member) ?? []);
 }
 
-const outOfReach = (clusterName: string, verifyCommand: string): string =>
-  `cluster ${clusterName} is not verified: its members are in a private network, which this machine cannot reach\n` +
-  `  To connect from here, set aws.sessionManager: true, and deploy. Or run \`${verifyCommand}\` on a machine in the VPC.`;
-
 async function runChecks(
   connection: ClusterConnection,
   outputs: ClusterOutputs | undefined,
@@ -203,14 +198,13 @@ async function runChecks(
   const timeoutMs = waitMs === "default" ? defaultMs : waitMs;
   const display = showWait?.(connection, timeoutMs);
   const isDeploy = options.afterDeploy === true && outputs !== undefined;
-  const unreachableAfterMs = isDeploy && !hasAccess(outputs) ? NO_ROUTE_AFTER_MS : UNREACHABLE_AFTER_MS;
   const wait = (until: AbortSignal): Promise<VerificationReport> =>
     waitUntilHealthy({
       ...all,
       signal: until,
       timeoutMs,
       // Session Manager does not depend on the network of this machine.
-      unreachableAfterMs: connection.connectTo === undefined ? unreachableAfterMs : undefined,
+      unreachableAfterMs: connection.connectTo === undefined ? UNREACHABLE_AFTER_MS : undefined,
       onProgress: display?.onProgress,
     });
   try {

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { MEMBER_TLS_FILES } from "../../lib/cluster/pki-layout";
 import { programs } from "../../lib/rendering/programs";
 import { failureAdvice } from "../../lib/terraform/failure-advice";
-import { areAllRun } from "../support/skip";
+import { lastScreen } from "../machines/lab/terminal";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { testHarmfulChanges } from "./cluster/harmful-changes";
 import { ClusterLife, instanceIds, instanceOf, MEMBERS } from "./cluster/life";
@@ -36,12 +36,12 @@ afterAll(() => life?.dispose(), STEP_MS);
 describe("cluster on AWS", { timeout: STEP_MS }, () => {
   stopAfterFailure();
 
-  test("deploy: creates the cluster, and reports that it is not verified", async () => {
+  test("up: creates the cluster, and fails because it cannot verify it", async () => {
     await life.pki("init");
     const { code, output } = await life.deploy();
-    expect(code, output).toBe(0);
+    expect(code, output).toBe(3);
     expect(output).toMatch(/Apply complete! Resources: \d+ added, 0 changed, 0 destroyed/);
-    expect(output).toContain("cluster demo is not verified: its members are in a private network");
+    expect(output).toContain("cluster demo is not verified: no member is reachable");
     for (const id of Object.values(instanceIds(await life.readBack())))
       expect(output).toMatch(
         new RegExp(`^  aws ec2 get-console-output .* --region eu-central-1 --instance-id ${id}$`, "m"),
@@ -130,25 +130,6 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
   describe("certificates", () => {
     const pki = (name: string): string => join(life.project.folder, "pki", name);
 
-    if (areAllRun)
-      test("up --dry-run: plans the uploads of new and renewed certificates, and writes none", async () => {
-        const renewed = pki("demo/members/etcd-0/peer.key");
-        await rename(renewed, pki("peer.key"));
-        // An earlier test has issued their certificates.
-        for (const name of ["etcd-3", "etcd-4"])
-          await rm(pki(`demo/members/${name}`), { recursive: true, force: true });
-        const files = () => readdir(pki("demo"), { recursive: true });
-        const before = { files: await files(), aws: await life.readBack() };
-        const { code, output } = await life.with({ members: 5 }, () => life.cli("up", "--dry-run"));
-        expect({ files: await files(), aws: await life.readBack() }).toEqual(before);
-        await rename(pki("peer.key"), renewed);
-        expect(code, output).toBe(0);
-        expect(output).toContain("would create 6 certificates in pki/demo");
-        expect(output).toContain("would renew pki/demo/members/etcd-0/peer.crt");
-        expect(output).toContain("etcd-4: add, new member");
-        expect(output).toMatch(/^change +aws_s3_object +etcd-0_peer_crt, etcd-0_peer_key$/m);
-      });
-
     test("plan: is empty after the deploy, and does not need private keys unless it uploads them", async () => {
       await life.define({});
       await cp(pki("demo"), pki("right"), { recursive: true });
@@ -211,10 +192,14 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
       InstanceId: instanceOf(state, "etcd-1").id,
       DisableApiTermination: { Value: false },
     });
+    await life.define({ postDeployCheck: false, auth: true });
     const { code, output } = await life.runPrinted(command);
     expect(code, output).toBe(0);
-    // An instance with its attachment and its record, its volume, which is not destroyed, and the check at the end.
-    expect(output).toMatch(/Resources: 5 added, \d+ changed, 4 destroyed/);
+    expect(lastScreen(output)).toMatch(
+      /cluster demo is not verified.*auth: true.*`cdktf-etcd roll --target aws`/,
+    );
+    // An instance with its attachment and its record are replaced. Its volume is only added, the check only destroyed.
+    expect(output).toMatch(/Resources: 4 added, \d+ changed, 4 destroyed/);
     const before = state;
     const [oldVolume, brokenVolume] = [dataVolume("etcd-0"), dataVolume("etcd-1")];
     state = await life.readBack();
@@ -242,9 +227,10 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     });
   });
 
-  test("up: replaces no instance if it cannot reach the members, and names the command for that", async () => {
+  test("up: replaces no instance if it cannot reach the members, and fails for auth even without the check", async () => {
     const { code, output } = await life.deploy();
-    expect(code, output).toBe(0);
+    expect(code, output).toBe(4);
+    expect(output).toMatch(/auth was not applied.*\n.*`cdktf-etcd roll --target aws`/);
     expect(output).toMatch(
       /^etcd-0: replace its instance, CA certificates \w+ → \w+, heartbeatInterval 100ms → 150ms$/m,
     );

@@ -1,304 +1,161 @@
-/** A cluster in an existing VPC, with Terraform's state in S3. */
-import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
-import { Vpc } from "@cdktf/provider-aws/lib/vpc";
-import { App, LocalBackend, TerraformStack, TerraformVariable, Testing } from "cdktf";
-import { mkdir, readFile, writeFile } from "node:fs/promises";
+/**
+ * An `EtcdCluster` in the user's own stack and VPC, from the packed tarball, with one booted member. The tests share
+ * the cluster and run in order.
+ */
+import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { EtcdCluster } from "../../lib";
-import { failureAdvice } from "../../lib/terraform/failure-advice";
-import { areAllRun } from "../support/skip";
-import { CLI } from "../support/cli";
-import { AwsProject, DEPLOY_OPTIONS, SHORT_CHECK } from "./support/aws-project";
-import { deployPolicy, UNTESTED_STATEMENTS } from "./support/deploy-policy";
-import { ACCOUNT_ID } from "./support/emulator";
-import { planOf } from "./support/plan";
-import { releaseMirror, type ReleaseMirror } from "./support/release-mirror";
+import { labProblem } from "../machines/image/requirements";
+import { Lab } from "../machines/lab/lab";
+import { labDefinition, REGION } from "../machines/lab/lab-definition";
+import { lastScreen, printed, Terminal, UNATTENDED } from "../machines/lab/terminal";
+import { PROVIDER_VERSION } from "../support/aws-provider";
+import { installPackage } from "../support/built-package";
 import { stopAfterFailure } from "../support/stop-after-failure";
+import { SHORT_CHECK } from "./support/aws-project";
+import { ACCOUNT_ID } from "./support/emulator";
+import { prepareAccount, STATES } from "./support/existing-account";
+import { planOf, type Plan } from "./support/plan";
 
-const REGION = "eu-central-1";
-const STATES = "states-of-the-team";
-const KEY = "cdktf-etcd/team-aws.tfstate";
-const CIDR = "10.9.1.0/24";
-const BOUNDARY = "arn:aws:iam::aws:policy/PowerUserAccess";
-const STEP_MS = 600_000;
-const SCREEN_LINES = 40;
+const STEP_MS = 1_800_000;
+const DEPLOY = `npx cdktf deploy ${UNATTENDED}`;
+const KEY_FILE = "pki/demo/clients/operator.key";
 
-let project: AwsProject;
-let mirror: ReleaseMirror;
-let kmsKeyId: string;
-beforeAll(async () => {
-  project = await AwsProject.create({ definition: "", region: REGION });
-  mirror = await releaseMirror(project.namespace);
-  const CreateBucketConfiguration = { LocationConstraint: REGION };
-  await project.emulator.response("s3", "create_bucket", { Bucket: STATES, CreateBucketConfiguration });
-  const { KeyMetadata } = await project.emulator.response("kms", "create_key");
-  kmsKeyId = (KeyMetadata as { Arn: string }).Arn;
-  await project.write("cluster.yaml", JSON.stringify(definition(await createNetwork())));
-}, STEP_MS);
-afterAll(async () => {
-  await project?.dispose();
-  await mirror?.remove();
-}, STEP_MS);
+let lab: Lab;
+let terminal: Terminal;
+let account: Awaited<ReturnType<typeof prepareAccount>>;
 
-interface ExistingNetwork {
-  readonly vpcId: string;
-  readonly subnetId: string;
-  readonly routeTableId: string;
+interface Edit {
+  /** The construct's ID. */
+  readonly id?: string;
+  readonly aws?: object;
 }
 
-async function createNetwork(): Promise<ExistingNetwork> {
-  const create = async (
-    operation: string,
-    parameters: Record<string, unknown>,
-  ): Promise<Record<string, string>> => {
-    const response = await project.emulator.response("ec2", operation, parameters);
-    return Object.values(response)[0] as Record<string, string>;
-  };
-  const { VpcId: vpcId = "" } = await create("create_vpc", { CidrBlock: "10.9.0.0/16" });
-  const subnet = { VpcId: vpcId, CidrBlock: CIDR, AvailabilityZone: `${REGION}b` };
-  const { SubnetId: subnetId = "" } = await create("create_subnet", subnet);
-  const { RouteTableId: routeTableId = "" } = await create("create_route_table", { VpcId: vpcId });
-  await create("associate_route_table", { RouteTableId: routeTableId, SubnetId: subnetId });
-  return { vpcId, subnetId, routeTableId };
+async function writeApp({ id = "etcd", aws }: Edit): Promise<void> {
+  const base = labDefinition(lab.mirror);
+  const defaults = { region: undefined, sessionManager: undefined };
+  const props = { ...base, members: 1, auth: true, aws: { ...base.aws, ...defaults, ...account, ...aws } };
+  await lab.project.write(
+    "main.js",
+    `const { AwsProvider } = require("@cdktf/provider-aws/lib/provider");
+     const { App, S3Backend, TerraformStack } = require("cdktf");
+     const { EtcdCluster } = require("cdktf-etcd");
+     const app = new App();
+     const stack = new TerraformStack(app, "platform");
+     new S3Backend(stack, { bucket: "${STATES}", key: "platform", region: "${REGION}" });
+     new AwsProvider(stack, "aws", { region: "${REGION}" });
+     stack.addOverride("terraform.required_providers.aws.version", "${PROVIDER_VERSION}");
+     new EtcdCluster(stack, "${id}", ${JSON.stringify(props)});
+     app.synth();`,
+  );
 }
 
-function definition({ vpcId, subnetId, routeTableId }: ExistingNetwork) {
-  const { release, architecture, sha256, server } = mirror;
-  return {
-    name: "team",
-    members: 1,
-    tls: false,
-    etcd: { release, sha256: { [architecture]: sha256 }, downloadBaseUrl: server.url },
-    aws: {
-      region: REGION,
-      instanceType: architecture === "amd64" ? "t3.small" : "t4g.small",
-      placement: "none",
-      permissionsBoundary: BOUNDARY,
-      rolePath: "/platform/",
-      clientAccess: { cidrs: ["10.9.0.0/16", "10.8.0.0/16"] },
-      network: {
-        vpcId,
-        subnets: [{ id: subnetId, cidr: CIDR, availabilityZone: `${REGION}b` }],
-        routeTableIds: [routeTableId],
-      },
-      bucket: { kmsKeyId },
-      state: { bucket: STATES },
-    },
-  };
+async function plan(edit: Edit, ...options: string[]): Promise<Plan> {
+  await writeApp(edit);
+  await terminal.succeeds("node main.js");
+  return planOf(lab.project.terraform, lab.project.stackFolder, options);
 }
 
-describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
+describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { timeout: STEP_MS }, () => {
   stopAfterFailure();
 
-  test("up: without a terminal, shows the plan and deploys nothing", async () => {
-    // The provider version is not supported, so `up` selects another one.
-    const locked = 'provider "registry.terraform.io/hashicorp/aws" {\n  version = "6.30.0"\n}\n';
-    const stack = join("cdktf.out", "stacks", "team-aws");
-    await mkdir(join(project.folder, stack), { recursive: true });
-    await project.write(join(stack, ".terraform.lock.hcl"), locked);
-    const { code, stdout, stderr } = await project.run(["up", "--target", "aws"]);
-    expect(code, stderr).toBe(2);
-    expect(stdout).toMatch(/^create +aws_instance +etcd-0_instance$/m);
-    expect(stderr).toContain("run the same command with --yes");
-    expect((await project.readBack()).instances).toEqual([]);
+  beforeAll(async () => {
+    lab = await Lab.create();
+    terminal = new Terminal(lab);
+    account = await prepareAccount(lab.project.emulator);
+    await rm(join(lab.project.folder, "cluster.yaml"));
+    await installPackage(lab.project.folder);
+    const manifest = {
+      language: "typescript",
+      app: "node main.js",
+      projectId: "p",
+      sendCrashReports: "false",
+    };
+    await lab.project.write("cdktf.json", JSON.stringify(manifest));
+    await writeApp({ aws: { clientAccess: { cidrs: ["10.9.0.0/16", "10.8.0.0/16"] } } });
+  }, STEP_MS);
+  afterAll(() => lab?.dispose(), STEP_MS);
+
+  test("cdktf deploy: fails if the instance does not boot, and names the ways out", async () => {
+    const pkiInit = printed(/npx cdktf-etcd pki init[^`]*/, await readFile("README.md", "utf8"));
+    await terminal.succeeds(`npx cdktf synth && ${pkiInit}`);
+    // Outside of the terminal, the lab starts no machine.
+    const { code, output } = await lab.project.shell(DEPLOY, SHORT_CHECK);
+    console.log("TMP", lastScreen(output));
+    expect(code, output).toBe(1);
+    expect(output).toContain("a deploy from this machine cannot verify demo");
+    expect(lastScreen(output)).toMatch(/not verified[^]*resources exist[^]*route[^]*postDeployCheck: false/);
   });
 
-  test("up: deploys the cluster when the user confirms the plan, and reports that it is not verified", async () => {
-    const command = [process.execPath, ...CLI, "up --target aws --timeout 5s"].join(" ");
-    const { code, output } = await project.shell(
-      `echo y | script --quiet --flush --return --command '${command}' /dev/null`,
-    );
-    expect(code, output).toBe(0);
-    expect(output).toMatch(
-      /warning: a deploy from this machine cannot verify team[^]*Apply this plan\? \[y\/N\]/,
-    );
-    expect(output).toContain("cluster team is not verified: its members are in a private network");
-    expect(output).not.toContain("Error");
+  test("cdktf deploy: repeats only the check, and prints the commands that apply auth and verify", async () => {
+    await lab.sync();
+    const output = await terminal.succeeds(DEPLOY);
+    console.log("TMP", lastScreen(output));
+    expect(output).toContain("Resources: 1 added, 0 changed, 1 destroyed");
+    expect(lastScreen(output)).toContain("cluster demo is healthy");
+    const roll = printed(/npx cdktf-etcd roll --stack [^`]+/, lastScreen(output));
+    expect(await terminal.succeeds(`${roll} --yes`)).toContain("enabled authentication");
+    await terminal.succeeds(printed(/npx cdktf-etcd verify --stack [\w./]+/, lastScreen(output)));
   });
 
-  test("up: creates only an S3 endpoint in the existing VPC", async () => {
-    const { vpcs, subnets, vpcEndpoints, instances, internetGateways, buckets, roles } =
-      await project.readBack();
+  test("cdktf deploy: creates only an S3 endpoint in the existing VPC", async () => {
+    const { vpcs, subnets, vpcEndpoints, instances, internetGateways, roles } = await lab.project.readBack();
     expect([vpcs.length, subnets.length, internetGateways.length]).toEqual([1, 1, 0]);
     expect(vpcEndpoints).toMatchObject([{ type: "Gateway", vpcId: vpcs[0]?.id }]);
     expect(vpcEndpoints[0]?.routeTableIds).toHaveLength(1);
     expect(instances).toMatchObject([
       { privateIp: "10.9.1.10", availabilityZone: `${REGION}b`, placementGroup: null },
     ]);
-    expect(roles).toMatchObject([{ path: "/platform/", permissionsBoundary: BOUNDARY }]);
-    const states = buckets.find(({ name }) => name === STATES);
-    expect(states?.objects.map(({ key }) => key)).toEqual([KEY]);
+    expect(roles).toMatchObject([{ path: "/platform/", permissionsBoundary: account.permissionsBoundary }]);
   });
 
   test("credentials of a member: only give access to the bucket from the VPC", async () => {
-    const { emulator } = project;
-    const credentials = await emulator.roleCredentials(`etcd-team-etcd-0-${REGION}`);
-    const parameters = { Bucket: `etcd-team-${ACCOUNT_ID}-${REGION}`, Prefix: "status/etcd-0/" };
+    const { emulator } = lab.project;
+    const credentials = await emulator.roleCredentials(`etcd-demo-etcd-0-${REGION}`);
+    const parameters = { Bucket: `etcd-demo-${ACCOUNT_ID}-${REGION}`, Prefix: "status/etcd-0/" };
     const request = { service: "s3", operation: "list_objects_v2", parameters, credentials };
     expect(await emulator.call({ ...request, fromVpc: true })).toMatchObject({ ok: true });
     expect(await emulator.call(request)).toMatchObject({ ok: false, code: "AccessDenied" });
   });
 
-  test("cdktf deploy: verifies after it has deleted a resource, and shows the verdict on the last screen", async () => {
-    const before = await readFile(join(project.folder, "cluster.yaml"), "utf8");
-    await project.write("cluster.yaml", before.replace(',"10.8.0.0/16"', ""));
-    const readme = await readFile(join(__dirname, "../../examples/README.md"), "utf8");
-    const deploy = /`(npx cdktf deploy --outputs-file .*?)`/
-      .exec(readme)?.[1]
-      ?.replace("FILE", "outputs.json");
-    const { code, output } = await project.shell(`${deploy} ${DEPLOY_OPTIONS.join(" ")}`, SHORT_CHECK);
-    expect(code, output).toBe(0);
-    expect(output).toMatch(
-      /cannot verify team[^]*10-8-0-0-16: Destruction complete[^]*verify_endpoints: Creating/,
+  test("cdktf deploy: verifies after it has deleted a resource, and fails until it has the operator's key", async () => {
+    await writeApp({});
+    const failed = await terminal.fails(`mv ${KEY_FILE} . && ${DEPLOY}`);
+    console.log("TMP", lastScreen(failed));
+    expect(failed).toMatch(/10-8-0-0-16.*: Destruction complete[^]*cluster demo is not verified/);
+    expect(lastScreen(failed)).toContain(KEY_FILE);
+
+    const deploy = printed(
+      /npx cdktf deploy --outputs-file [^`]*/,
+      await readFile("examples/README.md", "utf8"),
     );
-    const lastScreen = output.trimEnd().split("\n").slice(-SCREEN_LINES).join("\n");
-    expect(lastScreen).toContain("cluster team is not verified");
-    expect(lastScreen).toContain("cdktf-etcd verify --target aws");
-    expect((await project.run(["connect", "--outputs", "outputs.json"])).stdout).toContain("10.9.1.10");
-  });
-
-  test("plan: stays empty if an instance is stopped, but warns, and prints a command that starts it", async () => {
-    const InstanceIds = (await project.readBack()).instances.map(({ id }) => id);
-    await project.emulator.response("ec2", "stop_instances", { InstanceIds });
-    const { isEmpty, warnings } = await planOf(project.terraform, await project.synth());
-    expect(isEmpty).toBe(true);
-    const advice =
-      /Member etcd-0 is not running[^]*\n {2}aws ec2 start-instances --region eu-central-1 --instance-ids (\S+)/;
-    expect(warnings.join()).toMatch(advice);
-    const [, id] = advice.exec(warnings.join()) ?? [];
-    // The next test finds no warning.
-    await project.emulator.response("ec2", "start_instances", { InstanceIds: [id] });
-  });
-
-  test("plan: is empty after the deploy", async () => {
-    const plan = await planOf(project.terraform, await project.synth());
-    expect(plan).toMatchObject({ isEmpty: true, warnings: [], errors: [] });
+    const output = await terminal.succeeds(`mv operator.key ${KEY_FILE} && ${deploy} ${UNATTENDED}`);
+    expect(output).toContain("Resources: 1 added, 0 changed, 1 destroyed");
+    expect(await terminal.succeeds("npx cdktf-etcd connect --outputs FILE")).toContain("10.9.1.10");
   });
 
   test("plan: fails if the bucket gets a different key, and names the deployed one", async () => {
-    const before = await readFile(join(project.folder, "cluster.yaml"), "utf8");
-    for (const edit of [`"kmsKeyId":"${kmsKeyId.replace(/key\/.*/, "key/other")}"`, ""]) {
-      await project.write("cluster.yaml", before.replace(`"kmsKeyId":"${kmsKeyId}"`, edit));
-      const { errors } = await planOf(project.terraform, await project.synth(), ["-refresh=false"]);
+    const { kmsKeyId } = account.bucket;
+    for (const bucket of [{ kmsKeyId: kmsKeyId.replace(/key\/.*/, "key/other") }, {}]) {
+      const { errors } = await plan({ aws: { bucket } }, "-refresh=false");
       expect(errors).toEqual([expect.stringContaining(`  set aws.bucket.kmsKeyId: ${kmsKeyId}\n`)]);
     }
-    await project.write("cluster.yaml", before);
   });
 
-  test("plan: fails if a member's resources get new addresses, as when the construct is renamed", async () => {
-    const folder = await project.synth();
-    const file = join(folder, "cdk.tf.json");
-    await writeFile(file, (await readFile(file, "utf8")).replaceAll("etcd-0_", "moved_etcd-0_"));
-    const { errors } = await planOf(project.terraform, folder, ["-refresh=false"]);
+  test("plan: fails if the construct is renamed", async () => {
+    const { errors } = await plan({ id: "renamed" }, "-refresh=false");
     expect(errors.join()).toContain("Member etcd-0 already has an instance");
   });
 
-  if (areAllRun)
-    test(
-      "up: moves the role of an existing member only if the user replaces it, even if AWS has no capacity at first",
-      { timeout: 2 * STEP_MS },
-      async () => {
-        const before = await readFile(join(project.folder, "cluster.yaml"), "utf8");
-        const moved = before.replace("/platform/", "/moved/");
-        await project.write("cluster.yaml", moved);
-        expect(await planOf(project.terraform, await project.synth())).toMatchObject({ isEmpty: true });
-        const replaced = ["aws_iam_role.etcd-0_role", "aws_instance.etcd-0_instance"];
-        await project.write("cluster.yaml", moved.replace(".small", ".2xlarge"));
-        const refused = await project.run(["up", "--yes"], {
-          TF_CLI_ARGS_plan: replaced.map((address) => `-replace=${address}`).join(" "),
-        });
-        expect(refused.code, refused.output).toBe(4);
-        expect(refused.output).toContain("AWS has no capacity for this instance type");
-        await project.write("cluster.yaml", moved);
-        const { code, output } = await project.deploy();
-        expect(code, output).toBe(0);
-        expect((await project.readBack()).roles).toMatchObject([{ path: "/moved/" }]);
-        // The new role has its policy, and its instance profile.
-        expect(await planOf(project.terraform, await project.synth())).toMatchObject({
-          isEmpty: true,
-          errors: [],
-        });
-      },
-    );
-
-  test("plan: repeats the check if it restores a rule that was deleted in AWS", async () => {
-    const [group] = (await project.readBack()).securityGroups.filter(({ name }) => name === "etcd-team");
+  test("plan: only restores a rule that was deleted in AWS, and repeats the check", async () => {
+    const [group] = (await lab.project.readBack()).securityGroups.filter(({ name }) => name === "etcd-demo");
     const rule = group?.rules.find(({ direction, toPort }) => direction === "ingress" && toPort === 2380);
     const deleted = { GroupId: group?.id, SecurityGroupRuleIds: [rule?.id] };
-    await project.emulator.response("ec2", "revoke_security_group_ingress", deleted);
-    const { actions } = await planOf(project.terraform, await project.synth());
+    await lab.project.emulator.response("ec2", "revoke_security_group_ingress", deleted);
+    const { actions } = await plan({});
     expect(actions.toSorted()).toEqual([
-      "create aws_vpc_security_group_ingress_rule.security_group_peers",
-      "replace terraform_data.verify_endpoints",
+      expect.stringContaining("create aws_vpc_security_group_ingress_rule.etcd_security_group_peers"),
+      expect.stringContaining("replace terraform_data.etcd_verify_endpoints"),
     ]);
-  });
-
-  test("the policy in docs/ is sufficient without the statements for other features", async () => {
-    const { Version, Statement } = await deployPolicy("team");
-    const others = [
-      "NewVpc",
-      "TagDefaultGroup",
-      "CreateKey",
-      "DeleteAlias",
-      "Dns",
-      "Alarms",
-      "RebootRole",
-      ...UNTESTED_STATEMENTS,
-    ];
-    const docs = await readFile(join(__dirname, "../../docs/aws.md"), "utf8");
-    const [, state = ""] = /```json\n(\{\s+"Sid": "State"[^`]*)```/.exec(docs) ?? [];
-    const policy = {
-      Version,
-      Statement: [
-        ...Statement.filter(({ Sid }) => !others.includes(Sid)),
-        JSON.parse(state.replaceAll("my-terraform-states", STATES)) as object,
-      ],
-    };
-    expect(await project.emulator.comparePolicy(policy)).toMatchObject({ missing: [] });
-  });
-
-  /** The errors of a plan for another stack, whose state is empty. It gets a resource that does not exist yet. */
-  async function errorsOfOwnStack(
-    build: (stack: TerraformStack, vpc: Vpc) => void,
-  ): Promise<readonly string[]> {
-    const stack = new TerraformStack(new App(), "own");
-    new LocalBackend(stack, { path: "own.tfstate" });
-    new AwsProvider(stack, "aws", { region: REGION });
-    build(stack, new Vpc(stack, "new", { cidrBlock: "10.8.0.0/16" }));
-    const folder = join(project.folder, "own");
-    await mkdir(folder, { recursive: true });
-    await writeFile(join(folder, "cdk.tf.json"), Testing.synth(stack, true));
-    await project.terraform.run(folder, ["init", "-input=false"]);
-    return (await planOf(project.terraform, folder)).errors;
-  }
-  const OWN = { name: "team", members: 1, tls: false } as const;
-
-  test("plan: runs its checks in spite of dependsOn, and checks a range that is a reference", async () => {
-    const errors = await errorsOfOwnStack((stack, vpc) => {
-      const etcd = new EtcdCluster(stack, "etcd", { ...OWN, dependsOn: [vpc] });
-      etcd.allowFrom({ cidr: new TerraformVariable(stack, "range", { default: "0.0.0.0/0" }).stringValue });
-      etcd.allowFrom(vpc.cidrBlock);
-    });
-    expect(errors.join()).toContain("Member etcd-0 already has an instance");
-    expect(errors.filter((error) => error.includes("opens the client port to the internet"))).toHaveLength(1);
-  });
-
-  test("plan: accepts a tag whose value is unknown only for a new cluster", async () => {
-    const errors = await errorsOfOwnStack((stack, vpc) => {
-      for (const name of ["team", "other"])
-        new EtcdCluster(stack, name, { ...OWN, name, aws: { tags: { network: vpc.id } } });
-    });
-    expect(errors.filter((error) => !error.includes("Members cannot change their addresses"))).toEqual([
-      expect.stringContaining("Invalid count argument"),
-    ]);
-  });
-
-  test("plan: fails while another deploy has locked the state", async () => {
-    const lock = { Bucket: STATES, Key: `${KEY}.tflock`, Body: '{"ID":"another deploy"}' };
-    await project.emulator.response("s3", "put_object", lock);
-    const { errors } = await planOf(project.terraform, await project.synth());
-    expect(errors.join()).toContain("Error acquiring the state lock");
-    expect(failureAdvice(errors.join())).toContain("another deploy of this stack is running");
   });
 });

@@ -1,4 +1,4 @@
-import { mkdirSync, copyFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
@@ -65,13 +65,6 @@ test("verify: only warns about auth: true at the end of a deploy, and names roll
   expect(afterDeploy.code, afterDeploy.stdout + afterDeploy.stderr).toBe(EXIT.ok);
   expect(afterDeploy.stdout).toContain("Run `cdktf-etcd roll --target aws`");
   expect((await run("verify --checks auth-setting")).code).toBe(EXIT.unhealthy);
-
-  rmSync(layout.client("operator").keyFile);
-  const withoutKey = await run("verify --post-deploy");
-  expect(withoutKey.code).toBe(EXIT.ok);
-  expect(withoutKey.stdout + withoutKey.stderr).toMatch(
-    /has not applied auth: true.*`cdktf-etcd roll --target aws`/,
-  );
 });
 
 test("verify: reports the missing users of members, once authentication is enabled", async () => {

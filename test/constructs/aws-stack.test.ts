@@ -61,11 +61,11 @@ function small({ members, etcd, ...definition }: Partial<ClusterDefinition>) {
     ...definition,
     members: Array.isArray(members) ? members.slice(0, 1) : 1,
     etcd: { release: "3.6.14", ...etcd },
-    aws: { region: REGION, ...definition.aws, tags: {} },
+    aws: { region: REGION, sessionManager: false, ...definition.aws, tags: {} },
   });
 }
 
-describe("AwsStack: changes compared to the default definition", () => {
+describe("AwsStack: changes compared to the defaults without Session Manager", () => {
   let defaults: Synthesized;
   beforeAll(async () => {
     defaults = await synthesize(small({}));
@@ -84,7 +84,9 @@ test.each([
   ["m7i.large", "ubuntu-22.04", "canonical/ubuntu/server/22.04/stable/current/amd64/hvm/ebs-gp2/ami-id"],
   ["m7g.large", "ubuntu-24.04", "canonical/ubuntu/server/24.04/stable/current/arm64/hvm/ebs-gp3/ami-id"],
 ] as const)("AwsStack: %s with %s uses the AMI of %s", async (instanceType, image, name) => {
-  const stack = await synthesize(aws({ members: 1, aws: { region: REGION, instanceType, image } }));
+  const stack = await synthesize(
+    aws({ members: 1, aws: { region: REGION, instanceType, image, sessionManager: false } }),
+  );
   expect(stack.data("aws_ssm_parameter")).toEqual({ ami: { name: `/aws/service/${name}` } });
 });
 

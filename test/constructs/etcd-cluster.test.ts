@@ -208,10 +208,12 @@ describe("EtcdCluster in a user's stack", () => {
     );
   });
 
-  test("postDeployCheck: false omits the check at the end of a deploy", () => {
+  test("postDeployCheck: false replaces the check at the end of a deploy with a warning", () => {
     const stack = userStack();
     new EtcdCluster(stack, "etcd", { ...MINIMAL, postDeployCheck: false });
-    expect(JSON.stringify(Synthesized.of(stack).json)).not.toContain("--post-deploy");
+    const { text, json } = Synthesized.of(stack);
+    expect(text).not.toContain("--post-deploy");
+    expect(JSON.stringify(json.output)).toContain("cluster locks is not verified");
   });
 
   const zones = (names: readonly string[]) => ({

@@ -44,12 +44,12 @@ function warningsOf(etcd: EtcdCluster, programs: readonly string[] = []): string
 }
 
 test.each([
-  ["the defaults", {}],
+  ["the default clients", {}],
   ["a security group", { clientAccess: { securityGroupIds: ["sg-0123456789abcdef0"] } }],
   ["a range that is wider than a VPC", { clientAccess: { cidrs: ["127.0.0.0/8"] } }],
   ["0.0.0.0/0", { clientAccess: { cidrs: ["0.0.0.0/0"], openToEveryone: true } }],
 ])("post-deploy check: warns that this machine has no way to the members with %s", (_, aws) => {
-  expect(warningsOf(cluster(aws))).toEqual([
+  expect(warningsOf(cluster({ ...aws, sessionManager: false }))).toEqual([
     expect.stringMatching(/cannot verify locks.*sessionManager: true/),
   ]);
 });
@@ -60,8 +60,8 @@ test("post-deploy check: does not warn if an address of this machine is allowed"
   expect(warningsOf(etcd)).toEqual([]);
 });
 
-test("post-deploy check: warns if a program for Session Manager is missing", () => {
-  const warnings = (...programs: string[]) => warningsOf(cluster({ sessionManager: true }), programs);
+test("post-deploy check: uses Session Manager in a new VPC, and warns if one of its programs is missing", () => {
+  const warnings = (...programs: string[]) => warningsOf(cluster(), programs);
   expect(warnings("aws")).toEqual([expect.stringMatching(/^session-manager-plugin not found in PATH/)]);
   expect(warnings("aws", "session-manager-plugin")).toEqual([]);
 });

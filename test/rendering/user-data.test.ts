@@ -28,7 +28,15 @@ describe("user data", () => {
   test.each<[string, Partial<ClusterDefinition>, number]>([
     [
       "five members with DNS names (4 KiB free)",
-      { members: 5, aws: { region: REGION, image: "debian-13", dns: { domain: "etcd.example.internal" } } },
+      {
+        members: 5,
+        aws: {
+          region: REGION,
+          image: "debian-13",
+          sessionManager: false,
+          dns: { domain: "etcd.example.internal" },
+        },
+      },
       USER_DATA_LIMIT_BYTES - 4096,
     ],
     [
@@ -63,7 +71,7 @@ describe("user data", () => {
 });
 
 test.each<[string, AwsDefinition, boolean]>([
-  ["Debian", { region: REGION, image: "debian-12" }, true],
+  ["Debian", { region: REGION, image: "debian-12", sessionManager: false }, true],
   ["Ubuntu", { region: REGION, image: "ubuntu-24.04" }, true],
   ["Amazon Linux, which uses it by default", { region: REGION }, false],
 ])("user data: sets EC2's time server for %s", (_, definition, expected) => {

@@ -73,6 +73,7 @@ export const ALL_KEYS: ClusterDefinition = {
     },
   },
   tls: TLS,
+  postDeployCheck: true,
   aws: {
     region: REGION,
     instanceType: "r6i.xlarge",

@@ -89,8 +89,7 @@ async function verify(options: VerifyCommandOptions, signal: AbortSignal): Promi
   // cdktf closes its terminal shortly after Terraform fails, which cuts off the end of the output.
   const verdictFirst = postDeploy === true && !verification.isHealthy;
   const exitCode = printVerification(verification, { format, verbose, verdictFirst });
-  if (verification.report === undefined) await fail(verification.notVerified);
-  else writeReports(files, verification.report);
+  writeReports(files, verification.report);
   return exitCode;
 }
 

@@ -20,8 +20,10 @@ export function printVerification(
   { format = "table", verbose, verdictFirst }: PrintOptions = {},
 ): ExitCode {
   const { color, columns } = terminalOf(process.stdout);
-  if (report !== undefined)
-    printStyled(printers[format](report, { color, columns, producedBy, verbose, verdictFirst }));
+  const advice =
+    notVerified && [`error: ${notVerified.message}`, notVerified.remedy].join("\n").replaceAll("\n", "\n  ");
+  if (advice !== undefined && verdictFirst === true) printLine(`${advice}\n`);
+  printStyled(printers[format](report, { color, columns, producedBy, verbose, verdictFirst }));
   // One command per line, so that it can be copied.
   if (format === "table" && consoleCommands.length > 0)
     printLine(["\nTo see why a member did not start, run:", ...consoleCommands].join("\n  "));
@@ -30,7 +32,7 @@ export function printVerification(
       `\nstill joining, and not verified: ${joinAnd(joining.map(({ name }) => name))}\n` +
         "  To finish, run `cdktf-etcd roll --target aws`; for your own stack, with --stack FOLDER instead.",
     );
-  if (notVerified !== undefined) printLine(`${consoleCommands.length > 0 ? "\n" : ""}${notVerified}`);
+  if (advice !== undefined && verdictFirst !== true) printLine(`\n${advice}`);
   if (isHealthy) return EXIT.ok;
-  return report?.verdict === "unreachable" ? EXIT.unreachable : EXIT.unhealthy;
+  return report.verdict === "unreachable" ? EXIT.unreachable : EXIT.unhealthy;
 }

@@ -2,7 +2,7 @@ import { ACCOUNT_ID_LENGTH, MAX_BUCKET_NAME_LENGTH, ownBucketName } from "../buc
 import type { ParsedDefinition } from "../definition";
 import { BYTES_PER_GIB, GP3, ROOT_VOLUME_SIZE_BYTES } from "../definition-aws";
 import { DEFAULT_INSTANCE_TYPE, runsOnXen } from "../instance-types";
-import { namedMembers } from "../members";
+import { namedMembers, usesSessionManager } from "../members";
 import { formatSize } from "../units";
 import { duplicatesAt, mistakeAt, type Rule } from "./rule";
 
@@ -186,17 +186,13 @@ export const awsRules: readonly Rule[] = [
   {
     // https://docs.aws.amazon.com/systems-manager/latest/userguide/ami-preinstalled-agent.html
     id: "session-manager-agent-in-image",
-    needs: ["aws.image", "aws.amiId"],
+    needs: ["aws.image", "aws.amiId", "aws.network.vpcId"],
     *check({ aws }) {
-      if (
-        aws?.sessionManager === true &&
-        aws.amiId === undefined &&
-        aws.image?.startsWith("debian-") === true
-      )
+      if (aws?.image?.startsWith("debian-") === true && aws.amiId === undefined && usesSessionManager(aws))
         yield mistakeAt(
           "aws.sessionManager",
-          `does not work with image "${aws.image}", which does not contain the SSM Agent`,
-          "use an image of Amazon Linux or Ubuntu, or set amiId to an AMI with the agent",
+          `must be false with image "${aws.image}", which does not contain the SSM Agent`,
+          "set sessionManager: false and deploy with a route to the members, or use an image of Amazon Linux or Ubuntu",
         );
     },
   },

@@ -36,6 +36,6 @@ export class LocalStack extends EtcdStack {
       dependsOn: [down],
       provisioners: [cliCommand(inCluster, ["up", ...ARGUMENTS], { [TRIGGER_VARIABLE]: trigger })],
     });
-    addOutputs(this, outputsOf(cluster));
+    addOutputs(this, cluster, outputsOf(cluster));
   }
 }

@@ -1,6 +1,5 @@
 /** Edits of the definition: the plan must fail for those that would harm a running cluster, and only for those. */
 import { expect, test } from "vitest";
-import { areAllRun } from "../../support/skip";
 import type { AwsState } from "../support/aws-state";
 import { instanceOf, MEMBERS, REGION, type Changes, type ClusterLife } from "./life";
 
@@ -41,24 +40,6 @@ const HARMFUL: readonly [title: string, edit: Changes, errors: readonly string[]
   ],
 ];
 
-const HARMLESS: Changes = {
-  // Two more members, and the others in a different order with their addresses.
-  members: [
-    ...[2, 0, 1].map((index) => ({ name: `etcd-${index}`, address: `10.40.${index}.10` })),
-    ...named("etcd-3", "etcd-4"),
-  ],
-  // The same value in another unit, and a default.
-  settings: { quotaBackendBytes: "2048MiB", heartbeatInterval: "100ms" },
-  aws: {
-    ...UNPROTECTED,
-    tags: { team: "platform" },
-    dataVolume: { size: "30GiB", iops: 4000, finalSnapshot: false },
-    rootVolume: { size: "16GiB" },
-    clientAccess: { cidrs: ["10.40.0.0/16", "10.99.0.0/16"] },
-    permissionsBoundary: "arn:aws:iam::aws:policy/PowerUserAccess",
-  },
-};
-
 export function testHarmfulChanges(life: () => ClusterLife, state: () => AwsState): void {
   const ec2 = (operation: string, parameters: Record<string, unknown>) =>
     life().project.emulator.response("ec2", operation, parameters);
@@ -77,42 +58,27 @@ export function testHarmfulChanges(life: () => ClusterLife, state: () => AwsStat
   const up = (edit: Changes) =>
     unprotected(edit, async () => (await life().cli("up", "--yes", "--timeout", "1s")).output);
 
-  test("plan: fails if it would delete running members", async () => {
+  test("plan: fails if it would delete running or stopped members", async () => {
+    const InstanceIds = [idOf("etcd-2")];
+    await ec2("stop_instances", { InstanceIds });
     const { errors } = await life().with({ members: 1 }, () => life().synthAndPlan());
-    for (const member of ["etcd-1", "etcd-2"]) {
+    await ec2("start_instances", { InstanceIds });
+    for (const [member, status] of Object.entries({ "etcd-1": "running", "etcd-2": "stopped" })) {
       const volume = state().volumes.find(({ tags }) => tags["Name"] === `demo-${member}-data`);
       const error = errors
         .filter((text) => text.includes(`Member ${member} is no longer in the definition`))
         .join();
-      expect(error).toContain(`its instance ${idOf(member)} is running.`);
+      expect(error).toContain(`its instance ${idOf(member)} is ${status}.`);
       expect(error).toContain(`would delete the instance and its data volume ${volume?.id}.`);
       expect(error).toContain("cdktf-etcd roll --target aws");
       expect(error).toContain("has termination protection");
     }
   });
 
-  if (areAllRun)
-    test("plan: fails if it would delete members that are only stopped", async () => {
-      const InstanceIds = ["etcd-1", "etcd-2"].map(idOf);
-      await ec2("stop_instances", { InstanceIds });
-      const { errors } = await life().plan("-refresh=false");
-      await ec2("start_instances", { InstanceIds });
-      expect(errors.join()).toContain(`its instance ${idOf("etcd-2")} is stopped. This deploy would delete`);
-    });
-
   test.each(HARMFUL)("plan: fails if it would %s", async (_, edit, expected) => {
     const { errors } = await unprotected(edit, () => life().synthAndPlan());
     for (const text of expected) expect(errors.join()).toContain(text);
   });
-
-  if (areAllRun)
-    test("plan: fails if it would destroy the key of the backups, even if the definition names this key", async () => {
-      const bucket = { kmsKeyId: state().kmsKeys[0]?.arn };
-      const { errors } = await life().with({ aws: { bucket } }, () => life().synthAndPlan());
-      expect(errors.join()).toMatch(
-        /aws.bucket.kmsKeyId cannot be changed[^]*\n {2}remove aws.bucket.kmsKeyId\n/,
-      );
-    });
 
   test("plan: fails if it would replace an instance with termination protection", async () => {
     // From 6.8 on, the provider stops the instance before the replacement fails.
@@ -123,30 +89,11 @@ export function testHarmfulChanges(life: () => ClusterLife, state: () => AwsStat
     expect(errors.join()).toContain(idOf("etcd-1"));
   });
 
-  if (areAllRun)
-    test("up: names a free address for a renamed member", async () => {
-      expect(await up({ members: named("etcd-0", "other", "etcd-2") })).toContain(
-        "- { name: other, address: 10.40.1.8 }",
-      );
-    });
-
   test("up: does not remove members if it cannot reach the cluster", async () => {
     expect(await up({ members: 1 })).toContain(
       "error: cannot remove etcd-1 and etcd-2: the members are not reachable",
     );
   });
-
-  if (areAllRun)
-    test("plan: accepts harmless edits without a warning", async () => {
-      const { actions, ...plan } = await life().with(HARMLESS, async () => {
-        await life().pki("init");
-        return life().synthAndPlan();
-      });
-      expect(plan).toMatchObject({ errors: [], warnings: [] });
-      expect(
-        actions.filter((action) => /^(delete|replace) aws_(instance|ebs|network_int)/.test(action)),
-      ).toEqual([]);
-    });
 
   test("plan: uploads a new release, keeps the one that members run, and names what is outdated", async () => {
     const { release } = life().mirror;

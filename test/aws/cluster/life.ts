@@ -27,6 +27,8 @@ export interface Changes {
   readonly release?: string;
   readonly settings?: SettingsInput;
   readonly tls?: false | undefined;
+  readonly auth?: boolean;
+  readonly postDeployCheck?: boolean;
   readonly aws?: Partial<AwsDefinition>;
 }
 
@@ -90,12 +92,15 @@ export class ClusterLife {
         settings: { quotaBackendBytes: "2GiB", ...this.changes.settings },
       },
       ...(this.changes.tls === undefined ? {} : { tls: this.changes.tls }),
+      auth: this.changes.auth,
+      postDeployCheck: this.changes.postDeployCheck,
       aws: {
         region: REGION,
         instanceType: INSTANCE_TYPE[architecture],
         dns: { domain: "etcd.example.internal" },
         alarms: { topicArn: TOPIC },
         terminationProtection: true,
+        sessionManager: false,
         network: { endpoints: ["ssm", "ssmmessages"] },
         ...this.changes.aws,
         tags: { [REQUIRED_TAG]: "42", ...this.changes.aws?.tags },

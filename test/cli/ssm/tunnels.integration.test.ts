@@ -377,20 +377,10 @@ describe("without --via", { timeout: TEST_MS }, () => {
     expect(output).toContain("cluster demo is not reachable from this machine");
   });
 
-  test("verify --post-deploy: succeeds in a private network without Session Manager, and says that nothing was verified", async () => {
-    const { code, output } = await verify({ sessionManager: false, clientCidrs: ["10.40.0.0/16"] }, "10m");
-    expect(code, output).toBe(0);
-    expect(output).toMatch(/^cluster demo is not verified: its members are in a private network/m);
+  test("verify --post-deploy: fails in a private network without Session Manager, and advises it", async () => {
+    const { code, output } = await verify({ sessionManager: false });
+    expect(code, output).toBe(3);
+    expect(output).toMatch(/^error: cluster demo is not verified[^]*set aws.sessionManager: true/m);
     for (const index of INSTANCES.keys()) expect(output).toContain(console(index));
-  });
-
-  test("verify --post-deploy: fails if this machine is in the network of the clients", async () => {
-    const setUp =
-      "ip link add lan type veth peer far && ip link set lan up && ip link set far up && ip address add 10.40.9.9/16 dev lan";
-    const { code, output } = await run(["/bin/sh", "-c", setUp]);
-    expect(code, output).toBe(0);
-    expect(await verify({ clientCidrs: ["10.40.0.0/16"] })).toMatchObject({ code: 3 });
-    // So large a range can include addresses of other networks.
-    expect(await verify({ clientCidrs: ["10.0.0.0/8"] })).toMatchObject({ code: 0 });
   });
 });

@@ -18,6 +18,11 @@ export function labDefinition({ release, architecture, sha256, server }: Release
       downloadBaseUrl: server.url,
       settings: { quotaBackendBytes: `${QUOTA_MIB}MiB` },
     },
-    aws: { region: REGION, image: "debian-13", instanceType: INSTANCE_TYPE[architecture] },
+    aws: {
+      region: REGION,
+      image: "debian-13",
+      sessionManager: false,
+      instanceType: INSTANCE_TYPE[architecture],
+    },
   };
 }

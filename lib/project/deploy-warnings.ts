@@ -1,4 +1,4 @@
-/** Whether this machine has a way to members on AWS, as far as that is known before they exist. */
+/** Warnings about a deploy that does not verify the cluster, or may be unable to. */
 import { networkInterfaces } from "node:os";
 import { contains, parseCidr, parseIpv4 } from "../cluster/ipv4";
 import type { ClusterOutputs } from "../cluster/outputs";
@@ -17,9 +17,11 @@ function isInClientRange({ aws }: ClusterOutputs): boolean {
     .some((own) => own.ok && ranges.some((range) => contains(range, own.value)));
 }
 
-/** Whether the definition gives this machine a way to the members. If not, they are unreachable by design. */
-export const hasAccess = (outputs: ClusterOutputs): boolean =>
-  outputs.aws === undefined || outputs.aws.sessionManager === true || isInClientRange(outputs);
+export const uncheckedWarning = (clusterName: string): string =>
+  `cluster ${clusterName} is not verified, because postDeployCheck is false`;
+
+export const authReminder = (auth: boolean, rollCommand: string): string =>
+  `if auth: ${auth} is new, apply it with \`${rollCommand}\` on a machine that can connect to the members`;
 
 /** @returns undefined if the check at the end of a deploy is likely to reach the members */
 export function accessWarning(outputs: ClusterOutputs): string | undefined {

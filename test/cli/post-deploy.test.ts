@@ -1,0 +1,64 @@
+/** A deploy only succeeds without a verified cluster if the definition says so. */
+import { appendFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { EXIT } from "../../lib/cli/exit-codes";
+import { OPERATOR, pkiLayout } from "../../lib/cluster/pki-layout";
+import { CliProject } from "../support/cli";
+import { blackHole } from "../verification/support/listeners";
+import { cli, inEmptyFolder, writeState } from "./in-process";
+
+const REGION = "eu-west-1";
+const AWS = { region: REGION, vpcId: "", subnetIds: [], routeTableIds: [], securityGroupId: "", bucket: "b" };
+
+function deployed(endpoint: string, definition: object, tls?: object): void {
+  inEmptyFolder();
+  writeFileSync(
+    "cluster.yaml",
+    JSON.stringify({ name: "demo", members: 1, aws: { region: REGION }, ...definition }),
+  );
+  const members = [{ name: "etcd-0", endpoint, peerUrl: endpoint, address: "127.0.0.1" }];
+  writeState("aws", { schemaVersion: 2, name: "demo", target: "aws", members, learners: [], aws: AWS, tls });
+}
+
+const check = () => cli(..."verify --post-deploy --target aws --wait 1s --call-timeout 500ms".split(" "));
+
+test("post-deploy check: fails if no member is reachable, and names turning it off last", async () => {
+  const firewall = await blackHole();
+  onTestFinished(() => firewall.stop());
+  deployed(firewall.endpoint, { tls: false });
+  const { code, stdout } = await check();
+  expect(code, stdout).toBe(EXIT.unreachable);
+  expect(stdout).toMatch(
+    /demo is not verified.*\n.*resources exist.*\n.*sessionManager: true.*route.*\n.*postDeployCheck: false/,
+  );
+});
+
+test("post-deploy check: fails without the operator's key, and names the file and the roll for auth", async () => {
+  const { clientCa, client } = pkiLayout("demo");
+  const tls = { caFile: clientCa.certFile, ...client(OPERATOR) };
+  deployed("https://127.0.0.1:1", { auth: true }, tls);
+  await cli("pki", "init");
+  rmSync(tls.keyFile);
+  const { code, stderr } = await check();
+  expect(code, stderr).toBe(EXIT.external);
+  expect(stderr).toContain(tls.keyFile);
+  expect(stderr).toMatch(
+    /resources exist[^]*auth: true.*`cdktf-etcd roll --target aws`.*\n.*postDeployCheck: false/,
+  );
+});
+
+test("postDeployCheck: false: up still applies auth, and up and roll wait for restarted members", async () => {
+  const project = await CliProject.create({ members: 1, auth: true });
+  const append = (line: string): void => appendFileSync(join(project.folder, "cluster.yaml"), `${line}\n`);
+  const run = async (...words: string[]): Promise<string> => {
+    const { code, output } = await project.run(words);
+    expect(code, output).toBe(EXIT.ok);
+    return output;
+  };
+  append("postDeployCheck: false");
+  expect(await run("up")).toMatch(/enabled authentication\ncluster e2e is not verified.*\n$/);
+  append("etcd: { settings: { maxTxnOps: 256 } }");
+  expect(await run("up")).toContain("cluster e2e is healthy");
+  expect(await run("roll")).toContain("cluster e2e is healthy");
+});

@@ -1,0 +1,42 @@
+import { resolve } from "node:path";
+import { expect } from "vitest";
+import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
+import type { CliResult } from "../../support/cli";
+import { HANG_MS } from "../hypervisor/machine";
+import type { Lab } from "./lab";
+
+/** The tests have no user who confirms a plan, and no access to Terraform's registry. */
+export const UNATTENDED = "--auto-approve --skip-provider-lock";
+
+const SCREEN_LINES = 50;
+
+export const lastScreen = (output: string): string =>
+  output.trimEnd().split("\n").slice(-SCREEN_LINES).join("\n");
+
+/** The command that an output advises. */
+export const printed = (command: RegExp, output: string): string =>
+  command.exec(output)?.[0].trim() ?? expect.fail(`${command} not found in:\n${output}`);
+
+/** A user's shell in the lab's project, set up as in the README. The machines follow what its commands do in AWS. */
+export class Terminal {
+  constructor(private readonly lab: Lab) {}
+
+  /** @returns the output */
+  async succeeds(line: string): Promise<string> {
+    const { code, output } = await this.run(line);
+    if (code !== 0) expect.fail([`$ ${line}`, lastScreen(output), ...(await this.lab.problems())].join("\n"));
+    return output;
+  }
+
+  /** @returns the output */
+  async fails(line: string): Promise<string> {
+    const { code, output } = await this.run(line);
+    expect(code, `$ ${line}\n${lastScreen(output)}`).toBeGreaterThan(0);
+    return output;
+  }
+
+  private run(line: string): Promise<CliResult> {
+    const env = { TARGET: undefined, BIN: resolve("bin"), [TIMEOUT_VARIABLE]: `${HANG_MS / 1000}s` };
+    return this.lab.syncDuring(this.lab.project.shell(`PATH="$BIN:$PATH"; ${line}`, env));
+  }
+}
