@@ -583,10 +583,10 @@ aws:
   preventDestroy: true
 
   # Allows access to the members through AWS Systems Manager Session Manager: shell sessions and port forwarding.
-  # A new VPC gets interface endpoints for it, which AWS charges for, unless `network.internet` is `public`. Not
-  # available for Debian images, because they do not include the SSM Agent.
-  # Default: false
-  sessionManager: false
+  # A new VPC gets two interface endpoints in each zone, unless `network.internet` is `public`. In three zones of
+  # eu-central-1, they cost 53 USD a month. Debian images need `false`, because they do not include the SSM Agent.
+  # Default: true in a new VPC, false in an existing one
+  sessionManager: true
 
   # CloudWatch alarms that report failed instances and missing backups, and reboot an instance that hangs. AWS
   # charges about 4 USD a month for three members.
@@ -654,6 +654,12 @@ aws:
 # roll`.
 # Default: authentication stays as it is; a new cluster has none
 # auth:
+
+# Verifies the cluster at the end of `cdktf deploy` and `up`, which fail if it is unhealthy or unreachable. The
+# check needs this package and the operator's key, so turn it off for HCP Terraform. Even with `false`, commands
+# that start or change members of an existing cluster wait until it is healthy.
+# Default: true
+# postDeployCheck:
 
 # Settings for the target `ssh`.
 # Default: those of your SSH configuration
