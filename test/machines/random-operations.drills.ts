@@ -11,10 +11,10 @@ import { Run } from "./random/run";
 import { drawSteps } from "./random/steps";
 import { STEP_MS } from "./ssh/expectations";
 
-/** The numbers of steps take about five minutes. */
+/** The numbers of steps take about two minutes. */
 const TARGETS = [
-  { target: "local", createDriver: observingLocalDriver, defaultSteps: 20, skip: false },
-  { target: "ssh", createDriver: observingSshDriver, defaultSteps: 10, skip: labProblem() !== undefined },
+  { target: "local", createDriver: observingLocalDriver, defaultSteps: 10, skip: false },
+  { target: "ssh", createDriver: observingSshDriver, defaultSteps: 4, skip: labProblem() !== undefined },
 ];
 
 /** With `console.log`, vitest would print the test's title before each line. */

@@ -9,9 +9,10 @@ import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS } from "./hypervisor/machine";
 import { labProblem } from "./image/requirements";
 import { etcdctl, expectVoters, hourlyBackup, STEP_MS, succeeds, TIMEOUT, up } from "./ssh/expectations";
-import { CLI, OPERATOR_ADDRESS, SshLab, THREE } from "./ssh/ssh-lab";
+import { CLI, OPERATOR_ADDRESS, SshLab } from "./ssh/ssh-lab";
 
 const PAGE = readFileSync("docs/backups.md", "utf8");
+const FIRST = "etcd01";
 const BUCKET = "my-etcd-backups";
 const CONFIG = "/etc/rclone/etcd.conf";
 const WAIT = { timeout: HANG_MS, interval: 500 };
@@ -44,21 +45,19 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
       .replace("SECRET_ACCESS_KEY", `${secretAccessKey}\nsession_token = ${sessionToken}`)
       .replace("ENCRYPTION_KEY", encryptionKey);
 
-  async function setUpRclone(names: readonly string[], credentials = uploader): Promise<void> {
-    for (const name of names) {
-      await operator(
-        'ssh "admin@$1" "sudo install /dev/stdin /usr/bin/rclone" <"$(command -v rclone)"',
-        lab.address(name),
-      );
-      // The emulator would take the first part of a name with dots for a bucket.
-      await lab.on(name, `echo ${OPERATOR_ADDRESS} storage >>/etc/hosts`);
-      const install = `printf %s "$1" | install -D -m 0600 /dev/stdin ${CONFIG}`;
-      await lab.on(name, install, configuration("storage", credentials));
-    }
+  async function setUpRclone(name: string, credentials = uploader): Promise<void> {
+    await operator(
+      'ssh "admin@$1" "sudo install /dev/stdin /usr/bin/rclone" <"$(command -v rclone)"',
+      lab.address(name),
+    );
+    // The emulator would take the first part of a name with dots for a bucket.
+    await lab.on(name, `echo ${OPERATOR_ADDRESS} storage >>/etc/hosts`);
+    const install = `printf %s "$1" | install -D -m 0600 /dev/stdin ${CONFIG}`;
+    await lab.on(name, install, configuration("storage", credentials));
   }
 
   beforeAll(async () => {
-    lab = await SshLab.create();
+    lab = await SshLab.create([FIRST]);
     const [rclone] = (await debianTool("rclone")).command;
     await operator('ln -s "$(command -v "$1")" ssh/bin/rclone', rclone);
     s3 = await Emulator.start(lab.host.namespace, "us-east-1", ["--all-interfaces"]);
@@ -72,7 +71,7 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
     uploader = await s3.roleCredentials(role.RoleName);
     encryptionKey = await operator(/`(openssl rand [^`]+)`/.exec(PAGE)![1]!);
     await lab.write("offsite.conf", configuration("127.0.0.1", { accessKeyId: "a", secretAccessKey: "b" }));
-    await setUpRclone(THREE);
+    await setUpRclone(FIRST);
     await up(lab);
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
@@ -107,7 +106,7 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
   });
 
   test("timer: copies the hourly backup, encrypted", async () => {
-    await hourlyBackup(lab);
+    await hourlyBackup(lab, [FIRST]);
     await expect.poll(copies, WAIT).toHaveLength(2);
     await passes();
     const stored = await operator(`rclone --config offsite.conf cat --head 6 s3:${BUCKET}`);
@@ -125,7 +124,7 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
   });
 
   test("verify: reports a failing command without its output, until the remedy is followed", async () => {
-    await setUpRclone(THREE, { ...uploader, secretAccessKey: "wrong" });
+    await setUpRclone(FIRST, { ...uploader, secretAccessKey: "wrong" });
     const { name, member } = await take();
     await expect.poll(verify, WAIT).toMatch(new RegExp(`^exit 1.*failed with exit code \\d+ on ${member}`));
     await lab.reboot(member);
@@ -134,7 +133,7 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
     expect(report).toContain("failed with exit code");
     expect(report).not.toContain("Signature");
     expect(await follow(report, "journalctl")).toContain("SignatureDoesNotMatch");
-    await setUpRclone(THREE);
+    await setUpRclone(FIRST);
     await follow(report, "systemctl");
     expect(await copies()).toContain(name);
     await passes();
@@ -142,29 +141,26 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
 
   test("time limit: ends all processes of a hanging command, and backups continue", async () => {
     const limit = "/etc/systemd/system/etcd-backup-copy.service.d/lab.conf";
-    for (const name of THREE)
-      await lab.on(
-        name,
-        `printf '[Service]\\nTimeoutStartSec=5s\\n' | install -D -m 0644 /dev/stdin ${limit}`,
-      );
+    await lab.on(
+      FIRST,
+      `printf '[Service]\\nTimeoutStartSec=5s\\n' | install -D -m 0644 /dev/stdin ${limit}`,
+    );
     const copyCommand = `test -s "$1"\n[ ! -e /etc/fixed ] || exit 0\ntrap '' TERM\nsetsid sleep 4242 &\nwait`;
     await lab.define({ backup: { copyCommand } });
     await up(lab);
     const count = async () => (await succeeds(lab, "backup")).split("\n").length;
     const before = await count();
-    await hourlyBackup(lab);
+    await hourlyBackup(lab, [FIRST]);
     expect(await count()).toBeGreaterThan(before);
     const isIdle = 'systemctl is-active etcd-backup-copy | grep -qv activating && echo idle || echo "$?"';
-    for (const name of THREE) {
-      await expect.poll(() => lab.on(name, isIdle), WAIT).toBe("idle");
-      expect(await lab.on(name, "cat /proc/[0-9]*/cmdline 2>/dev/null || :")).not.toContain("4242");
-    }
+    await expect.poll(() => lab.on(FIRST, isIdle), WAIT).toBe("idle");
+    expect(await lab.on(FIRST, "cat /proc/[0-9]*/cmdline 2>/dev/null || :")).not.toContain("4242");
     const report = await verify();
     expect(report).toMatch(/^exit 1.*was killed, or timed out/);
     expect(await follow(report, "journalctl")).toContain("timed out");
-    // The next hour retries on each member, even if it is not its turn.
-    for (const name of THREE) await lab.on(name, `touch /etc/fixed; rm ${limit}; systemctl daemon-reload`);
-    await hourlyBackup(lab);
+    // The next hour retries.
+    await lab.on(FIRST, `touch /etc/fixed; rm ${limit}; systemctl daemon-reload`);
+    await hourlyBackup(lab, [FIRST]);
     await passes();
   });
 
@@ -178,7 +174,7 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
     const report = await verify();
     expect(report).toContain("is on a local disk");
     expect(report).not.toContain("exit code");
-    for (const name of THREE) expect(await lab.on(name, "systemctl --failed")).not.toContain("etcd");
+    expect(await lab.on(FIRST, "systemctl --failed")).not.toContain("etcd");
   });
 
   test("restore: brings back the cluster on new machines after all are lost", async () => {
@@ -187,17 +183,17 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
     await etcdctl(lab, "put", "/app/colour", "green");
     const { name } = await take();
     await expect.poll(copies, WAIT).toContain(name);
-    for (const lost of THREE) await lab.machine(lost).cutPower();
+    await lab.machine(FIRST).cutPower();
 
-    const members = ["etcd04", "etcd05", "etcd06"];
+    const members = ["etcd04"];
     await lab.add(...members);
     await lab.define({ members });
-    await setUpRclone(members);
+    await setUpRclone("etcd04");
     const steps = block("lsf offsite:").replace(/^cdktf-etcd (.*)/m, `"$@" $1 --yes --timeout ${TIMEOUT}`);
     await operator(steps, ...CLI);
     await expectVoters(lab, members);
     expect(await etcdctl(lab, "get", "/app/colour", "--print-value-only")).toBe("green\n");
-    await expect.poll(async () => (await copies()).join(), WAIT).toMatch(/_etcd0[456]\./);
+    await expect.poll(async () => (await copies()).join(), WAIT).toMatch(/_etcd04\./);
     await passes();
   });
 

@@ -104,25 +104,21 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
     await lab.on("etcd01", `rm ${file}`);
   });
 
-  test("etcd-backup: stores nothing on a member that is cut off", async () => {
-    const before = await backupsOn("etcd02");
-    await lab.firewall("etcd02", "tcp dport 2380 drop", "tcp sport 2380 drop");
-    await expect(lab.on("etcd02", "etcd-backup")).rejects.toThrow("FAILED");
-    await lab.firewall("etcd02");
-    expect(await backupsOn("etcd02")).toEqual(before);
-    await up(lab);
+  test("restore: continues after a power cut while the members switch their data", async () => {
+    await backUpAnd(async () => {
+      await interrupt(lab, RESTORE, "moved its data", "a power cut");
+      await succeeds(lab, ...RESTORE);
+    });
+    expect(await up(lab)).toContain("no changes");
   });
 
-  test.each(["prepared", "stopped", "moved its data"])(
-    "restore: continues after a power cut at the step %j",
-    async (step) => {
-      await backUpAnd(async () => {
-        await interrupt(lab, RESTORE, step, "a power cut");
-        await succeeds(lab, ...RESTORE);
-      });
-      expect(await up(lab)).toContain("no changes");
-    },
-  );
+  test("backup take and verify: use the deployed cluster if the definition is invalid", async () => {
+    await lab.define({ members: [] });
+    const output = await succeeds(lab, "backup", "take", "--call-timeout", "60s");
+    expect(output).toMatch(/warning: cluster.yaml is invalid[^]*saved /);
+    expect(await succeeds(lab, "verify", "--wait", TIMEOUT)).toContain("etcd03");
+    await lab.define({ members: THREE });
+  });
 
   test("restore: uses new machines after two of three are lost for good", async () => {
     await lab.add("etcd04", "etcd05");

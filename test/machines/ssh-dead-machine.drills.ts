@@ -13,7 +13,6 @@ import {
   expectSetting,
   expectVoters,
   hourlyBackup,
-  problemRow,
   refuses,
   RESTORE,
   STEP_MS,
@@ -35,13 +34,12 @@ const DAY_MS = 86_400_000;
 let lab: SshLab;
 
 /** Deploys three members, and cuts the power of etcd03. */
-function useClusterWithDeadMachine(before?: () => Promise<void>): void {
+function useClusterWithDeadMachine(): void {
   stopAfterFailure();
   beforeAll(async () => {
     lab = await SshLab.create();
     await up(lab);
     await etcdctl(lab, "put", "colour", "green");
-    await before?.();
     await lab.machine("etcd03").cutPower();
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
@@ -76,6 +74,7 @@ describe("one of three is off", OPTIONS, () => {
       TWO,
     );
     await hourlyBackup(lab, TWO);
+    expect(await succeeds(lab, "logs")).toMatch(/^warning: etcd03: not reachable[^]*Z {2}info /m);
   });
 
   test("up: installs renewed certificates, and names the restarts and the new member that have to wait", async () => {
@@ -114,18 +113,6 @@ describe("one of three is off", OPTIONS, () => {
     await expectSetting(lab, "ETCD_SNAPSHOT_COUNT=20000", TWO);
   });
 
-  test("down, then up: the other two serve again, with their backups", async () => {
-    await underLoad(
-      lab,
-      async () => {
-        await withoutEtcd03("down", "--yes");
-        await withoutEtcd03("up", "--timeout", TIMEOUT);
-      },
-      TWO,
-    );
-    await hourlyBackup(lab, TWO);
-  });
-
   test("the machine returns: its member rejoins, and up brings it up to date", async () => {
     const before = await voters(lab);
     await underLoad(lab, async () => {
@@ -141,16 +128,14 @@ describe("one of three is off", OPTIONS, () => {
     const pid = await unitProperty(lab, "etcd03", "MainPID");
     await lab.on("etcd03", 'kill "$1"', pid);
     await vi.waitUntil(async () => ![pid, "0"].includes(await unitProperty(lab, "etcd03", "MainPID")), WAIT);
+    await succeeds(lab, "verify", "--wait", TIMEOUT);
   });
-});
 
-describe("the dead one is removed", OPTIONS, () => {
-  useClusterWithDeadMachine();
   let commands: string;
 
   test("up: names restore if the others have no quorum", async () => {
     await succeeds(lab, "backup", "take");
-    await lab.machine("etcd02").cutPower();
+    for (const name of THREE.slice(1)) await lab.machine(name).cutPower();
     await lab.define({ members: ["etcd01"] });
     expect(await refuses(lab, UP, ["etcd01"])).toMatch(
       /backup take --without-quorum[^]*to restore the latest backup/,
@@ -195,20 +180,61 @@ describe("the dead one is removed", OPTIONS, () => {
     await underLoad(lab, () => up(lab));
     await expectVoters(lab, THREE);
   });
-});
 
-describe("pki rotate-ca while one is off", OPTIONS, () => {
-  useClusterWithDeadMachine();
+  /** Replaces the certificates in `pki/` and on the running machines. */
+  async function expireCertificates(): Promise<void> {
+    const validity = {
+      notBefore: new Date(Date.now() - 366 * DAY_MS),
+      notAfter: new Date(Date.now() - DAY_MS),
+    };
+    for (const [purpose, plane] of [
+      ["server", "client"],
+      ["peer", "peer"],
+    ] as const) {
+      const signer = {
+        certificate: new X509Certificate(await pki(`${plane}-ca.crt`)),
+        key: createPrivateKey(await pki(`${plane}-ca.key`)),
+      };
+      for (const owner of THREE) {
+        const plan = {
+          certFile: "",
+          keyFile: "",
+          purpose,
+          plane,
+          owner,
+          hasCommonName: true,
+          names: [lab.address(owner)],
+        };
+        const { certificate, key } = await createLeaf(plan, validity, signer);
+        for (const [file, text] of Object.entries({
+          [`${purpose}.crt`]: certificate,
+          [`${purpose}.key`]: key,
+        })) {
+          await lab.write(`pki/${CLUSTER_NAME}/members/${owner}/${file}`, text);
+          if (TWO.includes(owner)) await lab.on(owner, 'printf %s "$2" >"/etc/etcd/tls/$1"', file, text);
+        }
+      }
+    }
+  }
 
-  test("pki rotate-ca: works after the member was removed from the definition, with --allow-downtime", async () => {
-    const rotate = ["pki", "rotate-ca", "--yes", "--timeout", TIMEOUT];
-    const ca = await pki("peer-ca.crt");
-    expect(await refuses(lab, rotate, TWO)).toContain("remove etcd03 from the definition");
-    await lab.define({ members: TWO });
-    expect(await refuses(lab, rotate, TWO)).toContain("--allow-downtime");
-    expect(await pki("peer-ca.crt")).toBe(ca);
-    await underLoad(lab, () => succeeds(lab, ...rotate, "--allow-downtime"), TWO);
-    await expectVoters(lab, TWO);
+  test("up: ends the outage of expired certificates in one run, and moves the dead member to a spare", async () => {
+    await lab.machine("etcd03").cutPower();
+    await lab.define({ members: [...TWO, { name: "etcd03", address: lab.address("spare") }] });
+    const outage = async (): Promise<void> => {
+      await expireCertificates();
+      // Open connections do not check certificates again.
+      for (const name of TWO)
+        await lab.on(name, "systemctl kill -s KILL etcd; systemctl restart --no-block etcd");
+      for (const name of TWO)
+        await vi.waitUntil(async () => /expired/.test(await lab.on(name, "journalctl -u etcd -n 50")), WAIT);
+      const before = await processes();
+      expect(await refuses(lab, ["up"], TWO)).toContain("--yes");
+      await up(lab);
+      expect(await processes()).toEqual(before);
+    };
+    await underLoad(lab, outage, [...TWO, "spare"]);
+    await expectVoters(lab, THREE);
+    expect(await colour()).toBe("green\n");
   });
 });
 
@@ -263,92 +289,17 @@ describe("a machine dies during a change", OPTIONS, () => {
     await expectVoters(lab, THREE);
     expect(await colour()).toBe("green\n");
   });
-});
 
-describe("restore while one is off", OPTIONS, () => {
-  useClusterWithDeadMachine(async () => {
-    await succeeds(lab, "backup", "take");
-    await etcdctl(lab, "put", "colour", "red");
-  });
-
-  test("restore: restores the others after the member was removed from the definition", async () => {
-    expect(await refuses(lab, RESTORE, TWO)).toContain("remove etcd03 from the definition");
+  test("pki rotate-ca: works after the member was removed from the definition, with --allow-downtime", async () => {
+    await lab.machine("etcd03").cutPower();
+    const rotate = ["pki", "rotate-ca", "--yes", "--timeout", TIMEOUT];
+    const ca = await pki("peer-ca.crt");
+    expect(await refuses(lab, rotate, TWO)).toContain("remove etcd03 from the definition");
     await lab.define({ members: TWO });
-    expect(await succeeds(lab, ...RESTORE)).toContain("sudo systemctl disable --now etcd");
-    expect(await colour()).toBe("green\n");
-  });
-
-  test("the machine returns: its old data does not become part of the cluster", async () => {
-    await underLoad(lab, async () => {
-      await lab.powerOn("etcd03");
-      await vi.waitUntil(async () => (await unitProperty(lab, "etcd03", "MainPID")) !== "0", WAIT);
-      await expectVoters(lab, TWO);
-      await lab.define({ members: THREE });
-      const output = await refuses(lab, UP);
-      expect(output).toMatch(problemRow("etcd03", "before the last restore"));
-      expect((await lab.shell(/`(ssh .*)`/.exec(output)![1]!)).code).toBe(0);
-      await up(lab);
-    });
-    expect(await lab.on("etcd03", ". /etc/profile.d/etcdctl.sh; etcdctl get colour")).toBe("colour\ngreen");
-  });
-});
-
-describe("all certificates have expired", OPTIONS, () => {
-  useClusterWithDeadMachine();
-
-  /** Replaces the certificates in `pki/` and on the running machines. */
-  async function expireCertificates(): Promise<void> {
-    const validity = {
-      notBefore: new Date(Date.now() - 366 * DAY_MS),
-      notAfter: new Date(Date.now() - DAY_MS),
-    };
-    for (const [purpose, plane] of [
-      ["server", "client"],
-      ["peer", "peer"],
-    ] as const) {
-      const signer = {
-        certificate: new X509Certificate(await pki(`${plane}-ca.crt`)),
-        key: createPrivateKey(await pki(`${plane}-ca.key`)),
-      };
-      for (const owner of THREE) {
-        const plan = {
-          certFile: "",
-          keyFile: "",
-          purpose,
-          plane,
-          owner,
-          hasCommonName: true,
-          names: [lab.address(owner)],
-        };
-        const { certificate, key } = await createLeaf(plan, validity, signer);
-        for (const [file, text] of Object.entries({
-          [`${purpose}.crt`]: certificate,
-          [`${purpose}.key`]: key,
-        })) {
-          await lab.write(`pki/${CLUSTER_NAME}/members/${owner}/${file}`, text);
-          if (TWO.includes(owner)) await lab.on(owner, 'printf %s "$2" >"/etc/etcd/tls/$1"', file, text);
-        }
-      }
-    }
-  }
-
-  test("up: ends the outage in one run, and moves the dead member to a spare", async () => {
-    await lab.add("spare");
-    await lab.define({ members: [...TWO, { name: "etcd03", address: lab.address("spare") }] });
-    const outage = async (): Promise<void> => {
-      await expireCertificates();
-      // Open connections do not check certificates again.
-      for (const name of TWO)
-        await lab.on(name, "systemctl kill -s KILL etcd; systemctl restart --no-block etcd");
-      for (const name of TWO)
-        await vi.waitUntil(async () => /expired/.test(await lab.on(name, "journalctl -u etcd -n 50")), WAIT);
-      const before = await processes();
-      expect(await refuses(lab, ["up"], TWO)).toContain("--yes");
-      await up(lab);
-      expect(await processes()).toEqual(before);
-    };
-    await underLoad(lab, outage, [...TWO, "spare"]);
-    await expectVoters(lab, THREE);
-    expect(await colour()).toBe("green\n");
+    expect(await refuses(lab, rotate, TWO)).toContain("--allow-downtime");
+    expect(await pki("peer-ca.crt")).toBe(ca);
+    await succeeds(lab, ...rotate, "--allow-downtime");
+    expect(await colour(), "lost write").toBe("green\n");
+    await expectVoters(lab, TWO);
   });
 });

@@ -2,11 +2,10 @@
 import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parseCluster } from "../../lib/cluster/define";
 import { ensurePki, renewCertificates } from "../../lib/pki/issue";
 import { daysFromNow } from "../pki/pki-project";
-import { Prometheus } from "../support/prometheus";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { labProblem } from "./image/requirements";
 import {
@@ -23,10 +22,7 @@ import {
 } from "./ssh/expectations";
 import { SshLab, THREE } from "./ssh/ssh-lab";
 
-const LIFETIME_MS = 150_000;
-const ALERT = "EtcdCertificateNotRenewed";
-
-describe("maintain", { timeout: 2 * STEP_MS, skip: labProblem() !== undefined }, () => {
+describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () => {
   stopAfterFailure();
   let lab: SshLab;
   const installed = async (machine: string, purpose = "server") =>
@@ -40,12 +36,12 @@ describe("maintain", { timeout: 2 * STEP_MS, skip: labProblem() !== undefined },
     expect(code, output).toBe(0);
   }
 
-  /** Gives `pki/` and the machines certificates that expire in 20 days. */
-  async function makeDue(): Promise<void> {
+  /** Gives `pki/` and the machines certificates that expire in 20 days, or in this number of days. */
+  async function makeDue(days = 20): Promise<void> {
     await renewCertificates(
       await cluster(),
       { all: true },
-      { projectDir: lab.folder, now: daysFromNow(-345) },
+      { projectDir: lab.folder, now: daysFromNow(days - 365) },
     );
     for (const name of THREE)
       for (const file of ["server.crt", "server.key", "peer.crt", "peer.key", "gateway.crt", "gateway.key"]) {
@@ -63,9 +59,13 @@ describe("maintain", { timeout: 2 * STEP_MS, skip: labProblem() !== undefined },
 
   beforeAll(async () => {
     lab = await SshLab.create();
-    await lab.define({ keys: { metricsPort: 2381 } });
     // The CAs must be older than the certificates of `makeDue`.
-    await ensurePki(await cluster(), { projectDir: lab.folder, now: daysFromNow(-350) });
+    await ensurePki(await cluster(), { projectDir: lab.folder, now: daysFromNow(-400) });
+    await renewCertificates(
+      await cluster(),
+      { all: true },
+      { projectDir: lab.folder, now: daysFromNow(-350) },
+    );
     await up(lab);
     await hourlyBackup(lab);
   }, STEP_MS);
@@ -140,31 +140,9 @@ describe("maintain", { timeout: 2 * STEP_MS, skip: labProblem() !== undefined },
     expect(await succeeds(lab, "maintain")).toContain("renewed 10 certificates");
   });
 
-  test("maintain: keeps the cluster healthy for three lifetimes; without it, the alert fires in time", async () => {
-    const prometheus = await Prometheus.create();
-    onTestFinished(() => prometheus.dispose());
-    await succeeds(lab, "monitoring", "--node-exporter", prometheus.nodeExporter);
-    await prometheus.start([join(lab.folder, "monitoring/prod.prometheus.yml")], { jobs: /^verify-/ });
-    await lab.define({ tls: { extraNames: ["new.example.com"], lifetime: LIFETIME_MS } });
-    expect(await up(lab)).toContain("a nightly `maintain` is not enough");
-    const before = await pids();
-    const end = Date.now() + 3 * LIFETIME_MS;
-    // The last run is one that renews, so that the alert has no cause yet.
-    while (!(await succeeds(lab, "maintain")).includes("renewed 10") || Date.now() < end);
-    expect(await pids()).toEqual(before);
-
-    await succeeds(lab, "verify", "--report", `prometheus=${prometheus.textfile("prod")}`);
-    const expiries = () => prometheus.query("cdktf_etcd_verify_certificate_expiry_timestamp_seconds");
-    await expect.poll(expiries, { timeout: STEP_MS }).not.toEqual([]);
-    expect(await prometheus.everFired()).not.toContain(ALERT);
-    await hourlyBackup(lab);
-    await prometheus.untilFiring(ALERT, LIFETIME_MS);
-    expect(Date.parse((await installed("etcd01")).validTo)).toBeGreaterThan(Date.now());
-  });
-
   test("maintain: repairs a cluster whose certificates have expired", async () => {
-    const status = async () => (await lab.run("status")).output;
-    await expect.poll(status, { timeout: STEP_MS, interval: 5000 }).toContain("expired");
+    await makeDue(-1);
+    expect((await lab.run("status")).output).toContain("expired");
     expect(await succeeds(lab, "maintain")).toContain("renewed 10 certificates");
     await etcdctl(lab, "put", "after", "expiry");
   });

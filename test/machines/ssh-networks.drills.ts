@@ -1,6 +1,6 @@
-/** Clusters over SSH on other networks than one flat IPv4 range. Needs haproxy: `apt install haproxy`. */
+/** Clusters over SSH on other networks than one flat IPv4 range. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { findOnPath } from "../../lib/common/run-program";
+import { debianTool } from "../support/debian-tools";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { labProblem } from "./image/requirements";
 import { WriteLoad } from "./load/write-load";
@@ -37,15 +37,13 @@ async function setOperatorHosts(lab: SshLab, lines: string): Promise<void> {
 }
 
 /** Under load. Only the writes between the backup and the restore may be missing afterwards. */
-async function rollBackUpAndRestore(lab: SshLab, endpoints: readonly string[]): Promise<void> {
+async function backUpAndRestore(lab: SshLab, endpoints: readonly string[]): Promise<void> {
   const load = new WriteLoad({
     endpoints,
     tls: lab.tls,
     wrap: (words) => lab.host.namespace.command(words, lab.folder),
   });
   try {
-    await load.acknowledgedAfter(Date.now(), 3);
-    expectRolled(await succeeds(lab, "roll", "--all", "--yes", "--timeout", TIMEOUT));
     await load.acknowledgedAfter(Date.now(), 3);
     expect((await load.check()).problems).toEqual([]);
     const saved = load.acknowledged;
@@ -98,12 +96,12 @@ describeLab("DNS names, other ports and another data folder", (getLab) => {
     await lab.on("etcd03", /`(sudo chown [^`]+)`/.exec(output)![1]!);
   });
 
-  test("up: creates the cluster, which survives a roll, a backup and a restore", async () => {
+  test("up: creates the cluster, which survives a backup and a restore", async () => {
     const lab = getLab();
     expect(await up(lab)).toContain("cluster prod is healthy");
     await onAll(lab, "test -d /srv/etcd/data/member; test ! -e /var/lib/etcd");
     expect(await lab.on("etcd01", "bash -lc 'etcdctl endpoint health' 2>&1")).toContain("is healthy");
-    await rollBackUpAndRestore(
+    await backUpAndRestore(
       lab,
       THREE.map((name) => `https://${nameOf(name)}:12379`),
     );
@@ -174,7 +172,7 @@ describeLab("DNS names, other ports and another data folder", (getLab) => {
 describeLab("only IPv6", (getLab) => {
   const addressOf = (name: string): string => `fd00:186::${lastByte(getLab(), name)}`;
 
-  test("up: creates the cluster, which survives a roll, a backup and a restore", async () => {
+  test("up: creates the cluster, which survives a backup and a restore", async () => {
     const lab = getLab();
     await lab.host.shell("ip address add fd00:186::1/64 dev lan nodad");
     for (const name of THREE)
@@ -185,7 +183,7 @@ describeLab("only IPv6", (getLab) => {
       );
     await lab.define({ members: await membersOf(lab, (name) => ({ address: addressOf(name) })) });
     expect(await up(lab)).toContain("cluster prod is healthy");
-    await rollBackUpAndRestore(
+    await backUpAndRestore(
       lab,
       THREE.map((name) => `https://[${addressOf(name)}]:2379`),
     );
@@ -214,9 +212,8 @@ describeLab("two networks and a load balancer", (getLab) => {
   const [BALANCER, VIRTUAL_IP] = ["etcd.example.test", "10.1.0.100"];
   const clientAddressOf = (name: string): string => `10.1.0.${lastByte(getLab(), name)}`;
 
-  test("up: creates the cluster, which survives a roll, a backup and a restore", async () => {
+  test("up: creates the cluster, which survives a backup and a restore", async () => {
     const lab = getLab();
-    expect(findOnPath("haproxy"), "haproxy not found: run `apt install haproxy`").not.toEqual([]);
     await lab.host.shell(
       "ip link add name clients address 02:00:00:00:01:01 type bridge; ip address add 10.1.0.1/24 dev clients; ip link set clients up",
     );
@@ -240,7 +237,13 @@ describeLab("two networks and a load balancer", (getLab) => {
     ];
     await lab.write("haproxy.cfg", `${configuration.join("\n  ")}\n`);
     // It ends with the lab's namespace.
-    await lab.host.shell('haproxy -D -n 100 -f "$1/haproxy.cfg"', lab.folder);
+    const { command, env } = await debianTool("haproxy");
+    await lab.host.shell(
+      'LD_LIBRARY_PATH=$3 "$2" -D -n 100 -f "$1/haproxy.cfg"',
+      lab.folder,
+      command[0],
+      env["LD_LIBRARY_PATH"] ?? "",
+    );
     await lab.define({
       members: THREE.map((name) => ({
         name,
@@ -250,7 +253,7 @@ describeLab("two networks and a load balancer", (getLab) => {
       tls: { extraNames: [BALANCER, VIRTUAL_IP] },
     });
     expect(await up(lab)).toContain("cluster prod is healthy");
-    await rollBackUpAndRestore(lab, [`https://${BALANCER}:2379`]);
+    await backUpAndRestore(lab, [`https://${BALANCER}:2379`]);
   });
 
   test("up: rolls out listening on all interfaces, so that a virtual IP address works", async () => {

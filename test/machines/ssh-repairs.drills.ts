@@ -16,6 +16,7 @@ import {
   UP,
   voters,
 } from "./ssh/expectations";
+import { USER } from "./ssh/machine-setup";
 import { SshLab, THREE, type LabMember } from "./ssh/ssh-lab";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
@@ -68,6 +69,18 @@ describe("one member", OPTIONS, () => {
     expect(await colour()).toContain("red");
   });
 
+  test("up: restarts a single machine, with sshd on port 2222, only with --allow-downtime", async () => {
+    await lab.on("etcd01", "echo Port 2222 >/etc/ssh/sshd_config.d/port.conf; systemctl restart ssh");
+    await lab.define({ ssh: { user: USER, port: 2222 } });
+    await lab.define({ settings: { snapshotCount: 20_000 } });
+    expect(await refuses(lab, UP, ONE)).toContain("--allow-downtime");
+    await underLoad(lab, () => up(lab, "--allow-downtime"), ONE);
+    await expectSetting(lab, "ETCD_SNAPSHOT_COUNT=20000", ONE);
+    await underLoad(lab, () => lab.powerCycle("etcd01"), ONE);
+    await lab.on("etcd01", "rm /etc/ssh/sshd_config.d/port.conf; systemctl restart ssh");
+    await lab.define({ ssh: { user: USER } });
+  });
+
   test("up: moves the cluster to a different machine, and keeps a group that it did not create", async () => {
     await lab.add("spare");
     await lab.define({ members: [memberOn("etcd01", "spare")] });
@@ -75,38 +88,60 @@ describe("one member", OPTIONS, () => {
     expect(await colour()).toContain("red");
     expect(await lab.on("etcd01", "getent group etcd")).toContain("etcd");
   });
-});
 
-describe("a machine with a new IP address", OPTIONS, () => {
-  useCluster(ONE);
-
-  test("up: refuses it, and its advice keeps the present data", async () => {
+  test("up: refuses a new IP address, and its advice keeps the present data", async () => {
     await succeeds(lab, "backup", "take");
-    await etcdctl(lab, "put", "colour", "red");
-    const [address, hostKey] = ["192.168.186.241", await lab.hostKey("etcd01")];
+    await etcdctl(lab, "put", "colour", "blue");
+    const [address, hostKey] = ["192.168.186.241", await lab.hostKey("spare")];
     await lab.host.shell(
-      'ip -n etcd01 -4 address flush dev eth0; ip -n etcd01 address add "$1/24" dev eth0',
+      'ip -n spare -4 address flush dev eth0; ip -n spare address add "$1/24" dev eth0',
       address,
     );
     await lab.define({ members: [{ name: "etcd01", address, hostKey }] });
-    expect(await refuses(lab, UP, ONE)).toContain("run `cdktf-etcd restore`, and then the undo");
+    expect(await refuses(lab, UP, ["spare"])).toContain("run `cdktf-etcd restore`, and then the undo");
     const [, undo = ""] = /to undo this, run: cdktf-etcd restore --from (\S+)/.exec(
       await succeeds(lab, ...RESTORE),
     )!;
     await succeeds(lab, ...RESTORE, "--from", undo);
-    expect(await colour()).toContain("red");
+    expect(await colour()).toContain("blue");
   });
 
   test("up and down --delete-data: do not take a folder old-data-2019 for their own", async () => {
-    await lab.on("etcd01", "mkdir /var/lib/etcd/old-data-2019");
+    await lab.on("spare", "mkdir /var/lib/etcd/old-data-2019");
     await succeeds(lab, "down", "--yes", "--delete-data");
-    expect(await lab.on("etcd01", "ls /var/lib/etcd")).toBe("old-data-2019");
-    expect(await refuses(lab, UP, ONE)).toMatch(problemRow("etcd01", "not an empty folder"));
+    expect(await lab.on("spare", "ls /var/lib/etcd")).toBe("old-data-2019");
+    expect(await refuses(lab, UP, ["spare"])).toMatch(problemRow("etcd01", "not an empty folder"));
   });
 });
 
 describe("three members", OPTIONS, () => {
   useCluster(THREE);
+
+  test("up: adds machines that missed a restore only after their old cluster was stopped", async () => {
+    const lost = ["etcd01", "etcd02"];
+    await succeeds(lab, "backup", "take");
+    for (const name of lost) await lab.machine(name).cutPower();
+    await lab.define({ members: ["etcd03"] });
+    expect(await succeeds(lab, ...RESTORE)).toContain("sudo systemctl disable --now etcd");
+    await etcdctl(lab, "put", "colour", "blue");
+    await Promise.all(lost.map((name) => lab.powerOn(name)));
+    for (const name of lost) await lab.on(name, "systemctl start etcd");
+    await lab.define({ members: THREE });
+    const refusal = await refuses(lab, UP);
+    expect(refusal).toMatch(problemRow("etcd01", "before the last restore"));
+    await lab.shell("mv .cdktf-etcd elsewhere");
+    expect(await refuses(lab, UP)).toMatch(
+      problemRow("etcd03", "restore that the other machines do not know"),
+    );
+    await lab.define({ members: ["etcd03"] });
+    await up(lab);
+    await lab.define({ members: THREE });
+    for (const command of refusal.match(/(?<=`)ssh [^`]+/g) ?? [])
+      expect((await lab.shell(command)).code).toBe(0);
+    await up(lab);
+    await expectVoters(lab, THREE);
+    expect(await colour(), "lost write").toContain("blue");
+  });
 
   test("up: swaps the names of two members", async () => {
     const { etcd01, etcd02, etcd03 } = await voters(lab);
@@ -147,7 +182,7 @@ describe("three members", OPTIONS, () => {
     expect(output).toContain("have the same data");
     await lab.on("etcd02", /^\W*(mv .*)/m.exec(output)![1]!);
     expect(await up(lab)).toContain("promoted to a voting member");
-    expect(await colour(), "lost write").toBe("colour\ngreen\n");
+    expect(await colour(), "lost write").toBe("colour\nblue\n");
   });
 
   test("up: moves a member away from a machine whose disk has become read-only", async () => {
@@ -158,39 +193,5 @@ describe("three members", OPTIONS, () => {
     expect(output).toContain("keeps its data and private keys");
     await expectVoters(lab, THREE);
     expect(await up(lab)).toContain("no changes");
-  });
-});
-
-describe("machines that missed a restore", OPTIONS, () => {
-  useCluster(THREE);
-
-  test("up: adds them only after their old cluster was stopped", async () => {
-    const lost = ["etcd01", "etcd02"];
-    await succeeds(lab, "backup", "take");
-    for (const name of lost) await lab.machine(name).cutPower();
-    await lab.define({ members: ["etcd03"] });
-    await succeeds(lab, ...RESTORE);
-    await etcdctl(lab, "put", "colour", "red");
-    await Promise.all(lost.map((name) => lab.powerOn(name)));
-    for (const name of lost) await lab.on(name, "systemctl start etcd");
-    await lab.define({ members: THREE });
-    expect(await refuses(lab, UP)).toMatch(problemRow("etcd01", "before the last restore"));
-    await lab.shell("mv .cdktf-etcd elsewhere");
-    expect(await refuses(lab, UP)).toMatch(
-      problemRow("etcd03", "restore that the other machines do not know"),
-    );
-    await lab.define({ members: ["etcd03"] });
-    await up(lab);
-    await lab.define({ members: THREE });
-    for (const name of lost) await lab.on(name, "systemctl disable --now etcd");
-    await up(lab);
-    await expectVoters(lab, THREE);
-    expect(await colour()).toContain("red");
-  });
-
-  test("up: changes 3 → 1 members", async () => {
-    await lab.define({ members: ONE });
-    await underLoad(lab, () => up(lab), ONE);
-    await expectVoters(lab, ONE);
   });
 });

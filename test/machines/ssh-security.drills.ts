@@ -1,4 +1,4 @@
-/** Hostile members and dangerous leftovers on the ssh target. Each group has its own machines. */
+/** Hostile members and dangerous leftovers on the ssh target. The tests share one cluster and run in this order. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -29,23 +29,17 @@ const FOLDER = "/var/backups/etcd/prod";
 
 let lab: SshLab;
 
-function useMachines(isDeployed: boolean): void {
-  stopAfterFailure();
-  beforeAll(async () => {
-    lab = await SshLab.create();
-    if (!isDeployed) return;
-    await up(lab);
-    await etcdctl(lab, "put", "colour", "green");
-  }, STEP_MS);
-  afterAll(() => lab?.dispose(), STEP_MS);
-}
-
 const colour = async (): Promise<string> =>
   (await etcdctl(lab, "get", "colour", "--print-value-only")).trim();
 const login = (name: string): string => `admin@${lab.address(name)}`;
 
-describe("the package etcd-server", OPTIONS, () => {
-  useMachines(false);
+describe("the package etcd-server, and a hostile member", OPTIONS, () => {
+  stopAfterFailure();
+  beforeAll(async () => {
+    lab = await SshLab.create();
+  }, STEP_MS);
+  afterAll(() => lab?.dispose(), STEP_MS);
+
   const script = "/var/lib/dpkg/info/etcd-server.postrm";
 
   async function followAdvice(output: string, name: string): Promise<void> {
@@ -88,10 +82,6 @@ describe("the package etcd-server", OPTIONS, () => {
     await succeeds(lab, "verify", "--wait", TIMEOUT);
     expect(await up(lab), "lost write").toContain("no changes");
   });
-});
-
-describe("a hostile member", OPTIONS, () => {
-  useMachines(true);
 
   const take = async (): Promise<string> => /saved (\S+)/.exec(await succeeds(lab, "backup", "take"))![1]!;
   const recordOn = async (name: string): Promise<SshRecord> =>

@@ -49,7 +49,6 @@ describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_
   async function refusedUpgrade(): Promise<string> {
     await lab.define({ etcd: etcd36!, settings: {} });
     const found = /found data of the v2 API.* on etcd01, etcd02 and etcd03/;
-    expect(await refuses(lab, ["up", "--dry-run"])).toMatch(found);
     const output = await refuses(lab, UP);
     expect(output).toMatch(found);
     return output;
@@ -76,6 +75,7 @@ describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_
     // Until the next Raft snapshot, the key is only in the log.
     await dropRequests();
     const advice = await refusedUpgrade();
+    expect(await refuses(lab, ["up", "--dry-run"])).toContain("found data of the v2 API");
     expect(advice).toContain(
       `DELETE the v2 keys and keep all others, set etcd.release to ${etcd35!.release},`,
     );
@@ -91,7 +91,15 @@ describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_
     await lab.on("etcd01", WITH_V2, "ls", "--quorum", "/");
     await dropRequests();
     await lab.define({ etcd: etcd36!, settings: {} });
-    expectRolled(await underLoad(lab, () => up(lab)));
+    const output = await underLoad(lab, () => up(lab));
+    expectRolled(output);
+    expect(await succeeds(lab, "backup", "list", "--output", "json")).toContain(
+      /saved (before-upgrade_\S+\.gz)/.exec(output)![1],
+    );
+    for (const name of THREE)
+      expect(await lab.on(name, "/proc/$(systemctl show -P MainPID etcd)/exe --version")).toContain(
+        etcd36!.release,
+      );
   });
 
   test("up: cancels a downgrade that the definition does not ask for, even if the members were stopped", async () => {

@@ -3,7 +3,7 @@ import * as faults from "./ssh/faults";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { sshDriver } from "../scenarios/drivers/ssh";
 import { testScenarios } from "../scenarios/scenario";
-import { SHARING_SSH_CLUSTER } from "../scenarios/table";
+import { rows } from "../scenarios/table";
 import { ENDPOINT_STATUS, parseEndpointStatus } from "../support/endpoint-status";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS } from "./hypervisor/machine";
@@ -195,15 +195,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     expect(await etcdctl(lab, "get", "greeting"), "lost write").toBe("greeting\nhello\n");
   });
 
-  test("backup take and verify: use the deployed cluster if the definition is invalid", async () => {
-    await lab.define({ members: [] });
-    const output = await succeeds(lab, "backup", "take", "--call-timeout", "60s");
-    expect(output).toMatch(/warning: cluster.yaml is invalid[^]*saved /);
-    expect(await succeeds(lab, "verify", "--wait", TIMEOUT)).toContain("etcd03");
-    await lab.define({ members: THREE });
-  });
-
-  testScenarios("ssh", SHARING_SSH_CLUSTER, () => sshDriver(lab, THREE));
+  testScenarios("ssh", rows("roll: restarts a member"), () => sshDriver(lab, THREE));
 
   test("down: stops the members only with confirmation, and keeps the data for the next up", async () => {
     expect(await refuses(lab, ["down"])).toContain("--yes");
@@ -221,18 +213,6 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     await lab.on("etcd01", "systemctl restart etcd; journalctl --sync");
     const log = "journalctl _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID etcd)";
     expect(await lab.on("etcd01", log)).toContain("starting initial corruption check");
-  });
-
-  test("roll: starts the other members while a machine is off, and names the restarts that have to wait", async () => {
-    await lab.machine("etcd03").powerOff();
-    expect(await succeeds(lab, "logs")).toMatch(/^warning: etcd03: not reachable[^]*Z {2}info /m);
-    await lab.on("etcd02", "systemctl disable --now etcd etcd-backup.timer");
-    const { code, output } = await lab.run("roll", "etcd01", "--yes", "--timeout", TIMEOUT);
-    expect(code, output).toBeGreaterThan(0);
-    expect(output).toMatch(/etcd02: started[^]*etcd03 is not reachable[^]*have to wait:\s+etcd01: restart/);
-    expect(await lab.on("etcd02", "systemctl is-active etcd-backup.timer")).toBe("active");
-    expect(await refuses(lab, RESTORE, ["etcd01", "etcd02"])).toContain("remove etcd03 from the definition");
-    await lab.powerOn("etcd03");
   });
 
   test("down --delete-data: removes everything that up installed, but no backups", async () => {

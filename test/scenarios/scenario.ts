@@ -16,8 +16,6 @@ export interface Scenario {
   readonly notOn?: Partial<Record<Target, string>>;
   /** Whether it only runs in the drills, even locally. */
   readonly isSlow?: true;
-  /** Whether CI runs it over SSH in the cluster of other tests, which it must leave as it was. */
-  readonly sharesSshCluster?: true;
   run(bed: Testbed): Promise<void>;
 }
 

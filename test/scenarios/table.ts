@@ -120,7 +120,6 @@ export const REFUSALS: readonly Scenario[] = [
   {
     title: "roll: restarts a member, and meanwhile restore, defrag and pki rotate-ca are refused",
     from: THREE,
-    sharesSshCluster: true,
     async run(bed) {
       const { driver } = bed;
       await bed.succeeds(["backup", "take", "--call-timeout", "60s"]);
@@ -176,7 +175,6 @@ export const REFUSALS: readonly Scenario[] = [
     title: "up: lists renewed certificates in its plan, and asks before it installs them",
     from: THREE,
     notOn: { local: "members read their certificates from the project's folder" },
-    sharesSshCluster: true,
     async run(bed) {
       await bed.succeeds(["pki", "renew", bed.driver.nameOf("a")]);
       const { work, resources } = await bed.changesNothing(() => bed.plan());
@@ -189,7 +187,6 @@ export const REFUSALS: readonly Scenario[] = [
     title: "pki rotate-ca: reports what it has changed if the machines are unreachable",
     from: THREE,
     notOn: { local: "the members are on the operator's machine" },
-    sharesSshCluster: true,
     async run(bed) {
       const rotate = ["pki", "rotate-ca", "--yes"];
       await bed.driver.setReachable(false);
@@ -337,6 +334,7 @@ export const REPAIRS: readonly Scenario[] = [
   },
   {
     title: "up: waits for the first leader of a cluster with slow elections",
+    isSlow: true,
     from: {
       ...THREE,
       settings: { electionTimeout: "5s", heartbeatInterval: "1s", initialElectionTickAdvance: false },
@@ -375,4 +373,6 @@ export const REPAIRS: readonly Scenario[] = [
 
 export const SCENARIOS: readonly Scenario[] = [...EDITS, ...REFUSALS, ...REPAIRS, ...AUTHENTICATION];
 
-export const SHARING_SSH_CLUSTER = SCENARIOS.filter(({ sharesSshCluster }) => sharesSshCluster);
+/** For each text, the row whose title contains it. */
+export const rows = (...texts: readonly string[]): Scenario[] =>
+  texts.map((text) => SCENARIOS.find(({ title }) => title.includes(text)) ?? expect.fail(`no row "${text}"`));

@@ -25,6 +25,10 @@ interface Tool {
 }
 
 const TOOLS = {
+  haproxy: {
+    package: "haproxy",
+    command: (root) => Promise.resolve([join(root, "usr/sbin/haproxy")]),
+  },
   rclone: {
     package: "rclone",
     command: (root) => Promise.resolve([join(root, "usr/bin/rclone")]),

@@ -3,7 +3,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestProject } from "vitest/node" with { "resolution-mode": "import" };
 import { pythonWithMoto } from "../aws/support/python";
-import { DEBIAN_12 } from "../machines/image/debian-12";
 import { ensureHostPackages, labProblem } from "../machines/image/requirements";
 import { rootFileSystem } from "../machines/image/root-file-system";
 import { OLDEST_PROVIDER_VERSION, PROVIDER_VERSION, providerFolder } from "./aws-provider";
@@ -53,5 +52,5 @@ export default async function setup(project: TestProject): Promise<() => Promise
 async function machineImage(): Promise<void> {
   if (labProblem() !== undefined) return;
   await ensureHostPackages();
-  await Promise.all([rootFileSystem(), rootFileSystem(DEBIAN_12)]);
+  await rootFileSystem();
 }

@@ -6,12 +6,15 @@ import { writeMachineFile } from "../image/write-file";
 export const USER = "admin";
 export const SUDOERS_FILE = `/etc/sudoers.d/${USER}`;
 
-/** The lab sets the address from outside, and has no name server. */
+/** The lab sets the address from outside, and has no name server. The last three only take time. */
 const MASKED_UNITS = [
   "systemd-networkd.service",
   "systemd-networkd.socket",
   "systemd-networkd-wait-online.service",
   "systemd-resolved.service",
+  "ldconfig.service",
+  "systemd-journal-catalog-update.service",
+  "systemd-logind.service",
 ];
 
 export async function prepareRoot(root: string): Promise<void> {
@@ -35,6 +38,8 @@ export async function prepareRoot(root: string): Promise<void> {
 export const FIRST_BOOT = `
 until systemctl --quiet is-active multi-user.target; do sleep 0.1; done
 rm -f /usr/bin/python3* /usr/bin/curl
+# Each reload of systemd would run them.
+rm /usr/lib/systemd/system-generators/*
 useradd --create-home --shell /bin/bash ${USER}
 install -d -m 0700 -o ${USER} ~${USER}/.ssh
 echo "$1" | install -m 0600 -o ${USER} /dev/stdin ~${USER}/.ssh/authorized_keys

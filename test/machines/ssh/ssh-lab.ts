@@ -12,6 +12,7 @@ import { releaseMirror, type ReleaseMirror } from "../../aws/support/release-mir
 import { startCaptured, type CliResult, type RunningCli } from "../../support/captured-program";
 import { defaultEtcd, type TestEtcd } from "../../support/etcd";
 import { Reaper } from "../../support/reaper";
+import { areAllRun } from "../../support/skip";
 import { HANG_MS, Machine } from "../hypervisor/machine";
 import { MachineHost } from "../hypervisor/machine-host";
 import { DEBIAN_12 } from "../image/debian-12";
@@ -170,6 +171,9 @@ export class SshLab {
       "Host *",
       `IdentityFile "${this.folder}/ssh/key"`,
       "IdentityAgent none",
+      // The default algorithms take more processor time.
+      "KexAlgorithms curve25519-sha256",
+      "Ciphers aes128-gcm@openssh.com",
       `UserKnownHostsFile "${this.folder}/ssh/known_hosts"`,
       "GlobalKnownHostsFile /dev/null",
     ];
@@ -206,11 +210,11 @@ export class SshLab {
     return (await this.machine(name).run(["/bin/sh", "-euc", commands, "sh", ...args])).trim();
   }
 
-  /** Boots empty machines at the next addresses, and accepts their host keys. Only etcd03 has Debian 12. */
+  /** Boots empty machines at the next addresses, and accepts their host keys. In the drills, etcd03 has Debian 12. */
   async add(...names: readonly string[]): Promise<void> {
     const { host } = this;
     for (const name of names) {
-      const image = await rootFileSystem(name === "etcd03" ? DEBIAN_12 : undefined);
+      const image = await rootFileSystem(areAllRun && name === "etcd03" ? DEBIAN_12 : undefined);
       const address = `192.168.186.${FIRST_HOST + this.machines.size}`;
       const plugIn = async (): Promise<void> => {
         await host.shell(PLUG_IN, name, address);
