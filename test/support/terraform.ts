@@ -21,6 +21,12 @@ export const isKnownWarning = ({ detail = "" }: Pick<Diagnostic, "detail">): boo
 
 const CONFIG_FILE = "mirror.tfrc";
 
+/**
+ * The AWS provider's switch for its own tests. In a release, it only removes the pauses between polls, which take a
+ * minute for each replaced instance: https://hashicorp.github.io/terraform-provider-aws/go-vcr/
+ */
+const NO_WAITS = { VCR_MODE: "REPLAY_ONLY", VCR_PATH: "/nonexistent" } as const;
+
 /** Starting the provider takes seconds, and much longer on a busy machine. */
 export const TERRAFORM_TIMEOUT_MS = 300_000;
 
@@ -73,7 +79,12 @@ export class Terraform {
 
   static async create(place?: TerraformPlace): Promise<Terraform> {
     const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-terraform-"));
-    const env: NodeJS.ProcessEnv = { ...(place?.env ?? process.env), CHECKPOINT_DISABLE: "1", CI: "1" };
+    const env: NodeJS.ProcessEnv = {
+      ...(place?.env ?? process.env),
+      ...NO_WAITS,
+      CHECKPOINT_DISABLE: "1",
+      CI: "1",
+    };
     env["TF_CLI_CONFIG_FILE"] = join(folder, CONFIG_FILE);
     // Terraform links providers of a mirror, so it does not need a cache.
     delete env["TF_PLUGIN_CACHE_DIR"];
@@ -98,6 +109,16 @@ export class Terraform {
     });
     await symlink(launcher, link);
     await writeFile(join(this.folder, CONFIG_FILE), mirrorConfig(mirror));
+  }
+
+  /** In commands that start during the action, the provider pauses between polls as it does for users. */
+  async withRealWaits<Result>(action: () => Promise<Result>): Promise<Result> {
+    Object.assign(this.env, { VCR_MODE: "", VCR_PATH: "" });
+    try {
+      return await action();
+    } finally {
+      Object.assign(this.env, NO_WAITS);
+    }
   }
 
   /** Validates the configuration in `dir`. */

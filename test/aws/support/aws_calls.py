@@ -18,22 +18,22 @@ from botocore.exceptions import ClientError
 from botocore.response import StreamingBody
 from read_back import read_back
 
+CONTROLS = {"compare_policy": "deploy-permissions", "count_changes": "changes"}
+"""Operations of the emulator itself, with their paths."""
+
 
 def answer_to(call: dict[str, Any]) -> dict[str, Any]:
     if call["operation"] == "read_back":
         return {"ok": True, "response": read_back(**call["parameters"])}
-    if call["operation"] == "compare_policy":
+    if call["operation"] in CONTROLS:
         body = json.dumps(call["parameters"]).encode()
-        with urlopen(f"{os.environ['AWS_ENDPOINT_URL']}/deploy-permissions", body) as response:
+        with urlopen(f"{os.environ['AWS_ENDPOINT_URL']}/{CONTROLS[call['operation']]}", body) as response:
             return {"ok": True, "response": json.load(response)}
     if call["operation"] == "lose_zone":
         with urlopen(f"{os.environ['AWS_ENDPOINT_URL']}/lost-zone", call["parameters"]["zone"].encode()):
             return {"ok": True, "response": {}}
     client = client_of(call["service"], *credentials_of(call), call.get("fromVpc", False))
-    try:
-        response = getattr(client, call["operation"])(**call.get("parameters", {}))
-    except ClientError as error:
-        return {"ok": False, "code": error.response["Error"]["Code"], "message": str(error)}
+    response = getattr(client, call["operation"])(**call.get("parameters", {}))
     del response["ResponseMetadata"]
     return {"ok": True, "response": response}
 
@@ -71,4 +71,8 @@ def as_json(value: Any) -> str:
 
 
 for line in sys.stdin:
-    print(json.dumps(answer_to(json.loads(line)), default=as_json), flush=True)
+    try:
+        answer = answer_to(json.loads(line))
+    except ClientError as error:
+        answer = {"ok": False, "code": error.response["Error"]["Code"], "message": str(error)}
+    print(json.dumps(answer, default=as_json), flush=True)

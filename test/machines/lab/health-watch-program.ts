@@ -5,7 +5,8 @@
  * Uses HTTPS instead of etcd3, to measure the member and not how a client reconnects.
  */
 import { readFileSync } from "node:fs";
-import { request } from "node:https";
+import { Agent, request } from "node:https";
+import { createSecureContext } from "node:tls";
 import type { HealthStatus, HealthWatchOptions } from "./health-watch";
 
 const PAUSE_MS = 250;
@@ -13,11 +14,13 @@ const PAUSE_MS = 250;
 const TIMEOUT_MS = 1000;
 
 const { endpoints, tls } = JSON.parse(process.argv[2] ?? "") as HealthWatchOptions;
-const files = {
+const secureContext = createSecureContext({
   ca: readFileSync(tls.caFile),
   cert: readFileSync(tls.certFile),
   key: readFileSync(tls.keyFile),
-};
+});
+// A handshake for each request would keep the processor busy. A request that times out closes its connection.
+const agent = new Agent({ secureContext, keepAlive: true });
 
 process.stdin.resume().on("end", () => process.exit());
 for (const endpoint of endpoints) void watch(endpoint);
@@ -38,7 +41,7 @@ async function watch(endpoint: string): Promise<never> {
 /** The reason if the member is unhealthy; empty otherwise. */
 function unhealthyReason(endpoint: string): Promise<string> {
   return new Promise((resolve) => {
-    const call = request(`${endpoint}/health`, { ...files, agent: false }, (response) => {
+    const call = request(`${endpoint}/health`, { agent }, (response) => {
       let text = "";
       response.setEncoding("utf8").on("data", (part: string) => (text += part));
       response.on("end", () => resolve(parseReason(text)));

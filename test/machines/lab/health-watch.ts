@@ -4,7 +4,7 @@ import type { TlsFiles } from "../load/etcd-connection";
 import { JsonProgram, programWords } from "../load/json-program";
 import { HANG_MS } from "../hypervisor/machine";
 
-const POLL_MS = 20;
+const POLL_MS = 100;
 
 export interface HealthWatchOptions {
   readonly endpoints: readonly string[];

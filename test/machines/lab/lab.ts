@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import { setTimeout as sleep } from "node:timers/promises";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import { quorum, type AwsCluster } from "../../../lib/cluster/cluster";
@@ -11,7 +10,7 @@ import type { SettingsInput } from "../../../lib/cluster/settings";
 import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
 import type { VerificationJson } from "../../../lib/verification/printers/json";
 import { AwsProject, DEPLOY_OPTIONS, PARALLEL } from "../../aws/support/aws-project";
-import { readBack, type AwsInstance, type AwsState } from "../../aws/support/aws-state";
+import type { AwsInstance, AwsState } from "../../aws/support/aws-state";
 import { releaseMirror, type ReleaseMirror } from "../../aws/support/release-mirror";
 import type { CliResult } from "../../support/cli";
 import type { TestEtcd } from "../../support/etcd";
@@ -28,18 +27,7 @@ import { memberOf } from "../network/vpc-plan";
 import { Ec2Services } from "../services/ec2-services";
 import { bootProblems } from "./boot-check";
 import { labDefinition, REGION } from "./lab-definition";
-
-/** Interval for detecting changes in the emulator during a deploy. */
-const SYNC_INTERVAL_MS = 2000;
-
-/** Requests whose results affect machines. If one of them changes, the lab reads the whole state. */
-const WATCHED_REQUESTS = [
-  ["ec2", "describe_instances"],
-  ["ec2", "describe_volumes"],
-  ["ec2", "describe_security_group_rules"],
-  ["ec2", "describe_route_tables"],
-  ["ec2", "describe_vpc_endpoints"],
-] as const;
+import { StateFollower } from "./state-follower";
 
 const PEER_PORT = 2380;
 
@@ -71,7 +59,7 @@ export class Lab {
   private readonly emulated = new Map<string, string>();
   private readonly volumes = new Map<string, DataVolume>();
   private readonly repairs = new Set<() => Promise<void>>();
-  private syncing: Promise<unknown> = Promise.resolve();
+  private readonly follower: StateFollower;
 
   private constructor(
     readonly project: AwsProject,
@@ -81,7 +69,9 @@ export class Lab {
     readonly network: VpcNetwork,
     readonly services: Ec2Services,
     private readonly image: string,
-  ) {}
+  ) {
+    this.follower = new StateFollower(project.emulator, (state) => this.applyState(state));
+  }
 
   /**
    * Starts everything except the machines. The caller must dispose of it, even if a test fails.
@@ -179,26 +169,13 @@ export class Lab {
   }
 
   /** Applies changes in AWS to the machines while a program runs. */
-  async syncDuring<Result>(program: Promise<Result>): Promise<Result> {
-    const ended = program.then(
-      () => true,
-      () => true,
-    );
-    let seen = "";
-    for (let hasEnded = false; !hasEnded;) {
-      hasEnded = await Promise.race([ended, sleep(SYNC_INTERVAL_MS, false)]);
-      const now = await this.fingerprint();
-      if (now !== seen || hasEnded) await this.sync();
-      seen = now;
-    }
-    return program;
+  syncDuring<Result>(program: Promise<Result>): Promise<Result> {
+    return this.follower.during(program);
   }
 
   /** Updates machines, disks and the network from the state of the emulator. */
   sync(): Promise<void> {
-    const done = this.syncing.then(() => this.applyState());
-    this.syncing = done.catch(() => undefined);
-    return done;
+    return this.follower.sync();
   }
 
   /** Runs `cdktf-etcd verify` as the operator. */
@@ -287,21 +264,13 @@ export class Lab {
   }
 
   async dispose(): Promise<void> {
-    await this.syncing;
+    await this.follower.idle();
     await this.project.dispose();
     await this.host.sweep();
     await this.mirror.remove();
   }
 
-  private async fingerprint(): Promise<string> {
-    const answers = await Promise.all(
-      WATCHED_REQUESTS.map(([service, operation]) => this.project.emulator.call({ service, operation })),
-    );
-    return JSON.stringify(answers, (key, value: unknown) => (key === "ResponseMetadata" ? undefined : value));
-  }
-
-  private async applyState(): Promise<void> {
-    const state = await readBack(this.project.emulator, ["buckets", "kmsKeys"]);
+  private async applyState(state: AwsState): Promise<void> {
     await this.network.update(state);
     await this.services.update(state);
     const running = state.instances.filter((instance) => instance.state === "running");

@@ -8,7 +8,7 @@ import { checkWrites, type WriteCheck } from "./write-check";
 import type { AcknowledgedWrite, WriteOptions, WriteRecord } from "./write-program";
 
 const TIMEOUT_MS = 600_000;
-const POLL_MS = 20;
+const POLL_MS = 100;
 const SHOWN_FAILURES = 5;
 
 export interface WriteLoadOptions {

@@ -19,6 +19,7 @@ import bucket_tags
 import capacity
 import cbor_protocol
 import deploy_permissions
+import hypervisor
 import image_parameters
 import instances
 import interfaces
@@ -100,10 +101,15 @@ def main() -> None:
     # Log only errors of the emulator.
     logging.getLogger("werkzeug").setLevel(logging.ERROR)
     moto = DomainDispatcherApplication(create_backend_app)
-    controls = {"/deploy-permissions": deploy_permissions.compare, "/lost-zone": lost_zone.set_zone}
+    controls = {
+        "/changes": hypervisor.count_changes,
+        "/deploy-permissions": deploy_permissions.compare,
+        "/lost-zone": lost_zone.set_zone,
+    }
     application = DispatcherMiddleware(cbor_protocol.as_json(moto), controls)
+    application = hypervisor.waiting_for_shutdowns(one_at_a_time(at_most_once(application)))
     address = "0.0.0.0" if "--all-interfaces" in sys.argv else "127.0.0.1"
-    server = make_server(address, 0, one_at_a_time(at_most_once(application)), threaded=True)
+    server = make_server(address, 0, application, threaded=True)
     if "--exit-with-stdin" in sys.argv:
         threading.Thread(target=exit_with_stdin, daemon=True).start()
     print(json.dumps({"port": server.server_port}), flush=True)
