@@ -1,11 +1,8 @@
 /** Corrupt data and hostile backup folders on booted machines. */
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { MACHINE } from "../../lib/rendering/machine-layout";
 import { corruptOnMachine } from "../support/corruption";
-import { HANG_MS } from "./hypervisor/machine";
 import { labProblem } from "./image/requirements";
-import * as aws from "./lab/backups";
-import { Lab } from "./lab/lab";
 import { etcdctl, hourlyBackup, refuses, STEP_MS, succeeds, up } from "./ssh/expectations";
 import { SshLab } from "./ssh/ssh-lab";
 
@@ -50,20 +47,4 @@ test("backup folders: work in the sandbox, and links in them are not followed", 
   await on("mv /mnt/share/prod /root/other; ln -s /root/other /mnt/share/prod");
   expect(await refuses(lab, ["backup", "take"], ["etcd01"])).toContain("is a link");
   await expect(on("systemctl start etcd-backup")).rejects.toThrow();
-});
-
-test("on AWS: backups avoid a corrupt member, and up replaces it", OPTIONS, async () => {
-  const lab = await Lab.create();
-  onTestFinished(() => lab.dispose(), STEP_MS);
-  const deployed = await lab.deploy();
-  expect(deployed.code, deployed.output).toBe(0);
-  const shell = (commands: string): Promise<string> => lab.machine("etcd-0").run(["bash", "-lec", commands]);
-  await vi.waitFor(() => shell("etcdctl put a original"), { timeout: HANG_MS, interval: 200 });
-  await shell(CORRUPT);
-  expect(await aws.hourlyBackup(lab)).not.toContain("etcd-0");
-  expect((await lab.project.run(["verify"])).output).toMatch(RUN_UP);
-  const { code, output } = await lab.change("up");
-  expect(code, output).toBe(0);
-  expect(await shell("etcdctl get a --consistency=s"), "lost write").toContain("original");
-  await shell(`ls ${MACHINE.dataDir}.removed-*/member/snap/db`);
 });

@@ -55,7 +55,7 @@ export const replacedWithAnEmptyDisk: Drill = {
     const member = await memberId(lab, name);
     await causeFault(() => lab.replace(name, { disk: "empty" }));
     await waitForReport(name, OFF);
-    await expectMember(lab, name, (id) => id !== member);
+    await expectMember(lab, name, (id) => id !== "" && id !== member);
     note(`${name}: member ${member} was removed, and another one added with its name and peer URL`);
   },
 };
@@ -89,7 +89,7 @@ export const volumeMissing: Drill = {
 /** Waits until the member list has a member with this name, this machine's peer URL and a matching ID. */
 async function expectMember(lab: Lab, name: string, matches: (id: string) => boolean): Promise<void> {
   await expect
-    .poll(async () => matches(await memberId(lab, name)), { timeout: HANG_MS, interval: 500 })
+    .poll(async () => matches(await memberId(lab, name)), { timeout: HANG_MS, interval: 1000 })
     .toBe(true);
 }
 

@@ -25,6 +25,7 @@ export class DrillRunner {
     const runner = new DrillRunner(lab, load, new HealthWatch(project.namespace, { endpoints, tls }));
     try {
       await runner.health.healthy(lab.endpoints);
+      await load.acknowledgedAfter(0, 10);
       return runner;
     } catch (error) {
       await runner.dispose();
@@ -104,10 +105,16 @@ export class DrillRunner {
 }
 
 /** Runs drills with a write load of their own, and prints the results. */
-export async function runDrills(lab: Lab, ...drills: readonly Drill[]): Promise<void> {
+export async function runDrills(lab: Lab, ...drills: readonly Drill[]): Promise<DrillRecord[]> {
   const runner = await DrillRunner.prepare(lab);
   try {
-    for (const drill of drills) console.log(drillLine(await runner.run(drill)));
+    const records: DrillRecord[] = [];
+    for (const drill of drills) {
+      const record = await runner.run(drill);
+      console.log(drillLine(record));
+      records.push(record);
+    }
+    return records;
   } finally {
     await runner.dispose();
   }
@@ -129,7 +136,7 @@ async function waitForReport(
     // During an election, other members may briefly have the same problem.
     const isOnlyBroken = matching.every(({ member }) => member === null || broken.includes(member));
     if (found !== undefined && isOnlyBroken) return `${found.member}: ${found.reason}`;
-    await sleep(200);
+    await sleep(1000);
   } while (Date.now() < until);
   const words = formatFailures(verification) || verification.report.verdict;
   throw new Error(

@@ -1,38 +1,24 @@
-import { readFile, writeFile } from "node:fs/promises";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { packageRoot } from "../../../lib/common/package-root";
 import type { DrillRecord } from "./drill";
 
 const PAGE = join(packageRoot(), "docs", "reliability.md");
-const TABLE = /(<!-- drills -->\n)[^]*(<!-- \/drills -->)/;
 
-/** Writes the results of all drills to docs/reliability.md. */
-export async function recordDrills(records: readonly DrillRecord[]): Promise<void> {
-  const page = await readFile(PAGE, "utf8");
-  await writeFile(
-    PAGE,
-    page.replace(TABLE, (_all, start: string, end: string) => `${start}\n${drillTable(records)}\n${end}`),
-  );
-}
-
-/** A Markdown table with times in seconds. */
-function drillTable(records: readonly DrillRecord[]): string {
-  const rows = records.map(({ title, seen, recoveredMs, longestWriteGapMs, acknowledged }) => [
-    title,
-    seen.map((text) => text.replaceAll("|", "\\|")).join("<br>"),
-    seconds(recoveredMs),
-    seconds(longestWriteGapMs),
-    String(acknowledged),
-  ]);
-  const head = [
-    "what happens",
-    "reported by `verify` or the machine",
-    "all healthy after",
-    "longest time without a write",
-    "acknowledged writes",
-  ];
-  const alignment = ["---", "---", "---:", "---:", "---:"];
-  return [head, alignment, ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+/**
+ * Updates the rows of these drills in docs/reliability.md.
+ * @throws Error if the table has no row with the title of a drill
+ */
+export function recordDrills(records: readonly DrillRecord[]): void {
+  const lines = readFileSync(PAGE, "utf8").split("\n");
+  for (const { title, seen, recoveredMs, longestWriteGapMs, acknowledged } of records) {
+    const index = lines.findIndex((line) => line.startsWith(`| ${title} |`));
+    if (index < 0) throw new Error(`add a row for "${title}" to ${PAGE}`);
+    const reported = seen.join("<br>").replaceAll("|", "\\|");
+    lines[index] =
+      `| ${[title, reported, seconds(recoveredMs), seconds(longestWriteGapMs), acknowledged].join(" | ")} |`;
+  }
+  writeFileSync(PAGE, lines.join("\n"));
 }
 
 /** One line of progress output. */

@@ -3,33 +3,51 @@
  * `cluster.yaml`. The tests share one cluster and run in this order.
  */
 import { existsSync } from "node:fs";
-import { rm } from "node:fs/promises";
+import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { SettingsInput } from "../../lib/cluster/settings";
-import { TIMEOUT_VARIABLE } from "../../lib/terraform/deploy-variables";
-import type { VerificationJson } from "../../lib/verification/printers/json";
-import { DEPLOY_OPTIONS, PARALLEL } from "../aws/support/aws-project";
-import { installPackage } from "../support/built-package";
-import type { CliResult } from "../support/cli";
-import { stopAfterFailure } from "../support/stop-after-failure";
-import { HANG_MS } from "./hypervisor/machine";
-import { labProblem } from "./image/requirements";
-import { Lab } from "./lab/lab";
-import { labDefinition } from "./lab/lab-definition";
+import { beforeAll, describe, expect, test } from "vitest";
+import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
+import type { VerificationJson } from "../../../lib/verification/printers/json";
+import { alarmsOf, TOPIC } from "../../aws/support/alarms";
+import { DEPLOY_OPTIONS, PARALLEL } from "../../aws/support/aws-project";
+import { installPackage } from "../../support/built-package";
+import type { CliResult } from "../../support/cli";
+import { HANG_MS } from "../hypervisor/machine";
+import { Lab } from "../lab/lab";
+import { labDefinition } from "../lab/lab-definition";
+import { lastScreen, printed } from "../lab/terminal";
+import { created } from "./changes";
+import {
+  etcdctl,
+  expectAlarms,
+  expectNoLoss,
+  IN_LAB,
+  instanceIds,
+  memberList,
+  shareLab,
+  startLoad,
+  STEP_MS,
+  WAIT,
+} from "./shared-lab";
 
-const STEP_MS = 1_800_000;
-const SCREEN_LINES = 50;
+const NAMES = ["etcd-0", "etcd-1", "etcd-2"];
 const FOLDER = "cdktf.out/stacks/platform";
 const DEPLOY = ["npx cdktf deploy", ...DEPLOY_OPTIONS].join(" ");
+const OTHER_RESOURCE = 'new (require("cdktf").DataResource)(stack, "other");';
 const AGENT_FILE = { path: "/etc/agent.conf", content: "host=${HOSTNAME}\n" };
 
 let lab: Lab;
 
 /** Writes the user's app. @param more further statements for the stack */
-async function writeApp(settings: SettingsInput = {}, more = ""): Promise<void> {
+async function writeApp(members = 3, more = ""): Promise<void> {
   const { name, etcd, aws } = labDefinition(lab.mirror);
-  const props = { name, auth: true, etcd: { ...etcd, settings }, aws: { ...aws, region: undefined } };
+  const props = {
+    name,
+    auth: true,
+    members,
+    etcd,
+    aws: { ...aws, region: undefined, alarms: { topicArn: TOPIC } },
+  };
   await lab.project.write(
     "main.js",
     `const { AwsProvider } = require("@cdktf/provider-aws/lib/provider");
@@ -52,9 +70,11 @@ async function writeApp(settings: SettingsInput = {}, more = ""): Promise<void> 
   );
 }
 
-function shell(line: string): Promise<CliResult> {
+async function shell(line: string): Promise<CliResult> {
   const env = { ...PARALLEL, [TIMEOUT_VARIABLE]: `${HANG_MS / 1000}s` };
-  return lab.syncDuring(lab.project.start(["/bin/sh", "-c", line], env).result);
+  const result = await lab.syncDuring(lab.project.start(["/bin/sh", "-c", line], env).result);
+  console.log(`$ ${line}\n${lastScreen(result.output)}`);
+  return result;
 }
 
 async function succeeds(line: string): Promise<CliResult> {
@@ -68,13 +88,8 @@ const cli = (words: string): string => `node_modules/.bin/cdktf-etcd ${words} --
 const colour = async (): Promise<string> =>
   (await succeeds(cli("etcdctl get /app/colour --print-value-only"))).stdout.trim();
 
-/** The command in a text, without Terraform's frame. */
-const printed = (command: RegExp, { output }: CliResult): string =>
-  command.exec(output)?.[0].trim() ?? expect.fail(`${command} not found in:\n${output}`);
-
-describe.skipIf(labProblem() !== undefined)("own stack", { timeout: STEP_MS }, () => {
-  stopAfterFailure();
-
+describe("own stack", IN_LAB, () => {
+  shareLab(() => lab);
   beforeAll(async () => {
     lab = await Lab.create();
     await rm(join(lab.project.folder, "cluster.yaml"));
@@ -88,29 +103,16 @@ describe.skipIf(labProblem() !== undefined)("own stack", { timeout: STEP_MS }, (
     await lab.project.write("cdktf.json", JSON.stringify(project));
     await writeApp();
   }, STEP_MS);
-  afterAll(() => lab?.dispose(), STEP_MS);
 
   test("cdktf deploy: ends with the verdict and the commands that apply auth and verify", async () => {
     await succeeds(`npx cdktf synth && npx cdktf-etcd pki init --stack ${FOLDER}`);
     const deployed = await succeeds(DEPLOY);
-    const lastScreen = deployed.output.trim().split("\n").slice(-SCREEN_LINES).join("\n");
-    expect(lastScreen).toContain("cluster demo is healthy");
-    const verify = printed(/npx cdktf-etcd verify --stack [\w./]+/, deployed);
+    expect(lastScreen(deployed.output)).toContain("cluster demo is healthy");
+    const verify = printed(/npx cdktf-etcd verify --stack [\w./]+/, deployed.output);
     expect((await shell(verify)).output).toContain("authentication is not enabled");
-    const rolled = await succeeds(`${printed(/npx cdktf-etcd roll --stack [^`]+/, deployed)} --yes`);
+    const rolled = await succeeds(`${printed(/npx cdktf-etcd roll --stack [^`]+/, deployed.output)} --yes`);
     expect(rolled.output).toContain("enabled authentication");
     await succeeds(verify);
-  });
-
-  test("cdktf deploy: replaces no instance after a changed setting, and advises the command that does", async () => {
-    await succeeds(cli("etcdctl put /app/colour green"));
-    await writeApp({ maxTxnOps: 256 });
-    const deployed = await succeeds(DEPLOY);
-    await succeeds(`${printed(/npx cdktf-etcd roll --stack [\w./]+/, deployed)} --yes`);
-    for (const machine of lab.machines)
-      expect(await machine.run(["cat", "/etc/etcd/etcd.env"])).toContain("ETCD_MAX_TXN_OPS=256");
-    expect(lab.unsafeStops).toEqual([]);
-    expect(await colour(), "lost write").toBe("green");
   });
 
   test("addCloudInit: the file is on every machine, and in the user data that `render` prints", async () => {
@@ -122,6 +124,7 @@ describe.skipIf(labProblem() !== undefined)("own stack", { timeout: STEP_MS }, (
   });
 
   test("verify: checks the backup of `backup take`", async () => {
+    await etcdctl(lab, "put /app/colour green");
     await succeeds(cli("backup take"));
     const { checks } = JSON.parse((await succeeds(cli("verify --output json"))).stdout) as VerificationJson;
     const outcomes = checks.find(({ id }) => id === "snapshot-age")?.results.map(({ outcome }) => outcome);
@@ -132,8 +135,17 @@ describe.skipIf(labProblem() !== undefined)("own stack", { timeout: STEP_MS }, (
     await succeeds(cli("etcdctl put /app/colour red"));
     const restored = await succeeds(cli("restore --yes"));
     expect(await colour(), "lost write").toBe("green");
-    await succeeds(`${printed(/npx cdktf-etcd restore .*/, restored)} --yes`);
+    await succeeds(`${printed(/npx cdktf-etcd restore .*/, restored.output)} --yes`);
     expect(await colour(), "lost write").toBe("red");
+  });
+
+  test("restored cluster: a member without data rejoins it, with its own user", async () => {
+    const load = await startLoad(lab);
+    const before = await etcdctl(lab, "member list");
+    await lab.replace("etcd-1", { disk: "empty" });
+    await expect.poll(() => etcdctl(lab, "member list"), WAIT).not.toBe(before);
+    await expect.poll(() => memberList(lab), WAIT).toEqual(NAMES);
+    await expectNoLoss(lab, load);
   });
 
   test("status, defrag, grant and connect: find the cluster", async () => {
@@ -146,19 +158,63 @@ describe.skipIf(labProblem() !== undefined)("own stack", { timeout: STEP_MS }, (
     await succeeds(`rm -r ${FOLDER}/.terraform && TF_WORKSPACE=default ${cli("status")}`);
   });
 
+  test("docs/failed-instance.md: finds the four resources of a member", async () => {
+    const page = await readFile(join(__dirname, "../../../docs/failed-instance.md"), "utf8");
+    const lines = page.match(/^(stack=\S+platform |pattern=|terraform \S+ state list ).*/gm) ?? [];
+    expect((await succeeds(lines.join("\n"))).stdout.match(/^aws_\w+\./gm)).toHaveLength(4);
+  });
+
   test("pki rotate-ca: applies no change of the stack outside the cluster", async () => {
-    await writeApp({ maxTxnOps: 256 }, 'new (require("cdktf").DataResource)(stack, "other");');
+    await writeApp(3, OTHER_RESOURCE);
     const { code, output } = await shell(`node main.js && ${cli("pki rotate-ca --yes")}`);
     expect(output).toMatch(/does not define: terraform_data\.other\n.*`npx cdktf deploy`/);
     expect(code).not.toBe(0);
     expect(existsSync(join(lab.project.folder, "pki/demo/new-cas.crt"))).toBe(false);
   });
 
-  test("pki rotate-ca: replaces the CAs in three steps, after that deploy", async () => {
-    await succeeds(DEPLOY);
-    for (const step of [1, 2, 3])
-      expect((await succeeds(cli("pki rotate-ca --yes"))).stdout).toContain(`step ${step} of 3 is done`);
-    expect(lab.unsafeStops).toEqual([]);
-    expect(await colour(), "lost write").toBe("red");
+  test("cdktf deploy and roll: change 3 → 5 → 3 members; one that leaves has lost its instance", async () => {
+    const load = await startLoad(lab);
+    const before = instanceIds(lab);
+    await writeApp(5, OTHER_RESOURCE);
+    const deployed = await succeeds(DEPLOY);
+    expect(deployed.output).not.toContain("is outdated");
+    await succeeds(`${printed(/npx cdktf-etcd roll --stack [\w./]+/, deployed.output)} --yes`);
+    expect(await memberList(lab)).toEqual([...NAMES, "etcd-3", "etcd-4"]);
+
+    await writeApp(3, OTHER_RESOURCE);
+    const InstanceIds = [lab.machine("etcd-4").instanceId];
+    await lab.project.emulator.response("ec2", "terminate_instances", { InstanceIds });
+    await lab.sync();
+    expect((await succeeds(`node main.js && ${cli("roll --yes")}`)).output).toContain(
+      "removed etcd-3 and etcd-4",
+    );
+    expect(lab.machines.map(({ isOn }) => isOn)).toEqual([true, true, true, false]);
+    expect(await memberList(lab)).toEqual(NAMES);
+    expect((await succeeds(DEPLOY)).output).toContain("cluster demo is healthy");
+    expect(instanceIds(lab)).toEqual(before);
+    await expectNoLoss(lab, load);
+    await expectAlarms(lab);
+    expect(await alarmsOf(lab.project.emulator)).toHaveProperty(["etcd-demo/backup"]);
+  });
+
+  test("pki rotate-ca: does not finish a step if the machines are unreachable", async () => {
+    const before = instanceIds(lab);
+    for (const name of NAMES) await lab.network.pullCable(name);
+    const { code, output } = await shell(cli("pki rotate-ca --yes --timeout 5s"));
+    await lab.undoFaults();
+    expect(code, output).not.toBe(0);
+    // Terraform's part does not need the members.
+    expect(output).toMatch(/aws_s3_object\S+: Modifications complete/);
+    expect(output).not.toMatch(/nothing was changed|of 3 is done/i);
+    expect(instanceIds(lab)).toEqual(before);
+  });
+
+  // Like an application, the write load gets the new certificates between the steps.
+  test.each([1, 2, 3])("pki rotate-ca: step %i replaces each instance, and loses no write", async (step) => {
+    const load = await startLoad(lab);
+    const { output } = await succeeds(cli("pki rotate-ca --yes"));
+    expect(output).toContain(`step ${step} of 3 is done`);
+    expect(created(output)).toHaveLength(3);
+    await expectNoLoss(lab, load);
   });
 });

@@ -1,3 +1,0 @@
-import { describeLostZone } from "./lab/lost-zone";
-
-describeLostZone("own stack");
