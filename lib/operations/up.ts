@@ -23,7 +23,7 @@ import {
   type ChangeRequest,
   type ChangeResult,
 } from "./sequence";
-import { verifyCluster, verifyDeploy, type Verification, type VerifyProgress } from "./verify";
+import { verifyCluster, type Verification, type VerifyProgress } from "./verify";
 
 export interface UpOptions extends ClusterOptions {
   /** Restart members even if there are fewer than three, no quorum, or a dead machine. @default false */
@@ -46,6 +46,8 @@ export type UpIo = Io & VerifyProgress;
 
 /** For the check at the end, if no instance has to boot. */
 const VERIFY_TIMEOUT_MS = 60_000;
+/** These checks wait for a lease to expire, or between two measurements. */
+const WAITING_CHECKS = ["lease-expires", "clock", "disk-latency"];
 
 /**
  * Deploys the cluster, and verifies it. A second run changes nothing.
@@ -162,10 +164,9 @@ export async function verifyChanges(
   const isBooting = resources.some(
     ({ type, action }) => type === "aws_volume_attachment" && action !== "delete",
   );
-  const timeoutMs = timeoutOf(options, isBooting ? TRAITS[target].stepTimeoutMs : VERIFY_TIMEOUT_MS);
-  const postDeploy = isRunByTerraform();
-  return verifyDeploy(
-    { ...options, target, deployed, timeoutMs, postDeploy, isUnchanged: isEmpty(result) },
-    io,
-  );
+  const waitMs = timeoutOf(options, isBooting ? TRAITS[target].stepTimeoutMs : VERIFY_TIMEOUT_MS);
+  const { cluster, stack, user } = options;
+  const connection = { cluster, stack, target, user, deployed, afterDeploy: true };
+  const skip = isEmpty(result) ? WAITING_CHECKS : [];
+  return verifyCluster({ ...connection, postDeploy: isRunByTerraform(), skip, waitMs }, io);
 }

@@ -55,15 +55,6 @@ export interface VerifyClusterOptions
   readonly allowUnreachable?: boolean | undefined;
 }
 
-export interface VerifyDeployOptions extends Pick<
-  VerifyClusterOptions,
-  "cluster" | "stack" | "target" | "user" | "deployed" | "postDeploy"
-> {
-  readonly timeoutMs: number;
-  /** Whether the deploy has changed nothing. */
-  readonly isUnchanged: boolean;
-}
-
 const DEFAULT_WAIT_MS = 60_000;
 /** A new instance boots, waits for its volume and downloads etcd. */
 const DEFAULT_WAIT_IN_PRIVATE_NETWORK_MS = 600_000;
@@ -72,20 +63,6 @@ const DEFAULT_WAIT_IN_PRIVATE_NETWORK_MS = 600_000;
  * minute.
  */
 const UNREACHABLE_AFTER_MS = 90_000;
-/** These checks wait for a lease to expire, or between two measurements. */
-const WAITING_CHECKS = ["lease-expires", "clock", "disk-latency"];
-
-/** The check at the end of `up` and `roll`. */
-export function verifyDeploy(
-  { cluster, stack, target, user, deployed, postDeploy, timeoutMs, isUnchanged }: VerifyDeployOptions,
-  io: VerifyProgress,
-): Promise<Verification> {
-  const skip = isUnchanged ? WAITING_CHECKS : [];
-  return verifyCluster(
-    { cluster, stack, target, user, deployed, postDeploy, skip, waitMs: timeoutMs, afterDeploy: true },
-    io,
-  );
-}
 
 /** @throws {ExternalError} if the operator's certificate or key is missing */
 export async function verifyCluster(
@@ -102,7 +79,7 @@ export async function verifyCluster(
       });
       const isUnreachable = report.verdict === "unreachable";
       const aws = isUnreachable && options.afterDeploy === true ? outputs?.aws : undefined;
-      const wayOut = `${aws?.sessionManager === true ? "fix the connection through Session Manager" : "set aws.sessionManager: true"}, or use a machine with a route to the members`;
+      const wayOut = `${aws?.sessionManager === true ? "fix Session Manager" : "set aws.sessionManager: true"} (see docs/access.md), or use a machine with a route to the members`;
       return {
         isHealthy: report.verdict === "healthy" || (isUnreachable && options.allowUnreachable === true),
         report,
@@ -127,8 +104,8 @@ async function notVerified(reason: string, wayOut: string, options: ConnectionOp
   const { name, target } = await (await import("../connection/deployed.js")).deployedOutputs(options);
   const { auth, postDeployCheck = true } = (await clusterOn(target, options)) ?? {};
   const remedy = [
-    "the resources exist, and only the check is missing; the next deploy repeats it",
-    `${wayOut}, then deploy again`,
+    "the resources exist, and only the check is missing",
+    `${wayOut}; then run the same command again`,
     // A machine that cannot verify the cluster cannot have applied `auth` either.
     auth === undefined ? [] : authReminder(auth, commandFor("roll", options, target)),
     postDeployCheck ? "to deploy without the check, set postDeployCheck: false" : [],

@@ -133,6 +133,13 @@ printf '%-40s\\n' 'Amazon Elastic Block Store' >/sys/class/${name}/model`,
     expect((await machine.run(`${await attach()}; ${mount}; cat /run/data/file`)).stdout).toBe("precious");
   });
 
+  test("does not format a volume if dumpe2fs cannot search it", async () => {
+    const before = await contents();
+    const { stderr } = await runScript(`${await attach()}; mount --bind /bin/false "$(command -v dumpe2fs)"`);
+    expect(stderr).toContain("dumpe2fs does not confirm that /dev/nvme1n1 is blank");
+    expect(await contents()).toBe(before);
+  });
+
   test.each([0, 128])("rejects a volume with a read error at %i MiB", async (at) => {
     // The volume is a sparse file with one block. That block is cut off the disk below it, so reading it gives EIO.
     const { exitCode, stdout, stderr } = await runScript(`${await attachUnlinked("/dev/disk0")}
