@@ -15,8 +15,8 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    # A run takes under 40 minutes. The rest is for the second run of a failed file.
-    timeout-minutes: 60
+    # A run takes under 40 minutes. The rest is for an empty cache, and for the second run of a failed file.
+    timeout-minutes: 75
     container:
       # The tests build their machines from the Debian mirror in apt's sources, which Ubuntu does not have.
       image: node:20-bookworm
@@ -38,4 +38,11 @@ jobs:
         with:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
+      - uses: actions/cache@v4
+        with:
+          # etcd, the AWS provider, tools, and the images of the machines.
+          path: |
+            ~/.cache/cdktf-etcd
+            ~/.npm
+          key: ci-${{ hashFiles('package-lock.json', 'test/support/*.ts', 'test/machines/image/**', 'test/aws/support/python.ts') }}
       - run: .ci/run

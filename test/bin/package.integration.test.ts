@@ -1,10 +1,8 @@
 /** Installs the npm package in another project. */
 import clusterSchema from "../../lib/cluster/cluster.schema.json";
-import { readFileSync } from "node:fs";
 import { cp, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { build } from "esbuild";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Backup } from "../../lib/backups/backup";
 import { runProgram, type ProgramResult } from "../../lib/common/run-program";
@@ -13,6 +11,7 @@ import { installPackage } from "../support/built-package";
 import { defaultEtcd } from "../support/etcd";
 import { freePortRange } from "../support/free-ports";
 import { RawCluster } from "../support/raw-cluster";
+import { TYPED } from "./typed-programs";
 
 const TSC = resolve("node_modules/typescript/bin/tsc");
 const CLI = "node_modules/cdktf-etcd/dist/bin/cdktf-etcd.js";
@@ -23,7 +22,7 @@ beforeAll(async () => {
   const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-package-"));
   project = join(folder, "project");
   await installPackage(project);
-  cluster = await RawCluster.start({ binaries: await defaultEtcd() });
+  cluster = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });
 });
 afterAll(async () => {
   await cluster?.stop();
@@ -220,88 +219,6 @@ test.each([
   expect([...new Set(packages.filter((name) => name !== undefined))]).toEqual(["cdktf-etcd"]);
 });
 
-test.each([
-  ['import { roundRobin as used } from "cdktf-etcd/discovery";', 4, false],
-  ['import { ServiceRegistry as used } from "cdktf-etcd/discovery";', Infinity, true],
-])("package: bundlers can remove unused code of discovery: %s", async (line, limitKiB, hasRegistration) => {
-  const entry = join(project, "bundled.mjs");
-  await writeFile(entry, `${line}\nconsole.log(typeof used);\n`);
-  const { outputFiles } = await build({
-    entryPoints: [entry],
-    absWorkingDir: project,
-    bundle: true,
-    packages: "bundle",
-    platform: "node",
-    format: "esm",
-    external: ["etcd3", "cockatiel", "@grpc/*"],
-    write: false,
-    logLevel: "silent",
-  });
-  const text = outputFiles[0]!.text;
-  expect(text.length / 1024).toBeLessThan(limitKiB);
-  expect(text.includes("Registration")).toBe(hasRegistration);
-});
-
-const BANNER = 'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);';
-/** The dependencies of cdktf-etcd/discovery. */
-const PACKAGES = ["etcd3", "cockatiel", "@grpc/grpc-js", "protobufjs", "bignumber.js"];
-
-test.each([
-  ["CommonJS with all in it", { format: "cjs" }],
-  ["an ES module with all in it, and require() by a banner", { format: "esm", banner: { js: BANNER } }],
-  ["an ES module with packages outside", { format: "esm", external: PACKAGES }],
-  [
-    "an ES module with those outside that require",
-    { format: "esm", external: ["@grpc/grpc-js", "protobufjs"] },
-  ],
-] as const)("an application that is bundled registers and discovers a service: %s", async (_, options) => {
-  const entry = join(project, "application.mjs");
-  await writeFile(
-    entry,
-    `import { ServiceRegistry } from "cdktf-etcd/discovery";
-     const registry = new ServiceRegistry({ endpoints: ${JSON.stringify(cluster.endpoints)} });
-     const registration = registry.register({ service: "bundled", instance: "1", endpoint: "http://here" });
-     registration.ready()
-       .then(() => registry.discover("bundled").ready())
-       .then(({ instances }) => { console.log(instances.map(({ endpoint }) => endpoint).join()); return registry.close(); });\n`,
-  );
-  // In a folder without installed packages, except for external ones.
-  const folder = "external" in options ? project : await mkdtemp(join(tmpdir(), "cdktf-etcd-bundle-"));
-  const outfile = join(folder, options.format === "cjs" ? "bundle.cjs" : "bundle.mjs");
-  const external = "external" in options ? [...options.external] : [];
-  try {
-    await build({
-      ...options,
-      external,
-      entryPoints: [entry],
-      absWorkingDir: project,
-      outfile,
-      bundle: true,
-      platform: "node",
-      logLevel: "silent",
-    });
-    expect((await mustEnd(process.execPath, [outfile], folder)).stdout).toBe("http://here");
-  } finally {
-    if (folder !== project) await rm(folder, { recursive: true });
-  }
-});
-
-const TYPED = {
-  operations: /^```ts\n(.*?)^```$/ms.exec(readFileSync("docs/commands.md", "utf8"))![1]!,
-  verification: `import { verify, type VerificationReport } from "cdktf-etcd/verification";
-     export const report: Promise<VerificationReport> = verify({ endpoints: ["http://127.0.0.1:2379"] });\n`,
-  discovery: `import { roundRobin, ServiceRegistry, type Change, type ServiceInstance } from "cdktf-etcd/discovery";
-     interface Weighted { readonly weight: number }
-     const schema = { parse: (metadata: unknown): Weighted => metadata as Weighted };
-     export async function weightOf(registry: ServiceRegistry): Promise<number | undefined> {
-       const discovery = registry.discover("a", { schema });
-       discovery.on("change", ({ type, instance }: Change<Weighted>) => console.log(type, instance.metadata.weight));
-       const { instances } = await discovery.ready({ timeoutMs: 1000 });
-       const picked: ServiceInstance<Weighted> | undefined = roundRobin().pick(instances);
-       return picked?.metadata.weight;
-     }\n`,
-};
-
 test("package: all entry points work in a project of `cdktf init`", async () => {
   const folder = join(project, "initialized");
   await mkdir(folder);
@@ -322,25 +239,3 @@ test("package: all entry points work in a project of `cdktf init`", async () => 
   const { stdout } = await mustEnd(process.execPath, ["main.js"], folder);
   expect(stdout).toBe("function,function,function\ncdktf-etcd,object,cdktf-etcd verification report");
 });
-
-test.each([
-  ["node16", "node16", ["cts", "mts"]],
-  ["nodenext", "nodenext", ["mts"]],
-  ["esnext", "bundler", ["ts"]],
-] as const)(
-  "package: the types resolve with --module %s and --moduleResolution %s, in %s",
-  async (module, resolution, extensions) => {
-    const files = extensions.flatMap((extension) =>
-      Object.entries(TYPED).map(([name, text]) => ({ file: `${name}.${extension}`, text })),
-    );
-    for (const { file, text } of files) await writeFile(join(project, file), text);
-    const options = ["--module", module, "--moduleResolution", resolution, "--target", "es2022", "--strict"];
-    const names = files.map(({ file }) => file);
-    // Any package but `node`: TypeScript 6 and later do not load its types by default either.
-    await mustEnd(
-      process.execPath,
-      [TSC, ...options, "--types", "picocolors", "--noEmit", ...names],
-      project,
-    );
-  },
-);

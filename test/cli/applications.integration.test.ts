@@ -6,7 +6,6 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { parse } from "yaml";
 import { readEnvFile } from "../../lib/rendering/parse-env-file";
 import { CliProject, STACK } from "../support/cli";
-import { olderEtcd } from "../support/etcd";
 import { stopAfterFailure } from "../support/stop-after-failure";
 
 let project: CliProject;
@@ -162,29 +161,3 @@ describe("with auth: true", () => {
     await run("etcdctl --client web get a");
   });
 });
-
-test.each(["etcd 3.4", "your own certificates"])(
-  "verify: advises turning the gateway off with %s",
-  async (cause) => {
-    const local = cause === "etcd 3.4" ? { etcdPath: (await olderEtcd()).etcd } : undefined;
-    project = await CliProject.create({ members: 1, local, auth: true });
-    await run("up");
-    const files = (ca: string, leaf: string) => {
-      const path = (file: string): string => join(project.folder, "pki/e2e", file);
-      return { caFile: path(`${ca}-ca.crt`), certFile: path(`${leaf}.crt`), keyFile: path(`${leaf}.key`) };
-    };
-    const own = {
-      client: files("client", "members/{member}/server"),
-      peer: files("peer", "members/{member}/peer"),
-      operator: files("client", "clients/operator"),
-    };
-    const definition = { members: 1, local, tls: local ? undefined : own };
-    await project.define(definition);
-    await run("up");
-    expect((await run(GATEWAY)).stdout).toMatch(new RegExp(`with ${cause}, [^]*enableGrpcGateway: false`));
-    await project.define({ ...definition, etcd: { settings: { enableGrpcGateway: false } } });
-    await run("up");
-    expect((await run(GATEWAY)).stdout).toContain("the gateway is off");
-    expect(await fails(ISSUE)).toMatch(/not confirmed for etcd-0|does not manage the certificates/);
-  },
-);

@@ -1,4 +1,4 @@
-/** The output of `connect`. connect.integration.test.ts runs the generated code. */
+/** The output of `connect`. connect.drills.ts runs the generated code. */
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test, vi } from "vitest";

@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterOutputs } from "../../lib/cluster/outputs";
 import { CliProject } from "../support/cli";
-import { defaultEtcd, etcdBinaries } from "../support/etcd";
+import { defaultEtcd } from "../support/etcd";
 import { freePortRange } from "../support/free-ports";
 import { processTree } from "../support/process-tree";
 import { RawCluster } from "../support/raw-cluster";
@@ -59,11 +59,11 @@ test("etcdctl: exits like a shell if a signal ends it", { timeout: TEST_MS }, as
 });
 
 // etcdctl 3.6 and later warn about unknown variables.
-test.each([1, 2])(
-  "etcdctl: accepts its own flags, saves snapshots and prints no warnings (etcd binary %i)",
+test(
+  "etcdctl: accepts its own flags, saves snapshots and prints no warnings",
   { timeout: TEST_MS },
-  async (index) => {
-    const binaries = (await etcdBinaries())[index]!;
+  async () => {
+    const binaries = await defaultEtcd();
     const cluster = await RawCluster.start({ binaries, tls: {} });
     onTestFinished(() => cluster.stop());
     const project = await CliProject.create();

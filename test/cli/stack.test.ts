@@ -2,7 +2,7 @@
 import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
 import { App, TerraformStack } from "cdktf";
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { EtcdCluster, type EtcdClusterProps } from "../../lib";
@@ -37,6 +37,20 @@ function synth(
   app.synth();
 }
 
+let shopFiles: (readonly [string, string])[] | undefined;
+
+/** Like `synth()`, but synthesizes only once. The files name the project's folder. */
+function copyStack(): void {
+  if (shopFiles === undefined) {
+    synth();
+    shopFiles = ["cdktf.out/manifest.json", ...readdirSync(FOLDER).map((name) => `${FOLDER}/${name}`)].map(
+      (file) => [file, readFileSync(file, "utf8").replaceAll(process.cwd(), "<project>")],
+    );
+  }
+  mkdirSync(FOLDER, { recursive: true });
+  for (const [file, text] of shopFiles) writeFileSync(file, text.replaceAll("<project>", process.cwd()));
+}
+
 /** Writes the state of CDKTF's default backend, as a deploy of the only cluster would. */
 function deploy(value: object = OUTPUTS): void {
   const { output } = JSON.parse(readFileSync(`${FOLDER}/cdk.tf.json`, "utf8")) as { output: object };
@@ -62,7 +76,7 @@ test("pki --stack: creates, lists and renews certificates before the first deplo
 });
 
 test("plan: advises a command that creates the missing certificates", async () => {
-  synth();
+  copyStack();
   const [, command = ""] =
     /To create them, run npx cdktf-etcd (.*?)\. If/.exec(readFileSync(`${FOLDER}/cdk.tf.json`, "utf8")) ?? [];
   expect((await cli(...command.split(" "))).code).toBe(EXIT.ok);
@@ -81,7 +95,7 @@ test("render --stack: prints the same as for a cluster.yaml", async () => {
 });
 
 test("--stack: reads the endpoints from the stack's state, and ignores variables for other clusters", async () => {
-  synth();
+  copyStack();
   deploy();
   vi.stubEnv("TARGET", "local");
   vi.stubEnv("CLUSTER", "other.yaml");
@@ -94,7 +108,7 @@ test.each([
   ...["backup", "backup take", "backup get", "restore", "verify", "status", "defrag", "grant", "connect"],
   ...["etcdctl member list", "pki rotate-ca"],
 ])("%s --stack: reports a cluster that is not deployed, with the commands to deploy it", async (command) => {
-  synth();
+  copyStack();
   const { code, stderr } = await cli(...command.split(" "), ...STACK);
   expect(code).not.toBe(EXIT.ok);
   expect(stderr).toContain("cluster shop is not deployed (no terraform.platform.tfstate)");
@@ -102,14 +116,14 @@ test.each([
 });
 
 test("--stack: the advice for `up` also runs `roll` if the deploy fails, as it does for an unhealthy cluster", async () => {
-  synth();
+  copyStack();
   const [, advice = ""] = /`(npx cdktf deploy .*?)`/.exec((await cli("status", ...STACK)).stderr) ?? [];
   const { stdout } = spawnSync("/bin/sh", ["-c", `npx() { echo "$@"; false; }; ${advice}`]);
   expect(String(stdout)).toBe(`cdktf deploy platform\ncdktf-etcd roll --stack ${FOLDER}\n`);
 });
 
 test("--stack: is part of the commands that an error advises", async () => {
-  synth();
+  copyStack();
   const { stderr } = await cli("restore", "--from", "nothing", ...STACK);
   expect(stderr).toContain(`\`npx cdktf-etcd backup --stack ${FOLDER}\` lists the names`);
   const advice = adviceForStack(failureAdvice("BucketNotEmpty") ?? "", `shop=${FOLDER}`);
@@ -118,7 +132,7 @@ test("--stack: is part of the commands that an error advises", async () => {
 });
 
 test("--stack: does not advise a deploy, which would destroy the cluster, if its construct has a new ID", async () => {
-  synth();
+  copyStack();
   deploy({ ...OUTPUTS, aws: AWS });
   synth([SHOP], undefined, "renamed");
   for (const command of ["backup", "roll", "status"]) {
@@ -126,7 +140,7 @@ test("--stack: does not advise a deploy, which would destroy the cluster, if its
     expect(stderr).toContain("cluster shop is deployed with a different construct path");
     expect(stderr).not.toContain("npx cdktf deploy");
   }
-  synth();
+  copyStack();
   expect((await cli("connect", ...STACK)).stdout).toContain(ENDPOINT);
 });
 
@@ -155,14 +169,14 @@ test.each([
   [[...STACK, "--cluster", "cluster.yaml"], "--stack cannot be combined with --cluster"],
   [[...STACK, "--target", "local"], "--stack cannot be combined with --target local"],
 ])("status: rejects %j", async (options, message) => {
-  synth();
+  copyStack();
   const { code, stderr } = await cli("status", ...options);
   expect(stderr).toContain(message);
   expect(code).toBe(EXIT.usage);
 });
 
 test("--stack: rejects an edited definition until the stack is synthesized again", async () => {
-  synth();
+  copyStack();
   const file = `${FOLDER}/etcd-clusters.json`;
   writeFileSync(file, readFileSync(file, "utf8").replace('"members"', '"machines"'));
   expect((await cli("pki", "init", ...STACK)).stderr).toMatch(/was edited[^]*npx cdktf synth/);
@@ -171,7 +185,7 @@ test("--stack: rejects an edited definition until the stack is synthesized again
 });
 
 test("pki init --stack: creates no CAs outside the project's folder", async () => {
-  synth();
+  copyStack();
   mkdirSync("other");
   process.chdir("other");
   expect((await cli("pki", "init", "--stack", `../${FOLDER}`)).stderr).toContain("belongs to the project in");
@@ -179,7 +193,7 @@ test("pki init --stack: creates no CAs outside the project's folder", async () =
 });
 
 test("up and down: leave the user's own stack to cdktf", async () => {
-  synth();
+  copyStack();
   const io = { signal: new AbortController().signal, onLine: () => undefined, ask: () => Promise.resolve() };
   await expect(up({ stack: FOLDER }, io)).rejects.toThrow("does not deploy your own stack");
   await expect(down({ stack: FOLDER }, io)).rejects.toThrow("does not destroy your own stack");

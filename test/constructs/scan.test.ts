@@ -1,4 +1,4 @@
-/** Security checks for all stack variants. checkov.integration.test.ts has the general ones. */
+/** Security checks for all stack variants. checkov.drills.ts has the general ones. */
 import { beforeAll, describe, expect, test } from "vitest";
 import { Testing } from "cdktf";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";

@@ -25,17 +25,11 @@ stopAfterFailure();
 let project: CliProject;
 beforeAll(async () => {
   project = await CliProject.createKept();
-  await succeeds("up");
+  await project.succeeds("up");
 });
 afterAll(() => project?.dispose());
 
 const read = (file: string): string => readFileSync(join(project.folder, file), "utf8");
-
-async function succeeds(...words: string[]): Promise<string> {
-  const { code, output } = await project.run(words);
-  expect(code, output).toBe(0);
-  return output;
-}
 
 async function shell(commands: string): Promise<string> {
   const { code, output } = await project.shell(`set -e; ${commands}`);
@@ -53,7 +47,7 @@ async function maintain(exitCode: number): Promise<string> {
 async function follow(output: string, ...more: string[]): Promise<void> {
   const commands = [...output.matchAll(/(?:run|then) `?cdktf-etcd ([^`,\n]*)/g)];
   expect(commands, output).not.toEqual([]);
-  for (const [, command = ""] of commands) await succeeds(...command.split(" "), ...more);
+  for (const [, command = ""] of commands) await project.succeeds(...command.split(" "), ...more);
 }
 
 const age = (validity: typeof DUE, leaves = plan.leaves) =>
@@ -99,7 +93,7 @@ test("maintain: prints one line for each task, and ignores ETCDCTL_ENDPOINTS", a
 });
 
 test("maintain: renews expired certificates with their names and lifetime, and applies no edit", async () => {
-  await succeeds("backup", "take");
+  await project.succeeds("backup", "take");
   const pids = project.pids();
   const names = namesOf(new X509Certificate(read(SERVER)));
   await age(EXPIRED);
@@ -162,7 +156,7 @@ test("maintain: neither defragments nor starts anything while a member is stoppe
   );
   expect(output).toMatch(/verification failed .*\n {2}.*etcd-1/);
   expect(Object.keys(project.pids())).toEqual(["etcd-0", "etcd-2"]);
-  await succeeds("up");
+  await project.succeeds("up");
 });
 
 test("maintain: defragments all members if it is worth it", async () => {
@@ -194,7 +188,7 @@ test("maintain.sh: saves renewed files and reports the failure if a later task f
   expect(output).toMatch(/renewed 10 certificates[^]*backup drill +failed[^]*\nverification /);
   await shell("git clone -q team.git colleague; tar -xzf keys.tgz -C colleague; diff -r pki colleague/pki");
 
-  await succeeds("backup", "take");
+  await project.succeeds("backup", "take");
   expect(await project.shell("./maintain.sh", { env })).toMatchObject({ code: 0 });
   expect(pings).toEqual(["/id/1", "/id/0"]);
 });

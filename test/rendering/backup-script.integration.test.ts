@@ -48,7 +48,7 @@ async function setUp(options: Partial<RawClusterOptions> = {}) {
 }
 
 describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
-  test("stores a private backup that etcd 3.4 to 3.7 can restore, even with a default ACL", async () => {
+  test("stores a private backup that etcd 3.4 to 3.6 can restore, even with a default ACL", async () => {
     for (const binaries of [await olderEtcd(), ...(await etcdBinaries())]) {
       const { cluster, folder, run } = await setUp({ binaries });
       await cluster.etcdctl(["put", "a", "1", "--command-timeout=60s"]);

@@ -214,6 +214,7 @@ export const REFUSALS: readonly Scenario[] = [
   },
   {
     title: "up: refuses etcd 3.5 → 3.7, even if all members get new names",
+    isSlow: true,
     from: { ...ONE, release: "3.5" },
     async run(bed) {
       for (const members of [["a"], ["a2"]] as const) {

@@ -7,7 +7,7 @@ import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
-import { onTestFinished } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import { stringify } from "yaml";
 import type { ClusterDefinition, LocalDefinition } from "../../lib/cluster/definition";
 import { OPERATOR, pkiLayout } from "../../lib/cluster/pki-layout";
@@ -31,7 +31,7 @@ export const APP = [loader, join(packageRoot, "bin", "app.ts")] as const;
 /** The CLI of CDKTF. */
 export const CDKTF = join(packageRoot, "node_modules", "cdktf-cli", "bundle", "bin", "cdktf");
 
-/** Time for `down` on a busy machine. */
+/** Time to stop all processes on a busy machine. */
 const DISPOSE_TIMEOUT_MS = 120_000;
 
 /** A line of a stack trace, which users must not see. */
@@ -108,6 +108,13 @@ export class CliProject {
     return this.start(args, options).result;
   }
 
+  /** Runs a command that must succeed, and returns its output. */
+  async succeeds(...args: string[]): Promise<string> {
+    const { code, output } = await this.run(args);
+    expect(code, output).toBe(0);
+    return output;
+  }
+
   /** Starts a command in its own process group, like an interactive shell. */
   start(args: readonly string[], options: RunOptions = {}): RunningCli {
     return this.startProgram([process.execPath, ...CLI, ...args], options);
@@ -148,6 +155,8 @@ export class CliProject {
       PATH: [dirname(this.etcd.etcd), process.env["PATH"]].join(delimiter),
       // Downloads of other runs must not affect the test.
       CDKTF_ETCD_CACHE_DIR: join(this.folder, "cache"),
+      // It slows down each start of Node.
+      NODE_EXTRA_CA_CERTS: undefined,
       FORCE_COLOR: undefined,
       NO_COLOR: undefined,
       ...changes,
@@ -247,11 +256,10 @@ export class CliProject {
       [...this.children].map((child) => new Promise((resolve) => child.once("close", resolve))),
     );
     try {
-      const pids = this.pids();
-      Object.values(pids).forEach((pid) => process.kill(pid, "SIGCONT"));
-      if (Object.keys(pids).length > 0) await this.run(["down"]);
-    } finally {
-      await this.reaper.reap();
+      for (const member of Object.keys(this.running())) await this.signal(member, "SIGKILL");
+    } catch {
+      // A member has just exited by itself. The reaper stops the others.
     }
+    await this.reaper.reap();
   }
 }

@@ -29,10 +29,11 @@ const PROGRAMS = ["etcd", "etcdctl", "etcdutl"] as const;
 /** The last Debian release with etcd 3.4. */
 const OLDER_SUITE = "bookworm";
 
-/** etcd 3.5, 3.6 and 3.7, in this order. */
+/** etcd 3.5, 3.6 and, only in the drills, 3.7, in this order. A build of each can take minutes. */
 export async function etcdBinaries(): Promise<TestEtcd[]> {
   const binaries: TestEtcd[] = [];
-  for (const release of RELEASES) binaries.push(await etcdOfRelease(release));
+  const releases = process.env["DRILLS"] === "all" ? RELEASES : RELEASES.slice(0, 2);
+  for (const release of releases) binaries.push(await etcdOfRelease(release));
   return binaries;
 }
 

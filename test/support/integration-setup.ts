@@ -10,7 +10,7 @@ import { debianTool } from "./debian-tools";
 import { etcdBinaries, olderEtcd } from "./etcd";
 import { watchForLeftovers } from "./leftovers";
 import { Reaper } from "./reaper";
-import { isCi } from "./skip";
+import { areAllRun, isCi } from "./skip";
 import { terraformBinary } from "./terraform";
 
 declare module "vitest" {
@@ -31,11 +31,10 @@ export default async function setup(project: TestProject): Promise<() => Promise
     etcdBinaries(),
     olderEtcd(),
     pythonWithMoto(),
-    ...[PROVIDER_VERSION, OLDEST_PROVIDER_VERSION].map(providerFolder),
+    providerFolder(PROVIDER_VERSION),
     machineImage(),
-    ...(
-      ["shellcheck", "cloud-init", "systemd-analyze", "prometheus", "prometheus-node-exporter"] as const
-    ).map(debianTool),
+    ...(["shellcheck", "cloud-init", "systemd-analyze", "prometheus"] as const).map(debianTool),
+    ...(areAllRun ? [providerFolder(OLDEST_PROVIDER_VERSION), debianTool("prometheus-node-exporter")] : []),
   ]);
   // On a developer's machine, other processes start and end during the run.
   const isAlone = isCi && labProblem() === undefined;

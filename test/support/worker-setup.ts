@@ -1,5 +1,6 @@
 /** Runs before each test file. Quick tests share a worker, so it may run several times in one process. */
 import { existsSync, readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { afterAll } from "vitest";
 
 declare module "vitest" {
@@ -18,6 +19,14 @@ if (!process.listeners("disconnect").some(({ name }) => name === "exitWithMainPr
 // The user's shell may be set up for a real cluster, which tests must not use.
 for (const name of Object.keys(process.env))
   if (/^(ETCD_|ETCDCTL_|TARGET$|CLUSTER$)/.test(name)) Reflect.deleteProperty(process.env, name);
+
+// With this variable, each start of Node takes 0.1 s longer. Only drills download with Node in a child process.
+if (process.env["DRILLS"] !== "all") delete process.env["NODE_EXTRA_CA_CERTS"];
+
+// CDKTF takes a stack trace for each token, and vitest maps every frame, which is more than half of a synthesis.
+// The traces only appear in CDKTF's own errors.
+const traces = createRequire(__filename)("cdktf/lib/tokens/private/stack-trace") as object;
+Object.assign(traces, { captureStackTrace: () => [] });
 
 if (existsSync("/proc/self/stat")) {
   const before = cpuMs();

@@ -137,12 +137,18 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     expect((await project.run(["status", ...old])).code).toBe(EXIT.unhealthy);
   });
 
-  test("up: restarts the members if a setting was changed", async () => {
+  test("verify and up: name a changed setting, and restart the members with it", async () => {
     const tls = { tlsMaxVersion: "TLS1.2" } as const;
     await project.define({
-      etcd: { settings: { heartbeatInterval: 120, electionTimeout: 1200, ...tls } },
+      etcd: { settings: { heartbeatInterval: 120, electionTimeout: 1200, ...tls, logLevel: "warn" } },
     });
+    const changes = async (): Promise<string> =>
+      (await project.run(["verify", "--checks", "definition"])).stdout.replaceAll(/\s+/g, " ");
+    const before = await changes();
+    expect(before).toContain("etcd.settings.tlsMaxVersion changed from unset to TLS1.2");
+    expect(before).toContain("etcd.settings.logLevel changed from info to warn");
     await up();
+    expect(await changes()).not.toContain("changed");
     for (const pid of Object.values(project.pids()))
       expect(readFileSync(`/proc/${pid}/environ`, "utf8").split("\0")).toContain(
         "ETCD_HEARTBEAT_INTERVAL=120",

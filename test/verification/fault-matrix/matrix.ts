@@ -3,7 +3,8 @@ import { areAllRun } from "../../support/skip";
 import { etcdBinaries } from "../../support/etcd";
 import type { Fault } from "./fault";
 import { families } from "./faults";
-import { FaultSetup } from "./setup";
+import { releaseFaults } from "./faults/releases";
+import { callTimeoutMs, FaultSetup } from "./setup";
 import { expectFindings } from "./findings";
 import { FaultRecord, isPageWritten } from "./record";
 import { filterProblem } from "./support/packet-filter";
@@ -13,19 +14,21 @@ const DEFAULT_RELEASE = 1;
 
 /**
  * Injects faults into a cluster with TLS and one without, in parallel. After each fault, the clusters must recover.
- * Releases other than 3.6 are tested with one fault of each kind, except for docs/verification-faults.md. CI tests
- * a fault that does not depend on TLS with both clusters only if it is the first of its kind.
+ * Releases other than 3.6 are tested with one fault of each kind, except for docs/verification-faults.md. With 3.6,
+ * CI tests each fault once, with TLS if possible. The drills add plain text for the faults that can have both.
  */
 export function describeMatrix(title: string, releaseIndex: number): void {
   const record = new FaultRecord(title);
   const setups: FaultSetup[] = [];
   let passed = 0;
 
+  const isSplit = releaseIndex === DEFAULT_RELEASE && !isPageWritten;
+  const ownTransport = areAllRun ? "plain text" : "mTLS";
   const selected = Object.entries(families)
     .map(([family, faults]) => {
       const possible = faults.filter(({ releases }) => releases?.includes(releaseIndex) ?? true);
-      const areAllTested = isPageWritten || releaseIndex === DEFAULT_RELEASE;
-      return [family, areAllTested ? possible : possible.slice(0, 1)] as const;
+      if (isSplit) return [family, possible.filter(isInThisRun)] as const;
+      return [family, isPageWritten ? possible : possible.slice(0, 1)] as const;
     })
     .filter(([, faults]) => faults.length > 0);
 
@@ -46,7 +49,7 @@ export function describeMatrix(title: string, releaseIndex: number): void {
 
   describe.each(selected)(`verify on ${title}: %s faults`, (_family, faults) => {
     test.each(faults)("$title", async (fault) => {
-      const transport = fault.transport ?? (areAllRun || fault === faults[0] ? undefined : "mTLS");
+      const transport = fault.transport ?? (isSplit ? ownTransport : undefined);
       const used = setups.filter(({ isTls }) => transport === undefined || (transport === "mTLS") === isTls);
       const results = await Promise.allSettled(used.map((setup) => testFault(fault, setup, record)));
       const failures = results.flatMap((result, index) =>
@@ -58,12 +61,10 @@ export function describeMatrix(title: string, releaseIndex: number): void {
   });
 }
 
-/**
- * Unexpected findings or skipped checks because a response came too late, as on a busy machine. If that happens to the
- * probe of an endpoint, the finding only has the client's error, such as `speaks-plain-text`.
- */
-const LATE =
-  /^skipped:[^]*?(timed out|took longer|no time left|not respond|no response|speaks-plain-text)[^]*?^all:/m;
+/** The faults with mixed releases need etcd 3.7, which only the drills have. */
+function isInThisRun(fault: Fault): boolean {
+  return areAllRun ? fault.transport === undefined : !releaseFaults.includes(fault);
+}
 
 /** @param attempts for faults that must happen during a verification, which a busy machine can miss */
 async function testFault(fault: Fault, setup: FaultSetup, record: FaultRecord, attempts = 3): Promise<void> {
@@ -73,10 +74,13 @@ async function testFault(fault: Fault, setup: FaultSetup, record: FaultRecord, a
     return expectFindings(report, injected, setup.alwaysAllowed);
   };
   let found: ReturnType<typeof expectFindings> | undefined;
+  const began = performance.now();
   try {
     found = await verify().catch((error: unknown) => {
       if (injected.duringVerify !== undefined && attempts > 1) return undefined;
-      if (injected.duringVerify !== undefined || !LATE.test(String(error))) throw error;
+      // On a busy machine, a healthy member can miss a timeout. A verification that took less time is final.
+      const mayBeLate = performance.now() - began >= (injected.options?.callTimeoutMs ?? callTimeoutMs);
+      if (injected.duringVerify !== undefined || !mayBeLate) throw error;
       return vi.waitFor(verify, { timeout: 20_000 });
     });
   } finally {

@@ -13,18 +13,12 @@ const EXPIRED = { notBefore: daysFromNow(-10), notAfter: daysFromNow(-2) };
 let project: CliProject;
 beforeAll(async () => {
   project = await CliProject.createKept();
-  await succeeds("up");
+  await project.succeeds("up");
   await project.etcdctl(["put", "kept", "yes"]);
 });
 afterAll(() => project?.dispose());
 
 const read = (file: string): string => readFileSync(join(project.folder, file), "utf8");
-
-async function succeeds(...words: string[]): Promise<string> {
-  const { code, output } = await project.run(words);
-  expect(code, output).toBe(0);
-  return output;
-}
 
 async function fails(...words: string[]): Promise<string> {
   const { code, output } = await project.run(words);
@@ -34,7 +28,7 @@ async function fails(...words: string[]): Promise<string> {
 }
 
 const follow = (output: string, ...more: string[]): Promise<string> =>
-  succeeds(...(/`cdktf-etcd (pki r[^`]*)`/.exec(output)?.[1]?.split(" ") ?? [output]), ...more);
+  project.succeeds(...(/`cdktf-etcd (pki r[^`]*)`/.exec(output)?.[1]?.split(" ") ?? [output]), ...more);
 
 test.each([
   ["server", EXPIRED, "the member's certificate expired on"],
@@ -62,5 +56,5 @@ test("verify and pki renew: report an expired CA, which pki rotate-ca replaces w
   expect(renewed).toContain(`${certFile} expired on`);
   expect(await follow(renewed, "--yes")).toContain("their new certificates and keys");
   expect((await project.etcdctl(["get", "kept"])).stdout, "lost write").toBe("kept\nyes\n");
-  expect(await succeeds("pki", "renew")).toContain("nothing to renew");
+  expect(await project.succeeds("pki", "renew")).toContain("nothing to renew");
 });

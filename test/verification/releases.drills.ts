@@ -6,7 +6,6 @@ import { MemberClient, openEtcd3, parseEndpoints } from "../../lib/client";
 import { allChecks, status, verify, type EndpointStatus } from "../../lib/verification";
 import { hashKv } from "../../lib/verification/checks/same-data";
 import { listMembers } from "../../lib/verification/probes/member-status";
-import { areAllRun } from "../support/skip";
 import { parseExactly } from "../support/endpoint-status";
 import { etcdBinaries } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
@@ -115,27 +114,26 @@ describe.each(kinds)("$title:", ({ index }) => {
       expect(check(report, id).results).toContainEqual(expect.objectContaining({ member: name, reason }));
   });
 
-  if (areAllRun || index === 1)
-    test("verify: finds no problems while keys are written, deleted and compacted", async () => {
-      const load = Load.on(cluster);
-      const wrong: ReportedFinding[] = [];
-      try {
-        for (let round = 0; round < 3 || load.writes < 500; round += 1) {
-          const runs = Array.from({ length: 4 }, () =>
-            verify({ expectation: cluster.expectation, tls: cluster.tls, callTimeoutMs: 20_000 }),
+  test("verify: finds no problems while keys are written, deleted and compacted", async () => {
+    const load = Load.on(cluster);
+    const wrong: ReportedFinding[] = [];
+    try {
+      for (let round = 0; round < 3 || load.writes < 500; round += 1) {
+        const runs = Array.from({ length: 4 }, () =>
+          verify({ expectation: cluster.expectation, tls: cluster.tls, callTimeoutMs: 20_000 }),
+        );
+        for (const report of await Promise.all(runs))
+          wrong.push(
+            ...reportedFindings(report).filter(
+              (one) => !ALLOWED_WHEN_HEALTHY.some((each) => matches(one, each)),
+            ),
           );
-          for (const report of await Promise.all(runs))
-            wrong.push(
-              ...reportedFindings(report).filter(
-                (one) => !ALLOWED_WHEN_HEALTHY.some((each) => matches(one, each)),
-              ),
-            );
-        }
-      } finally {
-        await load.stop();
       }
-      expect(describeFindings(wrong)).toBe("none");
-    });
+    } finally {
+      await load.stop();
+    }
+    expect(describeFindings(wrong)).toBe("none");
+  });
 });
 
 test.each(kinds)(

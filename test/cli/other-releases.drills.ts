@@ -1,5 +1,8 @@
 /** Commands for existing clusters, with etcd releases that the other tests do not use. */
-import { expect, onTestFinished, test } from "vitest";
+import { mkdtemp } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, inject, onTestFinished, test } from "vitest";
+import { backupMachine } from "../rendering/support/backup-machine";
 import { etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { cli, type InProcessResult } from "./in-process";
@@ -24,4 +27,17 @@ test.each<[string, () => Promise<TestEtcd | undefined>]>([
   expect(await run("services get login")).toMatchObject({ code: 0, stdout: "http://a\n" });
   const granted = await run("grant my-app", "--prefix", "/a/", "--read");
   expect(granted.stdout).toContain("my-app  my-app  read    /a/*\n");
+});
+
+test("etcd-backup: stores a backup that etcd 3.7 can restore", async () => {
+  const binaries = (await etcdBinaries())[2]!;
+  const cluster = await RawCluster.start({ binaries, size: 1 });
+  onTestFinished(() => cluster.stop());
+  const folder = await mkdtemp(join(inject("runFolder"), "backups-"));
+  const machine = await backupMachine(binaries, cluster, cluster.members[0]!, folder);
+  onTestFinished(() => machine.remove());
+  await cluster.etcdctl(["put", "a", "1", "--command-timeout=60s"]);
+  const restore = `gzip -dc ${folder}/* >db && ${binaries.etcdutl} snapshot restore db --data-dir=new`;
+  const { stdout } = await machine.run(`exec 2>&1; cd /run; etcd-backup && ${restore} && echo ok`);
+  expect(stdout).toMatch(/stored \S+_r2_k1_v3\.7\.[^]*\nok$/);
 });

@@ -1,0 +1,74 @@
+/** Rare states after an interrupted first `up`. */
+import { existsSync } from "node:fs";
+import { chmod, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, test, vi } from "vitest";
+import { databaseIn, hasLog } from "../../../lib/targets/local/process/member-folder";
+import { CliProject } from "../../support/cli";
+import { defaultEtcd } from "../../support/etcd";
+
+const TEST_MS = 240_000;
+const MEMBERS = ["etcd-0", "etcd-1", "etcd-2"];
+
+test.each([
+  { how: "Ctrl-C", signal: "SIGINT", isStopped: false },
+  { how: "a kill", signal: "SIGKILL", isStopped: false },
+  { how: "a kill and `down`", signal: "SIGKILL", isStopped: true },
+] as const)(
+  "up: continues after $how, if members had a database, but no write-ahead log yet",
+  { timeout: TEST_MS },
+  async ({ signal, isStopped }) => {
+    const project = await CliProject.create();
+    await project.define({ local: { etcdPath: join(project.folder, "etcd") } });
+    const pause = join(project.folder, "pause");
+    await project.write("pause", "");
+    // etcd creates its database first. Two members remain in that state, as on a slow disk.
+    await project.write(
+      "etcd",
+      `#!/bin/sh
+       if [ "\${ETCD_NAME:-etcd-0}" != etcd-0 ] && [ -e '${pause}' ]; then
+         (umask 077; mkdir -p "$ETCD_DATA_DIR/member/snap"; : >"$ETCD_DATA_DIR/member/snap/db")
+         while [ -e '${pause}' ]; do sleep 0.1; done
+       fi
+       exec '${(await defaultEtcd()).etcd}' "$@"`,
+    );
+    await chmod(join(project.folder, "etcd"), 0o755);
+    const up = project.start(["up"]);
+    const folders = MEMBERS.map((name) => project.memberFolder(name));
+    const isReached = (): boolean =>
+      folders.some(hasLog) && folders.every(({ dataDir }) => existsSync(databaseIn(dataDir)));
+    await vi.waitUntil(() => isReached() || up.child.exitCode !== null, TEST_MS);
+    expect(up.child.exitCode, up.output()).toBeNull();
+    process.kill(-up.child.pid!, signal);
+    await up.result;
+
+    for (const words of [...(isStopped ? [["down"]] : []), ["up", "--dry-run"]]) {
+      const { code, output } = await project.run(words);
+      expect(code, output).toBe(0);
+    }
+    await rm(pause);
+    const next = await project.run(["up"]);
+    expect(next.code, next.output).toBe(0);
+    expect(next.stdout).toContain("cluster e2e is healthy");
+  },
+);
+
+test.each([
+  ["up --dry-run", /^take a backup$/m],
+  ["down", /^saved \S+\.db\.gz/m],
+])(
+  "%s: takes a backup if members lose their data after a killed first run, and their logs do not show a start",
+  { timeout: TEST_MS },
+  async (command, backup) => {
+    const project = await CliProject.create({ etcd: { settings: { logLevel: "warn" } } });
+    expect((await project.run(["up"])).code).toBe(0);
+    for (const { dataDir, dataReleaseFile } of MEMBERS.map((name) => project.memberFolder(name))) {
+      // A run that is killed before it has seen the start does not write this file.
+      await rm(dataReleaseFile);
+      await rm(dataDir, { recursive: true });
+    }
+    const { code, output } = await project.run(command.split(" "));
+    expect(output, "lost write").toMatch(backup);
+    expect(code, output).toBe(0);
+  },
+);

@@ -1,0 +1,116 @@
+/** `up` and `verify` in rare states of a local cluster. Each test continues where the previous one ended. */
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { CliProject, type CliResult } from "../../support/cli";
+import { stopAfterFailure } from "../../support/stop-after-failure";
+
+const STEP_MS = 240_000;
+
+let project: CliProject;
+beforeAll(async () => {
+  project = await CliProject.createKept();
+  await up();
+  await put("/kept", "yes");
+}, STEP_MS);
+afterAll(() => project.dispose(), STEP_MS);
+
+const run = (...words: string[]): Promise<CliResult> => project.run(words);
+
+const up = (): Promise<string> => project.succeeds("up");
+
+async function put(key: string, value: string): Promise<void> {
+  expect((await project.etcdctl(["put", key, value])).output).toContain("OK");
+}
+
+/** Reads the key from this member's own data. */
+async function expectKept(member: string): Promise<void> {
+  const endpoint = project.running()[member]!.clientUrl;
+  const { stdout } = await project.etcdctl([
+    ...["get", "/kept", "--print-value-only", "--consistency=s"],
+    `--endpoints=${endpoint}`,
+  ]);
+  expect(stdout, "lost write").toBe("yes\n");
+}
+
+describe("a local cluster", { timeout: STEP_MS }, () => {
+  stopAfterFailure();
+
+  test("up: rejects other peer ports while the members are stopped", async () => {
+    await project.succeeds("down");
+    await project.define({ local: { peerPort: project.firstPort + 3 } });
+    const { code, stderr } = await run("up");
+    expect(code, stderr).toBe(2);
+    expect(stderr).toContain("peer ports can only be changed while the cluster is running");
+    await project.define();
+    await up();
+    await expectKept("etcd-0");
+  });
+
+  test("up: does not start a member on the ports of a different one", async () => {
+    await project.signal("etcd-0", "SIGKILL");
+    // It may have been the leader.
+    await vi.waitFor(() => put("/kept", "yes"), STEP_MS);
+    const { clientUrl, peerUrl } = project.running()["etcd-1"]!;
+    const [clientPort, peerPort] = [clientUrl, peerUrl].map((url) => Number(new URL(url).port));
+    await project.define({ local: { clientPort, peerPort } });
+    expect((await run("up")).stderr).toContain("a different member still has its new ports");
+    await project.define();
+    await up();
+    await expectKept("etcd-0");
+  });
+
+  test("up: takes a backup and replaces all members if their files were deleted", async () => {
+    rmSync(project.stateDir, { recursive: true });
+    expect((await run("up", "--dry-run")).stdout).toContain("etcd-1: replace, has lost its data");
+    const stdout = await up();
+    const [, backup = ""] = /^saved (\S+)/m.exec(stdout) ?? [];
+    const { code, output } = await run("backup", "drill", backup);
+    expect(code, output).toBe(0);
+    for (const member of ["etcd-0", "etcd-1", "etcd-2"]) await expectKept(member);
+  });
+
+  test("up: warns that clients need new certificates if the CAs are missing, and removes no member meanwhile", async () => {
+    rmSync(join(project.folder, "pki"), { recursive: true });
+    await project.define({ members: 1 });
+    const { output } = await run("up");
+    expect(output).toContain("warning: cluster e2e gets new CAs");
+    expect(output).toMatch(/put etcd-[12] back in the definition/);
+    await project.define();
+    await up();
+    await expectKept("etcd-0");
+    // The colon excludes the count of warnings in the report, e.g. for a slow disk.
+    expect(await up()).not.toContain("warning:");
+  });
+
+  test("verify: prints commands that free the space of a full database", async () => {
+    await project.define({ etcd: { settings: { quotaBackendBytes: "16MiB" } } });
+    await up();
+    await project.write("value", "x".repeat(1_400_000));
+    const filled = await project.shell("while $CLI etcdctl put /large <value; do :; done");
+    expect(filled.stderr).toContain("database space exceeded");
+    await project.define({ etcd: { settings: { quotaBackendBytes: "8MiB" } } });
+    expect((await run("up")).stderr).toContain("the database of etcd-0 is larger");
+    const verified = (await run("verify")).stdout.replaceAll(/\s+/g, " ");
+    const commands = /Run `(etcdctl compact .*?)`, then `(cdktf-etcd defrag)`, then `(.*?)`/.exec(verified);
+    expect(commands, verified).toBeTruthy();
+    for (const command of commands!.slice(1)) {
+      const { code, output } = await run(...command.replace("cdktf-etcd ", "").split(" "));
+      expect(code, output).toBe(0);
+    }
+    await project.succeeds("verify");
+  });
+});
+
+test("up: removes stopped members after the project was moved", { timeout: STEP_MS }, async () => {
+  const moved = await CliProject.create();
+  for (const command of ["up", "down"]) expect((await moved.run([command])).code).toBe(0);
+  const { envFile } = moved.memberFolder("etcd-1");
+  writeFileSync(envFile, readFileSync(envFile, "utf8").replaceAll(moved.folder, "/old/project"));
+  await moved.define({ members: 1 });
+
+  const { code, output } = await moved.run(["up"]);
+
+  expect(code, output).toBe(0);
+  expect(output).toContain("etcd-1: removed from the member list");
+});
