@@ -5,7 +5,7 @@ import type { TestProject } from "vitest/node" with { "resolution-mode": "import
 import { pythonWithMoto } from "../aws/support/python";
 import { ensureHostPackages, labProblem } from "../machines/image/requirements";
 import { rootFileSystem } from "../machines/image/root-file-system";
-import { OLDEST_PROVIDER_VERSION, PROVIDER_VERSION, providerFolder } from "./aws-provider";
+import { PROVIDER_VERSION, providerFolder } from "./aws-provider";
 import { debianTool } from "./debian-tools";
 import { etcdBinaries, olderEtcd } from "./etcd";
 import { watchForLeftovers } from "./leftovers";
@@ -34,7 +34,7 @@ export default async function setup(project: TestProject): Promise<() => Promise
     providerFolder(PROVIDER_VERSION),
     machineImage(),
     ...(["shellcheck", "cloud-init", "systemd-analyze", "prometheus"] as const).map(debianTool),
-    ...(areAllRun ? [providerFolder(OLDEST_PROVIDER_VERSION), debianTool("prometheus-node-exporter")] : []),
+    ...(areAllRun ? [debianTool("prometheus-node-exporter")] : []),
   ]);
   // On a developer's machine, other processes start and end during the run.
   const isAlone = isCi && labProblem() === undefined;

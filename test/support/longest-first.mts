@@ -7,7 +7,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
  * available on a new machine.
  */
 const LONGEST = [
-  "test/machines/deployed.integration.test.ts",
+  "test/machines/main-path.integration.test.ts",
   "test/machines/scenarios",
   "test/aws/cluster.integration.test.ts",
   "test/aws/existing-vpc.integration.test.ts",
