@@ -42,7 +42,7 @@ async function writeApp({ id = "etcd", aws }: Edit): Promise<void> {
      const { EtcdCluster } = require("cdktf-etcd");
      const app = new App();
      const stack = new TerraformStack(app, "platform");
-     new S3Backend(stack, { bucket: "${STATES}", key: "platform", region: "${REGION}" });
+     new S3Backend(stack, { bucket: "${STATES}", key: "platform", encrypt: true, region: "${REGION}" });
      new AwsProvider(stack, "aws", { region: "${REGION}" });
      stack.addOverride("terraform.required_providers.aws.version", "${PROVIDER_VERSION}");
      new EtcdCluster(stack, "${id}", ${JSON.stringify(props)});
@@ -81,7 +81,6 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
     await terminal.succeeds(`npx cdktf synth && ${pkiInit}`);
     // Outside of the terminal, the lab starts no machine.
     const { code, output } = await lab.project.shell(DEPLOY, SHORT_CHECK);
-    console.log("TMP", lastScreen(output));
     expect(code, output).toBe(1);
     expect(output).toContain("a deploy from this machine cannot verify demo");
     expect(lastScreen(output)).toMatch(/not verified[^]*resources exist[^]*route[^]*postDeployCheck: false/);
@@ -90,7 +89,6 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
   test("cdktf deploy: repeats only the check, and prints the commands that apply auth and verify", async () => {
     await lab.sync();
     const output = await terminal.succeeds(DEPLOY);
-    console.log("TMP", lastScreen(output));
     expect(output).toContain("Resources: 1 added, 0 changed, 1 destroyed");
     expect(lastScreen(output)).toContain("cluster demo is healthy");
     const roll = printed(/npx cdktf-etcd roll --stack [^`]+/, lastScreen(output));
@@ -121,7 +119,6 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
   test("cdktf deploy: verifies after it has deleted a resource, and fails until it has the operator's key", async () => {
     await writeApp({});
     const failed = await terminal.fails(`mv ${KEY_FILE} . && ${DEPLOY}`);
-    console.log("TMP", lastScreen(failed));
     expect(failed).toMatch(/10-8-0-0-16.*: Destruction complete[^]*cluster demo is not verified/);
     expect(lastScreen(failed)).toContain(KEY_FILE);
 
