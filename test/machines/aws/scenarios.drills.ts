@@ -49,7 +49,8 @@ async function cutPowerAt(verb: "start" | "stop"): Promise<void> {
   const hang = `case "$*" in ${verb}*etcd.service) rm $0; sleep infinity ;; esac; exec /usr/bin/systemctl "$@"`;
   await shell(lab, "etcd-0", `printf '#!/bin/sh\\n%s\\n' '${hang}' >${wrapper}; chmod +x ${wrapper}`);
   const killed = lab.change("restore");
-  await vi.waitFor(() => shell(lab, "etcd-0", `test ! -e ${wrapper}`), WAIT);
+  const hanging = vi.waitFor(() => shell(lab, "etcd-0", `test ! -e ${wrapper}`), WAIT);
+  await Promise.race([hanging, killed.then(({ output }) => expect.fail(output))]);
   const { output } = await lab.change("restore");
   await succeeds(lab.project.shell(`kill -KILL ${/is being changed by .*pid (\d+)/.exec(output)?.[1]}`));
   await killed;
@@ -77,6 +78,7 @@ describe("scenarios on AWS", IN_LAB, () => {
 
   test("up: cancels a restore after a power cut while the members stop", async () => {
     const load = await startLoad(lab);
+    await hourlyBackup(lab);
     await cutPowerAt("stop");
     expect(await succeeds(lab.change("up"))).toContain("canceling the unfinished restore");
     expect((await load.check()).problems).toEqual([]);
