@@ -1,0 +1,121 @@
+/** What replacements on AWS, defragmentation and backups do while members of a real cluster have failed. */
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
+import { backUpFirst } from "../../lib/backups/take";
+import { SituationChangedError } from "../../lib/changes/machines";
+import { ClusterClient } from "../../lib/client";
+import { AwsMachines } from "../../lib/targets/aws/machines";
+import { LocalBackupStore } from "../../lib/targets/local/backups";
+import { findLocalTools } from "../../lib/targets/local/find-etcd";
+import { WAIT } from "../backups/backup-project";
+import { cli, inEmptyFolder } from "../cli/in-process";
+import { raiseCorruptAlarm } from "../support/corruption";
+import { defaultEtcd } from "../support/etcd";
+import { RawCluster } from "../support/raw-cluster";
+import { local } from "../targets/definitions";
+
+const progress = { signal: new AbortController().signal, onLine: () => undefined };
+
+let cluster: RawCluster;
+beforeAll(async () => {
+  cluster = await RawCluster.start({ binaries: await defaultEtcd() });
+});
+beforeEach(async () => {
+  for (const member of cluster.members) if (!member.isRunning) member.start();
+  await Promise.all(cluster.members.map((member) => member.ready()));
+});
+afterAll(() => cluster?.stop());
+
+/** Leaves a quorum with a leader. */
+async function stopThird(): Promise<void> {
+  await cluster.member("etcd-3").kill();
+  await vi.waitFor(() => cluster.etcdctl(["put", "key", "value"]), WAIT);
+}
+
+async function loseQuorum(): Promise<void> {
+  for (const member of cluster.members.slice(1)) await member.kill();
+}
+
+const APPLIED = "Terraform has replaced the instance";
+
+/** Restarts etcd-1 as on AWS. The run ends where Terraform would apply the plan. */
+function replaceFirst({ planned = ["etcd-1"], duringPlan = () => Promise.resolve() } = {}): Promise<void> {
+  const { members, expectation } = cluster;
+  const wanted = members.map(({ name, peerUrl }) => ({
+    name,
+    peerUrl,
+    settings: {},
+    actualSettings: {},
+    resource: `aws_instance.${name}`,
+  }));
+  const resources = planned.map((name) => ({
+    type: "aws_instance",
+    address: `aws_instance.${name}`,
+    action: "replace",
+  }));
+  const options = {
+    ...progress,
+    requested: ["etcd-1"],
+    checkLock: () => Promise.resolve(),
+    access: { connection: { expectation }, outputs: { members } },
+    terraform: {
+      plan: () => duringPlan().then(() => ({ resources })),
+      apply: () => Promise.reject(new Error(APPLIED)),
+    },
+  } as unknown as ConstructorParameters<typeof AwsMachines>[1];
+  const machines = new AwsMachines(
+    { wanted, learners: [], staying: [], leaving: [], instanceCount: 3 },
+    options,
+  );
+  return machines.start({ kind: "restart", member: "etcd-1", reason: "as requested" });
+}
+
+/** Like `roll`, this tries again after an election, which a busy machine can cause. */
+const expectOutcome = (planned: string[], message: string): Promise<void> =>
+  vi.waitFor(() => expect(replaceFirst({ planned })).rejects.toThrow(message), {
+    timeout: 30_000,
+    interval: 500,
+  });
+
+test("AwsMachines: replaces an instance while the others are healthy, but never two at once", async () => {
+  await expectOutcome(["etcd-1"], APPLIED);
+  await expectOutcome(["etcd-1", "etcd-2"], "would also change aws_instance.etcd-2");
+});
+
+test("AwsMachines: replaces no instance while another member is down, even if it fails during the plan", async () => {
+  await expect(replaceFirst({ duringPlan: stopThird })).rejects.toThrow(SituationChangedError);
+  await stopThird();
+  await expect(replaceFirst()).rejects.toThrow(SituationChangedError);
+  await loseQuorum();
+  await expect(replaceFirst()).rejects.toThrow(SituationChangedError);
+});
+
+test("defrag: pauses no member while another is down", async () => {
+  inEmptyFolder();
+  await stopThird();
+  const { stdout, stderr } = await cli("defrag", "--timeout", "1ms", ...cluster.cliOptions);
+  expect(stderr).toContain("members can only be defragmented while all of them are healthy");
+  expect(stdout).not.toMatch(/^etcd-\d:/m);
+});
+
+/** Takes a backup of etcd-1. By default, `restore` only selects the kind `regular`. */
+async function kindOfBackup(): Promise<string> {
+  const store = new LocalBackupStore(`${inEmptyFolder()}/backups`);
+  const etcdPath = (await defaultEtcd()).etcd;
+  const tools = await findLocalTools(local({ local: { etcdPath } }), progress.signal);
+  const connection = { endpoints: cluster.endpoints.slice(0, 1), callTimeoutMs: 5000 };
+  const backup = await ClusterClient.with(connection, (client) =>
+    backUpFirst(client, "regular", { ...progress, store, tools }),
+  );
+  return backup.kind;
+}
+
+test("backup: is not a regular one if the member has no quorum", async () => {
+  await loseQuorum();
+  expect(await kindOfBackup()).toBe("no-quorum");
+});
+
+// This test is last, because the alarm stays.
+test("backup: is not a regular one if the member may be corrupt", async () => {
+  await raiseCorruptAlarm({ endpoints: cluster.endpoints });
+  expect(await kindOfBackup()).toBe("suspect");
+});
