@@ -7,7 +7,14 @@ import type { AwsCluster } from "../../lib/cluster/cluster";
 import { CLUSTER_OUTPUT, parseOutputs } from "../../lib/cluster/outputs";
 import { buildApp } from "../../lib/targets/synthesize";
 import { aws, VARIANTS } from "../targets/definitions";
-import { addCertificates, onlyStack, synthesize, type Attributes, type Synthesized } from "./synthesized";
+import {
+  addCertificates,
+  environmentOf,
+  onlyStack,
+  synthesize,
+  type Attributes,
+  type Synthesized,
+} from "./synthesized";
 import { useProject } from "./use-project";
 
 useProject();
@@ -72,6 +79,36 @@ describe.each(variants)("%s", (_, cluster) => {
     expect(open.map(({ from_port }) => from_port).toSorted()).toEqual(acknowledged.length === 0 ? [] : ports);
     for (const group of [...stack.all("aws_security_group"), ...stack.all("aws_default_security_group")])
       for (const rules of ["ingress", "egress"]) expect(group).not.toHaveProperty(rules);
+  });
+
+  test("opens the peer port only to the members", () => {
+    const rules = stack
+      .all("aws_vpc_security_group_ingress_rule")
+      .filter(({ from_port }) => from_port === 2380);
+    expect(rules).toMatchObject([{ referenced_security_group_id: rules[0]?.["security_group_id"] }]);
+  });
+
+  test("requires certificates from clients and peers, unless TLS is off", () => {
+    for (const variable of ["ETCD_CLIENT_CERT_AUTH", "ETCD_PEER_CLIENT_CERT_AUTH"])
+      expect(
+        stack.userData.map((text) => environmentOf(text, variable)),
+        variable,
+      ).toEqual(cluster.members.map(() => (cluster.tls === undefined ? undefined : "true")));
+  });
+
+  test("keeps the versions of backups, which members can neither delete nor read", () => {
+    expect(ofBucket(stack, "aws_s3_bucket_versioning")["versioning_configuration"]).toEqual({
+      status: "Enabled",
+    });
+    for (const { name } of cluster.members) {
+      const actionsOn = (pattern: RegExp): string[] =>
+        statements(stack, `${name}_access`)
+          .filter(({ resources = [] }) => resources.some((resource) => pattern.test(resource)))
+          .flatMap(({ actions }) => actions);
+      expect(actionsOn(/bucket_arn\}\/(backups|\*)/)).toEqual(["s3:PutObject"]);
+      // A change of the bucket's versioning or lifecycle rules would also delete them.
+      expect(actionsOn(/bucket_arn\}$/)).toEqual(["s3:GetEncryptionConfiguration", "s3:ListBucket"]);
+    }
   });
 
   test("describes every rule, and allows outbound traffic only if required", () => {
