@@ -18,7 +18,8 @@ test.each([
 ])(
   "ssh: never accepts an unknown host key by itself (terminal: $isTTY, hostKey: $hostKey)",
   async ({ isTTY, modes, ...machine }) => {
-    vi.stubEnv("PATH", inEmptyFolder());
+    const folder = inEmptyFolder();
+    for (const variable of ["PATH", "TMPDIR"]) vi.stubEnv(variable, folder);
     writeFileSync("ssh", SSH, { mode: 0o755 });
     const stdin = vi.spyOn(process, "stdin", "get").mockReturnValue({ isTTY } as typeof process.stdin);
     onTestFinished(() => stdin.mockRestore());
@@ -28,7 +29,6 @@ test.each([
       {} as SshLogin,
       new AbortController().signal,
     );
-    connection?.close();
 
     // The first value of an option wins: ssh_config(5).
     const calls = readFileSync("calls", "utf8").trim().split("\n");
