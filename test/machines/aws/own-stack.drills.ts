@@ -176,6 +176,7 @@ describe("own stack", IN_LAB, () => {
     const load = await startLoad(lab);
     const before = instanceIds(lab);
     await writeApp(5, OTHER_RESOURCE);
+    await succeeds(`node main.js && ${cli("pki init")}`);
     const deployed = await succeeds(DEPLOY);
     expect(deployed.output).not.toContain("is outdated");
     await succeeds(`${printed(/npx cdktf-etcd roll --stack [\w./]+/, deployed.output)} --yes`);
