@@ -21,9 +21,15 @@ const dist = resolve(process.argv[2] ?? join(root, "dist"));
 const tsc = createRequire(import.meta.url).resolve("typescript/bin/tsc");
 
 rmSync(dist, { recursive: true, force: true });
-execFileSync(process.execPath, [tsc, "-p", join(root, ".config/tsconfig.build.json"), "--outDir", dist], {
-  stdio: "inherit",
-});
+// The output is the same without the type check, which the tests leave to `npm run build`.
+const check = process.argv[2] === undefined ? [] : ["--noCheck"];
+execFileSync(
+  process.execPath,
+  [tsc, ...check, "-p", join(root, ".config/tsconfig.build.json"), "--outDir", dist],
+  {
+    stdio: "inherit",
+  },
+);
 
 const VERIFICATION = "lib/verification/index";
 const OPERATIONS = "lib/operations/index";

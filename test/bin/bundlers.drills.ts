@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { runProgram, type ProgramResult } from "../../lib/common/run-program";
-import { installPackage } from "../support/built-package";
+import { BUILD_TIMEOUT_MS, installPackage } from "../support/built-package";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { TYPED } from "./typed-programs";
@@ -19,7 +19,7 @@ beforeAll(async () => {
   project = join(folder, "project");
   await installPackage(project);
   cluster = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });
-});
+}, BUILD_TIMEOUT_MS);
 afterAll(async () => {
   await cluster?.stop();
   await rm(join(project, ".."), { recursive: true });

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Backup } from "../../lib/backups/backup";
 import { runProgram, type ProgramResult } from "../../lib/common/run-program";
 import { definitionJsonSchema } from "../cluster/definition-docs";
-import { installPackage } from "../support/built-package";
+import { BUILD_TIMEOUT_MS, installPackage } from "../support/built-package";
 import { defaultEtcd } from "../support/etcd";
 import { freePortRange } from "../support/free-ports";
 import { RawCluster } from "../support/raw-cluster";
@@ -23,7 +23,7 @@ beforeAll(async () => {
   project = join(folder, "project");
   await installPackage(project);
   cluster = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });
-});
+}, BUILD_TIMEOUT_MS);
 afterAll(async () => {
   await cluster?.stop();
   await rm(join(project, ".."), { recursive: true });

@@ -7,7 +7,6 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import { CLI, CliProject, type CliResult, type RunOptions } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { skipWithoutEtcd36 } from "../support/skip";
 import { cli, inEmptyFolder } from "./in-process";
 
 const ROOT = ["--user", "root:secret"];
@@ -116,9 +115,7 @@ test("etcdctl snapshot save: fails if the endpoint does not respond, instead of 
   expect(stderr).toContain("error: no member responds: http://127.0.0.1:1: connection refused");
 });
 
-test("etcdutl: shows a snapshot", async (context) => {
-  await skipWithoutEtcd36(context);
-  context.skip((await defaultEtcd()).etcdutl === undefined, "etcdutl not found next to etcd");
+test("etcdutl: shows a snapshot", async () => {
   expect(await etcdctl("snapshot", "save", "backup.db", ...ROOT)).toMatchObject({ code: 0 });
   const status = ["snapshot", "status", "backup.db"];
   expect((await project.run(["etcdutl", ...status, "-w", "json"], { env })).stdout).toContain('"totalKey"');

@@ -51,8 +51,41 @@ test("AwsStack: matches the snapshot for cluster.yaml", async () => {
 
   // A diff shows the changed lines of user data and programs.
   expect(stack.text).toMatch(/^ +"etcd-0_user_data": \[\n +"#cloud-config",\n/m);
-  const shortened = stack.text.replaceAll(/("[\w-]+_(?:user_data|content)": \[)[^]*?\n {4}\]/g, "$1…]");
+  const shortened = JSON.stringify(
+    stack.json,
+    (key, value: unknown) => {
+      // The next test covers the other members.
+      if (/^etcd-[12]_/.test(key)) return undefined;
+      return /_(user_data|content)$/.test(key) ? "…" : value;
+    },
+    2,
+  );
   await expect(`${shortened}\n`).toMatchFileSnapshot("__snapshots__/aws-default.tf.json");
+});
+
+test("AwsStack: the members differ only in name, address and zone", async () => {
+  const { json } = await synthesize(defaultCluster("aws"));
+  // This object carries the checks of the whole cluster's certificates.
+  Reflect.deleteProperty(json.resource!["aws_s3_object"]!["etcd-0_data_volume"]!, "lifecycle");
+  const groups = [
+    json.check,
+    json.locals,
+    ...Object.values({ ...json.resource }),
+    ...Object.values({ ...json.data }),
+  ];
+  const blocks = groups.flatMap((group) => Object.entries(group ?? {}));
+  const [first, ...others] = ["a", "b", "c"].map((zone, index) => {
+    // The test above compares the user data, which names all members.
+    const own = blocks.filter(([name]) => name.startsWith(`etcd-${index}_`) && !name.endsWith("_user_data"));
+    return JSON.stringify(own, undefined, 2)
+      .replace(/"user data": "\w{8}"/, "HASH")
+      .replaceAll(`etcd-${index}`, "NAME")
+      .replaceAll(`10.40.${index}.10`, "ADDRESS")
+      .replaceAll(`subnet_${index}`, "SUBNET")
+      .replaceAll(`${REGION}${zone}`, "ZONE");
+  });
+  expect(first).toContain('"NAME_instance"');
+  for (const other of others) expect(other).toBe(first);
 });
 
 /** A cluster of one member without tags, which would change every resource. */
