@@ -3,7 +3,6 @@ import { EndpointProblem, MemberClient } from "../../lib/client";
 import { renderTable, verify, waitUntilHealthy, type VerificationReport } from "../../lib/verification";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { skipWithoutEtcd36 } from "../support/skip";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { check, failedChecks } from "./support/reports";
 
@@ -67,9 +66,8 @@ test("full-access: names users with the role root, or with write access to all k
   expect(check(await verifyAs(root), "full-access").outcome).toBe("passed");
 });
 
-test("authentication: the commands in the remedy grant the missing permissions", async (context) => {
+test("authentication: the commands in the remedy grant the missing permissions", async () => {
   // In some 3.5 releases, only root can read the status, as in the next test.
-  await skipWithoutEtcd36(context);
   const refused = await verifyAs(app);
   expect(failedChecks(refused)).toEqual(["authentication"]);
   const commands = /`(.*)`/.exec(check(refused, "authentication").results[0]?.remedy ?? "")?.[1] ?? "";
