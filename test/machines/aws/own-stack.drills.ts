@@ -179,7 +179,8 @@ describe("own stack", IN_LAB, () => {
     await succeeds(`node main.js && ${cli("pki init")}`);
     const deployed = await succeeds(DEPLOY);
     expect(deployed.output).not.toContain("is outdated");
-    await succeeds(`${printed(/npx cdktf-etcd roll --stack [\w./]+/, deployed.output)} --yes`);
+    expect(deployed.output).toContain("cdktf-etcd roll");
+    await succeeds(cli("roll --yes"));
     expect(await memberList(lab)).toEqual([...NAMES, "etcd-3", "etcd-4"]);
 
     await writeApp(3, OTHER_RESOURCE);
