@@ -19,7 +19,7 @@ export interface Scenario {
   run(bed: Testbed): Promise<void>;
 }
 
-/** For tests that hang. On AWS, a scenario boots up to eight machines, one after another. */
+/** For tests that hang. */
 const SCENARIO_MS = 3_600_000;
 
 /**

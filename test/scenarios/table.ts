@@ -178,7 +178,7 @@ export const REFUSALS: readonly Scenario[] = [
     async run(bed) {
       await bed.succeeds(["pki", "renew", bed.driver.nameOf("a")]);
       const { work, resources } = await bed.changesNothing(() => bed.plan());
-      expect(JSON.stringify([work, resources])).toMatch(/certificate|aws_s3_object/);
+      expect(JSON.stringify([work, resources])).toMatch(/certificate/);
       expect(await bed.refuses(["up"])).toContain("--yes");
       await bed.converges();
     },
@@ -190,15 +190,8 @@ export const REFUSALS: readonly Scenario[] = [
     async run(bed) {
       const rotate = ["pki", "rotate-ca", "--yes"];
       await bed.driver.setReachable(false);
-      if (bed.driver.target === "aws") {
-        // Terraform's part does not need the members.
-        expect(await bed.fails(rotate)).not.toMatch(/nothing was changed/i);
-        await bed.driver.setReachable(true);
-        expect((await bed.succeeds(rotate)).stdout).toContain("step 1 of 3 is done");
-      } else {
-        await bed.refuses(rotate);
-        await bed.driver.setReachable(true);
-      }
+      await bed.refuses(rotate);
+      await bed.driver.setReachable(true);
       await bed.expectAsDefined();
     },
   },
@@ -235,8 +228,7 @@ const undoneEdit = (title: string, from: readonly Member[], members: readonly Me
   async run(bed) {
     await bed.edit({ members, settings: BAD_SETTING });
     const output = await bed.fails(bed.up);
-    // On AWS, etcd's log stays on the machine.
-    if (bed.driver.target !== "aws") expect(output).toContain("/missing.pub");
+    expect(output).toContain("/missing.pub");
     await bed.undo();
     await bed.converges();
   },
@@ -356,11 +348,7 @@ export const REPAIRS: readonly Scenario[] = [
       await bed.succeeds(["backup", "take", "--call-timeout", "60s"]);
       const latest = (await bed.backups()).at(-1);
       await bed.driver.damage("a", ": >member/snap/db");
-      // On AWS, `up` cannot know that waiting does not help.
-      const output = await bed.fails([
-        ...bed.up,
-        ...(bed.driver.target === "aws" ? ["--timeout", "5s"] : []),
-      ]);
+      const output = await bed.fails(bed.up);
       expect(output).not.toMatch(/other members|snap\/db`/);
       const [, advice = ""] = /`cdktf-etcd (restore [^`]*)`/.exec(output) ?? expect.fail(output);
       expect(advice).toContain(`--from ${latest}`);
