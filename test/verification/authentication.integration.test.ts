@@ -67,7 +67,6 @@ test("full-access: names users with the role root, or with write access to all k
 });
 
 test("authentication: the commands in the remedy grant the missing permissions", async () => {
-  // In some 3.5 releases, only root can read the status, as in the next test.
   const refused = await verifyAs(app);
   expect(failedChecks(refused)).toEqual(["authentication"]);
   const commands = /`(.*)`/.exec(check(refused, "authentication").results[0]?.remedy ?? "")?.[1] ?? "";
