@@ -47,6 +47,13 @@ test("up: starts no member under its old ID if files are lost after a killed fir
     return outcome;
   }));
 
+test("up: replaces a member whose data is damaged after a killed first deploy", () =>
+  killedAnywhere(3, async (simulation, at) => {
+    const outcome = await simulation.up({ at });
+    fail(simulation, ["damage the data", 0]);
+    return outcome;
+  }));
+
 test("up: leaves no data of a first attempt with different members", () =>
   killedAnywhere(4, async (simulation, at) => {
     const firstTwoStarted = 9;

@@ -79,7 +79,11 @@ export class Simulation implements User {
       const wasServing = this.network.current !== undefined && this.network.isServing(this.network.current);
       const hadAllMembers = this.network.current?.entries.every((one) => this.network.isConnected(one));
       const releases = new Set(this.network.running.map(({ process }) => process!.settings["etcd.release"]));
+      const wasNew = this.network.current === undefined;
       const error = await this.up();
+      // A first deploy only reports damaged data. Once the others have formed the cluster, the next run replaces it.
+      const hasFormed = wasNew && this.network.current !== undefined;
+      if (hasFormed && error?.message.includes("its data is damaged") === true) continue;
       // Data can only be compared while the members run. The check at the end of `up` reports it, and advises `up`.
       const mayBeCorruption = error === undefined || error.message.endsWith("CORRUPT");
       const hasAlarm = (this.network.current?.alarms.length ?? 0) > 0;
