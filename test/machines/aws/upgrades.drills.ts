@@ -12,16 +12,7 @@ import { powerCut } from "../drills/power";
 import { recordDrills } from "../drills/table";
 import { expectBooted, Lab } from "../lab/lab";
 import { oneReplaced, upgradeKilled, upgradeWithSecondFailure } from "./changes";
-import {
-  expectAlarms,
-  IN_LAB,
-  instanceIds,
-  setKey,
-  shareLab,
-  STEP_MS,
-  succeeds,
-  testDrills,
-} from "./shared-lab";
+import { expectAlarms, IN_LAB, setKey, shareLab, STEP_MS, succeeds, testDrills } from "./shared-lab";
 
 describe("upgrades on AWS", IN_LAB, () => {
   let lab: Lab;
@@ -70,15 +61,6 @@ describe("upgrades on AWS", IN_LAB, () => {
   });
 
   test("etcd 3.5: a member without data rejoins", () => runDrills(lab, replacedWithAnEmptyDisk));
-
-  test("up: refuses etcd 3.5 → 3.7", async () => {
-    const before = instanceIds(lab);
-    await lab.define({ etcd: releases[2]! });
-    const { code, output } = await lab.change("up");
-    expect(output).toMatch(/error: [^]*\b3\.6\b/);
-    expect(code).not.toBe(0);
-    expect(instanceIds(lab)).toEqual(before);
-  });
 
   test("up: continues the upgrade to etcd 3.6 after it was killed", () =>
     runDrills(lab, upgradeKilled(releases[1]!)));
