@@ -35,6 +35,20 @@ test("npm run emulator: runs without a terminal", async () => {
   expect((await fetch(`http://127.0.0.1:${port}/`)).status).toBeLessThan(500);
 });
 
+test("S3: deletes single versions and delete markers while versioning is suspended", async () => {
+  const s3 = (operation: string, parameters = {}) =>
+    emulator.response("s3", operation, { Bucket: "suspended", ...parameters });
+  await s3("create_bucket", { CreateBucketConfiguration: { LocationConstraint: REGION } });
+  await s3("put_bucket_versioning", { VersioningConfiguration: { Status: "Enabled" } });
+  const versions = [await s3("put_object", { Key: "a" }), await s3("delete_object", { Key: "a" })];
+  await s3("put_bucket_versioning", { VersioningConfiguration: { Status: "Suspended" } });
+  for (const { VersionId } of versions) {
+    expect(JSON.stringify(await s3("list_object_versions"))).toContain(VersionId);
+    await s3("delete_objects", { Delete: { Objects: [{ Key: "a", VersionId }] } });
+  }
+  await s3("delete_bucket");
+});
+
 const codeOf = (answer: AwsAnswer): string => (answer.ok ? "allowed" : answer.code);
 
 describe("EC2", () => {

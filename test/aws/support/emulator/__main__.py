@@ -31,6 +31,7 @@ import refusals
 import required_encryption
 import required_tags
 import security_group_rules
+import suspended_versioning
 import volumes
 from moto.moto_server.werkzeug_app import DomainDispatcherApplication, create_backend_app
 from werkzeug import Response
@@ -90,6 +91,7 @@ def main() -> None:
         private_zones,
         refusals,
         security_group_rules,
+        suspended_versioning,
         volumes,
     ):
         fixes.install()
