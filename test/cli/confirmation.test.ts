@@ -6,7 +6,7 @@ afterEach(() => void vi.restoreAllMocks());
 
 function answer(typed: string, expected?: string): Promise<void> {
   const terminal = Object.assign(Readable.from([typed]), { isTTY: true });
-  vi.spyOn(process, "stdin", "get").mockReturnValue(terminal as typeof process.stdin);
+  vi.spyOn<{ stdin: Readable }, "stdin">(process, "stdin", "get").mockReturnValue(terminal);
   vi.spyOn(process.stderr, "write").mockReturnValue(true);
   return terminalIo({}, new AbortController().signal).ask("Continue?", expected);
 }

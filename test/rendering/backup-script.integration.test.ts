@@ -160,9 +160,7 @@ describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
       cd /; mv "$BACKUPS" "$BACKUPS.old"; ln -s /run/other "$BACKUPS"
       etcd-backup || ls /run/other
       rm "$BACKUPS"; mv "$BACKUPS.old" "$BACKUPS"`);
-    expect(output).toMatch(
-      /^.*stored \S+\nprecious\n.*is a link; replace it with a folder$/,
-    );
+    expect(output).toMatch(/^.*stored \S+\nprecious\n.*is a link; replace it with a folder$/);
 
     for (const field of ["DBSize", "Count", "Revision", "Version"]) {
       const hostile = `#!/bin/sh

@@ -151,7 +151,9 @@ printf '%-40s\\n' 'Amazon Elastic Block Store' >/sys/class/${name}/model`,
       cp -a "/run$device" /dev/nvme1n1; ln -s /dev/nvme1n1 ${linkOf(ID)}
       exec 9</dev/nvme1n1; losetup -d /dev/nvme1n1
       truncate -s 4096 '${image}'; losetup --set-capacity /dev/disk0`);
-    expect(stderr).toMatch(new RegExp(`Input/output error\n.*cannot be read at ${at} MiB, and is not changed`));
+    expect(stderr).toMatch(
+      new RegExp(`Input/output error\n.*cannot be read at ${at} MiB, and is not changed`),
+    );
     expect({ exitCode, stdout }).toEqual({ exitCode: 1, stdout: "" });
   });
 

@@ -124,7 +124,8 @@ describe.skipIf(!isRoot)("etcd-setup", { timeout: 120_000 }, () => {
     const { failure, stderr } = await run(`${traceTo(machine.path("trace"))} sh -c '${SETUP}'`);
     expect(failure, stderr).toBeUndefined();
     const trace = await readFile(machine.path("trace"), "utf8");
-    const before = (call: RegExp): string => trace.slice(0, (call.exec(trace) ?? expect.fail(String(call))).index);
+    const before = (call: RegExp): string =>
+      trace.slice(0, (call.exec(trace) ?? expect.fail(String(call))).index);
     expect(unsyncedFiles(before(/installed", O_WRONLY/), /^\/usr\/local\/bin\//)).toEqual([]);
     expect(unsyncedFiles(before(/"disable"/), /^\/(etc|usr|var)\//)).toEqual([]);
     // systemctl does not sync the links that it creates.

@@ -18,7 +18,8 @@ describe.skipIf(!isRoot)("scripts of the ssh target", () => {
   afterEach(() => machine.remove());
 
   async function run(commands: string, prefix = ""): Promise<string> {
-    const functions = renderTemplate("scripts/ssh-machine.bash", VALUES) + renderTemplate("scripts/ssh-backups.bash", VALUES);
+    const functions =
+      renderTemplate("scripts/ssh-machine.bash", VALUES) + renderTemplate("scripts/ssh-backups.bash", VALUES);
     const script = await machine.write("script", functions + commands);
     const { failure, stdout, stderr } = await machine.run(`${prefix} bash '${script}'`);
     expect(failure, stderr).toBeUndefined();
@@ -31,19 +32,24 @@ describe.skipIf(!isRoot)("scripts of the ssh target", () => {
     expect(modes).toBe("600\n600");
   });
 
-  test.each(["ln -s", "ln"])("store_backup: does not write to a file that `%s` put in its way", async (link) => {
-    const output = await run(`cd /var/lib; echo precious >victim
+  test.each(["ln -s", "ln"])(
+    "store_backup: does not write to a file that `%s` put in its way",
+    async (link) => {
+      const output = await run(`cd /var/lib; echo precious >victim
       mktemp() { ${link} /var/lib/victim .part; echo .part; }
       ${STORE}; cat victim; zcat backups/a.db.gz`);
-    expect(output).toBe("precious\nsecret");
-  });
+      expect(output).toBe("precious\nsecret");
+    },
+  );
 
   test("put, put_tls and store_backup: sync each file before its rename, and its folder after it", async () => {
     for (const command of ["put /etc/etcd/a.env 0644 text", "put_tls a.key text", STORE]) {
       await run(command, traceTo(machine.path("trace")));
       const trace = await readFile(machine.path("trace"), "utf8");
       expect(unsyncedFiles(trace, /\.(new|key|part)$/), command).toEqual([]);
-      expect(trace.split(/execve\("\S*\/(?:mv|ln)"/).at(-1), command).toMatch(/fsync\(\d+<\S*\/(etcd|backups)>/);
+      expect(trace.split(/execve\("\S*\/(?:mv|ln)"/).at(-1), command).toMatch(
+        /fsync\(\d+<\S*\/(etcd|backups)>/,
+      );
     }
   });
 });

@@ -3,7 +3,12 @@ import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
 import type { AwsCluster } from "../../lib/cluster/cluster";
 import type { AwsDefinition, ClusterDefinition } from "../../lib/cluster/definition";
-import { renderMemberFiles, renderUserData, USER_DATA_LIMIT_BYTES, renderUserDataFiles } from "../../lib/rendering/user-data";
+import {
+  renderMemberFiles,
+  renderUserData,
+  USER_DATA_LIMIT_BYTES,
+  renderUserDataFiles,
+} from "../../lib/rendering/user-data";
 import { renderEnvFile } from "../../lib/rendering/env-file";
 import { quoteValue, refuseUnwritable } from "../../lib/rendering/quoting";
 import { renderTemplate } from "../../lib/rendering/template";
@@ -177,6 +182,8 @@ test("env file: of a local member that joins, with etcd 3.4 on arm64", () => {
 // Containers cannot show this: their console is a pseudo-terminal, which PrivateDevices allows.
 test("etcd.service: lets etcd-join write its reasons to the console", () => {
   const cluster = aws();
-  const unit = renderMemberFiles(cluster, cluster.members[0]!).find(({ path }) => path.endsWith("/etcd.service"));
+  const unit = renderMemberFiles(cluster, cluster.members[0]!).find(({ path }) =>
+    path.endsWith("/etcd.service"),
+  );
   expect(unit?.content.match(/^DeviceAllow=.*/gm)).toEqual(["DeviceAllow=/dev/console w"]);
 });

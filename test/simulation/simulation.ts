@@ -93,7 +93,7 @@ export class Simulation implements User {
       // Stopped members cannot report a downgrade either, and the removal of a damaged member can complete an upgrade.
       // The next run refuses the join, and gives advice.
       if (error?.message.includes("incompatible") === true && hadAllMembers === false) continue;
-      // Without a majority, `up` must not choose a version of the data. Its check at the end fails because of the alarm.
+      // Without a majority, `up` must not choose a version of the data. Its last check fails because of the alarm.
       if (error === undefined && hasAlarm && REFUSALS["no majority with the same data"]!.isTrue(this.project))
         return;
       if (error === undefined) {

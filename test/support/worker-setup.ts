@@ -30,7 +30,7 @@ Object.assign(traces, { captureStackTrace: () => [] });
 
 if (existsSync("/proc/self/stat")) {
   const before = cpuMs();
-  // eslint-disable-next-line no-empty-pattern -- vitest requires a pattern here.
+  // vitest requires a pattern here.
   afterAll(({}, file) => void (file.meta.cpuMs = cpuMs() - before));
 }
 

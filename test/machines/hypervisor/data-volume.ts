@@ -12,7 +12,8 @@ const MIB = 2 ** 20;
 export function createVolumeImage(file: string, sizeMiB: number): void {
   const bytes = createHash("shake128", { outputLength: MIB }).update("EBS").digest();
   const descriptor = openSync(file, "w");
-  for (const at of [0, 1, 2, 3, 4, 128, sizeMiB - 2, sizeMiB - 1]) writeSync(descriptor, bytes, 0, MIB, at * MIB);
+  for (const at of [0, 1, 2, 3, 4, 128, sizeMiB - 2, sizeMiB - 1])
+    writeSync(descriptor, bytes, 0, MIB, at * MIB);
   closeSync(descriptor);
 }
 

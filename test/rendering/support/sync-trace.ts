@@ -23,7 +23,9 @@ export function unsyncedFiles(trace: string, folders: RegExp): string[] {
     if (/ sync(fs)?\(/.test(line)) dirty.clear();
     const from = / rename\w*\([^"]*"(?:\.?\/)?(.*?)"/.exec(line)?.[1];
     if (from !== undefined)
-      renamed.push(...[...dirty].filter((file) => [file, dirname(file)].some((path) => path.endsWith(`/${from}`))));
+      renamed.push(
+        ...[...dirty].filter((file) => [file, dirname(file)].some((path) => path.endsWith(`/${from}`))),
+      );
   }
   if (!hasWritten) throw new Error(`the trace has no write to ${String(folders)}`);
   return [...new Set([...renamed, ...dirty])];

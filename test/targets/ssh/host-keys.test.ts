@@ -1,7 +1,7 @@
 /** Quick tests cannot rely on OpenSSH, so a script records the options. The SSH lab tests their effect. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { SshLogin, SshMachine } from "../../../lib/cluster/cluster";
+import type { SshMachine } from "../../../lib/cluster/cluster";
 import { SshConnection } from "../../../lib/targets/ssh/connection";
 import { inEmptyFolder } from "../../cli/in-process";
 
@@ -21,14 +21,12 @@ test.each([
     const folder = inEmptyFolder();
     for (const variable of ["PATH", "TMPDIR"]) vi.stubEnv(variable, folder);
     writeFileSync("ssh", SSH, { mode: 0o755 });
-    const stdin = vi.spyOn(process, "stdin", "get").mockReturnValue({ isTTY } as typeof process.stdin);
+    const stdin = vi
+      .spyOn<{ stdin: { isTTY: boolean } }, "stdin">(process, "stdin", "get")
+      .mockReturnValue({ isTTY });
     onTestFinished(() => stdin.mockRestore());
 
-    const [connection] = await SshConnection.to(
-      [machine as SshMachine],
-      {} as SshLogin,
-      new AbortController().signal,
-    );
+    const [connection] = await SshConnection.to([machine as SshMachine], {}, new AbortController().signal);
 
     // The first value of an option wins: ssh_config(5).
     const calls = readFileSync("calls", "utf8").trim().split("\n");
