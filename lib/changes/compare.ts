@@ -34,6 +34,7 @@ const ORDER = [
   "start",
   "replace away",
   "remove away",
+  "learner",
   "corrupt",
   "disarm",
   "add listed",
@@ -84,10 +85,10 @@ export function compare(situation: Situation): Step[] {
   if ((situation.corruption?.alarms.length ?? 0) > 0)
     steps.push({ step: DISARM, isLeader: false, mustWait: false });
   const rank = ({ kind, member }: Step): number => {
-    // A learner has no vote, and keeps other members from joining.
+    // A learner has no vote, and keeps others from joining. While it runs, it only leaves if they are healthy.
     const isLearner = listed.some((one) => one.name === member && one.isLearner);
     if ((isLearner || isAway(member, situation)) && (kind === "replace" || kind === "remove"))
-      return ORDER.indexOf(`${kind} away`);
+      return ORDER.indexOf(isAway(member, situation) ? `${kind} away` : "learner");
     if (listed.some((one) => one.name === member && isCorrupt(one, situation)))
       return ORDER.indexOf("corrupt");
     // A member that runs with deleted files cannot start again, so the quorum must not come to depend on it.

@@ -163,3 +163,16 @@ test("up: takes the backup before an upgrade as soon as the quorum is back", asy
 
   expect(simulation.project.backups.map(({ kind }) => kind)).toEqual(["before-upgrade"]);
 });
+
+test("up: replaces a dead member before a running learner, which waits for healthy members", async () => {
+  resetClock();
+  const simulation = new Simulation(firstDefinition(5, V3_6), [], new Set());
+  await simulation.up();
+  fail(simulation, ["lose the folder", 0]);
+  const beforePromotion = 30;
+  await simulation.up({ at: beforePromotion });
+  expect(simulation.network.current?.voters).toHaveLength(4);
+  fail(simulation, ["delete the data while it runs", 0], ["lose the folder", 1]);
+
+  expect(await simulation.up()).toBeUndefined();
+});
