@@ -48,7 +48,7 @@ describe("faults on AWS", IN_LAB, () => {
   shareLab(() => lab);
   beforeAll(async () => {
     lab = await Lab.create();
-    // As on AWS, the machines boot long before their volumes are attached.
+    // With the real waits, the machines boot long before their volumes are attached.
     await lab.project.terraform.withRealWaits(() => succeeds(lab.deploy()));
     await expectBooted(lab);
   }, STEP_MS);
@@ -142,11 +142,14 @@ describe("faults on AWS", IN_LAB, () => {
     await hourlyBackup(lab);
 
     await succeeds(project.shell(copy, emulator.env(credentials)));
-    const copies = (await project.readBack()).buckets.find(({ name }) => name === "my-etcd-copies");
-    expect(copies?.objects).toMatchObject([
-      { key: expect.stringMatching(/^demo\/daily\//) as string, encryption: "AES256" },
-      { key: "demo/hourly.db.gz", encryption: "AES256" },
-    ]);
+    const { buckets } = await project.readBack();
+    const objectsOf = (bucket: string) => buckets.find(({ name }) => name === bucket)?.objects ?? [];
+    const backups = objectsOf(`etcd-demo-${ACCOUNT_ID}-${REGION}`).filter(({ key }) =>
+      key.startsWith("backups/"),
+    );
+    expect(objectsOf("my-etcd-copies")).toMatchObject(
+      backups.map(({ key }) => ({ key: key.replace("backups/", "demo/"), encryption: "AES256" })),
+    );
     for (const [operation, Bucket, Key] of [
       ["get_object", `etcd-demo-${ACCOUNT_ID}-${REGION}`, "members/etcd-0/server.key"],
       ["delete_object", "my-etcd-copies", "demo/hourly.db.gz"],

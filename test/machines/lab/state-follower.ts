@@ -56,7 +56,7 @@ export class StateFollower {
     this.applied = count;
   }
 
-  /** Also reports the lab's progress to the emulator. */
+  /** The request also reports the lab's progress to the emulator. */
   private async countChanges(): Promise<number> {
     const applied = this.programs > 0 ? this.applied : null;
     return (await this.emulator.response("emulator", "count_changes", { applied }))["count"] as number;
