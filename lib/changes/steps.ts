@@ -108,7 +108,7 @@ async function restart(step: Step, context: StepContext): Promise<void> {
   const { situation, machines, withAllOthers = false } = context;
   const { member: name } = step;
   if (situation.mustRestartTogether !== true) {
-    refuseUnstartedVoter(situation, name);
+    await refuseUnstartedVoter(name, context);
     await untilOthersHealthy(name, context);
     // The ports in the definition were changed.
     const [own, peerUrl] = [entryOf(name, situation), peerUrlOf(name, situation)];
@@ -181,15 +181,21 @@ const peerUrlOf = (name: string, { wanted }: Situation): string =>
 const othersThan = (name: string, listed: readonly ListedMember[]): ListedMember[] =>
   listed.filter((one) => one.name !== name);
 
-/** A member that was added by hand counts for the quorum at once, but has no client URL to check until it starts. */
-function refuseUnstartedVoter({ listed }: Situation, memberName: string): void {
-  const voters = votersOf(listed);
-  const unstarted = voters.filter(({ name }) => name === "");
+/** A voter counts for the quorum at once, but has no client URL to check until it has joined the others. */
+async function refuseUnstartedVoter(memberName: string, context: StepContext): Promise<void> {
+  const voters = votersOf(context.situation.listed);
+  const unstarted = othersThan(memberName, voters).filter(({ clientUrls }) => clientUrls.length === 0);
   const [first] = unstarted;
   if (first === undefined || unstarted.length < failureTolerance(voters.length)) return;
+  // One that was added by hand has no name. This run may have just started any other.
+  const hasJoined = (now: Situation): boolean => entryOf(first.name, now)?.clientUrls[0] !== undefined;
+  if (first.name !== "" && (await untilObserved(context.machines, context, hasJoined)))
+    throw new SituationChangedError();
   throw new ExternalError(
-    `${memberName} is not restarted, because the cluster would lose its quorum: the member at ${first.peerUrls.join()} has never started`,
-    { remedy: `start that member, or remove it with \`etcdctl member remove ${first.id}\`` },
+    `${memberName} is not restarted, because the cluster would lose its quorum: the member at ${first.peerUrls.join()} has never joined`,
+    {
+      remedy: `start that member and let it reach its peers, or remove it with \`etcdctl member remove ${first.id}\``,
+    },
   );
 }
 

@@ -176,3 +176,18 @@ test("up: replaces a dead member before a running learner, which waits for healt
 
   expect(await simulation.up()).toBeUndefined();
 });
+
+test("up: restarts no member while another one has not joined since the first deploy", async () => {
+  resetClock();
+  const simulation = new Simulation(firstDefinition(3, V3_6), [], new Set());
+  const { project, network } = simulation;
+  const afterLastStart = 11;
+  await simulation.up({ at: afterLastStart, fault: { fault: "freeze", machine: 2 } });
+  expect(network.current?.entries.map(({ hasJoined }) => hasJoined)).toEqual([true, true, false]);
+  project.definition = withSetting(project.definition, "etcd.settings.snapshotCount", "5");
+
+  expect((await simulation.up())?.message).toContain("would lose its quorum");
+
+  simulation.endFaults();
+  expect(await simulation.up()).toBeUndefined();
+});

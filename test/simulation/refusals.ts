@@ -25,7 +25,7 @@ function dataMinors({ network }: Project): number[] {
   return hosts.map(({ folder }) => minorOf(folder!.dataRelease!));
 }
 
-const isServing = ({ network }: Project): boolean =>
+export const isServing = ({ network }: Project): boolean =>
   network.current !== undefined && network.isServing(network.current);
 
 function setAdvisedRelease({ project }: User, { remedy = "" }: CdktfEtcdError): void {
@@ -114,7 +114,7 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
     follow: ({ project }) => frozenHosts(project).forEach(({ process }) => (process!.isFrozen = false)),
   },
   "lost data": {
-    pattern: /is missing or not reachable|no quorum, so|start.*is needed again/,
+    pattern: /is missing or not reachable|no quorum, so|(start|create).*is needed again/,
     isTrue: (project) => lacksMajority(project, () => true),
   },
   "damaged data": {

@@ -7,7 +7,7 @@ import { inject, type Fault } from "./model/faults";
 import { Project, type Definition } from "./model/machines";
 import { Killed, Run } from "./model/run";
 import { up } from "./model/up";
-import { REFUSALS, type User } from "./refusals";
+import { isServing, REFUSALS, type User } from "./refusals";
 
 /** Without a fault, the run is killed. */
 export interface Interruption {
@@ -20,6 +20,8 @@ export class Simulation implements User {
   readonly network: Network;
   allowsDowntime = false;
   private readonly history: Definition[];
+  /** The leader became corrupt between the health check and a join. Then `up` must be safe, but need not repair it. */
+  private hasCopiedCorruption = false;
 
   /** @param covered collects the kinds of steps and refusals of all sequences */
   constructor(
@@ -63,6 +65,8 @@ export class Simulation implements User {
     if (error?.message.includes("nothing was changed") === true) expect(run.changes).toEqual([]);
     run.changes.forEach((change) => this.covered.add(change.replace(/ (to )?\S+$/, "")));
     network.settle();
+    const corrupt = network.running.filter(({ process }) => process!.data.isCorrupt);
+    this.hasCopiedCorruption ||= fault?.fault === "corrupt the data" && corrupt.length > 1;
     return error;
   }
 
@@ -76,13 +80,17 @@ export class Simulation implements User {
   /** One `up` must reach the definition, or fail for a true reason. Then the user follows its advice. */
   async repair(): Promise<void> {
     for (let attempt = 0; attempt < Object.keys(REFUSALS).length; attempt += 1) {
-      const wasServing = this.network.current !== undefined && this.network.isServing(this.network.current);
+      const wasServing = isServing(this.project);
       const hadAllMembers = this.network.current?.entries.every((one) => this.network.isConnected(one));
       const releases = new Set(this.network.running.map(({ process }) => process!.settings["etcd.release"]));
-      const wasNew = this.network.current === undefined;
+      const knewVoters = this.network.current?.voters.every(({ id }) =>
+        this.project.savedMembers.every((one) => one.id !== id || !one.isLearner),
+      );
       const error = await this.up();
-      // A first deploy only reports damaged data. Once the others have formed the cluster, the next run replaces it.
-      const hasFormed = wasNew && this.network.current !== undefined;
+      if (this.hasCopiedCorruption) return;
+      // In a first deploy, or after an interrupted removal, `up` cannot count on a quorum, and only reports damaged
+      // data. Once the others serve, the next run replaces it.
+      const hasFormed = !wasServing && knewVoters !== true && isServing(this.project);
       if (hasFormed && error?.message.includes("its data is damaged") === true) continue;
       // Data can only be compared while the members run. The check at the end of `up` reports it, and advises `up`.
       const mayBeCorruption = error === undefined || error.message.endsWith("CORRUPT");

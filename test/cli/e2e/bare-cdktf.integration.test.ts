@@ -68,7 +68,7 @@ describe("cdktf", { timeout: STEP_MS }, () => {
     const roll = await project.run(["roll", "--all"]);
     expect(roll.code, roll.output).toBe(4);
     expect(project.pids()).toEqual(before);
-    expect(roll.stderr).toContain(`would lose its quorum: the member at ${peerUrl} has never started`);
+    expect(roll.stderr).toContain(`would lose its quorum: the member at ${peerUrl} has never joined`);
 
     const up = await project.run(["up", "--timeout", "10s"]);
     expect(up.code, up.output).toBe(1);
