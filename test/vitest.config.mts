@@ -4,6 +4,7 @@ import LongestFirst from "./support/longest-first.mjs";
 
 const INTEGRATION = "test/**/*.integration.test.ts";
 const DRILLS = "test/**/*.drills.ts";
+const areDrills = process.env["DRILLS"] === "all";
 
 export default defineConfig({
   root: fileURLToPath(new URL("..", import.meta.url)),
@@ -23,7 +24,7 @@ export default defineConfig({
       {
         extends: true,
         test: {
-          ...(process.env["DRILLS"] === "all"
+          ...(areDrills
             ? { name: "drills", include: [DRILLS] }
             : { name: "integration", include: [INTEGRATION] }),
           globalSetup: ["test/support/integration-setup.ts"],
@@ -38,7 +39,7 @@ export default defineConfig({
     teardownTimeout: 60_000,
     pool: "forks",
     // More than the two cores of the smallest machine, because slow tests mostly wait for boots, leases and elections.
-    maxWorkers: 3,
+    maxWorkers: areDrills ? 4 : 3,
     sequence: { sequencer: LongestFirst },
   },
 });

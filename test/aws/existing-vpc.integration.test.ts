@@ -2,17 +2,15 @@
  * An `EtcdCluster` in the user's own stack and VPC, from the packed tarball, with one booted member. The tests share
  * the cluster and run in order.
  */
-import { readFile, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { labProblem } from "../machines/image/requirements";
 import { Lab } from "../machines/lab/lab";
 import { labDefinition, REGION } from "../machines/lab/lab-definition";
 import { lastScreen, printed, Terminal, UNATTENDED } from "../machines/lab/terminal";
 import { PROVIDER_VERSION } from "../support/aws-provider";
-import { installPackage } from "../support/built-package";
 import { stopAfterFailure } from "../support/stop-after-failure";
-import { SHORT_CHECK } from "./support/aws-project";
+import { SHORT_CHECK, useOwnStack } from "./support/aws-project";
 import { ACCOUNT_ID } from "./support/emulator";
 import { prepareAccount, STATES } from "./support/existing-account";
 import { planOf, type Plan } from "./support/plan";
@@ -63,15 +61,7 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
     lab = await Lab.create();
     terminal = new Terminal(lab);
     account = await prepareAccount(lab.project.emulator);
-    await rm(join(lab.project.folder, "cluster.yaml"));
-    await installPackage(lab.project.folder);
-    const manifest = {
-      language: "typescript",
-      app: "node main.js",
-      projectId: "p",
-      sendCrashReports: "false",
-    };
-    await lab.project.write("cdktf.json", JSON.stringify(manifest));
+    await useOwnStack(lab.project);
     await writeApp({ aws: { clientAccess: { cidrs: ["10.9.0.0/16", "10.8.0.0/16"] } } });
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);

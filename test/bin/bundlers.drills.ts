@@ -1,35 +1,13 @@
 /** The npm package with bundlers, and with each module resolution of TypeScript. */
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { build } from "esbuild";
-import { afterAll, beforeAll, expect, test } from "vitest";
-import { runProgram, type ProgramResult } from "../../lib/common/run-program";
-import { BUILD_TIMEOUT_MS, installPackage } from "../support/built-package";
-import { defaultEtcd } from "../support/etcd";
-import { RawCluster } from "../support/raw-cluster";
+import { expect, test } from "vitest";
+import { cluster, mustEnd, project, TSC, usePackage } from "./installed-package";
 import { TYPED } from "./typed-programs";
 
-const TSC = resolve("node_modules/typescript/bin/tsc");
-
-let cluster: RawCluster;
-let project: string;
-beforeAll(async () => {
-  const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-package-"));
-  project = join(folder, "project");
-  await installPackage(project);
-  cluster = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });
-}, BUILD_TIMEOUT_MS);
-afterAll(async () => {
-  await cluster?.stop();
-  await rm(join(project, ".."), { recursive: true });
-});
-
-async function mustEnd(file: string, args: readonly string[], cwd = resolve(".")): Promise<ProgramResult> {
-  const result = await runProgram(file, args, { cwd });
-  expect(result.exitCode, `${result.stdout}\n${result.stderr}`).toBe(0);
-  return result;
-}
+usePackage();
 
 test.each([
   ['import { roundRobin as used } from "cdktf-etcd/discovery";', 4, false],

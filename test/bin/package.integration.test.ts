@@ -1,39 +1,19 @@
 /** Installs the npm package in another project. */
 import clusterSchema from "../../lib/cluster/cluster.schema.json";
-import { cp, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, mkdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { Backup } from "../../lib/backups/backup";
-import { runProgram, type ProgramResult } from "../../lib/common/run-program";
+import { runProgram } from "../../lib/common/run-program";
 import { definitionJsonSchema } from "../cluster/definition-docs";
-import { BUILD_TIMEOUT_MS, installPackage } from "../support/built-package";
 import { defaultEtcd } from "../support/etcd";
 import { freePortRange } from "../support/free-ports";
-import { RawCluster } from "../support/raw-cluster";
+import { cluster, mustEnd, project, TSC, usePackage } from "./installed-package";
 import { TYPED } from "./typed-programs";
 
-const TSC = resolve("node_modules/typescript/bin/tsc");
 const CLI = "node_modules/cdktf-etcd/dist/bin/cdktf-etcd.js";
 
-let cluster: RawCluster;
-let project: string;
-beforeAll(async () => {
-  const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-package-"));
-  project = join(folder, "project");
-  await installPackage(project);
-  cluster = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });
-}, BUILD_TIMEOUT_MS);
-afterAll(async () => {
-  await cluster?.stop();
-  await rm(join(project, ".."), { recursive: true });
-});
-
-async function mustEnd(file: string, args: readonly string[], cwd = resolve(".")): Promise<ProgramResult> {
-  const result = await runProgram(file, args, { cwd });
-  expect(result.exitCode, `${result.stdout}\n${result.stderr}`).toBe(0);
-  return result;
-}
+usePackage();
 
 const packageOf = (file: string): string | undefined =>
   /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(file)?.[1];

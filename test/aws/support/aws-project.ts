@@ -1,7 +1,8 @@
 import { existsSync, readdirSync } from "node:fs";
-import { mkdir, symlink } from "node:fs/promises";
+import { mkdir, rm, symlink } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
+import { installPackage } from "../../support/built-package";
 import { APP, CDKTF, CLI, CliProject, type CliResult, type RunningCli } from "../../support/cli";
 import { Terraform } from "../../support/terraform";
 import { readBack, type AwsState } from "./aws-state";
@@ -148,7 +149,14 @@ export class AwsProject {
   }
 }
 
-function cdktfJson(folder: string): string {
-  const app = ["node", ...APP.map((path) => relative(folder, path))].join(" ");
+/** Replaces `cluster.yaml` with the packed tarball, and with an app in `main.js`, which the caller writes. */
+export async function useOwnStack(project: AwsProject): Promise<void> {
+  await rm(join(project.folder, "cluster.yaml"));
+  await installPackage(project.folder);
+  await project.write("cdktf.json", cdktfJson(project.folder, [join(project.folder, "main.js")]));
+}
+
+function cdktfJson(folder: string, files: readonly string[] = APP): string {
+  const app = ["node", ...files.map((path) => relative(folder, path))].join(" ");
   return JSON.stringify({ language: "typescript", app, projectId: "aws", sendCrashReports: "false" });
 }

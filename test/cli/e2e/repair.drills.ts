@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { CliProject, type CliResult } from "../../support/cli";
 import { stopAfterFailure } from "../../support/stop-after-failure";
+import { expectKept, putKept } from "./kept-key";
 
 const STEP_MS = 240_000;
 
@@ -11,27 +12,13 @@ let project: CliProject;
 beforeAll(async () => {
   project = await CliProject.createKept();
   await up();
-  await put("/kept", "yes");
+  await putKept(project);
 }, STEP_MS);
 afterAll(() => project.dispose(), STEP_MS);
 
 const run = (...words: string[]): Promise<CliResult> => project.run(words);
 
 const up = (): Promise<string> => project.succeeds("up");
-
-async function put(key: string, value: string): Promise<void> {
-  expect((await project.etcdctl(["put", key, value])).output).toContain("OK");
-}
-
-/** Reads the key from this member's own data. */
-async function expectKept(member: string): Promise<void> {
-  const endpoint = project.running()[member]!.clientUrl;
-  const { stdout } = await project.etcdctl([
-    ...["get", "/kept", "--print-value-only", "--consistency=s"],
-    `--endpoints=${endpoint}`,
-  ]);
-  expect(stdout, "lost write").toBe("yes\n");
-}
 
 describe("a local cluster", { timeout: STEP_MS }, () => {
   stopAfterFailure();
@@ -44,20 +31,20 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     expect(stderr).toContain("peer ports can only be changed while the cluster is running");
     await project.define();
     await up();
-    await expectKept("etcd-0");
+    await expectKept(project, "etcd-0");
   });
 
   test("up: does not start a member on the ports of a different one", async () => {
     await project.signal("etcd-0", "SIGKILL");
     // It may have been the leader.
-    await vi.waitFor(() => put("/kept", "yes"), STEP_MS);
+    await vi.waitFor(() => putKept(project), STEP_MS);
     const { clientUrl, peerUrl } = project.running()["etcd-1"]!;
     const [clientPort, peerPort] = [clientUrl, peerUrl].map((url) => Number(new URL(url).port));
     await project.define({ local: { clientPort, peerPort } });
     expect((await run("up")).stderr).toContain("a different member still has its new ports");
     await project.define();
     await up();
-    await expectKept("etcd-0");
+    await expectKept(project, "etcd-0");
   });
 
   test("up: takes a backup and replaces all members if their files were deleted", async () => {
@@ -67,7 +54,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     const [, backup = ""] = /^saved (\S+)/m.exec(stdout) ?? [];
     const { code, output } = await run("backup", "drill", backup);
     expect(code, output).toBe(0);
-    for (const member of ["etcd-0", "etcd-1", "etcd-2"]) await expectKept(member);
+    for (const member of ["etcd-0", "etcd-1", "etcd-2"]) await expectKept(project, member);
   });
 
   test("up: warns that clients need new certificates if the CAs are missing, and removes no member meanwhile", async () => {
@@ -78,7 +65,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     expect(output).toMatch(/put etcd-[12] back in the definition/);
     await project.define();
     await up();
-    await expectKept("etcd-0");
+    await expectKept(project, "etcd-0");
     // The colon excludes the count of warnings in the report, e.g. for a slow disk.
     expect(await up()).not.toContain("warning:");
   });

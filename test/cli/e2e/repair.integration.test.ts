@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { CliProject, type CliResult } from "../../support/cli";
 import { stopAfterFailure } from "../../support/stop-after-failure";
+import { expectKept, putKept } from "./kept-key";
 
 const STEP_MS = 240_000;
 
@@ -14,27 +15,13 @@ let project: CliProject;
 beforeAll(async () => {
   project = await CliProject.createKept();
   await up();
-  await put("/kept", "yes");
+  await putKept(project);
 }, STEP_MS);
 afterAll(() => project.dispose(), STEP_MS);
 
 const run = (...words: string[]): Promise<CliResult> => project.run(words);
 
 const up = (): Promise<string> => project.succeeds("up");
-
-async function put(key: string, value: string): Promise<void> {
-  expect((await project.etcdctl(["put", key, value])).output).toContain("OK");
-}
-
-/** Reads the key from this member's own data. */
-async function expectKept(member: string): Promise<void> {
-  const endpoint = project.running()[member]!.clientUrl;
-  const { stdout } = await project.etcdctl([
-    ...["get", "/kept", "--print-value-only", "--consistency=s"],
-    `--endpoints=${endpoint}`,
-  ]);
-  expect(stdout, "lost write").toBe("yes\n");
-}
 
 /** Kills a member and overwrites its write-ahead log. */
 async function damage(member: string): Promise<void> {
@@ -52,7 +39,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     expect(stdout).toMatch(/member "etcd-2": etcd exited (with code 2|after its start)\n/);
     const [, old = ""] = /etcd-2: moved its data to (\S+)/.exec(stdout) ?? [];
     expect(readdirSync(join(project.folder, old, "member"))).toContain("wal");
-    await expectKept("etcd-2");
+    await expectKept(project, "etcd-2");
   });
 
   test("up: does not start a member with a copy of another member's data", async () => {
@@ -69,7 +56,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     const [, command = ""] = /^\s*(mv \S+ \S+)$/m.exec(stderr) ?? [];
     expect((await project.shell(command)).code).toBe(0);
     await up();
-    await expectKept("etcd-2");
+    await expectKept(project, "etcd-2");
   });
 
   test("up: stops at the first member that cannot start with a changed setting", async () => {
@@ -78,7 +65,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     expect(code).toBe(4);
     expect(stderr).toContain("open /missing.pub: no such file or directory\n");
     expect(Object.keys(project.pids())).toHaveLength(2);
-    await put("/during", "yes");
+    expect((await project.etcdctl(["put", "/during", "yes"])).output).toContain("OK");
     await project.define();
     await up();
   });

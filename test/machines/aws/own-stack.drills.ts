@@ -3,14 +3,13 @@
  * `cluster.yaml`. The tests share one cluster and run in this order.
  */
 import { existsSync } from "node:fs";
-import { readFile, rm } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
 import type { VerificationJson } from "../../../lib/verification/printers/json";
 import { alarmsOf, TOPIC } from "../../aws/support/alarms";
-import { DEPLOY_OPTIONS, PARALLEL } from "../../aws/support/aws-project";
-import { installPackage } from "../../support/built-package";
+import { DEPLOY_OPTIONS, PARALLEL, useOwnStack } from "../../aws/support/aws-project";
 import type { CliResult } from "../../support/cli";
 import { HANG_MS } from "../hypervisor/machine";
 import { Lab } from "../lab/lab";
@@ -92,15 +91,7 @@ describe("own stack", IN_LAB, () => {
   shareLab(() => lab);
   beforeAll(async () => {
     lab = await Lab.create();
-    await rm(join(lab.project.folder, "cluster.yaml"));
-    await installPackage(lab.project.folder);
-    const project = {
-      language: "typescript",
-      app: "node main.js",
-      projectId: "p",
-      sendCrashReports: "false",
-    };
-    await lab.project.write("cdktf.json", JSON.stringify(project));
+    await useOwnStack(lab.project);
     await writeApp();
   }, STEP_MS);
 
