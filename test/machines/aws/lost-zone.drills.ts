@@ -88,7 +88,7 @@ describe("lost zone", IN_LAB, () => {
     expect((await run(list)).match(/^aws_\w+\./gm)).toHaveLength(4);
     await run(remove);
     // Unlike `up`, the plan of `cdktf deploy` fails if it finds a member in EC2 that is not defined.
-    await run("cdktf-etcd pki init --target aws");
+    await run("cdktf-etcd pki init");
     expect((await planOf(lab.project.terraform, await lab.project.synth())).errors).toEqual([]);
     expect(await run(blocks("5.")[0])).toContain("cluster demo is healthy");
     await expectVoters("etcd-0", "etcd-1", "etcd-3");

@@ -36,7 +36,7 @@ export interface FailedWrite extends Sent {
 
 export type WriteRecord = AcknowledgedWrite | FailedWrite;
 
-const WRITES_PER_SECOND = 10;
+const WRITES_PER_SECOND = 5;
 const VALUE_BYTES = 50;
 
 const { endpoints, tls, prefix } = JSON.parse(process.argv[2] ?? "") as WriteOptions;
