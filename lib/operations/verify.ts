@@ -49,7 +49,7 @@ export interface VerifyClusterOptions
   extends ConnectionOptions, Pick<VerifyOptions, "checks" | "skip" | "strict"> {
   /** How long to retry until the cluster is healthy. @default - the checks run once */
   readonly waitMs?: number | "default" | undefined;
-  /** Run by Terraform, whose deploy does not promote new members, or apply `auth`. */
+  /** Run by Terraform, whose deploy does not promote new members, or apply `auth` or a new release. */
   readonly postDeploy?: boolean | undefined;
   /** Succeed if no endpoint is reachable. */
   readonly allowUnreachable?: boolean | undefined;
@@ -98,7 +98,7 @@ export async function verifyCluster(
 const beforeRoll = (connection: ClusterConnection): ClusterConnection =>
   connection.expectation === undefined
     ? connection
-    : { ...connection, expectation: { ...connection.expectation, isAuthPending: true } };
+    : { ...connection, expectation: { ...connection.expectation, isRollPending: true } };
 
 async function notVerified(reason: string, wayOut: string, options: ConnectionOptions) {
   const { name, target } = await (await import("../connection/deployed.js")).deployedOutputs(options);

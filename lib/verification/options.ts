@@ -173,8 +173,8 @@ export interface ClusterExpectation {
   readonly memberUsers?: readonly string[] | undefined;
   /** Whether authentication must be enabled. @default - not compared */
   readonly auth?: boolean | undefined;
-  /** Whether `roll` has yet to apply {@link auth}, so that a difference is only a warning. @default false */
-  readonly isAuthPending?: boolean | undefined;
+  /** Whether `roll` has yet to apply {@link auth} and {@link release}, so that differences only warn. @default false */
+  readonly isRollPending?: boolean | undefined;
   /** Whether `cdktf-etcd pki` has issued the members' certificates. @default - unknown */
   readonly hasManagedPki?: boolean | undefined;
   /**

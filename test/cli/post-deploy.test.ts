@@ -5,20 +5,30 @@ import { expect, onTestFinished, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { OPERATOR, pkiLayout } from "../../lib/cluster/pki-layout";
 import { CliProject } from "../support/cli";
+import { defaultEtcd } from "../support/etcd";
+import { RawCluster } from "../support/raw-cluster";
 import { blackHole } from "../verification/support/listeners";
 import { cli, inEmptyFolder, writeState } from "./in-process";
 
 const REGION = "eu-west-1";
 const AWS = { region: REGION, vpcId: "", subnetIds: [], routeTableIds: [], securityGroupId: "", bucket: "b" };
 
-function deployed(endpoint: string, definition: object, tls?: object): void {
+function deployed(endpoint: string, definition: object, outputs?: object): void {
   inEmptyFolder();
   writeFileSync(
     "cluster.yaml",
     JSON.stringify({ name: "demo", members: 1, aws: { region: REGION }, ...definition }),
   );
   const members = [{ name: "etcd-0", endpoint, peerUrl: endpoint, address: "127.0.0.1" }];
-  writeState("aws", { schemaVersion: 2, name: "demo", target: "aws", members, learners: [], aws: AWS, tls });
+  writeState("aws", {
+    schemaVersion: 2,
+    name: "demo",
+    target: "aws",
+    members,
+    learners: [],
+    aws: AWS,
+    ...outputs,
+  });
 }
 
 const check = () => cli(..."verify --post-deploy --target aws --wait 1s --call-timeout 500ms".split(" "));
@@ -37,7 +47,7 @@ test("post-deploy check: fails if no member is reachable, and names turning it o
 test("post-deploy check: fails without the operator's key, and names the file and the roll for auth", async () => {
   const { clientCa, client } = pkiLayout("demo");
   const tls = { caFile: clientCa.certFile, ...client(OPERATOR) };
-  deployed("https://127.0.0.1:1", { auth: true }, tls);
+  deployed("https://127.0.0.1:1", { auth: true }, { tls });
   await cli("pki", "init");
   rmSync(tls.keyFile);
   const { code, stderr } = await check();
@@ -46,6 +56,17 @@ test("post-deploy check: fails without the operator's key, and names the file an
   expect(stderr).toMatch(
     /resources exist[^]*auth: true.*`cdktf-etcd roll --target aws`.*\n.*postDeployCheck: false/,
   );
+});
+
+test("post-deploy check: names the roll for a new release, and verify fails until then", async () => {
+  const cluster = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });
+  onTestFinished(() => cluster.stop());
+  deployed(cluster.endpoints[0]!, { tls: false }, { release: "3.6.999" });
+  const verify = "verify --target aws --checks release --call-timeout 60s".split(" ");
+  const { code, stdout } = await cli(...verify, "--post-deploy");
+  expect(code, stdout).toBe(EXIT.ok);
+  expect(stdout).toMatch(/expected 3.6.999\n.*`cdktf-etcd roll --target aws`/);
+  expect((await cli(...verify)).code).toBe(EXIT.unhealthy);
 });
 
 test("postDeployCheck: false: up still applies auth, and up and roll wait for restarted members", async () => {

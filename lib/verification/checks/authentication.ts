@@ -75,7 +75,7 @@ export const authSetting: Check = {
   skip: ({ expectation }) => (expectation?.auth === undefined ? "auth is not set" : undefined),
   run: (context) =>
     checkEach(context, async (member) => {
-      const { auth, isAuthPending = false } = context.expectation ?? {};
+      const { auth, isRollPending = false } = context.expectation ?? {};
       let isEnabled = await settle(readAuthEnabled(context, member));
       // The member may not have applied the change yet.
       if (isEnabled.ok && isEnabled.value !== auth)
@@ -83,9 +83,9 @@ export const authSetting: Check = {
       if (!isEnabled.ok) return skipped(isEnabled.problem.message);
       const state = isEnabled.value ? "enabled" : "not enabled";
       if (isEnabled.value === auth) return passed(state);
-      return (auth === true && !isAuthPending ? permanentFailure : warned)(
+      return (auth === true && !isRollPending ? permanentFailure : warned)(
         `the definition has auth: ${auth}, but authentication is ${state}`,
-        `Run ${advisedCommand(isAuthPending ? "roll" : "up", context.expectation)}.`,
+        `Run ${advisedCommand(isRollPending ? "roll" : "up", context.expectation)}.`,
       );
     }),
 };

@@ -16,6 +16,7 @@ import { joinAnd } from "../../common/messages";
 import { isLoopback } from "../addresses";
 import { advisoriesFor, type Applying } from "../advisories";
 import {
+  advisedCommand,
   areInDifferentClusters,
   differentClusters,
   failed,
@@ -44,10 +45,11 @@ export const release: Check = {
     const [oldest] = members
       .flatMap(({ status }) => parseVersion(status.version)?.release ?? [])
       .sort(compareReleases);
+    const roll = expectation?.isRollPending === true && `Run ${advisedCommand("roll", expectation)}.`;
     return wrong.map(({ endpoint, status: { version } }) =>
-      permanentFailure(
+      (roll ? warned : permanentFailure)(
         `runs ${version}, expected ${pinned}`,
-        adviceToInstall(pinned, version, oldest),
+        roll || adviceToInstall(pinned, version, oldest),
         endpoint,
       ),
     );
