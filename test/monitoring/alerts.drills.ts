@@ -99,6 +99,9 @@ describe("alerts", { timeout: 600_000 }, () => {
       await project.signal(leader, "SIGSTOP");
       await leaderOf(cluster, leader);
       await project.signal(leader, "SIGCONT");
+      // If it won the next election before a scrape, its metric would not change.
+      const asFollower = `etcd_server_is_leader{member="${leader}"} == 0`;
+      await expect.poll(() => prometheus.query(asFollower), WAIT).toHaveLength(1);
     }
     await prometheus.untilFiring("EtcdFrequentElections");
     await project.define({
