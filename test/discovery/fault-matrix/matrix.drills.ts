@@ -1,4 +1,3 @@
-import { constants, setPriority } from "node:os";
 import { afterAll, beforeAll, describe, test } from "vitest";
 import { etcdBinaries } from "../../support/etcd";
 import { filterProblem } from "../../verification/fault-matrix/support/packet-filter";
@@ -39,8 +38,6 @@ function describeMatrix({ title, releaseIndex, transport, isFull }: Matrix): voi
   beforeAll(async () => {
     // A skipped test would not be noticed.
     if (filterProblem !== undefined) throw new Error(filterProblem);
-    // The leases last 5 s, and other drills can stall a client for longer. Child processes inherit the priority.
-    setPriority(constants.priority.PRIORITY_HIGH);
     const binaries = (await etcdBinaries())[releaseIndex]!;
     release = binaries.release;
     testbed = await Testbed.prepare(transport, binaries);

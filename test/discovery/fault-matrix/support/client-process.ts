@@ -27,7 +27,9 @@ export class ClientProcess {
 
   constructor() {
     const program = [join(packageRoot(), "bin", "run.js"), join(__dirname, "client-program.ts")];
-    this.child = spawn(process.execPath, program, { stdio: ["pipe", "pipe", "pipe"] });
+    // Linux shares the processor among sessions ("autogroup" in sched(7)). Without its own, the client can stall until
+    // its leases expire. It exits at the end of its standard input.
+    this.child = spawn(process.execPath, program, { detached: true, stdio: ["pipe", "pipe", "pipe"] });
     running.add(this.child);
     this.child.once("exit", () => running.delete(this.child));
     this.child.stderr.on("data", (chunk: Buffer) => (this.stderr += chunk.toString()));
