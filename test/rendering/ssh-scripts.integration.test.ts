@@ -1,4 +1,4 @@
-/** How the functions of the ssh target write files. */
+/** How the functions of the ssh target write files, and find ports in use. */
 import { readFile } from "node:fs/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { dataPaths, MACHINE } from "../../lib/rendering/machine-layout";
@@ -51,5 +51,24 @@ describe.skipIf(!isRoot)("scripts of the ssh target", () => {
         /fsync\(\d+<\S*\/(etcd|backups)>/,
       );
     }
+  });
+
+  // The preflight would take a member in a crash loop for another program, and refuse to repair it.
+  test.each([
+    ["ends", "open 2380; systemctl() { close 2380; }"],
+    ["starts", "systemctl() { open 2380; }"],
+  ])("listeners: leaves out the port of a process that %s while its owner is looked up", async (_, race) => {
+    const output = await run(
+      `open() {
+        systemd-socket-activate --listen=0.0.0.0:$1 true &>/dev/null &
+        echo $! >/var/lib/$1.pid
+        until [[ $(listening) = *$1* ]]; do kill -0 $!; sleep 0.05; done
+      }
+      close() { kill "$(</var/lib/$1.pid)"; while [[ $(listening) = *$1* ]]; do sleep 0.05; done; }
+      open 2379; ${race}
+      listeners 2379 2380`,
+      "unshare --net --pid --kill-child",
+    );
+    expect(output.split("\0")).toContain("tag ports 2379");
   });
 });
