@@ -13,8 +13,8 @@ export const OPTIONS = {
     "--from <source>",
     "deployed: endpoints of the last deployment (default); definition: computed from cluster.yaml",
   ],
-  outputs: [
-    "--outputs <file>",
+  outputsFile: [
+    "--outputs-file <file>",
     "outputs of the deployed cluster, written by `terraform output -json` or `cdktf deploy --outputs-file FILE --outputs-file-include-sensitive-outputs`; - for stdin",
   ],
   via: [
@@ -54,7 +54,7 @@ export const repeated = (value: string, before: readonly string[] | undefined): 
 export const ENDPOINTS_HELP = `
 Endpoints are taken from the first of:
   1. --endpoints, --discovery-srv
-  2. the cluster selected by --outputs, --cluster, --stack, --target, --from, $CLUSTER or $TARGET
+  2. the cluster selected by --outputs-file, --cluster, --stack, --target, --from, $CLUSTER or $TARGET
   3. ETCDCTL_DISCOVERY_SRV, ETCDCTL_ENDPOINTS
   4. the deployed cluster that cluster.yaml defines
 In cases 1 and 3, ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_USER also apply.
@@ -109,7 +109,7 @@ export class CliCommand extends Command {
   /** Adds the options that select endpoints and credentials. */
   endpointOptions(): this {
     return this.optionsGroup("Connection options:")
-      .commonOptions("from", "outputs", "via")
+      .commonOptions("from", "outputsFile", "via")
       .otherClusterOptions()
       .commonOptions("user");
   }

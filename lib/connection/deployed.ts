@@ -23,7 +23,7 @@ import type { StateLocation } from "../terraform/state";
 /** Options that select a deployed cluster. */
 export interface DeployedOptions extends DefinitionOptions {
   /** File with the Terraform outputs. @default - they are read from the state of the cluster in the definition */
-  readonly outputs?: string | undefined;
+  readonly outputsFile?: string | undefined;
   /** The outputs, if the caller has already read them. */
   readonly deployed?: ClusterOutputs | undefined;
   /** Do not warn about an invalid definition, because another step of the command does. @default false */
@@ -38,7 +38,7 @@ export interface DeployedOptions extends DefinitionOptions {
  */
 export async function deployedOutputs(options: DeployedOptions): Promise<ClusterOutputs> {
   if (options.deployed !== undefined) return options.deployed;
-  if (options.outputs !== undefined) return readOutputsFile(options.outputs);
+  if (options.outputsFile !== undefined) return readOutputsFile(options.outputsFile);
   const passed = process.env[OUTPUTS_VARIABLE];
   if (passed !== undefined && passed !== "")
     return outputsFrom(
@@ -47,7 +47,7 @@ export async function deployedOutputs(options: DeployedOptions): Promise<Cluster
     );
   const { cluster, error } = await loadLeniently(
     options,
-    "for a cluster that was deployed elsewhere, use --outputs FILE or --endpoints URL,URL",
+    "for a cluster that was deployed elsewhere, use --outputs-file FILE or --endpoints URL,URL",
   );
   const target = selectedTarget(options);
   const others = target === undefined ? await otherDeployments(cluster, options) : [];
@@ -96,9 +96,9 @@ export async function loadDeployedCluster(
  * @throws {CdktfEtcdError} if they cannot be read
  */
 export async function definedName(options: DeployedOptions): Promise<string> {
-  if (options.outputs === undefined) return (await loadLeniently(options)).cluster.name;
-  if (/(^|=)-$/.test(options.outputs)) throw new ExternalError("standard input can be read only once");
-  return readOutputsFile(options.outputs).name;
+  if (options.outputsFile === undefined) return (await loadLeniently(options)).cluster.name;
+  if (/(^|=)-$/.test(options.outputsFile)) throw new ExternalError("standard input can be read only once");
+  return readOutputsFile(options.outputsFile).name;
 }
 
 /** @returns with an error, the valid part of the definition */

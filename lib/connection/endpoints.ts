@@ -88,18 +88,18 @@ const VIA = TARGETS.flatMap((target) => TRAITS[target].via ?? []);
 
 /** @throws {UsageError} if the options select several sources of endpoints, or an unknown one */
 function checkConflicts(options: EndpointOptions): void {
-  const { endpoints, discoverySrv, discoverySrvName, outputs, from, via, client } = options;
+  const { endpoints, discoverySrv, discoverySrvName, outputsFile, from, via, client } = options;
   if (via !== undefined) oneOf("--via", via, VIA);
   if (from !== undefined) oneOf("--from", from, SOURCES);
   const given = [
     ...(endpoints === undefined ? [] : ["--endpoints"]),
     ...(discoverySrv === undefined ? [] : ["--discovery-srv"]),
-    ...(outputs === undefined ? [] : ["--outputs"]),
+    ...(outputsFile === undefined ? [] : ["--outputs-file"]),
     ...(from === undefined ? [] : ["--from"]),
   ];
   if (given.length > 1)
     throw new UsageError(`${joinAnd(given)} cannot be combined`, { remedy: "use only one of them" });
-  if (via !== undefined && given.length > 0 && outputs === undefined && from !== "deployed")
+  if (via !== undefined && given.length > 0 && outputsFile === undefined && from !== "deployed")
     throw new UsageError(`--via can only be used for the deployed cluster, not with ${given.join(", ")}`);
   if (client !== undefined && (endpoints ?? discoverySrv) !== undefined)
     throw new UsageError("--client cannot be used with --endpoints or --discovery-srv", {
@@ -115,8 +115,16 @@ function selectsCluster(options: EndpointOptions): boolean {
   return hasClusterOption(options) || variables.some((value) => value !== undefined && value !== "");
 }
 
-const hasClusterOption = ({ cluster, stack, target, outputs, from, via, client }: EndpointOptions): boolean =>
-  [cluster, stack, target, outputs, from, via, client].some((value) => value !== undefined);
+const hasClusterOption = ({
+  cluster,
+  stack,
+  target,
+  outputsFile,
+  from,
+  via,
+  client,
+}: EndpointOptions): boolean =>
+  [cluster, stack, target, outputsFile, from, via, client].some((value) => value !== undefined);
 
 /**
  * Names the cluster, and the variables of etcdctl that are not used for it. Prints nothing if an option selects the
@@ -156,7 +164,7 @@ const IGNORED_VARIABLES = [
  * cluster.
  */
 export function etcdctlCommand(options: EndpointOptions): string {
-  const { endpoints, cluster, stack, target, from, outputs, via, client, cacert, cert, key } = options;
+  const { endpoints, cluster, stack, target, from, outputsFile, via, client, cacert, cert, key } = options;
   return commandWith("etcdctl", {
     endpoints: endpoints && splitEndpoints(endpoints).join(","),
     "discovery-srv": options.discoverySrv,
@@ -165,7 +173,7 @@ export function etcdctlCommand(options: EndpointOptions): string {
     stack,
     target,
     from,
-    outputs,
+    "outputs-file": outputsFile,
     via,
     client,
     cacert,

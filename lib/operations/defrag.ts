@@ -33,7 +33,7 @@ export function defrag(options: DefragOptions, io: Io): Promise<DefragmentedMemb
     const open = { ...options, ...io, user: connection.user, timeoutMs, deployed };
     const { withLock } = deployed === undefined ? {} : await deployedOn(deployed.target);
     if (deployed !== undefined && withLock !== undefined) return withLock(deployed, open, () => run());
-    if (options.outputs !== undefined) return run();
+    if (options.outputsFile !== undefined) return run();
     const cluster = await loadDeployedCluster({
       ...options,
       target: deployed?.target ?? options.target,

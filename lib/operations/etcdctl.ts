@@ -115,7 +115,7 @@ export async function runEtcdutl(
   options: DeployedOptions,
   signal: AbortSignal,
 ): Promise<number> {
-  const outputs = options.outputs === undefined ? undefined : await deployedOutputs(options);
+  const outputs = options.outputsFile === undefined ? undefined : await deployedOutputs(options);
   const { file } = await findProgram("etcdutl", options, signal, outputs);
   return runCommand([file, ...args]);
 }
@@ -139,7 +139,7 @@ async function releaseOf(
   outputs: ClusterOutputs | undefined,
 ): Promise<ResolveEtcdOptions> {
   const isMissing = (options.cluster ?? options.stack) === undefined && !existsSync(definitionFile(options));
-  if (options.outputs !== undefined || isMissing) return { release: outputs?.release };
+  if (options.outputsFile !== undefined || isMissing) return { release: outputs?.release };
   const cluster = await loadDeployedCluster({
     ...options,
     target: outputs?.target ?? options.target,

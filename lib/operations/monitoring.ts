@@ -19,7 +19,7 @@ import {
 
 export interface MonitoringOptions extends DefinitionOptions {
   /** The folder for the files. */
-  readonly out: string;
+  readonly to: string;
   /** HOST:PORT of the node_exporter that serves the file of `verify`. */
   readonly nodeExporter: string;
   /** @default - the file that this command writes */
@@ -47,22 +47,22 @@ export interface Monitoring {
 export async function writeMonitoring(
   options: MonitoringOptions,
 ): Promise<Monitoring & { readonly files: readonly { path: string; purpose: string }[] }> {
-  const { out, endpoints } = options;
+  const { to: folder, endpoints } = options;
   const { nodeExporter, runbookUrl, given } = allOf({
     nodeExporter: () => parseAddress(options.nodeExporter),
-    runbookUrl: () => parseUrl(options.runbookUrl ?? pathToFileURL(join(out, RUNBOOK_FILE)).href),
+    runbookUrl: () => parseUrl(options.runbookUrl ?? pathToFileURL(join(folder, RUNBOOK_FILE)).href),
     given: () => (endpoints === undefined ? undefined : fromEndpoints(endpoints, options)),
   });
   const monitoring = given ?? (await fromDefinition(options));
   const files = monitoringFiles(monitoring.cluster, nodeExporter, runbookUrl).map((file) => ({
     ...file,
-    path: join(out, file.name),
+    path: join(folder, file.name),
   }));
   try {
-    mkdirSync(out, { recursive: true });
+    mkdirSync(folder, { recursive: true });
     for (const { path, content } of files) replaceFile(path, content);
   } catch (error) {
-    throw explainSystemError(`cannot write to ${out}`, error);
+    throw explainSystemError(`cannot write to ${folder}`, error);
   }
   return { ...monitoring, files };
 }

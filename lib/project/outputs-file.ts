@@ -5,7 +5,7 @@ import { parseOutputJson } from "../terraform/state";
 import { readInput } from "./options";
 
 /**
- * Reads the Terraform output of a cluster from the file of `--outputs`.
+ * Reads the Terraform output of a cluster from the file of `--outputs-file`.
  *
  * @param option `FILE`, or `NAME=FILE` for a file with several clusters; `-` is standard input
  * @throws {UsageError} if the file cannot be read, or does not contain exactly one cluster of this name
@@ -13,7 +13,7 @@ import { readInput } from "./options";
  */
 export function readOutputsFile(option: string): ClusterOutputs {
   const { name, path: file } = splitClusterName(option);
-  if (file === "") throw new UsageError("--outputs is empty", { remedy: "use --outputs FILE" });
+  if (file === "") throw new UsageError("--outputs-file is empty", { remedy: "use --outputs-file FILE" });
   const origin = file === "-" ? "standard input" : file;
   const json = parseOutputJson(readText(file), origin, "write it with `terraform output -json`");
   const value = selectCluster(json, name, origin, file);
@@ -74,7 +74,7 @@ function selectCluster(
   if (first === undefined) return undefined;
   if (name === undefined && others.length > 0)
     throw new UsageError(`${origin} contains several clusters: ${names}`, {
-      remedy: `select one, for example with --outputs ${first[0]}=${file}`,
+      remedy: `select one, for example with --outputs-file ${first[0]}=${file}`,
     });
   const value = name === undefined ? first[1] : clusters.get(name);
   if (value === undefined)
@@ -82,7 +82,7 @@ function selectCluster(
   return value;
 }
 
-function readText(file: string, origin = "--outputs", remedy?: string): string {
+function readText(file: string, origin = "--outputs-file", remedy?: string): string {
   try {
     return readInput(file);
   } catch (error) {

@@ -118,7 +118,7 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
     );
     const output = await terminal.succeeds(`mv operator.key ${KEY_FILE} && ${deploy} ${UNATTENDED}`);
     expect(output).toContain("Resources: 1 added, 0 changed, 1 destroyed");
-    expect(await terminal.succeeds("npx cdktf-etcd connect --outputs FILE")).toContain("10.9.1.10");
+    expect(await terminal.succeeds("npx cdktf-etcd connect --outputs-file FILE")).toContain("10.9.1.10");
   });
 
   test("plan: fails if the bucket gets a different key, and names the deployed one", async () => {

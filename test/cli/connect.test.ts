@@ -116,7 +116,7 @@ describe("connect: for a cluster that was deployed elsewhere", () => {
     [[...endpoints, "--client", "my-app"], "--client cannot be used with --endpoints"],
     [[...endpoints, "--cert", "app.crt"], "--cert and --key must be used together"],
     [[...endpoints, "--from", "definition"], "--endpoints and --from cannot be combined"],
-    [[], "for a cluster that was deployed elsewhere, use --outputs FILE or --endpoints URL,URL"],
+    [[], "for a cluster that was deployed elsewhere, use --outputs-file FILE or --endpoints URL,URL"],
   ])("rejects %j", async (options, message) => {
     const { code, stderr } = await cli("connect", ...options);
     expect(code).toBe(EXIT.usage);

@@ -67,7 +67,7 @@ test.each([
 ])("errors: do not quote a file that was named by mistake: %j", async (secret) => {
   writeFileSync("secret", secret);
   writeFileSync("cluster.yaml", "name: a\ntarget: ssh\nssh: { membersFrom: secret }\n");
-  const commands = ["render one", "status --outputs secret"];
+  const commands = ["render one", "status --outputs-file secret"];
   // JSON is valid YAML, and the errors of a definition name its values.
   if (!secret.includes("{")) commands.push("render one --cluster secret");
   for (const command of commands) {

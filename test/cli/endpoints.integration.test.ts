@@ -271,7 +271,7 @@ describe("certificates", () => {
 });
 
 /** For clusters that are defined in TypeScript, in the user's own stack. */
-describe("--outputs", () => {
+describe("--outputs-file", () => {
   const [blue, green] = ["http://127.0.0.1:1", "http://127.0.0.1:2"];
   const file = (content: object | string): string => {
     writeFileSync("out.json", typeof content === "string" ? content : JSON.stringify(content));
@@ -297,12 +297,12 @@ describe("--outputs", () => {
     ["a stack with a second output", (cluster) => ({ etcd_cluster: output(cluster), mine: output(cluster) })],
   ])("reads the file of: %s", async (_, contentOf) => {
     const path = file(contentOf(outputs("local", endpoint)));
-    expect(await status("--outputs", path)).toMatchObject({
+    expect(await status("--outputs-file", path)).toMatchObject({
       code: EXIT.ok,
       stderr: "",
       endpoints: [endpoint],
     });
-    const connect = await cli("connect", "--outputs", path);
+    const connect = await cli("connect", "--outputs-file", path);
     expect(connect.stdout).toContain(`export ETCDCTL_ENDPOINTS='${endpoint}'`);
   });
 
@@ -311,9 +311,11 @@ describe("--outputs", () => {
     const allowed = ["grant", "my-app", "--prefix", "/a/", "--read"];
     const recommended = async (...options: string[]): Promise<string> =>
       (await cli(...allowed, ...options)).stderr.split("\n").at(-2)!.trim();
-    expect(await recommended("--outputs", path)).toBe("cdktf-etcd etcdctl --outputs out.json auth enable");
-    expect(await recommended("--outputs", `demo=${path}`)).toBe(
-      "cdktf-etcd etcdctl --outputs 'demo=out.json' auth enable",
+    expect(await recommended("--outputs-file", path)).toBe(
+      "cdktf-etcd etcdctl --outputs-file out.json auth enable",
+    );
+    expect(await recommended("--outputs-file", `demo=${path}`)).toBe(
+      "cdktf-etcd etcdctl --outputs-file 'demo=out.json' auth enable",
     );
     setUpShell(shell);
     expect(await recommended()).toBe("cdktf-etcd etcdctl auth enable");
@@ -321,16 +323,18 @@ describe("--outputs", () => {
 
   test("selects one of several clusters by name", async () => {
     const path = file({ a: output(named("blue", blue)), b: output(named("green", green)) });
-    expect((await status("--outputs", `green=${path}`)).endpoints).toEqual([green]);
-    const several = await status("--outputs", path);
+    expect((await status("--outputs-file", `green=${path}`)).endpoints).toEqual([green]);
+    const several = await status("--outputs-file", path);
     expect(several.stderr).toContain("out.json contains several clusters: blue and green\n");
-    expect(several.stderr).toContain("--outputs blue=out.json");
-    expect((await status("--outputs", `red=${path}`)).stderr).toContain("cluster red not found in out.json");
+    expect(several.stderr).toContain("--outputs-file blue=out.json");
+    expect((await status("--outputs-file", `red=${path}`)).stderr).toContain(
+      "cluster red not found in out.json",
+    );
   });
 
   test("selects one of several clusters of the same name by stack", async () => {
     const stacks = { staging: { etcd: named("etcd", blue) }, production: { etcd: named("etcd", green) } };
-    expect((await status("--outputs", `production.etcd=${file(stacks)}`)).endpoints).toEqual([green]);
+    expect((await status("--outputs-file", `production.etcd=${file(stacks)}`)).endpoints).toEqual([green]);
   });
 
   test.each([
@@ -339,18 +343,18 @@ describe("--outputs", () => {
     ['{ "platform": {} }', EXIT.usage, "--outputs-file-include-sensitive-outputs"],
     ['{ "schemaVersion": 3, "members": [] }', EXIT.external, "cannot read the outputs in out.json"],
   ])("rejects the content %j", async (content, code, message) => {
-    const result = await status("--outputs", file(content));
+    const result = await status("--outputs-file", file(content));
     expect(result.code).toBe(code);
     expect(result.stderr).toContain(message);
   });
 
   test("rejects missing files, and is recommended if the definition is missing", async () => {
-    expect((await status("--outputs", "none.json")).stderr).toContain(
-      "cannot read --outputs none.json: no such",
+    expect((await status("--outputs-file", "none.json")).stderr).toContain(
+      "cannot read --outputs-file none.json: no such",
     );
-    expect((await status("--outputs", "")).stderr).toContain("--outputs is empty");
+    expect((await status("--outputs-file", "")).stderr).toContain("--outputs-file is empty");
     expect((await status("--target", "aws")).stderr).toContain(
-      "for a cluster that was deployed elsewhere, use --outputs FILE",
+      "for a cluster that was deployed elsewhere, use --outputs-file FILE",
     );
   });
 });

@@ -86,7 +86,7 @@ test(
 
     // The folder has no cluster.yaml.
     const piped =
-      "mkdir other && cd other && printenv CDKTF_ETCD_OUTPUTS | $CLI etcdctl --outputs - get greeting";
+      "mkdir other && cd other && printenv CDKTF_ETCD_OUTPUTS | $CLI etcdctl --outputs-file - get greeting";
     expect(await project.shell(piped, { env })).toMatchObject({ code: 0, stdout: "greeting\nhello\n" });
 
     for (const flags of [

@@ -148,7 +148,7 @@ test("schema: prints a JSON Schema", async () => {
 test.each([
   [["--endpoints", "a:1", "--from", "definition"], "--endpoints and --from cannot be combined"],
   [["--endpoints", "a:1", "--discovery-srv", "b"], "--endpoints and --discovery-srv cannot be combined"],
-  [["--outputs", "a", "--from", "deployed"], "--outputs and --from cannot be combined"],
+  [["--outputs-file", "a", "--from", "deployed"], "--outputs-file and --from cannot be combined"],
   [["--from", "memory"], '--from must be deployed or definition, got "memory"'],
   [
     ["--endpoints", "a:1", "--via", "ssm"],

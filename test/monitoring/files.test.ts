@@ -135,9 +135,9 @@ test.each([
   expect(code).toBe(EXIT.usage);
 });
 
-test("monitoring --out: reports a folder that cannot be created", async () => {
+test("monitoring --to: reports a folder that cannot be created", async () => {
   await write({ etcd });
-  const { code, stderr } = await cli("monitoring", "--out", "cluster.yaml/a");
+  const { code, stderr } = await cli("monitoring", "--to", "cluster.yaml/a");
   expect(stderr).toContain("cannot write to cluster.yaml/a");
   expect(code).toBe(EXIT.external);
 });

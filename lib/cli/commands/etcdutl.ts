@@ -6,7 +6,7 @@ export function declare(program: CliCommand, run: Run): void {
   program
     .command("etcdutl [arguments...]")
     .description("Run etcdutl, which works with snapshots and data directories")
-    .commonOptions("cluster", "stack", "target", "outputs")
+    .commonOptions("cluster", "stack", "target", "outputsFile")
     .passThroughOptions()
     .allowUnknownOption()
     .action((args: string[], options: DeployedOptions) =>

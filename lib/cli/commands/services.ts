@@ -52,7 +52,7 @@ export function declare(program: CliCommand, run: Run): void {
         "key layout: micro, or go (as written by etcd's Go package naming/endpoints)",
         "micro",
       )
-      .option("--key-prefix <prefix>", "prefix of all keys (default: /micro/, or none with --layout go)");
+      .option("--prefix <prefix>", "prefix of all keys (default: /micro/, or none with --layout go)");
 
   command(
     "register <service> [command...]",
@@ -140,14 +140,14 @@ function checkLeases(
 
 interface LayoutOptions extends ConnectionOptions {
   readonly layout: string;
-  readonly keyPrefix?: string | undefined;
+  readonly prefix?: string | undefined;
 }
 
 const LAYOUTS = { micro: microLayout, go: goNamingLayout } as const;
 
-function parseLayout({ layout, keyPrefix }: LayoutOptions): Layout {
+function parseLayout({ layout, prefix }: LayoutOptions): Layout {
   const create = LAYOUTS[oneOf("--layout", layout, Object.keys(LAYOUTS) as (keyof typeof LAYOUTS)[])];
-  return keyPrefix === undefined ? create() : create({ prefix: keyPrefix });
+  return prefix === undefined ? create() : create({ prefix });
 }
 
 interface ListOptions extends LayoutOptions {

@@ -11,7 +11,7 @@ export function warnAboutDisabledAuth(
 ): void {
   // The outputs may be those of a different project.
   const up =
-    expectation?.hasManagedPki === true && options.outputs === undefined
+    expectation?.hasManagedPki === true && options.outputsFile === undefined
       ? expectation.command?.("up")
       : undefined;
   const edit = up === undefined || expectation?.auth === true ? "" : "set auth: true in the definition, and ";

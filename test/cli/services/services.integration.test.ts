@@ -138,7 +138,7 @@ describe("services register", { timeout: TEST_MS }, () => {
   });
 
   test("supports the key layout of etcd's Go package", async () => {
-    const go = ["--layout", "go", "--key-prefix", "go/"];
+    const go = ["--layout", "go", "--prefix", "go/"];
     const registering = start(
       "register",
       "greeter",
