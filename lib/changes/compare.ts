@@ -1,5 +1,5 @@
 import { failureTolerance, initialCluster } from "../cluster/cluster";
-import type { ListedMember } from "../verification";
+import type { ListedMember } from "../verification/probes/member-status";
 import { isAway, isUnreachable, votersOf, type Situation, type WantedMember } from "./situation";
 
 /**

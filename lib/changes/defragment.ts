@@ -2,10 +2,15 @@ import { EndpointProblem, type ClusterClient, type MemberClient } from "../clien
 import { failureTolerance } from "../cluster/cluster";
 import { ExternalError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
-import type { ClusterConnection, ListedMember } from "../verification";
+import type { ClusterConnection } from "../verification";
 import { haveSameAddress } from "../verification/addresses";
 import { humanizeBytes, humanizeDuration } from "../verification/printers/text";
-import { getStatus, listMembers, type MemberStatus } from "../verification/probes/member-status";
+import {
+  getStatus,
+  listMembers,
+  type ListedMember,
+  type MemberStatus,
+} from "../verification/probes/member-status";
 import { downtimeError } from "./guards";
 import { untilHealthy, type WaitOptions } from "./health";
 import { decimal } from "./membership";

@@ -1,7 +1,8 @@
 /** The requests with which a change talks to etcd. A simulation replaces them with a model. */
 import { ClusterClient } from "../client";
 import type { Progress } from "../common/print";
-import { defaultCallTimeoutMs, type ClusterConnection, type ListedMember } from "../verification";
+import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
+import type { ListedMember } from "../verification/probes/member-status";
 import { compareData, type DataComparison } from "./corruption";
 import { CANCEL_DOWNGRADE, prepareDowngrade } from "./downgrade";
 import { untilHealthy, type HealthOptions } from "./health";

@@ -1,7 +1,7 @@
 /** Changes of etcd's member list. Each request can be repeated. */
 import { ClusterClient, EndpointProblem, isAboutUser, pause, settle } from "../client";
 import { ExternalError } from "../common/errors";
-import { defaultCallTimeoutMs, type ClusterConnection } from "../verification";
+import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
 import { getStatus, listMembers } from "../verification/probes/member-status";
 import type { MembersAnswer } from "./situation";
 

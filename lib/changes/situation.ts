@@ -1,6 +1,6 @@
 /** What a target observes of a cluster. Each machine has one name here: the target matches it by a key of its own. */
 import { quorum } from "../cluster/cluster";
-import type { ListedMember, MemberStatus } from "../verification";
+import type { ListedMember, MemberStatus } from "../verification/probes/member-status";
 
 /** A member as it should run. */
 export interface WantedMember {

@@ -2,7 +2,7 @@
 import { failureTolerance, initialCluster, quorum } from "../cluster/cluster";
 import { ExternalError } from "../common/errors";
 import { pollUntil } from "../common/poll";
-import type { ListedMember } from "../verification";
+import type { ListedMember } from "../verification/probes/member-status";
 import { isCorrupt, isWanted, type Step } from "./compare";
 import { SEE_VERIFY, type WaitOptions } from "./health";
 import {

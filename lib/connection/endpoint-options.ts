@@ -1,6 +1,7 @@
 import type { ClusterOutputs } from "../cluster/outputs";
 import type { ClientCertificateOptions, GivenUser } from "../project/credentials";
-import type { ClusterEndpoints, TlsOptions } from "../verification";
+import type { TlsOptions } from "../verification";
+import type { ClusterEndpoints } from "../verification/options";
 import type { DeployedOptions } from "./deployed";
 
 /** Sources of the endpoints, if they are not given as an option. */

@@ -9,7 +9,7 @@ import { APPLY_QUESTION, type Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { DeploymentTarget } from "../targets/target";
 import type { PlannedChange } from "../terraform/json-output";
-import { defaultCallTimeoutMs } from "../verification";
+import { defaultCallTimeoutMs } from "../verification/options";
 import { openOptions, type ClusterOptions } from "./options";
 
 export interface DownOptions extends Omit<ClusterOptions, "timeout"> {

@@ -19,7 +19,7 @@ import { ExternalError, UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
 import { printWarning } from "../common/print";
 import { pkiAdvice } from "../pki/advice";
-import type { TlsOptions, UserCredentials } from "../verification";
+import type { TlsOptions, UserCredentials } from "../client";
 import { readInput } from "./options";
 
 /** A user from an option or variable. */

@@ -6,7 +6,7 @@ import type { ClusterOutputs } from "../cluster/outputs";
 import { parseJson } from "../common/parse-json";
 import { makePrivateFolder } from "../common/private-folder";
 import { replaceFile } from "../common/replace-file";
-import type { ListedMember } from "../verification";
+import type { ListedMember } from "../verification/probes/member-status";
 
 /** What `up` knows about a local cluster when its members are stopped. */
 export interface LocalRecord {

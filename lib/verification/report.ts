@@ -74,7 +74,7 @@ export interface VerificationReport {
   readonly tookMs: number;
 }
 
-/** Options for all printers. Each uses those that apply to it. */
+/** Options of the table. */
 export interface PrinterOptions {
   /**
    * Use ANSI colors, for a terminal.
@@ -96,17 +96,6 @@ export interface PrinterOptions {
    * @default false
    */
   readonly verdictFirst?: boolean | undefined;
-  /**
-   * The program that created the report, for files.
-   * @default - omitted
-   */
-  readonly producedBy?: ProducedBy | undefined;
-}
-
-/** A program and its version. */
-export interface ProducedBy {
-  readonly name: string;
-  readonly version: string;
 }
 
 /** The text has no line feed at the end. */

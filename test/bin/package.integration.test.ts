@@ -211,11 +211,10 @@ test("package: all entry points work in a project of `cdktf init`", async () => 
      import { verify } from "cdktf-etcd/verification";
      import * as metadata from "cdktf-etcd/package.json";
      import * as schema from "cdktf-etcd/schema.json";
-     import * as reportSchema from "cdktf-etcd/verification.schema.json";
      console.log([defineCluster, ServiceRegistry, verify].map((each) => typeof each).join());
-     console.log([metadata.name, schema.type, reportSchema.title].join());\n`,
+     console.log([metadata.name, schema.type].join());\n`,
   );
   await mustEnd(process.execPath, [TSC, "--project", "."], folder);
   const { stdout } = await mustEnd(process.execPath, ["main.js"], folder);
-  expect(stdout).toBe("function,function,function\ncdktf-etcd,object,cdktf-etcd verification report");
+  expect(stdout).toBe("function,function,function\ncdktf-etcd,object");
 });

@@ -4,7 +4,8 @@ import { writeFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
-import { formats, type VerificationReport } from "../../lib/verification";
+import type { VerificationReport } from "../../lib/verification";
+import { formats } from "../../lib/verification/printers";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { skipWithout } from "../support/skip";
@@ -34,12 +35,12 @@ afterAll(() => Promise.all([failing?.stop(), etcd?.stop()]));
 
 beforeEach(() => void inEmptyFolder());
 
-function expectHarmless({ stdout, stderr }: InProcessResult, isGithub = false): void {
+function expectHarmless({ stdout, stderr }: InProcessResult): void {
   const output = stdout + stderr;
   expect(output).not.toMatch(/[^\n\t\P{Cc}]|[\p{Zl}\p{Zp}\p{Bidi_Control}]/u);
   expect(output).not.toMatch(/##\w*\[/);
   const commands = output.split("\n").filter((line) => /^\s*::.*::/.test(line));
-  expect(commands.filter((line) => !isGithub || !/^::(error|warning|notice) title=/.test(line))).toEqual([]);
+  expect(commands).toEqual([]);
 }
 
 test.each([
@@ -54,7 +55,7 @@ test.each([
   const result = await cli(...command.split(" "), "--endpoints", failing.endpoint, "--call-timeout", "20s");
   expect(result.code).not.toBe(0);
   expect(result.stdout + result.stderr).toMatch(/error|fail/);
-  expectHarmless(result, command.endsWith("github"));
+  expectHarmless(result);
 });
 
 test.each([

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { program } from "../../lib/cli/program";
-import { allChecks } from "../../lib/verification";
+import { allChecks } from "../../lib/verification/checks";
 import { STACK } from "../support/cli";
 import { cli, inEmptyFolder } from "./in-process";
 
@@ -93,10 +93,7 @@ const ENDPOINT = ["--endpoints", "http://127.0.0.1:1"];
 const BELOW_FILE = join(__filename, "x");
 
 test.each<[string[], string]>([
-  [
-    ["verify", ...ENDPOINT, "--output", "yaml"],
-    "--output must be table, json, junit, prometheus, github or html",
-  ],
+  [["verify", ...ENDPOINT, "--output", "yaml"], "--output must be table, json or prometheus"],
   [["status", ...ENDPOINT, "--output", ""], '--output must be table or json, got ""'],
   [["verify", ...ENDPOINT, "--wait", "soon"], "--wait "],
   [["verify", ...ENDPOINT, "--skip", "everything"], "no such check: everything"],
@@ -109,7 +106,7 @@ test.each<[string[], string]>([
   ],
   [["verify", ...ENDPOINT, "--report", `json=${BELOW_FILE}`], "not a directory"],
   [["verify", ...ENDPOINT, "--report", "json=/dev/null"], "not a regular file"],
-  [["verify", ...ENDPOINT, "--report", "json=x", "--report", "html=./x"], "--report names ./x twice"],
+  [["verify", ...ENDPOINT, "--report", "json=x", "--report", "table=./x"], "--report names ./x twice"],
   [["verify", ...ENDPOINT, "--call-timeout", "1000h"], "and at most 1h"],
   [["services", "list", ...ENDPOINT, "--call-timeout", "0"], "--call-timeout must be"],
   [["verify", "--endpoints", ","], "endpoint"],

@@ -85,7 +85,7 @@ test.each<[string, () => void, string[], string]>([
   writeFileSync("cluster.yaml", "name: demo\n");
   writeFileSync("etcd.prom", HEALTHY);
   arrange();
-  const others = ["json", "junit", "html"].flatMap((format) => ["--report", `${format}=${format}`]);
+  const others = ["json", "table"].flatMap((format) => ["--report", `${format}=${format}`]);
   const { code, stdout } = await cli("verify", ...REPORT, ...others, "-o", "prometheus", ...options);
   expect(code).not.toBe(EXIT.ok);
   const samples = samplesIn("etcd.prom");
@@ -96,8 +96,7 @@ test.each<[string, () => void, string[], string]>([
     verdict: "unhealthy",
     checks: [{ id: "run", results: [{ reason: expect.stringContaining(reason) }] }],
   });
-  expect(readFileSync("junit", "utf8")).toContain('failures="1"');
-  expect(readFileSync("html", "utf8")).toContain("is unhealthy");
+  expect(readFileSync("table", "utf8")).toContain("is unhealthy");
 });
 
 test("verify --report: reports a run that a timer has ended, without a name for --endpoints", async () => {

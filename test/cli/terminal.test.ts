@@ -29,31 +29,18 @@ describe("MemberBoard", () => {
     const board = new MemberBoard(["a", "bb"], 60_000, false, 1000);
     board.update(event("a", "healthy", 1500));
     board.update(event("bb", "connection refused", 2000));
-    expect(board.lines(9000, 24)).toEqual([
+    expect(board.lines(9000)).toEqual([
       "✓ a   healthy after 1s",
       "⠹ bb  connection refused for 6s",
       "  1 of 2 healthy, waiting 8s of 60s",
     ]);
     board.update(event("bb", "healthy", 8500));
-    expect(board.lines(10_000, 24).at(-1)).toMatch(/^. all checks, 9s of 60s$/);
+    expect(board.lines(10_000).at(-1)).toMatch(/^. all checks, 9s of 60s$/);
   });
 
   test("removes control characters, e.g. from the issuer of a certificate", () => {
     const board = new MemberBoard(["a"], 60_000, false, 0);
     board.update(event("a", "signed by \u001b[2J\u202eevil\n", 0));
-    expect(board.lines(0, 24)[0]).toMatch(/^. a  signed by *evil for 0s$/);
-  });
-
-  test("shows only unhealthy members if there is not enough room", () => {
-    const names = Array.from({ length: 200 }, (_, index) => `etcd-${index}`);
-    const board = new MemberBoard(names, 60_000, false, 0);
-    for (const name of names) if (name !== "etcd-7") board.update(event(name, "healthy", 100));
-    const lines = board.lines(1000, 24);
-    expect(lines.map((line) => line.replace(/^[⠁-⣿]/, "*"))).toEqual([
-      "* etcd-7  connecting for 1s",
-      "  … 199 more",
-      "  199 of 200 healthy, waiting 1s of 60s",
-    ]);
-    expect(new MemberBoard(names, 60_000, false, 0).lines(1000, 24).length).toBeLessThan(24);
+    expect(board.lines(0)[0]).toMatch(/^. a  signed by *evil for 0s$/);
   });
 });

@@ -99,7 +99,7 @@ describe("output", { timeout: TEST_MS }, () => {
   });
 
   test("can also be written to files", async () => {
-    const reports = ["json=report.json", "junit=report.xml", "html=report.html", "prometheus=etcd.prom"];
+    const reports = ["json=report.json", "prometheus=etcd.prom"];
     const { code, output } = await project.run([
       "verify",
       ...endpointOptions,
@@ -108,8 +108,6 @@ describe("output", { timeout: TEST_MS }, () => {
     expect(code, output).toBe(0);
     const kept = (file: string): string => readFileSync(join(project.folder, file), "utf8");
     expect(JSON.parse(kept("report.json"))).toMatchObject({ verdict: "healthy" });
-    expect(kept("report.xml")).toContain("<testsuite");
-    expect(kept("report.html")).toContain("</html>");
     expect(kept("etcd.prom")).toMatch(/^# HELP /m);
     expect(readdirSync(project.folder).filter((name) => name.endsWith(".tmp"))).toEqual([]);
   });

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { describe, expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { program } from "../../lib/cli/program";
-import { allChecks } from "../../lib/verification";
+import { allChecks } from "../../lib/verification/checks";
 
 const pages = ["README.md", ...["docs", "examples"].flatMap(pagesBelow)];
 const textOf = (page: string): string => readFileSync(page, "utf8");

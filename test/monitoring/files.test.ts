@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { parse, stringify } from "yaml";
 import { EXIT } from "../../lib/cli/exit-codes";
-import { allChecks } from "../../lib/verification";
+import { allChecks } from "../../lib/verification/checks";
 import { cli, inEmptyFolder } from "../cli/in-process";
 import { alertsIn } from "./rules";
 

@@ -57,7 +57,7 @@ test("verify, status and defrag: do not use figures that etcd 3.3 does not repor
     raftAppliedIndex: null,
     dbSizeInUseBytes: null,
   });
-  for (const words of [["status"], ["verify", "--checks", "raft-lag", "--output", "html"]]) {
+  for (const words of [["status"], ["verify", "--checks", "raft-lag", "--verbose"]]) {
     const { code, stdout } = await run(...words);
     expect(code, stdout).toBe(0);
     expect(stdout).not.toMatch(/applied\)|undefined|NaN/);

@@ -1,39 +1,20 @@
-import { createHash } from "node:crypto";
 import { stripVTControlCharacters } from "node:util";
-import { format } from "prettier";
 import { describe, expect, test } from "vitest";
-import {
-  formats,
-  printers,
-  renderHtml,
-  renderJson,
-  renderStatusJson,
-  renderStatusTable,
-  renderTable,
-  type VerificationReport,
-} from "../../lib/verification";
-import { verificationSchemaFile } from "../../lib/verification/printers/report-schema";
+import { renderTable, type VerificationReport } from "../../lib/verification";
+import { formats, printers } from "../../lib/verification/printers";
+import { renderJson, renderStatusJson } from "../../lib/verification/printers/json";
+import { renderStatusTable } from "../../lib/verification/printers/status-table";
 import { humanizeBytes, humanizeDuration } from "../../lib/verification/printers/text";
-import { hostileReport, producedBy, reportOfMany, sampleReport } from "./support/sample-report";
+import { hostileReport, reportOfMany, sampleReport } from "./support/sample-report";
 
-const print = (name: (typeof formats)[number], report: VerificationReport): string =>
-  printers[name](report, { producedBy });
-
-/** Removes the style and the JSON report, which other tests check. */
-const withoutStyle = (text: string): string =>
-  text
-    .replace(/(?<=<style>)[^]*(?=<\/style>)|(?<=sha256-)[^&]*/g, "…")
-    .replace(/(?<=<script [^>]*>)[^]*(?=<\/script>)/, "…");
+const print = (name: (typeof formats)[number], report: VerificationReport): string => printers[name](report);
 
 test.each(formats)("%s: a report with one finding of each kind", (name) => {
-  expect(withoutStyle(print(name, sampleReport))).toMatchSnapshot();
+  expect(print(name, sampleReport)).toMatchSnapshot();
 });
 
 test.each([
   ["table", /[\p{Cc}\p{Bidi_Control}]/u],
-  ["junit", /[\0-\x08\ud800-\udfff\uffff]/],
-  // GitHub's runner splits properties at commas, and ends them at the first "::".
-  ["github", /^(?!::(error|warning|notice) title=[^,:\r\n]+::[^\r\n]+$)/],
   [
     "prometheus",
     /^(?!# (HELP|TYPE) |cdktf_etcd_verify_[a-z_]+(\{([a-z_]+="([^"\\\n]|\\["\\n])*",?)+\})? \d+(\.\d+)?$)/,
@@ -41,29 +22,7 @@ test.each([
 ] as const)("%s: names and errors cannot add lines, commands or control characters", (name, forbidden) => {
   const lines = print(name, hostileReport).split("\n");
   expect(lines.filter((line) => forbidden.test(line))).toEqual([]);
-  if (name !== "table" && name !== "junit")
-    expect(lines).toHaveLength(print(name, sampleReport).split("\n").length);
-});
-
-test.each(["html", "junit"] as const)("%s: escapes markup in names and errors", (name) => {
-  const tags = (report: VerificationReport): string[] => print(name, report).match(/<[!/?a-z]+/gi) ?? [];
-  expect(tags(hostileReport)).toEqual(tags(sampleReport));
-});
-
-test("html: the policy only allows the page's own style, and the JSON report has the printed checksum", () => {
-  for (const report of [sampleReport, hostileReport]) {
-    const page = renderHtml(report, { producedBy });
-    const sha256 = (text: string) => createHash("sha256").update(text);
-    const style = /<style>([^]*?)<\/style>/.exec(page)![1]!;
-    expect(page.replaceAll("&#39;", "'")).toContain(
-      `default-src 'none'; style-src 'sha256-${sha256(style).digest("base64")}'; img-src data:; base-uri 'none'; form-action 'none'`,
-    );
-    const json = renderJson(report, { producedBy });
-    const embedded = /<script type="application\/json" id="report">([^]*?)<\/script>/.exec(page)![1]!;
-    expect(JSON.parse(embedded)).toEqual(JSON.parse(json));
-    // The checksum of the file that --report json=FILE writes.
-    expect(page).toContain(sha256(`${json}\n`).digest("hex"));
-  }
+  if (name !== "table") expect(lines).toHaveLength(print(name, sampleReport).split("\n").length);
 });
 
 test("json: the status has the same rows as a report", () => {
@@ -71,19 +30,13 @@ test("json: the status has the same rows as a report", () => {
   expect(JSON.parse(renderStatusJson(sampleReport.endpoints))).toEqual({ schemaVersion: 2, endpoints });
 });
 
-test("verification.schema.json is up to date; to update it, run: npm run schema", async () => {
-  const text = await format(JSON.stringify(verificationSchemaFile()), { parser: "json", printWidth: 110 });
-  await expect(text).toMatchFileSnapshot("../../lib/verification/verification.schema.json");
-});
-
-test("junit and prometheus: merge two findings about one member, and use the worse outcome", () => {
+test("prometheus: merges two findings about one member, and uses the worse outcome", () => {
   const report = reportOfMany(1, () => ({ outcome: "warned", reason: "lags" }));
   const checks = report.checks.map((check) => ({
     ...check,
     results: [...check.results, ...check.results.map((one) => ({ ...one, outcome: "failed" as const }))],
   }));
   const twice = { ...report, checks };
-  expect(print("junit", twice).match(/<testcase |<failure /g)).toEqual(["<testcase ", "<failure "]);
   expect(print("prometheus", twice).match(/^cdktf_etcd_verify_check_outcome.*$/gm)).toEqual([
     expect.stringMatching(/ 2$/),
   ]);
@@ -143,12 +96,12 @@ describe("table", () => {
   });
 });
 
-test("table: merges the same or similar findings of many members", () => {
+test("table: merges the same findings of several members", () => {
   const alike = (count: number): VerificationReport =>
     reportOfMany(count, (index) => ({ outcome: "failed", reason: `${1000 + index} entries behind` }));
   const findings = (report: VerificationReport): string[] => renderTable(report).match(/^ {4}\S.*$/gm) ?? [];
-  const same = reportOfMany(200, () => ({ outcome: "failed", reason: "connection refused" }));
-  expect(findings(same)).toEqual(["    etcd-1 and 199 more: connection refused"]);
+  const same = reportOfMany(3, () => ({ outcome: "failed", reason: "connection refused" }));
+  expect(findings(same)).toEqual(["    etcd-1, etcd-2 and etcd-3: connection refused"]);
   expect(findings(alike(3))).toHaveLength(3);
   const remedied = reportOfMany(3, (index) => ({
     outcome: "warned",
@@ -159,11 +112,6 @@ test("table: merges the same or similar findings of many members", () => {
     ...findings(remedied),
     "      → Use a faster disk.",
   ]);
-  expect(findings(alike(4))).toEqual(["    etcd-1: 1000 entries behind, and 3 more"]);
-  expect(print("github", alike(200)).split("\n")[0]).toBe(
-    "::error title=replication lag::etcd-1: 1000 entries behind, and 199 more",
-  );
-  expect(print("html", alike(200)).match(/<details/g)).toHaveLength(1);
 });
 
 // Rounded as by go-humanize, also where Go and JavaScript round halves differently.

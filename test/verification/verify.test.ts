@@ -1,16 +1,12 @@
-import addFormats from "ajv-formats";
-import { Ajv } from "ajv";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import {
-  allChecks,
-  renderJson,
-  renderProgress,
   verify,
   waitUntilHealthy,
   type ClusterExpectation,
   type ProgressEvent,
 } from "../../lib/verification";
-import { verificationSchemaFile } from "../../lib/verification/printers/report-schema";
+import { allChecks } from "../../lib/verification/checks";
+import { renderProgress } from "../../lib/verification/printers/table";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { blackHole, silentListener } from "./support/listeners";
@@ -67,9 +63,6 @@ test("verify: reports a killed member, and checks the others", async () => {
     expect(check(report, id).results.map(({ member, outcome }) => [member, outcome])).toEqual(
       cluster.members.map(({ name }) => [name, name === killed.name ? "skipped" : "passed"]),
     );
-  const validate = addFormats(new Ajv({ allErrors: true })).compile(verificationSchemaFile());
-  validate(JSON.parse(renderJson(report)));
-  expect(validate.errors).toBeNull();
 });
 
 test("verify: works without a definition, and `strict` turns warnings into failures", async () => {

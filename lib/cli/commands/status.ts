@@ -2,14 +2,10 @@ import { UsageError } from "../../common/errors";
 import { printLine } from "../../common/print";
 import { withEndpoints, type ConnectionOptions } from "../../connection/connect";
 import { durationMs, oneOf } from "../../project/options";
-import {
-  renderStatusJson,
-  renderStatusTable,
-  status as readStatus,
-  watchStatus,
-  type ClusterConnection,
-  type EndpointStatus,
-} from "../../verification";
+import { status as readStatus, type ClusterConnection, type EndpointStatus } from "../../verification";
+import { renderStatusJson } from "../../verification/printers/json";
+import { renderStatusTable } from "../../verification/printers/status-table";
+import { watchStatus } from "../../verification/status";
 import type { CliCommand } from "../common-options";
 import { EXIT, type ExitCode, type Run } from "../exit-codes";
 import { LiveLines, terminalOf, untilOutputCloses } from "../output/terminal";

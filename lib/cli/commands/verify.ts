@@ -6,7 +6,9 @@ import { verifyCluster, type VerifyClusterOptions } from "../../operations/verif
 import { durationMs, oneOf, splitList } from "../../project/options";
 import { TIMEOUT_VARIABLE } from "../../terraform/deploy-variables";
 import { isStep } from "../../terraform/step-error";
-import { allChecks, formats, type VerifyOptions } from "../../verification";
+import type { VerifyOptions } from "../../verification";
+import { allChecks } from "../../verification/checks";
+import { formats } from "../../verification/printers";
 import { repeated, type CliCommand } from "../common-options";
 import { EXIT, type ExitCode, type Run } from "../exit-codes";
 import { parseReportFiles, reportFailedRun, writeReports } from "../output/report-files";
@@ -20,7 +22,7 @@ export function declare(program: CliCommand, run: Run): void {
       "verify",
       "verify --wait 2m --output json",
       "verify --target aws --via ssm",
-      "verify --strict --report junit=etcd.xml --report html=etcd.html",
+      "verify --strict --report json=etcd.json",
       "verify --skip lease-expires",
       "verify --list-checks",
     ])
@@ -35,10 +37,10 @@ export function declare(program: CliCommand, run: Run): void {
     )
     .option("--skip <ids>", "comma-separated IDs of the checks to skip")
     .option("--list-checks", "print the ID and title of every check")
-    .option("-o, --output <format>", "table, json, junit, prometheus, github or html", "table")
+    .option("-o, --output <format>", "table, json or prometheus", "table")
     .option(
       "--report <format=file>",
-      "also write a report to a file, e.g. html=etcd.html; can be repeated",
+      "also write a report to a file, e.g. json=etcd.json; can be repeated",
       repeated,
     )
     .option("--name <name>", "with --endpoints, the name of the cluster in the files of --report")

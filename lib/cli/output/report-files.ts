@@ -8,8 +8,8 @@ import { printStyled, printWarning } from "../../common/print";
 import { replaceFile } from "../../common/replace-file";
 import type { EndpointOptions } from "../../connection/endpoint-options";
 import { selectedClusterName } from "../../connection/endpoints";
-import { formats, printers, type Format, type VerificationReport } from "../../verification";
-import { producedBy } from "./verification";
+import type { VerificationReport } from "../../verification";
+import { formats, printers, type Format } from "../../verification/printers";
 
 interface ReportFile {
   readonly format: Format;
@@ -51,7 +51,7 @@ function checkWritable(path: string): void {
 export function writeReports(files: readonly ReportFile[], report: VerificationReport): void {
   const failures = files.flatMap(({ format, path, clusterName }) => {
     const named = { ...report, clusterName: report.clusterName ?? clusterName };
-    const text = `${printers[format](named, { producedBy })}\n`;
+    const text = `${printers[format](named)}\n`;
     try {
       // node_exporter runs as a different user.
       replaceFile(path, text, format === "prometheus" ? 0o644 : undefined);
@@ -95,7 +95,7 @@ export async function reportFailedRun(
     startedAt,
     tookMs,
   };
-  if (format === "prometheus") printStyled(printers.prometheus(report, { producedBy }));
+  if (format === "prometheus") printStyled(printers.prometheus(report));
   try {
     writeReports(files, report);
   } catch (failure) {

@@ -39,7 +39,7 @@ const ERASE_BELOW = "\u001b[J";
 const up = (rows: number): string => (rows > 0 ? `\u001b[${rows}A` : "");
 
 /** Some terminals (serial lines, `script`) report 0 rows. The default is that of a VT100. */
-export function rowsOf({ rows }: Pick<NodeJS.WriteStream, "rows">): number {
+function rowsOf({ rows }: Pick<NodeJS.WriteStream, "rows">): number {
   return rows > 0 ? rows : 24;
 }
 

@@ -1,14 +1,12 @@
 import { joinAnd } from "../../common/messages";
-import { packageVersion } from "../../common/package-root";
 import { printLine, printStyled } from "../../common/print";
 import type { Verification } from "../../operations/verify";
-import { printers, type Format, type PrinterOptions } from "../../verification";
+import type { PrinterOptions } from "../../verification";
+import { printers, type Format } from "../../verification/printers";
 import { EXIT, type ExitCode } from "../exit-codes";
 import { terminalOf } from "./terminal";
 
 export { showWait } from "./wait-progress";
-
-export const producedBy = { name: "cdktf-etcd", version: packageVersion() } as const;
 
 interface PrintOptions extends Pick<PrinterOptions, "verbose" | "verdictFirst"> {
   /** @default "table" */
@@ -23,7 +21,7 @@ export function printVerification(
   const advice =
     notVerified && [`error: ${notVerified.message}`, notVerified.remedy].join("\n").replaceAll("\n", "\n  ");
   if (advice !== undefined && verdictFirst === true) printLine(`${advice}\n`);
-  printStyled(printers[format](report, { color, columns, producedBy, verbose, verdictFirst }));
+  printStyled(printers[format](report, { color, columns, verbose, verdictFirst }));
   // One command per line, so that it can be copied.
   if (format === "table" && consoleCommands.length > 0)
     printLine(["\nTo see why a member did not start, run:", ...consoleCommands].join("\n  "));

@@ -1,8 +1,9 @@
 import { createColors } from "picocolors";
 import { oneLine } from "../../common/messages";
 import type { WaitDisplay } from "../../operations/verify";
-import { renderProgress, type ClusterConnection, type ProgressEvent } from "../../verification";
-import { LiveLines, rowsOf, terminalOf } from "./terminal";
+import type { ClusterConnection, ProgressEvent } from "../../verification";
+import { renderProgress } from "../../verification/printers/table";
+import { LiveLines, terminalOf } from "./terminal";
 
 /** https://github.com/sindresorhus/cli-spinners: `dots`, with its interval. */
 const FRAMES = ["⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "⠏"] as const;
@@ -28,7 +29,7 @@ export function showWait(connection: ClusterConnection, waitMs: number): WaitDis
   const names = connection.expectation?.members.map(({ name }) => name) ?? [];
   const board = new MemberBoard(names, waitMs, terminal.color);
   const live = new LiveLines(stream);
-  const redraw = (): void => live.draw(board.lines(performance.now(), rowsOf(stream)));
+  const redraw = (): void => live.draw(board.lines(performance.now()));
   redraw();
   const timer = setInterval(redraw, FRAME_MS);
   return {
@@ -70,19 +71,12 @@ export class MemberBoard {
     this.rows.set(member, { state: oneLine(state), isHealthy: healthy, since: this.began + elapsedMs });
   }
 
-  /** One line per member, and a summary. If there are too many for the terminal, shows only unhealthy members. */
-  lines(now: number, terminalRows: number): string[] {
-    const all = [...this.rows];
-    const fits = all.length + 2 < terminalRows;
-    const shown = fits
-      ? all
-      : all.filter(([, { isHealthy }]) => !isHealthy).slice(0, Math.max(0, terminalRows - 4));
-    const width = Math.max(0, ...shown.map(([member]) => member.length));
-    return [
-      ...shown.map(([member, row]) => this.line(oneLine(member).padEnd(width), row, now)),
-      ...(fits ? [] : [this.colors.dim(`  … ${all.length - shown.length} more`)]),
-      this.summary(now),
-    ];
+  /** One line per member, and a summary. */
+  lines(now: number): string[] {
+    const rows = [...this.rows];
+    const width = Math.max(0, ...rows.map(([member]) => member.length));
+    const members = rows.map(([member, row]) => this.line(oneLine(member).padEnd(width), row, now));
+    return [...members, this.summary(now)];
   }
 
   private line(member: string, { state, isHealthy, since }: Row, now: number): string {

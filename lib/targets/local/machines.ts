@@ -22,7 +22,7 @@ import {
 import { keepsTrust, operatorTls, trustOf, withAbsoluteTls } from "../../project/trust";
 import { renderEnvFile } from "../../rendering/env-file";
 import { parseEnvFile, readEnvFile } from "../../rendering/parse-env-file";
-import type { ListedMember } from "../../verification";
+import type { ListedMember } from "../../verification/probes/member-status";
 import type { OpenOptions } from "../target";
 import { lastRunOf } from "./current-etcd";
 import {

@@ -10,7 +10,8 @@ import { urlHost } from "../../cluster/addresses";
 import type { SshLogin, SshMachine } from "../../cluster/cluster";
 import { ExternalError } from "../../common/errors";
 import { findOnPath } from "../../common/run-program";
-import type { Address, TunnelFailure } from "../../verification";
+import type { Address } from "../../client";
+import type { TunnelFailure } from "../../verification/options";
 
 /** Everything else comes from the user's configuration. A connection counts as lost after 20 s without a response. */
 const MASTER_OPTIONS = [

@@ -10,7 +10,7 @@ import { ExternalError } from "../../common/errors";
 import { singleQuoted } from "../../common/messages";
 import { dataPaths } from "../../rendering/machine-layout";
 import { renderTemplate } from "../../rendering/template";
-import type { TunnelFailure } from "../../verification";
+import type { TunnelFailure } from "../../verification/options";
 import { LOST, untilPrinted, type SshConnection } from "./connection";
 
 /** A function of `templates/scripts/ssh-*.bash.hbs`, and its arguments. */

@@ -18,7 +18,7 @@ import { failureTolerance } from "../../cluster/cluster";
 import { tarballUrl, type Architecture } from "../../cluster/etcd-release";
 import { ExternalError } from "../../common/errors";
 import { keepsTrust, operatorTls } from "../../project/trust";
-import type { ListedMember } from "../../verification";
+import type { ListedMember } from "../../verification/probes/member-status";
 import type { OpenOptions } from "../target";
 import { isDirectlyReachable } from "./connection";
 import type { Fleet } from "./fleet";

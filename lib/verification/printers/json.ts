@@ -1,20 +1,29 @@
 import { escapeText } from "../../common/messages";
-import type { EndpointStatus, PrinterOptions, VerificationReport } from "../report";
-import type { StatusJson, VerificationJson } from "./report-schema";
+import type { EndpointStatus, VerificationReport } from "../report";
 
-export type { StatusJson, VerificationJson };
+export type VerificationJson = ReturnType<typeof reportJson>;
 
 /** Increases when a field is removed or changes its meaning, but not for new fields. */
 export const jsonSchemaVersion = 2;
 
 /**
- * A report as JSON: {@link VerificationJson}. IDs are hexadecimal strings, as in etcdctl's table. 64-bit numbers are
+ * A report as JSON. IDs are hexadecimal strings, as in etcdctl's table. 64-bit numbers are
  * decimal strings, as in etcd's HTTP gateway, because JSON numbers lose digits above 2^53. Unknown values are `null`.
  */
-export function renderJson(report: VerificationReport, { producedBy }: PrinterOptions = {}): string {
-  const json: VerificationJson = {
+export function renderJson(report: VerificationReport): string {
+  return stringify(reportJson(report));
+}
+
+/** Only the status rows, as JSON. */
+export function renderStatusJson(endpoints: readonly EndpointStatus[]): string {
+  return stringify({ schemaVersion: jsonSchemaVersion, endpoints: endpoints.map(endpointJson) });
+}
+
+const stringify = (json: object): string => escapeText(JSON.stringify(json, null, 2));
+
+function reportJson(report: VerificationReport) {
+  return {
     schemaVersion: jsonSchemaVersion,
-    producedBy: producedBy === undefined ? null : { name: producedBy.name, version: producedBy.version },
     verdict: report.verdict,
     clusterName: report.clusterName ?? null,
     startedAt: report.startedAt.toISOString(),
@@ -35,22 +44,9 @@ export function renderJson(report: VerificationReport, { producedBy }: PrinterOp
       })),
     })),
   };
-  return escapeText(JSON.stringify(json, null, 2));
 }
 
-/** Only the status rows, as JSON. */
-export function renderStatusJson(endpoints: readonly EndpointStatus[]): string {
-  const json: StatusJson = { schemaVersion: jsonSchemaVersion, endpoints: endpoints.map(endpointJson) };
-  return escapeText(JSON.stringify(json, null, 2));
-}
-
-function endpointJson({
-  endpoint,
-  member,
-  tookMs,
-  status,
-  problem,
-}: EndpointStatus): VerificationJson["endpoints"][number] {
+function endpointJson({ endpoint, member, tookMs, status, problem }: EndpointStatus) {
   return {
     endpoint,
     member: member ?? null,
@@ -66,8 +62,6 @@ function endpointJson({
             raftIndex: String(status.raftIndex),
             raftAppliedIndex: status.raftAppliedIndex?.toString() ?? null,
             revision: String(status.revision),
-            alarms: [...status.alarms],
-            errors: [...status.errors],
           },
     problem: problem === undefined ? null : { ...problem, remedy: problem.remedy ?? null },
   };

@@ -1,7 +1,7 @@
 import { oneLine } from "../../common/messages";
 import type { Outcome } from "../check";
 import { groupBy } from "../group-by";
-import type { PrinterOptions, VerificationReport } from "../report";
+import type { VerificationReport } from "../report";
 import { worstOutcome } from "./summary";
 
 interface Metric {
@@ -32,8 +32,8 @@ const outcomeCodes: Readonly<Record<Outcome, number>> = { passed: 0, warned: 1, 
  * @see https://prometheus.io/docs/instrumenting/exposition_formats/#text-based-format
  * @see https://github.com/prometheus/node_exporter#textfile-collector
  */
-export function renderPrometheus(report: VerificationReport, { producedBy }: PrinterOptions = {}): string {
-  return metricsOf(report, producedBy)
+export function renderPrometheus(report: VerificationReport): string {
+  return metricsOf(report)
     .filter(({ samples }) => samples.length > 0)
     .flatMap(({ name, help, samples }) => {
       const fullName = `cdktf_etcd_verify_${name}`;
@@ -49,11 +49,9 @@ export function renderPrometheus(report: VerificationReport, { producedBy }: Pri
     .join("\n");
 }
 
-function metricsOf(report: VerificationReport, producedBy: PrinterOptions["producedBy"]): Metric[] {
-  const { endpoints, checks } = report;
+function metricsOf(report: VerificationReport): Metric[] {
+  const { checks } = report;
   const one = (value: number): Sample[] => [{ labels: {}, value }];
-  const ofEachEndpoint = (value: (row: (typeof endpoints)[number]) => number): Sample[] =>
-    endpoints.map((row) => ({ labels: { member: row.member, endpoint: row.endpoint }, value: value(row) }));
   // Two samples with the same labels would be invalid.
   const certificates = groupBy(report.certificates ?? [], ({ purpose, owner }) => purpose + oneLine(owner));
   const ofEachCertificate = (time: "expiresAt" | "renewAt"): Sample[] =>
@@ -91,26 +89,6 @@ function metricsOf(report: VerificationReport, producedBy: PrinterOptions["produ
       samples: checks.flatMap(outcomeSamples),
     },
     {
-      name: "endpoint_up",
-      help: "Whether the endpoint returned its status.",
-      samples: ofEachEndpoint(({ status }) => (status === undefined ? 0 : 1)),
-    },
-    {
-      name: "endpoint_response_seconds",
-      help: "Time until the endpoint returned its status or an error.",
-      samples: ofEachEndpoint(({ tookMs }) => toSeconds(tookMs)),
-    },
-    {
-      name: "endpoint_info",
-      help: "The member at the endpoint.",
-      samples: endpoints.flatMap(({ member, endpoint, status }) => {
-        if (status === undefined) return [];
-        return [
-          { labels: { member, endpoint, member_id: status.memberId, version: status.version }, value: 1 },
-        ];
-      }),
-    },
-    {
       name: "certificate_expiry_timestamp_seconds",
       help: "When the certificate expires.",
       samples: ofEachCertificate("expiresAt"),
@@ -124,11 +102,6 @@ function metricsOf(report: VerificationReport, producedBy: PrinterOptions["produ
       name: "latest_backup_timestamp_seconds",
       help: "When the latest backup was taken.",
       samples: report.latestBackupAt === undefined ? [] : one(toSeconds(report.latestBackupAt.getTime())),
-    },
-    {
-      name: "build_info",
-      help: "The program that wrote these metrics.",
-      samples: producedBy === undefined ? [] : [{ labels: { ...producedBy }, value: 1 }],
     },
   ];
 }

@@ -1,7 +1,6 @@
 import { renderColumns } from "../../common/columns";
 import { oneLine } from "../../common/messages";
 import type { EndpointStatus, PrinterOptions } from "../report";
-import { raftIndexOf, roleOf } from "./summary";
 import { humanizeBytes, wrap } from "./text";
 
 const HEADERS = ["MEMBER", "ENDPOINT", "VERSION", "DB SIZE", "ROLE", "TERM", "RAFT INDEX"] as const;
@@ -28,14 +27,15 @@ export function renderMembers(endpoints: readonly EndpointStatus[]): string {
 
 function cells({ endpoint, member, status }: EndpointStatus): string[] {
   if (status === undefined) return [member ?? "-", endpoint, ...HEADERS.slice(2).map(() => "-")];
-  const { memberId, version, dbSizeBytes, raftTerm } = status;
+  const { memberId, version, dbSizeBytes, isLeader, isLearner, raftTerm, raftIndex } = status;
+  const applied = status.raftAppliedIndex ?? raftIndex;
   return [
     member ?? memberId,
     endpoint,
     version,
     humanizeBytes(dbSizeBytes),
-    roleOf(status),
+    isLeader ? "leader" : isLearner ? "learner" : "follower",
     String(raftTerm),
-    raftIndexOf(status),
+    applied === raftIndex ? String(raftIndex) : `${raftIndex} (${applied} applied)`,
   ];
 }

@@ -1,7 +1,6 @@
 import { counted, joinAnd } from "../../common/messages";
 import type { Outcome } from "../check";
 import { groupBy, type Group } from "../group-by";
-import type { MemberStatus } from "../probes/member-status";
 import type { CheckReport, CheckResult, VerificationReport } from "../report";
 
 /** `cluster demo is healthy` */
@@ -44,40 +43,20 @@ export function worstOutcome(outcomes: Iterable<Outcome>): Outcome {
   return worstFirst.find((outcome) => given.has(outcome)) ?? "skipped";
 }
 
-/** The role as etcd's documentation names it. */
-export function roleOf({ isLeader, isLearner }: MemberStatus): "leader" | "learner" | "follower" {
-  return isLeader ? "leader" : isLearner ? "learner" : "follower";
-}
-
-/** `12`, or `12 (10 applied)` if the member has not applied all entries. */
-export function raftIndexOf({ raftIndex, raftAppliedIndex = raftIndex }: MemberStatus): string {
-  return raftIndex === raftAppliedIndex ? String(raftIndex) : `${raftIndex} (${raftAppliedIndex} applied)`;
-}
-
-/** If there are more members, they are counted instead of named. */
-const MAX_NAMED_MEMBERS = 3;
-
 /** The same result for one or more members. */
 export interface ResultGroup {
-  /** `etcd-1 (http://…)`, `etcd-1, etcd-2 and etcd-3`, `etcd-3 and 41 more`; `undefined`: the cluster as a whole. */
+  /** `etcd-1 (http://…)`, `etcd-1, etcd-2 and etcd-3`; `undefined`: the cluster as a whole. */
   readonly subject: string | undefined;
   readonly reason: string;
   readonly remedy: string | undefined;
-  /** Whether `subject` and `reason` omit details of some results. */
-  readonly isAbridged: boolean;
-  readonly results: readonly CheckResult[];
 }
 
-/**
- * Groups results that only differ in the member and in numbers, so that the same problem of 200 members is one line. Up
- * to three members with different numbers get one line each.
- */
+/** Merges the results of members that have the same reason and remedy. */
 export function groupResults(results: readonly CheckResult[]): ResultGroup[] {
-  return [...groupBy(results, similarityKey).values()].flatMap((members) => {
-    const isSame = new Set(members.map(({ reason, remedy }) => `${reason}\n${remedy ?? ""}`)).size === 1;
-    return isSame || members.length > MAX_NAMED_MEMBERS
-      ? [toGroup(members, isSame)]
-      : members.map((member) => toGroup([member], true));
+  const groups = groupBy(results, ({ reason, remedy }) => JSON.stringify([reason, remedy]));
+  return [...groups.values()].map((same) => {
+    const { reason, remedy } = same[0];
+    return { subject: namesOf(same), reason, remedy };
   });
 }
 
@@ -96,37 +75,13 @@ export function groupSkipped(
 }
 
 /** The member or endpoint of a result. */
-export function subjectOf({ member, endpoint }: CheckResult): string | undefined {
+function subjectOf({ member, endpoint }: CheckResult): string | undefined {
   return member ?? endpoint;
 }
 
-function toGroup(results: Group<CheckResult>, isSame: boolean): ResultGroup {
-  const [first] = results;
-  const names = [...new Set(results.map(subjectOf).filter((name) => name !== undefined))];
-  const others = results.length - 1;
-  return {
-    subject: isSame || results.length === 1 ? namesOf(names, first) : subjectOf(first),
-    reason: isSame ? first.reason : `${first.reason}, and ${others} more`,
-    remedy: first.remedy,
-    isAbridged: !isSame || names.length > MAX_NAMED_MEMBERS,
-    results,
-  };
-}
-
-function namesOf(names: readonly string[], first: CheckResult): string | undefined {
-  const [name] = names;
-  if (names.length > MAX_NAMED_MEMBERS) return `${name} and ${names.length - 1} more`;
+function namesOf(results: Group<CheckResult>): string | undefined {
+  const names = [...new Set(results.flatMap((result) => subjectOf(result) ?? []))];
   if (names.length > 1) return joinAnd(names);
-  return name !== undefined && first.member !== undefined && first.endpoint !== undefined
-    ? `${name} (${first.endpoint})`
-    : name;
-}
-
-/** The result without names and numbers. */
-function similarityKey(result: CheckResult): string {
-  const anonymous = (text: string): string =>
-    [result.endpoint, result.member]
-      .reduce<string>((left, name) => (name === undefined ? left : left.replaceAll(name, "…")), text)
-      .replace(/\d+/g, "0");
-  return JSON.stringify([result.outcome, anonymous(result.reason), anonymous(result.remedy ?? "")]);
+  const { member, endpoint } = results[0];
+  return member !== undefined && endpoint !== undefined ? `${member} (${endpoint})` : names[0];
 }

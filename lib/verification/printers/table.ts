@@ -1,5 +1,5 @@
 import { createColors } from "picocolors";
-import { counted, oneLine } from "../../common/messages";
+import { oneLine } from "../../common/messages";
 import type { Outcome } from "../check";
 import { groupBy } from "../group-by";
 import type { CheckReport, PrinterOptions, VerificationReport } from "../report";
@@ -9,8 +9,6 @@ import { checksWith, countsOf, groupResults, groupSkipped, verdictOf, type Resul
 import { wrap, type Span } from "./text";
 
 const DEFAULT_COLUMNS = 100;
-/** If a member was skipped by more checks than this, they are counted instead of named. */
-const MAX_NAMED_CHECKS = 3;
 
 /**
  * The default output of `verify`: the members, the problems with their remedies, and the verdict, which comes last
@@ -63,7 +61,7 @@ class ReportLines {
   ofCheck({ outcome, title, results }: CheckReport): string[] {
     const groups = groupResults(results.filter((result) => result.outcome === outcome));
     const [group] = groups;
-    const isOneReason = groups.length === 1 && group !== undefined && hasOneReason(group, results);
+    const isOneReason = group !== undefined && results.every(({ reason }) => reason === group.reason);
     const reason = isOneReason
       ? group.reason
       : outcome === "skipped"
@@ -90,9 +88,7 @@ class ReportLines {
   }
 
   ofSkipped({ subject, reason, checkIds }: ReturnType<typeof groupSkipped>[number]): string[] {
-    const checks =
-      checkIds.length > MAX_NAMED_CHECKS ? counted(checkIds.length, "check") : checkIds.join(", ");
-    const text = oneLine(`${describe({ subject, reason })} (skipped by ${checks})`);
+    const text = oneLine(`${describe({ subject, reason })} (skipped by ${checkIds.join(", ")})`);
     return this.wrapped(this.mark("skipped"), 2, [{ text, paint: this.colors.dim }]);
   }
 
@@ -126,12 +122,6 @@ class ReportLines {
 
 function describe({ subject, reason }: Pick<ResultGroup, "subject" | "reason">): string {
   return subject === undefined ? reason : `${subject}: ${reason}`;
-}
-
-function hasOneReason(group: ResultGroup, results: readonly unknown[]): boolean {
-  return (
-    group.results.length === results.length && new Set(group.results.map(({ reason }) => reason)).size === 1
-  );
 }
 
 /** One line per change: `etcd-1: connection refused`. */

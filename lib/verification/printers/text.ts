@@ -44,24 +44,6 @@ export function wrap(
   return [...lines, line];
 }
 
-const entities: Readonly<Record<string, string>> = {
-  "&": "&amp;",
-  "<": "&lt;",
-  ">": "&gt;",
-  '"': "&quot;",
-  "'": "&#39;",
-};
-
-/**
- * Escapes text for XML or HTML, including attributes. Replaces characters that XML 1.0 does not allow by U+FFFD:
- * https://www.w3.org/TR/xml/#charsets
- */
-export function escapeMarkup(text: string): string {
-  return text
-    .replace(/[^\t\n\r\P{Cc}]|[\p{Cs}\uFFFE\uFFFF]/gu, "\uFFFD")
-    .replace(/[&<>"']/g, (character) => entities[character] ?? character);
-}
-
 const byteUnits = ["B", "kB", "MB", "GB", "TB", "PB", "EB"] as const;
 
 /**

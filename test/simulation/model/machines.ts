@@ -9,7 +9,7 @@ import {
 } from "../../../lib/changes/machines";
 import { membershipOf, type ActualMember, type Situation } from "../../../lib/changes/situation";
 import { ExternalError } from "../../../lib/common/errors";
-import type { ListedMember } from "../../../lib/verification";
+import type { ListedMember } from "../../../lib/verification/probes/member-status";
 import {
   Cluster,
   minorOf,

@@ -5,7 +5,8 @@ import { untilHealthy, type HealthOptions } from "../../../lib/changes/health";
 import type { MembersAnswer } from "../../../lib/changes/situation";
 import { ExternalError } from "../../../lib/common/errors";
 import { pollUntil } from "../../../lib/common/poll";
-import type { ListedMember, MemberStatus, VerificationReport } from "../../../lib/verification";
+import type { VerificationReport } from "../../../lib/verification";
+import type { ListedMember, MemberStatus } from "../../../lib/verification/probes/member-status";
 import {
   clientUrlOf,
   hostOf,

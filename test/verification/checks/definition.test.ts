@@ -1,6 +1,6 @@
 /** Checks that compare the cluster with the definition and the advertised URLs. */
 import { expect, test } from "vitest";
-import type { ClusterExpectation, DefinedCluster } from "../../../lib/verification";
+import type { ClusterExpectation, DefinedCluster } from "../../../lib/verification/options";
 import { checkUrls } from "../../../lib/verification/checks/advertised-urls";
 import { compareWithDefinition } from "../../../lib/verification/checks/definition";
 import { factsOf, describeFindings, threeMembers, type TestMember } from "../support/facts";

@@ -17,9 +17,6 @@ const status = {
   errors: [],
 } as const;
 
-/** The program that created the report. */
-export const producedBy = { name: "cdktf-etcd", version: "0.1.0" };
-
 /** A report with one check of each outcome. */
 export const sampleReport: VerificationReport = {
   verdict: "unhealthy",
@@ -121,7 +118,7 @@ export const hostileReport: VerificationReport = {
 /** A report with one check of many members. */
 export function reportOfMany(count: number, of: (index: number) => Finding): VerificationReport {
   const rows = Array.from({ length: count }, (_, index) => ({
-    endpoint: `http://10.0.${Math.floor(index / 250)}.${index % 250}:2379`,
+    endpoint: `http://10.0.0.${index}:2379`,
     member: `etcd-${index + 1}`,
   }));
   return {

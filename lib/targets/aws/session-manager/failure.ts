@@ -1,5 +1,5 @@
 import { ExternalError } from "../../../common/errors";
-import type { TunnelFailure } from "../../../verification";
+import type { TunnelFailure } from "../../../verification/options";
 
 /** Why a tunnel through AWS Session Manager cannot be opened or was closed. */
 export interface SsmFailure extends TunnelFailure {

@@ -1,7 +1,8 @@
 import { once } from "node:events";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Address, TunnelFailure } from "../../../verification";
+import type { Address } from "../../../client";
+import type { TunnelFailure } from "../../../verification/options";
 import { asError, type SsmFailure } from "./failure";
 import { SsmTunnel, type TunnelRoute } from "./tunnel";
 

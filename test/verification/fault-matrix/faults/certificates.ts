@@ -1,6 +1,6 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { ProblemKind, TlsOptions } from "../../../../lib/verification";
+import type { ProblemKind, TlsOptions } from "../../../../lib/client";
 import { foreignCertificate } from "../../../../lib/verification/probes/tls-handshake";
 import { TestAuthority, type CertificateFiles, type IssueOptions } from "../../../support/certificates";
 import type { RawCluster } from "../../../support/raw-cluster";
