@@ -50,16 +50,16 @@ export async function untilHealthy(
     const failures = checks
       .flatMap(({ id, results }) => results.map((result) => ({ id, ...result })))
       // A full database does not endanger the quorum, and the way out needs changes.
-      .filter(({ outcome, reason }) => outcome === "failed" && !/NOSPACE/.test(reason))
-      .filter(({ reason }) => !(isRepair && /CORRUPT/.test(reason)));
+      .filter(({ outcome, kind }) => outcome === "failed" && kind !== "no-space")
+      .filter(({ kind }) => !(isRepair && kind === "corrupt"));
     if (failures.length === 0) return;
     await onUnhealthy?.();
     const reasons = joinAnd(failures.map(({ endpoint = "", reason }) => `${endpoint} ${reason}`.trim()));
     const waitedMs = performance.now() - began;
     // Waiting does not help, for example, if the user has no access.
     if (waitedMs > timeoutMs || failures.some(({ lasting }) => lasting)) {
-      const remedies = failures.flatMap(({ id, lasting, reason, remedy }) => {
-        if (id === "same-data" || /CORRUPT/.test(reason)) return SEE_VERIFY;
+      const remedies = failures.flatMap(({ id, kind, lasting, remedy }) => {
+        if (kind === "different-data" || kind === "corrupt") return SEE_VERIFY;
         return id === "authentication" && lasting ? NEEDS_ROOT : (withLogsCommand(remedy, command) ?? []);
       });
       throw new ExternalError(`${problem}: ${reasons}`, {

@@ -159,7 +159,7 @@ const rows: readonly Row[] = [
     kind: "permission-denied",
     pattern: /permission denied|PERMISSION_DENIED/,
     message: "permission denied",
-    remedy: "Grant the permission to one of the user's roles: `etcdctl role grant-permission`.",
+    remedy: "Grant the permission to one of the user's roles.",
   },
   {
     kind: "auth-not-enabled",
@@ -184,14 +184,13 @@ const rows: readonly Row[] = [
     kind: "learner",
     pattern: /rpc not supported for learner/,
     message: "learners do not support this request",
-    remedy: "Promote it with `etcdctl member promote` once it has caught up.",
+    remedy: "Use the endpoint of a voting member.",
   },
   {
     kind: "no-space",
     pattern: /database space exceeded/,
     message: "database space exceeded",
-    remedy:
-      "Compact the history and run `cdktf-etcd defrag`, or raise the quota. Then run `etcdctl alarm disarm`.",
+    remedy: "The check `no-alarms` of `cdktf-etcd verify` names the steps.",
   },
   {
     kind: "lease-not-found",

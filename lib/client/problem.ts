@@ -13,15 +13,9 @@ export type ProblemKind =
   | "not-etcd"
   /** The server accepted the connection, but did not respond in time. */
   | "timed-out"
-  /** The server accepts TCP connections, but sends nothing, for an unknown reason. */
-  | "silent"
-  /** Like `silent`, but peers get no response either: the process is stopped or hangs. */
-  | "frozen"
-  /** The member responds to peers, but not to clients: it waits for a quorum. */
-  | "not-serving"
-  /** Like `not-serving`, because the peers reject the member's certificate. */
+  /** Like `timed-out`, because the peers reject the member's certificate. */
   | "foreign-peer-certificate"
-  /** Like `not-serving`, because its peer certificate or the CA has expired, or is not yet valid. */
+  /** Like `timed-out`, because its peer certificate or the CA has expired, or is not yet valid. */
   | "outdated-peer-certificate"
   | "disconnected"
   | "server-certificate-unknown-ca"
@@ -40,8 +34,6 @@ export type ProblemKind =
   | "speaks-tls"
   /** A TLS request to a port without TLS. */
   | "speaks-plain-text"
-  /** Requests to the same endpoint reach different members. */
-  | "load-balancer"
   /** Another problem with TLS. */
   | "tls"
   | "user-required"

@@ -3,14 +3,11 @@ import { existsSync, readFileSync } from "node:fs";
 import { isPemFile, readPemFile } from "../certificates/files";
 import { memberUsers } from "../changes/member-users";
 import { DEFAULT_TARGET, type Cluster, type TlsFiles } from "../cluster/cluster";
-import { DEFAULT_RELEASE } from "../cluster/etcd-release";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { pkiLayout } from "../cluster/pki-layout";
-import { effectiveSettings } from "../cluster/settings";
 import { TRAITS } from "../cluster/traits";
 import { clientFiles, readTlsFiles } from "../project/credentials";
 import { clusterOn, commandFor, definitionFile, loadCluster } from "../project/definition-file";
-import { deployedOn } from "../targets";
 import type { ClusterExpectation, ExpectedMember, TlsOptions } from "../verification";
 import { deployedOutputs } from "./deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
@@ -35,7 +32,6 @@ export async function fromDefinition(options: EndpointOptions): Promise<ClusterE
         memberUsers: memberUsers(cluster, tls?.operator, cluster.members),
         auth: cluster.auth,
         ...pkiFacts(cluster, tls?.operator),
-        ...raftTiming(cluster),
       },
     },
     tls: clientTls,
@@ -44,14 +40,13 @@ export async function fromDefinition(options: EndpointOptions): Promise<ClusterE
   };
 }
 
-/** The deployed members. If the definition is valid and for the same cluster, it is included for comparison. */
+/** The deployed members. If the definition is valid and for the same cluster, its `auth` is expected, too. */
 export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpoints> {
   const outputs = await deployedOutputs(options);
   const { name, target, members, learners, release } = outputs;
   const tls = readClusterTls(options, name, outputs.tls);
   const cluster = await clusterOn(target, options);
   const defined = cluster?.name === name ? cluster : undefined;
-  const { settings } = await deployedOn(target);
   const command = (words: string): string => commandFor(words, options, target);
   return {
     cluster: {
@@ -59,7 +54,6 @@ export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpo
         clusterName: name,
         members: members.map((member) => ({
           ...expectedMember(member.name, member.endpoint, member.peerUrl),
-          settings: settings?.running(outputs, member),
           installedAt: member.aws?.installedAt,
         })),
         release,
@@ -72,19 +66,6 @@ export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpo
         ...(TRAITS[target].startsWithoutAsking && {
           startMembers: `Run \`${command("up")}\`, which starts stopped members.`,
         }),
-        ...(defined && raftTiming(defined)),
-        ...(defined &&
-          settings && {
-            defined: {
-              source: definitionFile(options),
-              members: defined.members.map((member) => ({
-                ...expectedMember(member.name, member.clientUrl, member.peerUrl),
-                settings: settings.defined(outputs, defined, member),
-              })),
-              release: defined.etcd.release,
-              learners: defined.learners,
-            },
-          }),
       },
     },
     tls,
@@ -145,11 +126,4 @@ function readClusterTls(
 
 function expectedMember(name: string, endpoint: string, peerUrl: string): ExpectedMember {
   return { name, endpoint, peerUrls: [peerUrl], clientUrls: [endpoint] };
-}
-
-function raftTiming({
-  etcd,
-}: Cluster): Pick<ClusterExpectation, "heartbeatIntervalMs" | "electionTimeoutMs"> {
-  const settings = effectiveSettings(etcd.settings, etcd.release ?? DEFAULT_RELEASE);
-  return { heartbeatIntervalMs: settings.heartbeatInterval, electionTimeoutMs: settings.electionTimeout };
 }

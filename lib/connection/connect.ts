@@ -1,5 +1,5 @@
 import { ClusterClient, EndpointProblem, type ClusterClientOptions, type ProblemKind } from "../client";
-import { TARGETS } from "../cluster/cluster";
+import { DEFAULT_TARGET, TARGETS } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { TRAITS } from "../cluster/traits";
 import { UsageError } from "../common/errors";
@@ -13,7 +13,7 @@ import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/op
 import { withLogsCommand } from "../verification/check";
 import { explainDenied } from "./denied";
 import type { EndpointOptions } from "./endpoint-options";
-import { resolveEndpoints } from "./endpoints";
+import { clientCommand, resolveEndpoints } from "./endpoints";
 import { etcdctlVariables } from "./etcdctl-environment";
 
 /** Options of all commands that connect to a cluster. */
@@ -52,7 +52,17 @@ export async function withEndpoints<T>(
   if (resolved.notice !== undefined) printNotice(resolved.notice);
   const { cluster, tls, privateNetwork, outputs } = resolved;
   const user = resolved.user && parseUser(resolved.user, variables.password);
-  const connection: ClusterConnection = { ...cluster, tls, user, privateNetwork, callTimeoutMs, signal };
+  // After `cdktf deploy`, only the outputs name the target.
+  const target = outputs === undefined || outputs.target === DEFAULT_TARGET ? options.target : outputs.target;
+  const connection: ClusterConnection = {
+    ...cluster,
+    tls,
+    user,
+    privateNetwork,
+    callTimeoutMs,
+    signal,
+    clientCommand: (name) => clientCommand(name, { ...options, target }, options.user && user?.name),
+  };
   const tunnels = await tunnelsIfNeeded(options.via, outputs, connection, signal);
   const route = tunnels && { connectTo: tunnels.connectTo, tunnelFailure: tunnels.tunnelFailure };
   try {

@@ -163,9 +163,12 @@ const IGNORED_VARIABLES = [
  * The command that runs etcdctl for the same cluster, for advice in messages. Without the options, it can reach another
  * cluster.
  */
-export function etcdctlCommand(options: EndpointOptions): string {
+export const etcdctlCommand = (options: EndpointOptions): string => clientCommand("etcdctl", options);
+
+/** A command with the same endpoints and certificates, and as the user with this name. */
+export function clientCommand(name: string, options: EndpointOptions, user?: string): string {
   const { endpoints, cluster, stack, target, from, outputsFile, via, client, cacert, cert, key } = options;
-  return commandWith("etcdctl", {
+  return commandWith(name, {
     endpoints: endpoints && splitEndpoints(endpoints).join(","),
     "discovery-srv": options.discoverySrv,
     "discovery-srv-name": options.discoverySrvName,
@@ -179,6 +182,7 @@ export function etcdctlCommand(options: EndpointOptions): string {
     cacert,
     cert,
     key,
+    user,
   });
 }
 

@@ -13,7 +13,7 @@ import { commandFor, type DefinitionOptions } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { targetOf } from "../targets";
 import { verify } from "../verification";
-import { gatewayAccess, REJECTS_ANONYMOUS } from "../verification/checks/gateway";
+import { gatewayAccess } from "../verification/checks/gateway";
 import { openOptions } from "./options";
 
 /**
@@ -65,7 +65,7 @@ async function unconfirmedMembers(cluster: Cluster, options: DefinitionOptions, 
   const { results = [] } = checks.find(({ id }) => id === gatewayAccess.id) ?? {};
   const open = results.filter(({ outcome }) => outcome === "failed" || outcome === "warned");
   if (open.length > 0) return open.map(({ endpoint = "" }) => endpoint);
-  const isTested = results.every(({ reason }) => reason === REJECTS_ANONYMOUS);
+  const isTested = results.every(({ kind }) => kind === "gateway-rejects-anonymous");
   if (verdict === "healthy" && isTested && cluster.learners.length === 0) return [];
   // Without authentication, no request shows the gateway's user, but the members' settings do.
   const quiet = openOptions(

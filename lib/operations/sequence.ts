@@ -272,7 +272,7 @@ function showPlan(plan: Plan, { dryRun = false }: ChangeRequest, io: Io): void {
 }
 
 /** Whether the cluster and its machines stay as they are. */
-export const isEmpty = ({ steps, work, resources = [] }: Changes): boolean =>
+const isEmpty = ({ steps, work, resources = [] }: Changes): boolean =>
   steps.length + work.length + resources.length === 0;
 
 function needsConsent({ changes, auth }: Plan, { asks, startsWithoutAsking }: Traits): boolean {

@@ -17,7 +17,6 @@ import { applyAuth, planAuth } from "./authentication";
 import { openOptions, timeoutOf, type ClusterOptions } from "./options";
 import {
   change,
-  isEmpty,
   type AuthChange,
   type ChangeContext,
   type ChangeRequest,
@@ -46,8 +45,6 @@ export type UpIo = Io & VerifyProgress;
 
 /** For the check at the end, if no instance has to boot. */
 const VERIFY_TIMEOUT_MS = 60_000;
-/** These checks wait for a lease to expire, or between two measurements. */
-const WAITING_CHECKS = ["lease-expires", "clock", "disk-latency"];
 
 /**
  * Deploys the cluster, and verifies it. A second run changes nothing.
@@ -167,6 +164,5 @@ export async function verifyChanges(
   const waitMs = timeoutOf(options, isBooting ? TRAITS[target].stepTimeoutMs : VERIFY_TIMEOUT_MS);
   const { cluster, stack, user } = options;
   const connection = { cluster, stack, target, user, deployed, afterDeploy: true };
-  const skip = isEmpty(result) ? WAITING_CHECKS : [];
-  return verifyCluster({ ...connection, postDeploy: isRunByTerraform(), skip, waitMs }, io);
+  return verifyCluster({ ...connection, postDeploy: isRunByTerraform(), waitMs }, io);
 }

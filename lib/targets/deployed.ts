@@ -1,12 +1,9 @@
 /** What commands need from a target to use a cluster that is already deployed. */
 import type { ResolveEtcdOptions } from "../binaries/resolve-etcd";
-import type { Cluster, Member } from "../cluster/cluster";
-import type { ClusterOutputs, MemberOutput } from "../cluster/outputs";
+import type { Cluster } from "../cluster/cluster";
+import type { ClusterOutputs } from "../cluster/outputs";
 import type { ClusterConnection } from "../verification";
 import type { OpenOptions } from "./target";
-
-/** By key of the definition. */
-export type MemberSettings = Readonly<Record<string, string>>;
 
 export interface Tunnels {
   readonly connectTo: NonNullable<ClusterConnection["connectTo"]>;
@@ -30,8 +27,6 @@ export interface DeployedTarget {
   /** Holds the cluster's lock without its definition. Undefined if the outputs are not enough for that. */
   readonly withLock:
     (<T>(outputs: ClusterOutputs, options: OpenOptions, use: () => Promise<T>) => Promise<T>) | undefined;
-  /** Finds drift from the definition. Undefined if the outputs are the definition itself. */
-  readonly settings: SettingsReader | undefined;
   /** Rejects when a member exits, and resolves when the signal is aborted. Undefined if systemd restarts members. */
   readonly watchForExit: ((outputs: ClusterOutputs, signal: AbortSignal) => Promise<void>) | undefined;
   /** A command that shows why a member did not start. Undefined if the machines have no console. */
@@ -41,11 +36,4 @@ export interface DeployedTarget {
   /** Where the cluster and its backups are. Undefined if they are not on this machine. */
   readonly folders:
     ((clusterName: string) => { readonly state: string; readonly backups: string }) | undefined;
-}
-
-interface SettingsReader {
-  /** The settings with which the member was started; undefined if they were not recorded. */
-  running(outputs: ClusterOutputs, member: MemberOutput): MemberSettings | undefined;
-  /** The settings with which the next deploy would start the member; undefined if they are not to be compared. */
-  defined(outputs: ClusterOutputs, cluster: Cluster, member: Member): MemberSettings | undefined;
 }

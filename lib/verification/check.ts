@@ -1,10 +1,10 @@
 import {
   isAboutUser,
-  settle,
   type Answer,
   type Endpoint,
   type EndpointProblem,
   type MemberClient,
+  type ProblemKind,
   type TlsOptions,
 } from "../client";
 import { joinAnd } from "../common/messages";
@@ -14,14 +14,27 @@ import type { ListedMember, MemberFacts, MemberStatus, StatusAnswer } from "./pr
 import type { Metrics } from "./probes/metrics";
 import type { PeerPort } from "./probes/ports";
 import type { TlsContexts, TlsHandshake } from "./probes/tls-handshake";
-import type { LeaseGrant } from "./temporary-keys";
+import type { TemporaryKeys } from "./temporary-keys";
 
 /** `warned`: the cluster works, but an operator should act. */
 export type Outcome = "passed" | "warned" | "failed" | "skipped";
 
+/** The kind of a failed request, or one of the checks' own. The alarms are `no-space` and `corrupt`. */
+export type FindingKind =
+  | ProblemKind
+  /** Skipped, because there is no status. `member-answers` or `authentication` reports the cause. */
+  | "no-status"
+  | "different-data"
+  /** The HTTP gateway was tested, and requires a password. */
+  | "gateway-rejects-anonymous"
+  /** The HTTP gateway can only be tested with a client certificate that has no common name. */
+  | "gateway-not-tested";
+
 /** A finding of a check, about one member or about the cluster. */
 export interface Finding {
   readonly outcome: Outcome;
+  /** What programs decide by, because the texts may change. @default - the check and the outcome say enough */
+  readonly kind?: FindingKind | undefined;
   /** The affected endpoint; `undefined`: the whole cluster. */
   readonly endpoint?: Endpoint | undefined;
   /** One sentence without a final period. */
@@ -77,30 +90,25 @@ export interface CheckedMember {
   /** The results of probing this member's peer URLs. */
   readonly peers: () => Promise<readonly PeerPort[]>;
   readonly metrics: () => Promise<Answer<Metrics>>;
-  /** A second status, requested when all checks that do not need it have finished. */
-  readonly statusAgain: () => Promise<Answer<MemberStatus>>;
 }
 
-export interface CheckContext {
-  readonly members: readonly CheckedMember[];
+/** What advice needs to print commands that work for the checked cluster. */
+export interface AdviceContext {
   readonly expectation: ClusterExpectation | undefined;
+  /** The command that runs etcdctl with these arguments, in backticks. They must be quoted for a shell. */
+  readonly etcdctl: (args: string) => string;
+  /** The command that defragments the members, in backticks. */
+  readonly defrag: string;
+}
+
+export interface CheckContext extends AdviceContext {
+  readonly members: readonly CheckedMember[];
   /** The responses of all endpoints: settles with the slowest one. */
   readonly facts: Promise<readonly MemberFacts[]>;
-  /**
-   * The lease of all keys that the checks write, so that they expire even if this process is killed. Rejects with an
-   * `EndpointProblem` if no member grants it.
-   */
-  readonly scratchLease: () => Promise<LeaseGrant>;
+  readonly keys: TemporaryKeys;
   /** The prefix of all keys that the checks write; ends with a slash. */
   readonly keyPrefix: string;
   readonly callTimeoutMs: number;
-  /** Timeout for a request that is sent now. With it, the verification takes at most one call timeout plus a second. */
-  readonly budgetMs: () => number;
-  /**
-   * When waiting checks must end, in the time of `performance.now()`; `undefined` if all members have responded. Final
-   * when `facts` has settled.
-   */
-  readonly endsAt: () => number | undefined;
   readonly tls: TlsOptions | undefined;
   /** Created from `tls`, for handshakes with and without the client certificate. */
   readonly tlsContexts: TlsContexts;
@@ -114,10 +122,8 @@ export interface CheckContext {
 export interface Check {
   /** Stable ID in kebab-case, for programs and the options `checks` and `skip`. */
   readonly id: string;
-  /** A noun phrase that fits each outcome, such as `clock skew`. */
+  /** A noun phrase that fits each outcome, such as `disk latency`. */
   readonly title: string;
-  /** Whether it uses `statusAgain`, which does not wait for this check. @default false */
-  readonly usesSecondStatus?: boolean;
   /** Why the check does not apply; `undefined` if it does. */
   readonly skip?: (context: CheckContext) => string | undefined;
   /** Runs in parallel with all other checks. Rejects only because of a bug. */
@@ -144,7 +150,7 @@ export const differentClusters: Finding = skipped("the endpoints belong to diffe
 export function requestFailure(what: string, problem: EndpointProblem, endpoint?: Endpoint): Finding {
   const { message, remedy, kind } = problem;
   const reason = `${what}: ${message}`;
-  return isAboutUser(kind) ? skipped(reason, endpoint) : failed(reason, remedy, endpoint);
+  return { ...(isAboutUser(kind) ? skipped(reason, endpoint) : failed(reason, remedy, endpoint)), kind };
 }
 
 /** The labels of the members, grouped by `key`. */
@@ -177,7 +183,8 @@ export async function checkAll(
 }
 
 /** `member-answers` reports the cause. */
-export const noResponse: Finding = skipped("does not respond");
+export const noResponse: Finding = { ...skipped("does not respond"), kind: "no-status" };
+export const noMemberResponds: Finding = { ...skipped("no member responds"), kind: "no-status" };
 
 /** A member that rejects the user is not silent. */
 export const isSilent = (status: StatusAnswer): boolean => !status.ok && !isAboutUser(status.problem.kind);
@@ -193,22 +200,16 @@ export function checkEach(
   });
 }
 
-/** A member that responds, with its metrics. */
-export interface Measured extends CheckedMember {
-  readonly memberStatus: MemberStatus;
-  readonly measured: Metrics;
-}
-
 /** Checks each member by its metrics, without waiting for the others. Members without metrics are skipped. */
 export function checkEachByMetrics(
   context: CheckContext,
-  check: (member: Measured) => MemberFindings,
+  check: (metrics: Metrics, status: MemberStatus) => MemberFindings,
 ): Promise<Finding[]> {
   // Metrics are large, so they are only requested from members that respond.
-  return checkEach(context, async (member, memberStatus) => {
+  return checkEach(context, async (member, status) => {
     const metrics = await member.metrics();
     if (!metrics.ok) return skipped(`no metrics: ${metrics.problem.message}`);
-    return check({ ...member, memberStatus, measured: metrics.value });
+    return check(metrics.value, status);
   });
 }
 
@@ -233,30 +234,6 @@ export function checkPeerPorts(
 /** Skips checks that write while the database is full, which `no-alarms` reports. */
 export function skipIfFull({ alarms }: MemberStatus): Finding | undefined {
   return alarms.some(({ type }) => type === "NOSPACE") ? skipped("the alarm NOSPACE is active") : undefined;
-}
-
-/** A lease only exists in the cluster that has granted it. */
-export function skipIfOtherCluster(status: MemberStatus, { clusterId, by }: LeaseGrant): Finding | undefined {
-  return status.clusterId === clusterId
-    ? undefined
-    : skipped(`belongs to a different cluster than ${by.endpoint.label}`);
-}
-
-/**
- * The lease for keys that are written through a member, or why the member cannot write them.
- *
- * @param what beginning of the reason if no lease is granted
- */
-export async function leaseForWrites(
-  context: CheckContext,
-  status: MemberStatus,
-  what: string,
-): Promise<LeaseGrant | Finding> {
-  const isFull = skipIfFull(status);
-  if (isFull !== undefined) return isFull;
-  const lease = await settle(context.scratchLease());
-  if (!lease.ok) return requestFailure(what, lease.problem);
-  return skipIfOtherCluster(status, lease.value) ?? lease.value;
 }
 
 /** Adds the command `logs` to a remedy that refers to a log. There is no such command for a list of endpoints. */

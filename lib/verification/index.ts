@@ -12,7 +12,7 @@
  * ```
  */
 export type { TlsOptions } from "../client";
-export type { Outcome } from "./check";
+export type { FindingKind, Outcome } from "./check";
 export type { ClusterConnection, ClusterExpectation, ExpectedMember } from "./options";
 export { renderTable } from "./printers/table";
 export type { MemberStatus } from "./probes/member-status";

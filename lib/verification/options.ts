@@ -17,8 +17,7 @@ export type ClusterEndpoints =
 /** Options of every request. */
 export type ClusterConnection = ClusterEndpoints & {
   /**
-   * Timeout of a single call in milliseconds, at most an hour. Requests to all endpoints run in parallel, so members
-   * that are down cost this time only once.
+   * Timeout of a single call in milliseconds, at most an hour. Requests to all endpoints run in parallel.
    * @default 5000
    */
   readonly callTimeoutMs?: number | undefined;
@@ -47,6 +46,11 @@ export type ClusterConnection = ClusterEndpoints & {
    * @default - none, or the common name of the client certificate
    */
   readonly user?: UserCredentials | undefined;
+  /**
+   * Formats a command of `cdktf-etcd` with the options of this connection, for advice.
+   * @default - with `--endpoints`; the credentials are left to etcdctl's environment variables
+   */
+  readonly clientCommand?: ((name: "etcdctl" | "defrag") => string) | undefined;
   /**
    * Cancels all requests. The promise rejects with the signal's reason, after the keys that were written are removed.
    */
@@ -115,11 +119,6 @@ export interface ExpectedMember {
    */
   readonly clientUrls?: readonly string[] | undefined;
   /**
-   * The settings with which it was started, by name.
-   * @default - unknown
-   */
-  readonly settings?: Readonly<Record<string, string>> | undefined;
-  /**
    * When its operating system was installed, as an ISO 8601 time.
    * @default - not checked
    */
@@ -142,11 +141,6 @@ export interface ClusterExpectation {
    */
   readonly learners?: readonly string[] | undefined;
   /**
-   * The current definition, which differs from the deployed one if it was changed since.
-   * @default - not compared
-   */
-  readonly defined?: DefinedCluster | undefined;
-  /**
    * How to start members that are not running.
    * @default - start etcd on the member, or correct the endpoint
    */
@@ -158,7 +152,7 @@ export interface ClusterExpectation {
   readonly certificateRemedies?: CertificateRemedies | undefined;
   /**
    * Formats a command of `cdktf-etcd` with the options that select this cluster.
-   * @default - advice has no such options, and names etcdctl for changes of the members
+   * @default - advice has no such options
    */
   readonly command?: ((words: string) => string) | undefined;
   /**
@@ -182,26 +176,9 @@ export interface ClusterExpectation {
    * @default - that of `tls`, if it has no common name
    */
   readonly gatewayClient?: (() => Pick<TlsOptions, "cert" | "key"> | undefined) | undefined;
-  /** @default 100, as etcd's */
-  readonly heartbeatIntervalMs?: number | undefined;
-  /** @default 1000, as etcd's */
-  readonly electionTimeoutMs?: number | undefined;
 }
 
 /** By the fault of a member's certificate; `client` is for a client certificate that expires. */
 export type CertificateRemedies = {
   readonly [Fault in "expired" | "not-yet-valid" | "outdated-ca" | "client"]?: string | undefined;
 };
-
-/** The part of a definition that a deployed cluster must agree with. */
-export interface DefinedCluster {
-  /** Its file name for messages, for example `cluster.yaml`. */
-  readonly source: string;
-  readonly members: readonly Pick<ExpectedMember, "name" | "endpoint" | "peerUrls" | "settings">[];
-  readonly release?: string | undefined;
-  /**
-   * Names of the members that should be learners.
-   * @default - none
-   */
-  readonly learners?: readonly string[] | undefined;
-}

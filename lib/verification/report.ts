@@ -1,5 +1,5 @@
 import type { ProblemKind } from "../client";
-import type { Outcome } from "./check";
+import type { FindingKind, Outcome } from "./check";
 import type { MemberStatus } from "./probes/member-status";
 
 /**
@@ -33,6 +33,8 @@ export interface StatusProblem {
 /** A finding of one check, about one member or about the cluster. */
 export interface CheckResult {
   readonly outcome: Outcome;
+  /** What programs decide by, because the texts may change. @default - the check and the outcome say enough */
+  readonly kind?: FindingKind | undefined;
   readonly member: string | undefined;
   readonly endpoint: string | undefined;
   readonly reason: string;

@@ -1,48 +1,31 @@
-import {
-  isAboutUser,
-  isOutOfReach,
-  settle,
-  untilAborted,
-  withDeadline,
-  type Answer,
-  type Endpoint,
-  type MemberClient,
-} from "../client";
+import { isAboutUser, isOutOfReach, settle, untilAborted } from "../client";
 import { UsageError } from "../common/errors";
-import { joinAnd } from "../common/messages";
+import { joinAnd, quoteForShell } from "../common/messages";
 import { withLogsCommand, type Check, type CheckContext, type CheckedMember, type Finding } from "./check";
 import { allChecks } from "./checks";
 import { authentication } from "./checks/authentication";
 import { latestBackup } from "./checks/backups";
 import { memberAnswers, noAlarms } from "./checks/member-answers";
 import { certificateExpiries } from "./expiries";
-import { callTimeoutOf, type BackupReport, type ClusterConnection } from "./options";
+import type { BackupReport, ClusterConnection } from "./options";
 import { worstOutcome } from "./printers/summary";
-import {
-  getStatus,
-  listMembers,
-  type ListedMember,
-  type MemberFacts,
-  type MemberStatus,
-  type StatusAnswer,
-} from "./probes/member-status";
-import { expectMember, memberMetrics } from "./probes/metrics";
-import { peerUrlsOf, probePeerPort, type PeerPort } from "./probes/ports";
+import type { ListedMember, MemberFacts } from "./probes/member-status";
+import { memberMetrics } from "./probes/metrics";
+import { peerUrlsOf, probePeerPort } from "./probes/ports";
 import { probeTls } from "./probes/tls-handshake";
 import type { CheckReport, EndpointStatus, Verdict, VerificationReport } from "./report";
 import { withSession, type Session } from "./session";
 import { statusRow } from "./status";
-import { grantLease, randomKeyPrefix, revokeLease, type LeaseGrant } from "./temporary-keys";
+import { randomKeyPrefix, TemporaryKeys } from "./temporary-keys";
 
 export type VerifyOptions = ClusterConnection & {
   /**
-   * IDs of the checks to run. `member-answers` and `authentication` always run, because the others depend on them.
+   * IDs of the checks to run. `member-answers`, `no-alarms` and `authentication` always run.
    * @default "all"
    */
   readonly checks?: "all" | readonly string[] | undefined;
   /**
-   * IDs of checks to skip, except `member-answers` and `authentication`. Without `lease-expires`, the verification is
-   * faster.
+   * IDs of checks to skip, except those that always run.
    * @default - none
    */
   readonly skip?: readonly string[] | undefined;
@@ -74,19 +57,11 @@ export async function verifyOnce(
 ): Promise<VerificationReport> {
   const startedAt = new Date();
   const began = performance.now();
-  session.begin();
-  const scratch: Scratch = {};
+  const context = startRequests(session, options);
   try {
-    const others: Promise<CheckReport>[] = [];
-    const context = startRequests(session, scratch, options, () => Promise.allSettled(others));
-    const ran = checks.map((check) => {
-      const report = runCheck(check, context, options);
-      if (check.usesSecondStatus !== true) others.push(report);
-      return report;
-    });
     const answers = Promise.all([
       context.facts,
-      Promise.all(ran),
+      Promise.all(checks.map((check) => runCheck(check, context, options))),
       certificateExpiries(context, checks),
       // The check reports why backups cannot be read.
       checks.includes(latestBackup) ? context.backups?.().catch(() => undefined) : undefined,
@@ -104,16 +79,8 @@ export async function verifyOnce(
       tookMs: performance.now() - began,
     };
   } finally {
-    if (scratch.lease !== undefined) await settle(scratch.lease.then(revokeLease));
+    await context.keys.remove();
   }
-}
-
-/** Long enough for every check, and short enough to clean up soon if this process is killed. */
-const SCRATCH_TTL_SECONDS = 60;
-
-/** The lease of all keys that the checks write, if a check needed it. */
-interface Scratch {
-  lease?: Promise<LeaseGrant>;
 }
 
 /** The results of the other checks depend on these. */
@@ -142,46 +109,29 @@ export function selectChecks({ checks = "all", skip = [] }: VerifyOptions): Chec
 }
 
 /** Sends the first requests and returns at once, so that each check waits only for the responses that it needs. */
-function startRequests(
-  session: Session,
-  scratch: Scratch,
-  options: VerifyOptions,
-  othersDone: () => Promise<unknown>,
-): CheckContext {
-  const { callTimeoutMs } = session.budget;
-  // A member may have several endpoints.
-  const peerPorts = new Map<string, Promise<PeerPort>>();
-  const peerPortAt = (url: string, endpoint: Endpoint): Promise<PeerPort> => {
-    const port = peerPorts.get(url) ?? probePeerPort(endpoint, url, session.tls, session.budget.leftMs());
-    peerPorts.set(url, port);
-    return port;
-  };
+function startRequests(session: Session, options: VerifyOptions): CheckContext {
+  const { callTimeoutMs } = session;
   const joiningUrls = options.expectation?.joining?.flatMap(({ peerUrls }) => peerUrls) ?? [];
   const withoutJoining = (list: readonly ListedMember[]): ListedMember[] =>
     list.filter(({ peerUrls }) => !peerUrls.some((url) => joiningUrls.includes(url)));
   const members: CheckedMember[] = session.members.map((member) => {
     const { endpoint } = member;
     const status = session.askStatus(member);
-    const memberList = settle(listMembers(member).then(withoutJoining));
-    void memberList.then((list) => list.ok && session.reports.addMemberList(list.value));
+    const memberList = settle(session.listMembers(member).then(withoutJoining));
     return {
       endpoint,
       client: member,
       status,
       memberList,
-      handshake: once(() => probeTls(endpoint, session.tls.bare(), session.budget.leftMs())),
+      handshake: once(() => probeTls(endpoint, session.tls.bare(), callTimeoutMs)),
       peers: once(async () => {
         const urls = await peerUrlsOf(endpoint, options.expectation, status, memberList);
-        return Promise.all(urls.map((url) => peerPortAt(url, endpoint)));
+        return Promise.all(urls.map((url) => probePeerPort(endpoint, url, session.tls, callTimeoutMs)));
       }),
       metrics: once(async () => {
         const answer = await status;
-        if (!answer.ok) return answer;
-        const { memberId } = answer.value;
-        const metrics = memberMetrics(endpoint, options.tls, session.budget.leftMs());
-        return settle(metrics.then((all) => expectMember(all, memberId)));
+        return answer.ok ? settle(memberMetrics(endpoint, options.tls, callTimeoutMs)) : answer;
       }),
-      statusAgain: once(() => statusAgain(member, status, othersDone, options)),
     };
   });
   const facts: Promise<MemberFacts[]> = Promise.all(
@@ -191,50 +141,23 @@ function startRequests(
       memberList: await memberList,
     })),
   );
-  void facts.then((all) => {
-    if (all.every(({ status }) => status.tookMs < callTimeoutMs)) session.budget.allAnswered();
-  });
+  const urls = quoteForShell(members.map(({ endpoint }) => endpoint.url).join(","));
+  const { clientCommand = (name) => `cdktf-etcd ${name} --endpoints ${urls}` } = options;
   return {
     members,
     expectation: options.expectation,
     facts,
-    scratchLease: () => (scratch.lease ??= grantLease(members, SCRATCH_TTL_SECONDS, options.signal)),
+    etcdctl: (args) => `\`${clientCommand("etcdctl")} ${args}\``,
+    defrag: `\`${clientCommand("defrag")}\``,
+    keys: new TemporaryKeys(callTimeoutMs),
     keyPrefix: randomKeyPrefix(),
     callTimeoutMs,
-    budgetMs: () => session.budget.leftMs(),
-    endsAt: () => session.budget.endsAt(),
     tls: options.tls,
     tlsContexts: session.tls,
     backups: options.backups && once(options.backups),
     userName: options.user?.name,
     signal: options.signal,
   };
-}
-
-/**
- * The default election timeout (1 s) plus the time of an election: https://etcd.io/docs/v3.5/tuning/#time-parameters
- */
-const LONGEST_WINDOW_MS = 1500;
-
-/**
- * Requests the status of a member again when the other checks have finished, so that it takes no extra time.
- *
- * @param othersDone settles when all other checks have ended
- * @returns the first answer if that was a problem
- */
-async function statusAgain(
-  member: MemberClient,
-  first: Promise<StatusAnswer>,
-  othersDone: () => Promise<unknown>,
-  options: VerifyOptions,
-): Promise<Answer<MemberStatus>> {
-  const until = performance.now() + callTimeoutOf(options);
-  const answer = await first;
-  if (!answer.ok) return answer;
-  const windowMs = Math.min(LONGEST_WINDOW_MS, Math.max(0, until - performance.now()));
-  const closed = withDeadline(othersDone(), windowMs, () => new Error("the time is up"));
-  await untilAborted(closed, options.signal).catch(() => undefined);
-  return settle(getStatus(member));
 }
 
 async function runCheck(
@@ -253,8 +176,9 @@ async function runCheck(
     id: check.id,
     title: check.title,
     outcome: worstOutcome(findings.map(({ outcome }) => outcome)),
-    results: findings.map(({ outcome, endpoint, reason, remedy, lasting }) => ({
+    results: findings.map(({ outcome, kind, endpoint, reason, remedy, lasting }) => ({
       outcome,
+      kind,
       member: context.expectation === undefined ? undefined : endpoint?.label,
       endpoint: endpoint?.url,
       reason,
@@ -265,23 +189,12 @@ async function runCheck(
   };
 }
 
-/** Why checks skip members without a status. */
-const SILENT = ["does not respond", "no member responds"];
-
 /** Members that reject the user do respond. `authentication` reports the cause and the remedy. */
-async function explainSkipped(findings: readonly Finding[], { members }: CheckContext): Promise<Finding[]> {
-  const isSilent = ({ outcome, reason }: Finding): boolean =>
-    outcome === "skipped" && SILENT.includes(reason);
-  if (!findings.some(isSilent)) return [...findings];
-  const rejecting = await Promise.all(
-    members.map(async ({ endpoint, status }) => {
-      const answer = await status;
-      return !answer.ok && isAboutUser(answer.problem.kind) ? [endpoint] : [];
-    }),
-  );
+async function explainSkipped(findings: readonly Finding[], { facts }: CheckContext): Promise<Finding[]> {
+  const rejecting = (await facts).filter(({ status }) => !status.ok && isAboutUser(status.problem.kind));
   return findings.map((finding) =>
-    isSilent(finding) &&
-    rejecting.flat().some((endpoint) => finding.endpoint === undefined || finding.endpoint === endpoint)
+    finding.kind === "no-status" &&
+    rejecting.some(({ endpoint }) => finding.endpoint === undefined || finding.endpoint === endpoint)
       ? { ...finding, reason: "requires a user who can read the status" }
       : finding,
   );

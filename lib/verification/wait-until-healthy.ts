@@ -84,7 +84,6 @@ async function pollUntil(
   options: WaitOptions,
 ): Promise<void> {
   for (;;) {
-    session.begin();
     const round = session.members.map(async (member) => {
       const answer = await session.askStatus(member);
       return {

@@ -3,7 +3,6 @@ import { cpus } from "node:os";
 import { benchBackup } from "./backup";
 import { benchDeadMembers } from "./dead-members";
 import { benchIdle } from "./idle";
-import { benchManyEndpoints } from "./many-endpoints";
 import { benchRestore } from "./restore";
 import { benchRoll } from "./roll";
 import { benchServices } from "./services";
@@ -26,7 +25,6 @@ const benches: Readonly<Record<string, () => string[][] | Promise<string[][]>>> 
   restore: () => benchRestore(FEW_ROUNDS),
   verify: async () => [...(await benchVerify(ROUNDS, false)), ...(await benchVerify(ROUNDS, true))],
   dead: () => benchDeadMembers(FEW_ROUNDS),
-  many: () => benchManyEndpoints(FEW_ROUNDS),
   services: async () => [...(await benchServices(ROUNDS, false)), ...(await benchServices(ROUNDS, true))],
   backup: () => benchBackup(1),
   idle: benchIdle,

@@ -63,8 +63,8 @@ export function etcdctl({ binaries, endpoints, tls }: Connection, ...args: reado
 /**
  * Returns the calls that get the same facts as `verify`.
  *
- * It uses as few calls as possible: one call can cover all members, or several checks. The time to compare the output,
- * and to wait for the lease to expire, is not included.
+ * It uses as few calls as possible: one call can cover all members, or several checks. The time to compare the output
+ * is not included.
  */
 export function sameFacts(connection: Connection, peerUrls: readonly string[]): Call[] {
   const members = connection.endpoints.length;
@@ -86,19 +86,17 @@ export function sameFacts(connection: Connection, peerUrls: readonly string[]): 
       "endpoint",
       "status",
     ),
-    once("stable-leader: second call, later", "endpoint", "status", "--write-out=json"),
     once("member-answers", "endpoint", "health"),
     once("same-data", "endpoint", "hashkv"),
     once("no-alarms", "alarm", "list"),
     once("authentication", "auth", "status"),
-    each("membership, advertised-urls: each member's view", "member", "list"),
+    each("membership: each member's view", "member", "list"),
     each("write-read", "put", "bench/a", "1"),
     each("write-read", "get", "bench/a"),
     once("write-read", "del", "bench/b"),
     watch(one, members),
-    once("lease-expires", "lease", "grant", "2"),
-    each("lease-expires: key removed on each member", "get", "bench/c", "--consistency=s"),
-    curl("database-size, compaction, disk-latency, round-trip, clock", one, `${first}/metrics`, members),
+    each("write-read", "lease", "grant", "2"),
+    curl("database-size, disk-latency", one, `${first}/metrics`, members),
     ...(connection.tls === undefined ? [] : tlsCalls(one, connection.tls, first, peerUrls, members)),
   ];
 }
@@ -110,7 +108,7 @@ function watch(one: Connection, times: number): Call {
     label: "etcdctl watch bench/a",
     argv: ["bash", "-c", 'exec 3< <(exec "$@"); read -r line <&3; kill $!', "watch", ...argv],
     ...(env === undefined ? {} : { env }),
-    checks: "watch-sees",
+    checks: "write-read",
     times,
   };
 }

@@ -6,7 +6,7 @@ import { freePortRange } from "../support/free-ports";
 import { median, row, time } from "./measure";
 
 /**
- * Measures `up` for a new local cluster of three members, and a second `up` without changes.
+ * Measures `up` for a new local cluster of three members, a second `up` without changes, and `verify`.
  *
  * To compare with another checkout, run `npm run build` in it, and set BASELINE to its folder.
  */
@@ -15,10 +15,13 @@ export async function benchUp(rounds: number): Promise<string[][]> {
   const baseline = process.env["BASELINE"];
   const checkouts = baseline === undefined ? ["."] : [baseline, "."];
   const times = new Map(
-    checkouts.map((checkout) => [checkout, { created: [] as number[], unchanged: [] as number[] }]),
+    checkouts.map((checkout) => [
+      checkout,
+      { created: [] as number[], unchanged: [] as number[], verified: [] as number[] },
+    ]),
   );
   for (let round = 0; round < rounds; round += 1) {
-    for (const [checkout, { created, unchanged }] of times) {
+    for (const [checkout, { created, unchanged, verified }] of times) {
       const cwd = mkdtempSync(join(tmpdir(), "cdktf-etcd-bench-"));
       const firstPort = await freePortRange(6);
       const local = `{ clientPort: ${firstPort}, peerPort: ${firstPort + 1}, portStep: 2 }`;
@@ -34,6 +37,7 @@ export async function benchUp(rounds: number): Promise<string[][]> {
       try {
         created.push(run("up"));
         unchanged.push(run("up"));
+        verified.push(run("verify"), run("verify"), run("verify"));
       } finally {
         run("down");
         rmSync(cwd, { recursive: true });
@@ -42,7 +46,7 @@ export async function benchUp(rounds: number): Promise<string[][]> {
   }
   const before = baseline === undefined ? undefined : times.get(baseline);
   const now = times.get(".");
-  const rows = (label: string, which: "created" | "unchanged"): string[][] => {
+  const rows = (label: string, which: "created" | "unchanged" | "verified"): string[][] => {
     const tookMs = median(now?.[which] ?? []);
     if (before === undefined) return [row(label, tookMs)];
     const baselineMs = median(before[which]);
@@ -51,5 +55,9 @@ export async function benchUp(rounds: number): Promise<string[][]> {
       row(label, tookMs, { label: "BASELINE", tookMs: baselineMs }),
     ];
   };
-  return [...rows("up, three new local members", "created"), ...rows("up, no changes", "unchanged")];
+  return [
+    ...rows("up, three new local members", "created"),
+    ...rows("up, no changes", "unchanged"),
+    ...rows("verify", "verified"),
+  ];
 }

@@ -18,13 +18,7 @@ usePackage();
 const packageOf = (file: string): string | undefined =>
   /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(file)?.[1];
 
-const verifyArgs = (): string[] => [
-  "verify",
-  "--endpoints",
-  cluster.endpoints.join(","),
-  "--skip",
-  "lease-expires",
-];
+const verifyArgs = (): string[] => ["verify", "--endpoints", cluster.endpoints.join(",")];
 
 test("package: the CLI can verify a cluster", async () => {
   const { stdout } = await mustEnd(process.execPath, [CLI, ...verifyArgs(), "--output", "json"], project);
@@ -67,7 +61,7 @@ test.each([
   ["require", "main.cjs", 'const { verify } = require("cdktf-etcd/verification");'],
   ["import", "main.mjs", 'import { verify } from "cdktf-etcd/verification";'],
 ])("package: an application can verify a cluster with %s()", async (_, file, load) => {
-  const options = JSON.stringify({ endpoints: cluster.endpoints, skip: ["lease-expires"] });
+  const options = JSON.stringify({ endpoints: cluster.endpoints });
   await writeFile(
     join(project, file),
     `${load}\nvoid verify(${options}).then(({ verdict }) => { console.log(verdict); process.exit(0); });\n`,

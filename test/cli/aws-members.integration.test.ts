@@ -46,7 +46,7 @@ function deployed(...added: (typeof BOOTING)[]): void {
 test("verify: accepts joining members only at the end of a deploy", async () => {
   const learner = await cluster.addLearner("learner");
   deployed(learner, BOOTING);
-  const afterDeploy = await run("verify --post-deploy --skip lease-expires");
+  const afterDeploy = await run("verify --post-deploy");
   expect(afterDeploy.code, afterDeploy.stdout + afterDeploy.stderr).toBe(EXIT.ok);
   expect(afterDeploy.stdout).toContain(
     "learner and booting\n  To finish, run `cdktf-etcd roll --target aws`",
@@ -54,7 +54,7 @@ test("verify: accepts joining members only at the end of a deploy", async () => 
 
   const { code, stdout } = await run("verify --checks membership,learners --output json");
   expect(code).toBe(EXIT.unhealthy);
-  expect(stdout).toContain("Run `cdktf-etcd up --target aws`, which adds it.");
+  expect(stdout).toContain("run `cdktf-etcd up --target aws`, which adds it.");
   expect(stdout).toContain("Run `cdktf-etcd up --target aws`, which promotes it.");
 });
 

@@ -76,14 +76,8 @@ async function status(...options: string[]): Promise<Asked> {
   return { ...result, endpoints: endpoints.map((each) => each.endpoint) };
 }
 
-test("status and verify: use the operator's certificate, and compare the deployed cluster with the definition", async () => {
+test("status: uses the operator's certificate", async () => {
   expect(await status()).toMatchObject({ code: EXIT.ok, stderr: "", endpoints: [endpoint] });
-  const { stdout } = await cli("verify", "--checks", "definition", "--output", "json");
-  expect(stdout).toContain("etcd-0");
-  writeFileSync("cluster.yaml", "name: other\n");
-  writeState("local", outputs("local", endpoint), "other");
-  const other = await cli("verify", "--checks", "definition", "--output", "json");
-  expect(other.stdout).not.toContain("etcd-0");
 });
 
 test("status and verify: fail if an endpoint does not respond", async () => {

@@ -26,7 +26,7 @@ test("verify --report prometheus: has the served certificates and the latest bac
     expect(code, output).toBe(0);
   };
   const file = join(project.folder, "etcd.prom");
-  const verify = `verify ${REPORT.join(" ")} --wait 60s --skip lease-expires,clock,disk-latency`;
+  const verify = `verify ${REPORT.join(" ")} --wait 60s`;
   const endOf = (name: string): number =>
     Date.parse(new X509Certificate(readFileSync(join(project.folder, `pki/demo/${name}.crt`))).validTo) /
     1000;

@@ -12,7 +12,7 @@ const isSecondRun = process.env[SECOND_RUN] !== undefined;
 
 /**
  * Errors that report a lost write or a lost quorum, in the words of the tests and of the commands. These bugs are often
- * races, which a second run would hide. "no quorum yet?" is not among them: it is a guess after any timeout.
+ * races, which a second run would hide.
  */
 const LOSS =
   /\blost (\w+ ){0,2}(write|quorum)|(writes?|quorum) (is|are|was|were) lost|(has|have) no quorum|no quorum(:| responds)|no reachable member has a quorum/i;

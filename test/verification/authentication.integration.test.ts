@@ -21,7 +21,7 @@ afterAll(() => cluster?.stop());
 stopAfterFailure();
 
 const verifyAs = (user: typeof root): Promise<VerificationReport> =>
-  verify({ expectation: cluster.expectation, callTimeoutMs: 10_000, skip: ["lease-expires"], user });
+  verify({ expectation: cluster.expectation, callTimeoutMs: 10_000, user });
 
 test("authentication: warns if a user is given but authentication is not enabled, and passes as root", async () => {
   const before = await verifyAs(root);
@@ -101,7 +101,7 @@ test("verify: gives one reason for all checks that need the status, if only root
 test("waitUntilHealthy: renews an expired token, and stops at once for a wrong password", async () => {
   // The definition lacks a member, so the checks fail and are repeated after one and three seconds.
   const expectation = { members: cluster.expectation.members.slice(0, 2) };
-  const options = { expectation, callTimeoutMs: 10_000, skip: ["lease-expires"] };
+  const options = { expectation, callTimeoutMs: 10_000 };
   const report = await waitUntilHealthy({ ...options, user: root, timeoutMs: 4000 });
   expect(failedChecks(report)).toEqual(["membership"]);
   expect(check(report, "write-read").outcome).toBe("passed");
@@ -114,7 +114,7 @@ test("authentication: does not fail if there is no quorum", async () => {
   await Promise.all([cluster.member("etcd-2").kill(), cluster.member("etcd-3").kill()]);
   const report = await vi.waitFor(
     async () => {
-      const latest = await verify({ expectation: cluster.expectation, user: root, skip: ["lease-expires"] });
+      const latest = await verify({ expectation: cluster.expectation, user: root });
       expect(latest.endpoints.filter(({ status }) => status?.leaderId !== undefined)).toEqual([]);
       return latest;
     },

@@ -25,6 +25,6 @@ test.each([
   const [finding] = await findings();
   expect(finding?.reason).toContain(`a downgrade to etcd ${to} is not finished`);
 
-  await cluster.etcdctl(/`etcdctl (.*)`/.exec(finding!.remedy!)![1]!.split(" "));
+  await cluster.etcdctl(/`cdktf-etcd etcdctl (.*)`/.exec(finding!.remedy!)![1]!.split(" "));
   expect(await findings()).toEqual([]);
 });

@@ -40,14 +40,13 @@ test("verify, status and defrag: do not use figures that etcd 3.3 does not repor
     );
   const run = (...words: string[]) => cli(...words, ...cluster.cliOptions, "--call-timeout", "30s");
 
-  const verified = await run("verify", "--skip", "lease-expires", "--output", "json");
+  const verified = await run("verify", "--output", "json");
   expect(verified.code, verified.stdout).toBe(0);
   const { checks, endpoints } = JSON.parse(verified.stdout) as VerificationJson;
   expect(Object.fromEntries(checks.map(({ id, outcome }) => [id, outcome]))).toMatchObject({
     "raft-lag": "skipped",
     fragmentation: "skipped",
     "database-size": "skipped",
-    compaction: "skipped",
     "no-alarms": "passed",
     "same-data": "passed",
     "known-releases": "warned",

@@ -33,23 +33,17 @@ const metrics = new Metrics(
   ].join("\n"),
 );
 
-test("metrics: finds values by name and labels", () => {
+test("metrics: finds values by name", () => {
   expect(metrics.value("a_total")).toBe(1);
-  expect(metrics.value("a_total", { kind: "y" })).toBe(2e6);
-  expect(metrics.value("a_total", { kind: "z" })).toBeUndefined();
   expect(metrics.value("a_total_more")).toBe(-Infinity);
   for (const name of ["a_tot", "a_bytes", "a_ratio"]) expect(metrics.value(name)).toBeUndefined();
 });
 
-test("metrics: interpolates quantiles like Prometheus, and handles a restarted process", () => {
-  const histogram = metrics.histogramsBy("a_seconds", "To").get("1")!;
+test("metrics: interpolates quantiles like Prometheus", () => {
+  const histogram = metrics.histogram("a_seconds")!;
   expect(histogram.quantile(0.375)).toBeCloseTo(0.25, 12);
   // Values above the last finite bucket count as its bound.
   expect(histogram.quantile(0.99)).toBe(0.5);
-  const earlier = new Metrics(
-    ["# TYPE b histogram", 'b_bucket{le="+Inf"} 9', "b_sum 1", "b_count 9", ""].join("\n"),
-  ).histogram("b")!;
-  expect(histogram.since(earlier)).toBe(histogram);
 });
 
 async function problemAt(url: string): Promise<unknown> {

@@ -66,7 +66,7 @@ test("verify: reports an unhealthy cluster if a member may be down", async () =>
   const [port] = await freePorts(1);
   const proxy = await listening(gateway());
   expect(await problemsOf([`http://127.0.0.1:${port}`, proxy])).toEqual(["refused", "not-etcd", "unhealthy"]);
-  expect(await problemsOf([await listening(silentListener())])).toEqual(["silent", "unhealthy"]);
+  expect(await problemsOf([await listening(silentListener())])).toEqual(["timed-out", "unhealthy"]);
 });
 
 /** The output of each kind of command, which must fail. */
@@ -117,18 +117,15 @@ test("status: recognizes a load balancer that retries its dead member before it 
 });
 
 test("status: does not mistake a slow web server for one that closes connections", async () => {
-  // It rejects the call at once, but leaves the first probe without a response.
-  let [connections, requests] = [0, 0];
+  // It rejects the call at once, but responds to the probe after more than half of the call timeout.
+  let connections = 0;
   const slow = await listening(
     closingListener((socket) => {
-      const isCall = ++connections === 1;
-      socket.once("data", (data) => {
-        if (isCall || (data.includes("GET /") && ++requests > 1))
-          socket.end("HTTP/1.1 400 Bad Request\r\n\r\n");
-      });
+      const delayMs = ++connections === 1 ? 0 : 3200;
+      socket.once("data", () => setTimeout(() => socket.end("HTTP/1.1 400 Bad Request\r\n\r\n"), delayMs));
     }),
   );
-  const [row] = await status({ endpoints: [overHttps(slow)], tls: ours.tls, callTimeoutMs: 3000 });
+  const [row] = await status({ endpoints: [overHttps(slow)], tls: ours.tls, callTimeoutMs: 6000 });
   expect(row?.problem?.message).toBe("the server is not etcd");
 });
 
@@ -170,25 +167,4 @@ test.each(["http", "https"])("verify: recognizes the port for metrics (%s)", asy
     message: "this port only serves metrics",
     remedy: "Use the member's client port, which is 2379 by default.",
   });
-});
-
-test("verify: recognizes a load balancer, and one without a healthy member", async () => {
-  const [first, second] = plain.endpoints;
-  const checks = ["advertised-urls"];
-  const { checks: results } = await verify({
-    endpoints: [await listening(balancer(first!, second!))],
-    checks,
-  });
-  expect(results.find(({ id }) => id === "advertised-urls")?.results).toMatchObject([
-    { outcome: "warned", reason: "a load balancer: requests reach different members" },
-  ]);
-  const [port] = await freePorts(1);
-  const dead = `http://127.0.0.1:${port}`;
-  const idle = await listening(balancer(dead, dead));
-  for (const endpoint of [idle, overHttps(idle)]) {
-    const report = await verify({ endpoints: [endpoint], checks });
-    expect(report.endpoints[0]?.problem?.message).toBe(
-      "accepts connections, and closes them without a response",
-    );
-  }
 });

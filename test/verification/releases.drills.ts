@@ -27,7 +27,6 @@ const kinds = [
   { title: "etcd 3.7, mTLS", index: 2, tls: {} },
 ];
 
-/** Started together, so that all have run for a minute when the last test begins. */
 let clusters: RawCluster[] = [];
 beforeAll(async () => {
   const all = await etcdBinaries();
@@ -105,9 +104,9 @@ describe.each(kinds)("$title:", ({ index }) => {
     );
     const members = [...cluster.expectation.members, { name, endpoint, peerUrls: [peerUrl] }];
     const expectation = { members, learners: [name] };
-    const report = await verify({ expectation, tls: cluster.tls, skip: ["lease-expires"] });
+    const report = await verify({ expectation, tls: cluster.tls });
     expect(failedChecks(report)).toEqual([]);
-    expect(report.checks.map(({ id }) => id)).toHaveLength(allChecks.length - 1);
+    expect(report.checks.map(({ id }) => id)).toHaveLength(allChecks.length);
     for (const [id, reason] of [
       ["write-read", "learners do not accept writes"],
       ["same-data", "learners do not support hashes"],
@@ -137,35 +136,15 @@ describe.each(kinds)("$title:", ({ index }) => {
   });
 });
 
-test.each(kinds)(
-  "$title: verify reads all metrics",
-  async ({ index }) => {
-    const { expectation, tls } = clusters[index]!;
-    const checks = [
-      "database-size",
-      "fragmentation",
-      "compaction",
-      "disk-latency",
-      "round-trip",
-      "stable-leader",
-    ];
-    // etcd measures round-trip times for a minute after the start.
-    const report = await vi.waitFor(
-      async () => {
-        const latest = await verify({ expectation, tls, checks });
-        for (const { reason } of check(latest, "round-trip").results)
-          expect(reason).toMatch(/^at most [\d.]+ ms to etcd-\d \(\d+ samples\)$/);
-        return latest;
-      },
-      { timeout: 110_000, interval: 1000 },
-    );
-    expect(report.checks.filter(({ outcome }) => outcome === "skipped")).toEqual([]);
-    expect(check(report, "compaction").results[0]?.reason).toMatch(
-      /^at revision \d+, compacted up to revision /,
-    );
-  },
-  120_000,
-);
+test.each(kinds)("$title: verify reads all metrics", async ({ index }) => {
+  const { expectation, tls } = clusters[index]!;
+  const report = await verify({
+    expectation,
+    tls,
+    checks: ["database-size", "fragmentation", "disk-latency"],
+  });
+  expect(report.checks.filter(({ outcome }) => outcome === "skipped")).toEqual([]);
+});
 
 /** The status as etcdctl's JSON, which omits fields with the value 0. */
 function asEtcdctlPrints({ endpoint, status: row }: EndpointStatus): unknown {

@@ -9,7 +9,7 @@ import { allChecks } from "../../lib/verification/checks";
 import { renderProgress } from "../../lib/verification/printers/table";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { blackHole, silentListener } from "./support/listeners";
+import { blackHole } from "./support/listeners";
 import { check, failedChecks, failures } from "./support/reports";
 
 /** Skipped without TLS, a definition file, backups and AWS. */
@@ -18,14 +18,13 @@ const SKIPPED = [
   "gateway-access",
   "server-certificate",
   "peer-certificate",
-  "definition",
   "snapshot-age",
   "os-image",
 ];
 /** For members that respond: the machine that runs the tests may be busy. */
 const LONG_TIMEOUT = { callTimeoutMs: 20_000 };
 /** If an endpoint never responds. */
-const SHORT = { callTimeoutMs: 1500, skip: ["lease-expires"] };
+const SHORT = { callTimeoutMs: 1500 };
 
 let cluster: RawCluster;
 let expectation: ClusterExpectation;
@@ -59,10 +58,9 @@ test("verify: reports a killed member, and checks the others", async () => {
   expect(failures(report, "member-answers")).toMatchObject([
     { member: killed.name, endpoint: killed.endpoint, reason: "connection refused" },
   ]);
-  for (const id of ["write-read", "watch-sees", "lease-expires"])
-    expect(check(report, id).results.map(({ member, outcome }) => [member, outcome])).toEqual(
-      cluster.members.map(({ name }) => [name, name === killed.name ? "skipped" : "passed"]),
-    );
+  expect(check(report, "write-read").results.map(({ member, outcome }) => [member, outcome])).toEqual(
+    cluster.members.map(({ name }) => [name, name === killed.name ? "skipped" : "passed"]),
+  );
 });
 
 test("verify: works without a definition, and `strict` turns warnings into failures", async () => {
@@ -98,28 +96,13 @@ test("verify: warns about members on AWS whose operating system was installed mo
 
 test("verify: rejects when it is aborted, and removes its keys", async () => {
   const abort = new AbortController();
-  const verifying = verify({ expectation, signal: abort.signal });
+  // Reading the backups never ends, so the keys stay until the abort.
+  const backups = () => new Promise<undefined>(() => undefined);
+  const verifying = verify({ expectation, backups, signal: abort.signal });
   await expect.poll(keysLeft, { interval: 10 }).not.toBe("");
   abort.abort(new Error("aborted"));
   await expect(verifying).rejects.toThrow("aborted");
   await expect.poll(keysLeft, { timeout: 10_000 }).toBe("");
-});
-
-test("verify: does not wait for a long lease if a member does not respond, and revokes it", async () => {
-  // A lease lasts at least 1.5 election timeouts.
-  const flags = ["--election-timeout=5000", "--heartbeat-interval=500"];
-  const single = await RawCluster.start({ binaries: await defaultEtcd(), flags, size: 1 });
-  const silent = await silentListener();
-  try {
-    const endpoints = [...single.endpoints, silent.endpoint];
-    const report = await verify({ endpoints, callTimeoutMs: 5000, checks: ["lease-expires"] });
-    expect(check(report, "lease-expires").results).toMatchObject([
-      { reason: "the lease lasts 8 s: too long to wait while a member does not respond" },
-    ]);
-    expect(await single.etcdctl(["lease", "list"])).toBe("found 0 leases\n");
-  } finally {
-    await Promise.all([single.stop(), silent.stop()]);
-  }
 });
 
 test("verify: rejects unknown checks and invalid timeouts", async () => {
@@ -161,7 +144,7 @@ test("waitUntilHealthy: reports the state of each member until all are healthy",
   const lines = events.map(renderProgress);
   expect(lines.slice(0, 3).sort()).toEqual([1, 2, 3].map((n) => `etcd-${n}: connection refused`));
   // A member does not respond to clients before there is a quorum.
-  expect(lines[3]).toMatch(/^etcd-1: accepts connections .*: no quorum yet\?$/);
+  expect(lines[3]).toBe("etcd-1: connects, but no response within 1.5 s");
   for (const { name } of cluster.members) {
     const states = events.filter(({ member }) => member === name).map(({ state }) => state);
     expect(states.at(-1)).toBe("healthy");

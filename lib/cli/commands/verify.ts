@@ -23,7 +23,7 @@ export function declare(program: CliCommand, run: Run): void {
       "verify --wait 2m --output json",
       "verify --target aws --via ssm",
       "verify --strict --report json=etcd.json",
-      "verify --skip lease-expires",
+      "verify --skip os-image",
       "verify --list-checks",
     ])
     .option(

@@ -39,9 +39,6 @@ export function namedSettings(variables: ReadonlyMap<string, string>): Record<st
   );
 }
 
-/** Whether {@link namedSettings} can return this key. */
-export const isNamedSetting = (key: string): boolean => [...KEYS.values()].includes(key);
-
 /** Units of the variables that take a number for a duration. */
 const UNITS: Readonly<Record<string, string>> = {
   "etcd.settings.heartbeatInterval": "ms",

@@ -1,11 +1,8 @@
 import { isOutOfReach } from "../../client";
-import { DEFAULT_RELEASE } from "../../cluster/etcd-release";
 import type { ClusterOutputs } from "../../cluster/outputs";
-import { isNamedSetting, namedSettings } from "../../cluster/settings/named";
 import { ExternalError } from "../../common/errors";
 import { counted } from "../../common/messages";
 import { printNotice, printWarning } from "../../common/print";
-import { envVariables } from "../../rendering/env-file";
 import { status } from "../../verification";
 import type { DeployedTarget } from "../deployed";
 import type { SsmTunnels } from "./session-manager/tunnels";
@@ -23,17 +20,6 @@ export const deployed: DeployedTarget = {
     const { BucketLock } = await import("./lock.js");
     const lock = options.lock === false ? undefined : await BucketLock.take(outputs.aws!, options);
     return use().finally(() => lock?.release());
-  },
-  settings: {
-    running: (_, { aws }) =>
-      aws?.settings &&
-      Object.fromEntries(Object.entries(aws.settings).filter(([key]) => isNamedSetting(key))),
-    defined({ members }, cluster, member) {
-      // At the end of a deploy, Terraform reports outdated members itself.
-      if (members.every(({ aws }) => aws?.settings === undefined)) return undefined;
-      const { release = DEFAULT_RELEASE } = cluster.etcd;
-      return namedSettings(envVariables(cluster, member, { release, dataDir: "" }));
-    },
   },
   watchForExit: undefined,
   consoleCommand,

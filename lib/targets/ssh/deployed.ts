@@ -21,8 +21,6 @@ export const deployed: DeployedTarget = {
     };
   },
   withLock: undefined,
-  // `up --dry-run` compares the settings.
-  settings: undefined,
   watchForExit: undefined,
   consoleCommand: undefined,
   installedEtcd: () => ({}),

@@ -31,11 +31,11 @@ async function tryClientPort(context: CheckContext, member: CheckedMember): Prom
   if (isSilent(await status)) return [noResponse];
   if (isPlainText(endpoint.url)) return [checkPlainTextClients(member)];
 
-  const budgetMs = context.budgetMs();
+  const { callTimeoutMs } = context;
   const [bare, foreign, inTheClear] = await Promise.all([
     member.handshake(),
-    probeTls(endpoint, context.tlsContexts.foreign(), budgetMs),
-    getVersion(endpoint.address, budgetMs),
+    probeTls(endpoint, context.tlsContexts.foreign(), callTimeoutMs),
+    getVersion(endpoint.address, callTimeoutMs),
   ]);
   const findings: Finding[] = [];
   if (inTheClear.server === "etcd") {

@@ -1,8 +1,6 @@
 import { commonNameOf, isAboutUser, isAuthEnabled, prefixRange, settle, type Answer } from "../../client";
-import { parseVersion } from "../../cluster/etcd-release";
 import { joinAnd } from "../../common/messages";
 import { isPlainText } from "../addresses";
-import { advisoriesFor } from "../advisories";
 import {
   advisedCommand,
   checkEach,
@@ -10,6 +8,7 @@ import {
   failed,
   groupLabels,
   isSilent,
+  noResponse,
   passed,
   permanentFailure,
   skipped,
@@ -23,7 +22,7 @@ import { groupBy } from "../group-by";
 import type { StatusAnswer } from "../probes/member-status";
 import { memberMetrics, type Metrics } from "../probes/metrics";
 import { verificationPrefix } from "../temporary-keys";
-import { advisoryFinding } from "./releases";
+import { permissionBypass } from "./releases";
 
 /** The state of authentication at one member. */
 interface AuthenticationState {
@@ -108,7 +107,7 @@ const problemsOf = (...answers: (Answer<unknown> | undefined)[]) =>
 
 /** Findings for members that could not be checked. */
 function skippedFindings({ member: { endpoint }, enabled, allowed }: AuthenticationState): Finding[] {
-  if (enabled === undefined) return [skipped("does not respond", endpoint)];
+  if (enabled === undefined) return [{ ...noResponse, endpoint }];
   const problem = problemsOf(enabled, allowed).find(({ kind }) => !isAboutUser(kind));
   return problem === undefined ? [] : [skipped(`could not be checked: ${problem.message}`, endpoint)];
 }
@@ -183,7 +182,7 @@ function accessFailures(context: CheckContext, all: readonly AuthenticationState
 
 /** etcd counts the changes to users and roles. A member with another count may accept other users. */
 async function differingRevisions(
-  { tls, budgetMs }: CheckContext,
+  { tls, callTimeoutMs }: CheckContext,
   members: readonly AuthenticationState[],
 ): Promise<Finding[]> {
   // These members are up to date, because the check of permissions was linearizable.
@@ -191,7 +190,7 @@ async function differingRevisions(
   const first = await Promise.all(current.map(({ metrics }) => metrics()));
   if (revisions(current, first).size < 2) return [];
   const second = await Promise.all(
-    current.map(({ endpoint }) => settle(memberMetrics(endpoint, tls, budgetMs()))),
+    current.map(({ endpoint }) => settle(memberMetrics(endpoint, tls, callTimeoutMs))),
   );
   const differing = revisions(current, second);
   if (differing.size < 2) return [];
@@ -219,13 +218,7 @@ function revisions(
 /** Known issues of these releases with authentication. */
 function knownIssues(members: readonly AuthenticationState[]): Finding[] {
   const versions = new Set(members.flatMap(({ status }) => (status.ok ? [status.value.version] : [])));
-  return [...versions].flatMap((text) => {
-    const version = parseVersion(text);
-    if (version === undefined) return [];
-    return advisoriesFor(version.release, ["authentication"])
-      .filter(({ advisory }) => advisory.concerns === "authentication")
-      .map((applying) => advisoryFinding(text, "", applying));
-  });
+  return [...versions].flatMap(permissionBypass);
 }
 
 /**

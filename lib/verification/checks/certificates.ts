@@ -35,7 +35,7 @@ export const serverCertificate: Check = {
 };
 
 async function checkServerCertificate(
-  { tls, budgetMs, expectation }: CheckContext,
+  { tls, callTimeoutMs, expectation }: CheckContext,
   { endpoint, status, handshake }: CheckedMember,
 ): Promise<Finding[]> {
   if (isPlainText(endpoint.url)) return [skipped("plain text")];
@@ -48,7 +48,7 @@ async function checkServerCertificate(
     remedies: expectation?.certificateRemedies,
   });
   if (findings.some(({ outcome }) => outcome === "failed")) return findings;
-  const fault = await gatewayFault(await handshake(), endpoint, tls, budgetMs());
+  const fault = await gatewayFault(await handshake(), endpoint, tls, callTimeoutMs);
   return fault === undefined ? findings : [fault];
 }
 

@@ -12,6 +12,7 @@ import {
 import { joinAnd, quoteForShell } from "../../common/messages";
 import {
   advisedCommand,
+  noMemberResponds,
   passed,
   respondingMembers,
   skipped,
@@ -33,7 +34,7 @@ export const fullAccess: Check = {
   run: async ({ members, facts, userName, tls, expectation }) => {
     const responding = respondingMembers(await facts).find(({ status }) => !status.isLearner);
     const member = members.find(({ endpoint }) => endpoint === responding?.endpoint)?.client;
-    if (member === undefined) return [skipped("no member responds")];
+    if (member === undefined) return [noMemberResponds];
     const names = await settle(member.call((etcd, options) => etcd.auth.userList(options)));
     if (names.ok && names.value.users.length > MAX_USERS)
       return [skipped(`more than ${MAX_USERS} users; to list them, run \`cdktf-etcd grant\``)];

@@ -15,9 +15,6 @@ import {
 import { gatewayHasUser, gatewayStatus } from "../probes/member-http";
 import { readAuthEnabled } from "./authentication";
 
-export const REJECTS_ANONYMOUS = "rejects requests without a password";
-const NO_AUTH = "authentication is not enabled";
-const NO_CERTIFICATE = "needs a certificate without a common name";
 const RISK = "a client certificate without a common name gets the permissions of the member's user";
 
 /** Without `--client-cert-file`, which etcd has since 3.5, the gateway logs in with the server certificate. */
@@ -31,19 +28,19 @@ export const gatewayAccess: Check = {
       checkGateway(context, member, version),
     );
     // Without a member, the summary does not count it as skipped.
-    const reason = [NO_AUTH, NO_CERTIFICATE].find((one) => findings.some((found) => found.reason === one));
-    return reason !== undefined && findings.every(({ outcome }) => outcome === "skipped")
-      ? [skipped(reason)]
+    const cause = findings.find(({ kind }) => kind === "auth-not-enabled" || kind === "gateway-not-tested");
+    return cause !== undefined && findings.every(({ outcome }) => outcome === "skipped")
+      ? [{ ...cause, endpoint: undefined }]
       : findings;
   },
 };
 
 async function checkGateway(context: CheckContext, member: CheckedMember, version: string): Promise<Finding> {
-  const { expectation, tls, budgetMs } = context;
+  const { expectation, tls, callTimeoutMs } = context;
   const isEnabled = await settle(readAuthEnabled(context, member));
   if (!isEnabled.ok) return skipped(isEnabled.problem.message);
-  if (!isEnabled.value) return skipped(NO_AUTH);
-  const status = await gatewayStatus(member.endpoint, tls, budgetMs());
+  if (!isEnabled.value) return { ...skipped("authentication is not enabled"), kind: "auth-not-enabled" };
+  const status = await gatewayStatus(member.endpoint, tls, callTimeoutMs);
   if (status === undefined) return skipped("no response over HTTP");
   if (status === 404) return passed("the gateway is off");
   const up = advisedCommand("up", expectation);
@@ -54,9 +51,11 @@ async function checkGateway(context: CheckContext, member: CheckedMember, versio
   if (version.startsWith("3.4.")) return warned(`with etcd 3.4, ${RISK}`, turnOff);
   if (expectation?.hasManagedPki === false) return warned(`with your own certificates, ${RISK}`, turnOff);
   const client = { ...tls, ...expectation?.gatewayClient?.() };
-  if (commonNameOf(client) !== undefined) return skipped(NO_CERTIFICATE);
-  const hasUser = await gatewayHasUser(member.endpoint, client, budgetMs());
+  if (commonNameOf(client) !== undefined)
+    return { ...skipped("needs a certificate without a common name"), kind: "gateway-not-tested" };
+  const hasUser = await gatewayHasUser(member.endpoint, client, callTimeoutMs);
   if (hasUser === undefined) return skipped("the gateway did not serve the request");
-  if (!hasUser) return passed(REJECTS_ANONYMOUS);
+  if (!hasUser)
+    return { ...passed("rejects requests without a password"), kind: "gateway-rejects-anonymous" };
   return failed(RISK, expectation?.hasManagedPki === true ? `Run ${up}.` : turnOff);
 }

@@ -4,6 +4,7 @@ import {
   describeGroups,
   failed,
   groupLabels,
+  noMemberResponds,
   passed,
   permanentFailure,
   respondingMembers,
@@ -13,7 +14,7 @@ import {
   type Finding,
 } from "../check";
 import { hasShortStatus, listAlarms, parseAlarm } from "../probes/member-status";
-import { freeSpaceRemedy, type FullDatabase } from "./database";
+import { freeSpaceRemedy, latestRevision, type FullDatabase } from "./database";
 import { corruptionRemedy } from "./same-data";
 
 export const memberAnswers: Check = {
@@ -25,7 +26,7 @@ export const memberAnswers: Check = {
         ? passed(`responded in ${Math.max(1, Math.round(status.tookMs))} ms`, endpoint)
         : isAboutUser(status.problem.kind)
           ? passed(`responded: ${status.problem.message}`, endpoint)
-          : failed(status.problem.message, status.problem.remedy, endpoint),
+          : { ...failed(status.problem.message, status.problem.remedy, endpoint), kind: status.problem.kind },
     ),
 };
 
@@ -36,7 +37,7 @@ export const sameCluster: Check = {
     const members = respondingMembers(await facts);
     const groups = groupLabels(members, ({ status }) => status.clusterId);
     const [first, ...others] = [...groups];
-    if (first === undefined) return [skipped("no member responds")];
+    if (first === undefined) return [noMemberResponds];
     if (others.length === 0) return [passed(first[0])];
     const views = describeGroups(groups);
     return [
@@ -51,10 +52,10 @@ export const sameCluster: Check = {
 export const learners: Check = {
   id: "learners",
   title: "learners",
-  run: async ({ facts, expectation }) => {
+  run: async ({ facts, expectation, etcdctl }) => {
     const declared = new Set(expectation?.learners ?? []);
     const members = respondingMembers(await facts);
-    if (members.length === 0) return [skipped("no member responds")];
+    if (members.length === 0) return [noMemberResponds];
     // The member lists also contain learners that were not checked.
     const lists = (await facts).flatMap(({ memberList }) => (memberList.ok ? [memberList.value] : []));
     const inList = lists.flat();
@@ -71,7 +72,7 @@ export const learners: Check = {
       remedy:
         expectation?.command !== undefined && expectation.members.some((member) => member.name === name)
           ? `Run \`${expectation.command("up")}\`, which promotes it.`
-          : "Promote it with `etcdctl member promote` once it has caught up, or declare it as a learner.",
+          : `If it should vote, run ${etcdctl(`member promote ${id}`)} once it has caught up.`,
     }));
     for (const { endpoint, status } of members) {
       if (declared.has(endpoint.label) && !status.isLearner) {
@@ -94,12 +95,17 @@ export const learners: Check = {
 /** etcd's `ErrNoLeader`, which `one-leader` reports. */
 const NO_LEADER = "etcdserver: no leader";
 
+const ALARM_KINDS = new Map<string, Finding["kind"]>([
+  ["NOSPACE", "no-space"],
+  ["CORRUPT", "corrupt"],
+]);
+
 export const noAlarms: Check = {
   id: "no-alarms",
   title: "alarms",
   run: async (context) => {
     const members = respondingMembers(await context.facts);
-    if (members.length === 0) return [skipped("no member responds")];
+    if (members.length === 0) return [noMemberResponds];
     const alarms = members.flatMap(({ status }) => status.alarms);
     if (members.every(({ status }) => hasShortStatus(status))) {
       const { client } = context.members.find(({ endpoint }) => endpoint === members[0]?.endpoint)!;
@@ -115,20 +121,22 @@ export const noAlarms: Check = {
     );
     if (distinct.size === 0 && others.length === 0) return [passed("none")];
     const noSpaceRemedy = alarms.every(isNoSpace)
-      ? freeSpaceRemedy(await fullestDatabase(context))
-      : "Fix the alarm CORRUPT first: `etcdctl alarm disarm` clears all alarms.";
+      ? freeSpaceRemedy(await fullestDatabase(context), context)
+      : "Fix the alarm CORRUPT first: etcdctl can only disarm all alarms together.";
     const raised = [...distinct.values()].map(({ memberId, type }): Finding => {
       const endpoint = members.find(({ status }) => status.memberId === memberId)?.endpoint;
       const reason = `raised the alarm ${type}`;
       const isOnlyMember = endpoint !== undefined && context.expectation?.members.length === 1;
       const subject = memberId === "0" ? "etcd" : `member ${memberId}`;
-      return failed(
-        endpoint === undefined ? `${subject} ${reason}` : reason,
-        isNoSpace({ type })
-          ? noSpaceRemedy
-          : corruptionRemedy(context.expectation, isOnlyMember ? false : undefined),
+      return {
+        outcome: "failed",
+        kind: ALARM_KINDS.get(type),
         endpoint,
-      );
+        reason: endpoint === undefined ? `${subject} ${reason}` : reason,
+        remedy: isNoSpace({ type })
+          ? noSpaceRemedy
+          : corruptionRemedy(context, isOnlyMember ? false : undefined),
+      };
     });
     return [...raised, ...others];
   },
@@ -137,7 +145,8 @@ export const noAlarms: Check = {
 const isNoSpace = ({ type }: { readonly type: string }): boolean => type === "NOSPACE";
 
 async function fullestDatabase(context: CheckContext): Promise<FullDatabase> {
-  const statuses = respondingMembers(await context.facts).map(({ status }) => status);
+  const members = respondingMembers(await context.facts);
+  const statuses = members.map(({ status }) => status);
   const metrics = await allMetrics(context);
   const values = (name: string): number[] => metrics.flatMap((each) => each.value(name) ?? []);
   const quotas = values("etcd_server_quota_backend_bytes");
@@ -146,7 +155,7 @@ async function fullestDatabase(context: CheckContext): Promise<FullDatabase> {
     dbSizeBytes: Math.max(...statuses.map(({ dbSizeBytes }) => dbSizeBytes)),
     dbSizeInUseBytes: Math.max(...statuses.map((status) => status.dbSizeInUseBytes ?? status.dbSizeBytes)),
     quotaBytes: quotas.length === 0 ? undefined : Math.min(...quotas),
-    revision: statuses.reduce((latest, { revision }) => (revision > latest ? revision : latest), 0n),
+    revision: latestRevision(members),
     compactRevision: compacted.length === 0 ? undefined : BigInt(Math.max(...compacted)),
   };
 }

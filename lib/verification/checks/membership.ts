@@ -12,6 +12,7 @@ import {
   respondingMembers,
   skipped,
   warned,
+  type AdviceContext,
   type Check,
   type Finding,
 } from "../check";
@@ -19,23 +20,22 @@ import { groupBy } from "../group-by";
 import type { ExpectedMember } from "../options";
 import type { ListedMember, MemberFacts, MemberStatus } from "../probes/member-status";
 
+/** A teammate may have replaced a machine. Then the cluster is right, and must not be changed to match this checkout. */
+const UPDATE_DEFINITION = "The definition may be out of date: get the latest one, or correct it.";
+
 export const membership: Check = {
   id: "membership",
   title: "member list",
-  run: async ({ facts, expectation }) =>
-    compareMembership(expectation?.members, await facts, expectation?.command?.("up")),
+  run: async (context) => compareMembership(await context.facts, context),
 };
 
 /** Compares the definition, if there is one, the member lists and the members' own status. */
-export function compareMembership(
-  expected: readonly ExpectedMember[] | undefined,
-  facts: readonly MemberFacts[],
-  upCommand?: string,
-): Finding[] {
+export function compareMembership(facts: readonly MemberFacts[], advice: AdviceContext): Finding[] {
+  const expected = advice.expectation?.members;
   const views = memberViews(facts);
   if (views.length === 0) return [skipped("no member returned its member list")];
   if (areInDifferentClusters(respondingMembers(facts))) return [differentClusters];
-  if (expected === undefined) return compareViews(views, facts);
+  if (expected === undefined) return compareViews(views, facts, advice);
 
   const foreign = foreignCluster(expected, views);
   if (foreign !== undefined) return [foreign];
@@ -48,10 +48,10 @@ export function compareMembership(
     ...mergeViews(
       views.map(({ endpoint, list }) => ({
         endpoint,
-        findings: differences(expected, list, facts, upCommand),
+        findings: differences(expected, list, facts, advice),
       })),
     ).filter((finding) => !isRemoved(finding)),
-    ...facts.filter((fact) => !isRemoved(fact)).flatMap(wrongEndpoint),
+    ...facts.filter((fact) => !isRemoved(fact)).flatMap((fact) => compareOwnEntry(fact, expected)),
   ];
   return findings.length > 0 ? findings : [passed(`${expected.length} members`)];
 }
@@ -78,7 +78,7 @@ function differences(
   expected: readonly ExpectedMember[],
   list: readonly ListedMember[],
   facts: readonly MemberFacts[],
-  upCommand?: string,
+  advice: AdviceContext,
 ): Finding[] {
   const findings: Finding[] = [];
   const recognized = new Set<string>();
@@ -90,7 +90,7 @@ function differences(
       list.find((candidate) => candidate.name === name) ??
       list.find((candidate) => candidate.name === "" && areSameUrls(candidate.peerUrls, peerUrls));
     if (member !== undefined) recognized.add(member.id);
-    const finding = compareMember(defined, member, upCommand);
+    const finding = compareMember(defined, member, advice);
     const endpoint = facts.find((fact) => fact.endpoint.label === name)?.endpoint;
     if (finding !== undefined) findings.push({ ...finding, endpoint });
   }
@@ -98,7 +98,7 @@ function differences(
     findings.push(
       failed(
         `${nameOf(member)} (${member.id}, ${member.peerUrls.join(",")}) is not in the definition`,
-        `Add it to the definition, or run \`etcdctl member remove ${member.id}\`.`,
+        `${UPDATE_DEFINITION} If the member must leave the cluster, run ${advice.etcdctl(`member remove ${member.id}`)}.`,
       ),
     );
   }
@@ -109,15 +109,15 @@ function differences(
 function compareMember(
   { name, peerUrls }: ExpectedMember,
   member: ListedMember | undefined,
-  upCommand?: string,
+  advice: AdviceContext,
 ): Finding | undefined {
   const urls = peerUrls.join(",");
   if (member === undefined)
     return failed(
       `${name} is not in the member list`,
-      upCommand !== undefined
-        ? `Run \`${upCommand}\`, which adds it.`
-        : `Add it with \`etcdctl member add ${name} --peer-urls=${urls}\`, then start it with an empty data directory.`,
+      advice.expectation?.command === undefined
+        ? `${UPDATE_DEFINITION} Otherwise, add it as a new member.`
+        : `${UPDATE_DEFINITION} Otherwise, run \`${advice.expectation.command("up")}\`, which adds it.`,
     );
   if (member.name === "")
     return failed(
@@ -127,17 +127,26 @@ function compareMember(
   if (areSameUrls(member.peerUrls, peerUrls)) return undefined;
   return permanentFailure(
     `${name} has the peer URLs ${member.peerUrls.join(",")}, expected ${urls}`,
-    `Correct the definition, or run \`etcdctl member update ${member.id} --peer-urls=${urls}\`.`,
+    UPDATE_DEFINITION,
   );
 }
 
-/** Reports an endpoint that belongs to a different member than in the definition. */
-function wrongEndpoint({ endpoint, status, memberList }: MemberFacts): Finding[] {
+/** Compares the name and the client URLs of the member at an endpoint. After a restart, other lists can be behind. */
+function compareOwnEntry(
+  { endpoint, status, memberList }: MemberFacts,
+  expected: readonly ExpectedMember[],
+): Finding[] {
   if (!status.ok || !memberList.ok) return [];
-  const name = memberList.value.find(({ id }) => id === status.value.memberId)?.name;
-  if (name === undefined || name === "" || name === endpoint.label) return [];
-  const reason = `${endpoint.url} is the endpoint of ${name}, expected ${endpoint.label}`;
-  return [permanentFailure(reason, "Correct the endpoint or the member's name.", endpoint)];
+  const own = memberList.value.find(({ id }) => id === status.value.memberId);
+  if (own === undefined || own.name === "") return [];
+  if (own.name !== endpoint.label) {
+    const reason = `${endpoint.url} is the endpoint of ${own.name}, expected ${endpoint.label}`;
+    return [permanentFailure(reason, "Correct the endpoint or the member's name.", endpoint)];
+  }
+  const urls = expected.find(({ name }) => name === own.name)?.clientUrls;
+  if (urls === undefined || areSameUrls(own.clientUrls, urls)) return [];
+  const reason = `${own.name} advertises the client URLs ${own.clientUrls.join(",")}, expected ${urls.join(",")}`;
+  return [permanentFailure(reason, UPDATE_DEFINITION, endpoint)];
 }
 
 const nameOf = ({ name }: ListedMember): string => (name === "" ? "an unstarted member" : name);
@@ -153,14 +162,18 @@ function mergeViews(views: readonly { endpoint: Endpoint; findings: readonly Fin
 }
 
 /** Without a definition, compares the member lists with each other and with the endpoints. */
-function compareViews(views: readonly MemberView[], facts: readonly MemberFacts[]): Finding[] {
+function compareViews(
+  views: readonly MemberView[],
+  facts: readonly MemberFacts[],
+  advice: AdviceContext,
+): Finding[] {
   const removed = removedMembers(views);
   const others = views.filter(({ endpoint }) => !removed.some((finding) => finding.endpoint === endpoint));
   const members = listedMembers(others);
   const findings = [
     ...removed,
     ...compareLists(others),
-    ...members.filter(({ name }) => name === "").map(neverStarted),
+    ...members.filter(({ name }) => name === "").map((member) => neverStarted(member, advice)),
     ...uncheckedMembers(
       members.filter(({ name }) => name !== ""),
       facts,
@@ -187,13 +200,13 @@ const asInInitialCluster = ({ id, name, peerUrls }: ListedMember): string =>
     .map((url) => `${name === "" ? id : name}=${url}`)
     .join(",");
 
-function neverStarted({ id, peerUrls, isLearner }: ListedMember): Finding {
+function neverStarted({ id, peerUrls, isLearner }: ListedMember, { etcdctl }: AdviceContext): Finding {
   const subject = `${isLearner ? "a learner" : "a member"} that has never started`;
   return {
     // A voting member that does not run reduces the failure tolerance, a learner does not.
     outcome: isLearner ? "warned" : "failed",
     reason: `${subject} is in the member list (${id}, ${peerUrls.join(",")})`,
-    remedy: `Start it, or run \`etcdctl member remove ${id}\`.`,
+    remedy: `Start it, or run ${etcdctl(`member remove ${id}`)}.`,
   };
 }
 
@@ -262,7 +275,7 @@ function removedMembers(views: readonly MemberView[]): Finding[] {
     return [
       failed(
         `responds as member ${status.memberId}, which was removed (according to ${source})`,
-        "Stop it. To use it again, run `etcdctl member add` and start it with an empty data directory.",
+        "Stop it. To use it again, add it as a new member, with an empty data directory.",
         endpoint,
       ),
     ];

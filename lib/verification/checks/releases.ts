@@ -13,14 +13,13 @@ import {
   type ReportedVersion,
 } from "../../cluster/etcd-release";
 import { joinAnd } from "../../common/messages";
-import { isLoopback } from "../addresses";
-import { advisoriesFor, type Applying } from "../advisories";
 import {
   advisedCommand,
   areInDifferentClusters,
   differentClusters,
   failed,
   groupLabels,
+  noMemberResponds,
   passed,
   permanentFailure,
   respondingMembers,
@@ -39,7 +38,7 @@ export const release: Check = {
   run: async ({ facts, expectation }) => {
     const pinned = expectation?.release?.replace(/^v/, "") ?? "";
     const members = respondingMembers(await facts);
-    if (members.length === 0) return [skipped("no member responds")];
+    if (members.length === 0) return [noMemberResponds];
     const wrong = members.filter(({ status }) => status.version !== pinned);
     if (wrong.length === 0) return [passed(pinned)];
     const [oldest] = members
@@ -74,10 +73,10 @@ interface Running extends ReportedVersion {
 
 export const knownReleases: Check = {
   id: "known-releases",
-  title: "known release problems",
+  title: "release support",
   run: async (context) => {
     const members = respondingMembers(await context.facts);
-    if (members.length === 0) return [skipped("no member responds")];
+    if (members.length === 0) return [noMemberResponds];
     if (areInDifferentClusters(members)) return [differentClusters];
     const groups = groupLabels(members, ({ status }) => status.version);
     const running = [...groups].flatMap(([text, labels]): Running[] => {
@@ -88,10 +87,7 @@ export const knownReleases: Check = {
       .filter((text) => parseVersion(text) === undefined)
       .map((text): Finding => skipped(`${text} is not a release number`));
     if (running.length === 0) return unknown;
-    const findings = checkReleases(running, {
-      isPinned: context.expectation?.release !== undefined,
-      isOverNetworkTls: speaksTlsOverNetwork(context),
-    });
+    const findings = checkReleases(running, context.expectation?.release !== undefined);
     const downgrade = unfinishedDowngrade(members, context);
     if (downgrade === undefined) return [...findings, ...unknown];
     return [downgrade, ...findings.filter(({ outcome }) => outcome !== "passed"), ...unknown];
@@ -101,7 +97,7 @@ export const knownReleases: Check = {
 /** etcd ends a downgrade by itself only when all members run the older version. */
 function unfinishedDowngrade(
   members: readonly { readonly status: MemberStatus }[],
-  { expectation }: CheckContext,
+  { expectation, etcdctl }: CheckContext,
 ): Finding | undefined {
   const [target] = members.flatMap(({ status: { version, downgradeTarget = "" } }) => {
     const line = parseRelease(downgradeTarget) && minorVersion(downgradeTarget);
@@ -112,22 +108,19 @@ function unfinishedDowngrade(
   return failed(
     `a downgrade to etcd ${target} is not finished, so no member with a later version can join`,
     up === undefined
-      ? `Restart the members with etcd ${target}, one at a time, or run \`etcdctl downgrade cancel\`.`
+      ? `Restart the members with etcd ${target}, one at a time, or run ${etcdctl("downgrade cancel")}.`
       : `Run \`${up}\`. It finishes the downgrade if etcd.release is a ${target} release, and otherwise cancels it.`,
   );
 }
 
 /** Checks a set of releases, without any request. */
-export function checkReleases(
-  running: readonly Running[],
-  { isPinned, isOverNetworkTls }: { readonly isPinned: boolean; readonly isOverNetworkTls: boolean },
-): Finding[] {
+export function checkReleases(running: readonly Running[], isPinned: boolean): Finding[] {
   const findings = [
     ...mixedReleases(running, isPinned),
-    ...running.flatMap((one) => problemsOf(one, running.length > 1, isOverNetworkTls)),
+    ...running.flatMap((one) => problemsOf(one, running.length > 1)),
   ];
   const details = joinAnd(running.map(({ text }) => text));
-  return findings.length > 0 ? findings : [passed(`${details} (supported, no known critical issues)`)];
+  return findings.length > 0 ? findings : [passed(details)];
 }
 
 /** During an upgrade, members may differ by one minor version: https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/ */
@@ -156,29 +149,47 @@ function mixedReleases(running: readonly Running[], isPinned: boolean): Finding[
   ];
 }
 
-function problemsOf(
-  { text, release: number, isPreRelease, labels }: Running,
-  isMixed: boolean,
-  isOverNetworkTls: boolean,
-): Finding[] {
+function problemsOf({ text, release: number, isPreRelease, labels }: Running, isMixed: boolean): Finding[] {
   const where = isMixed ? ` on ${joinAnd(labels)}` : "";
   const ended = endOfSupport(number);
-  const applying = advisoriesFor(number, isOverNetworkTls ? ["tls"] : []);
   return [
-    ...applying.map((one) => advisoryFinding(text, where, one)),
+    ...(isWithin(number, "3.5.0", "3.5.3") ? [losesWrites(`${text}${where}`)] : []),
     ...(ended === undefined ? [] : [warned(`${ended.what}: ${text}${where}`, ended.remedy)]),
     ...(isPreRelease ? [warned(`${text}${where} is a pre-release`, "Use a stable release.")] : []),
   ];
 }
 
-/** The finding of one advisory. */
-export function advisoryFinding(text: string, where: string, { advisory, fixedIn }: Applying): Finding {
-  return {
-    outcome: advisory.severity,
-    reason: `etcd ${text}${where} ${advisory.what} (${advisory.source})`,
-    remedy: `Upgrade to ${fixedIn} or later. Packages of Linux distributions may contain the fix under an older number: see their changelog.`,
-    lasting: advisory.severity === "failed",
-  };
+const isWithin = (version: string, from: string, fixedIn: string): boolean =>
+  compareReleases(version, from) >= 0 && compareReleases(version, fixedIn) < 0;
+
+/** The etcd project advises against these releases in production. */
+const losesWrites = (subject: string): Finding =>
+  permanentFailure(
+    `etcd ${subject} can lose confirmed writes on a member that is killed under load (https://github.com/etcd-io/etcd/blob/main/Documentation/postmortems/v3.5-data-inconsistency.md)`,
+    "Upgrade to the latest 3.5 release.",
+  );
+
+/**
+ * The releases of https://github.com/etcd-io/etcd/security/advisories/GHSA-xg4h-6gfc-h4m8. They include those of
+ * CVE-2026-33343, CVE-2026-33413 and CVE-2026-44283.
+ */
+const PERMISSION_BYPASS = [
+  { from: "3.4.0", fixedIn: "3.5.33" },
+  { from: "3.6.0", fixedIn: "3.6.14" },
+  { from: "3.7.0", fixedIn: "3.7.1" },
+];
+
+/** Warns about a version that does not enforce all permissions. This only matters with authentication. */
+export function permissionBypass(text: string): Finding[] {
+  const version = parseVersion(text);
+  if (version === undefined) return [];
+  return PERMISSION_BYPASS.filter(({ from, fixedIn }) => isWithin(version.release, from, fixedIn)).map(
+    ({ fixedIn }) =>
+      warned(
+        `etcd ${text} lets users access keys beyond their permissions (GHSA-xg4h-6gfc-h4m8)`,
+        `Upgrade to ${fixedIn} or later. Packages of Linux distributions may contain the fix under an older number: see their changelog.`,
+      ),
+  );
 }
 
 /** https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/ */
@@ -214,6 +225,3 @@ function firstUpgrade(from: string, to: string): string {
     ? ""
     : `First upgrade all members on ${from} to ${between.join(", then to ")}. `;
 }
-
-const speaksTlsOverNetwork = ({ members }: CheckContext): boolean =>
-  members.some(({ endpoint }) => endpoint.url.startsWith("https:") && !isLoopback(endpoint.serverName));

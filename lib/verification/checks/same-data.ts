@@ -1,14 +1,15 @@
 import type { ICallable } from "etcd3";
-import { settle, withDeadline, type CallOptions, type Endpoint } from "../../client";
+import { settle, type CallOptions, type Endpoint } from "../../client";
 import { joinAnd } from "../../common/messages";
 import {
   advisedCommand,
   describeGroups,
   groupLabels,
+  noResponse,
   passed,
   skipped,
+  type AdviceContext,
   type Check,
-  type CheckContext,
   type CheckedMember,
   type Finding,
 } from "../check";
@@ -21,12 +22,8 @@ import { getStatus, type MemberStatus } from "../probes/member-status";
  * much longer from a disk. During this time, etcd 3.4 does not commit writes.
  */
 const largestHashedBytes = 2 * 2 ** 30;
-/** After the first timeout, one second is left for all later requests. */
-const laterMs = 900;
 
 const docs = "https://etcd.io/docs/v3.5/op-guide/data_corruption/";
-
-type Expectation = CheckContext["expectation"];
 
 /** A member with its latest status. */
 interface ComparedMember extends Pick<CheckedMember, "endpoint" | "client"> {
@@ -57,48 +54,37 @@ export const sameData: Check = {
   id: "same-data",
   title: "data consistency",
   run: async (context) => {
-    const until = performance.now() + context.callTimeoutMs + laterMs;
     const members: ComparedMember[] = [];
     const notAsked: Finding[] = [];
     for (const { endpoint, client, status } of context.members) {
       const answer = await status;
-      const reason = answer.ok ? whyNotHashed(answer.value) : "does not respond";
-      if (answer.ok && reason === undefined) members.push({ endpoint, client, status: answer.value });
-      else notAsked.push(skipped(reason ?? "", endpoint));
+      const finding = answer.ok ? skipIfNotHashed(answer.value, context) : noResponse;
+      if (finding !== undefined) notAsked.push({ ...finding, endpoint });
+      else if (answer.ok) members.push({ endpoint, client, status: answer.value });
     }
     const clusters = groupBy(members, ({ status }) => status.clusterId);
-    const compared = [...clusters.values()].map((cluster) => compare(cluster, until, context.expectation));
+    const compared = [...clusters.values()].map((cluster) => compare(cluster, context));
     return [...(await Promise.all(compared)).flat(), ...notAsked];
   },
 };
 
-function whyNotHashed({
-  isLearner,
-  dbSizeBytes,
-  dbSizeInUseBytes = dbSizeBytes,
-}: MemberStatus): string | undefined {
+function skipIfNotHashed(
+  { isLearner, dbSizeBytes, dbSizeInUseBytes = dbSizeBytes }: MemberStatus,
+  { etcdctl }: AdviceContext,
+): Finding | undefined {
   // `isRPCSupportedForLearner` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/api/v3rpc/util.go
-  if (isLearner) return "learners do not support hashes";
+  if (isLearner) return skipped("learners do not support hashes");
   if (dbSizeInUseBytes <= largestHashedBytes) return undefined;
-  return `database too large to hash online (${humanizeBytes(dbSizeInUseBytes)}); run \`etcdctl endpoint hashkv --cluster\` off-peak`;
+  const command = etcdctl("endpoint hashkv --command-timeout=10m");
+  return skipped(
+    `database too large to hash online (${humanizeBytes(dbSizeInUseBytes)}); run ${command} off-peak`,
+  );
 }
 
 /** Repeats the comparison if the hashes differ, because they also differ during a compaction. */
-async function compare(
-  members: readonly ComparedMember[],
-  until: number,
-  expectation: Expectation,
-): Promise<Finding[]> {
+async function compare(members: readonly ComparedMember[], advice: AdviceContext): Promise<Finding[]> {
   const first = await hashAll(members);
-  if (!needsRepeat(first)) return checkHashes(first, expectation);
-  const tooLate = new Error("no time left");
-  try {
-    const leftMs = Math.max(0, until - performance.now());
-    return checkHashes(await withDeadline(hashAgain(members), leftMs, () => tooLate), expectation);
-  } catch (error) {
-    if (error !== tooLate) throw error;
-    return [skipped("no time left to compare the data again; use a longer --call-timeout")];
-  }
+  return checkHashes(needsRepeat(first) ? await hashAgain(members) : first, advice);
 }
 
 async function hashAgain(members: readonly ComparedMember[]): Promise<Round> {
@@ -120,7 +106,11 @@ async function hashAll(members: readonly ComparedMember[]): Promise<Round> {
   const notHashed: Finding[] = [];
   for (const { endpoint, status, answer } of answers) {
     if (answer.ok) hashed.push({ endpoint, version: status.version, ...answer.value });
-    else notHashed.push(skipped(`no hash: ${answer.problem.message}`, endpoint));
+    else
+      notHashed.push({
+        ...skipped(`no hash: ${answer.problem.message}`, endpoint),
+        kind: answer.problem.kind,
+      });
   }
   return { revision, hashed, notHashed };
 }
@@ -128,9 +118,9 @@ async function hashAll(members: readonly ComparedMember[]): Promise<Round> {
 /** Whether the hashes differ, or a compaction made them incomparable. */
 const needsRepeat = ({ hashed, notHashed }: Round): boolean =>
   new Set(hashed.map(({ hash, compactRevision }) => `${hash} ${compactRevision}`)).size > 1 ||
-  notHashed.some(({ reason }) => reason.includes("has been compacted"));
+  notHashed.some(({ kind }) => kind === "compacted");
 
-export function checkHashes({ revision, hashed, notHashed }: Round, expectation?: Expectation): Finding[] {
+export function checkHashes({ revision, hashed, notHashed }: Round, advice: AdviceContext): Finding[] {
   const compactions = groupLabels(hashed, ({ compactRevision }) => String(compactRevision));
   const [compactRevision] = bySize(compactions)[0] ?? [];
   const isComparable = (member: Hashed): boolean => String(member.compactRevision) === compactRevision;
@@ -140,7 +130,7 @@ export function checkHashes({ revision, hashed, notHashed }: Round, expectation?
     ...compacted.map(({ endpoint }) => skipped("compacted during the check", endpoint)),
   ];
   return [
-    ...checkComparable(revision, hashed.filter(isComparable), notCompared.length === 0, expectation),
+    ...checkComparable(revision, hashed.filter(isComparable), notCompared.length === 0, advice),
     ...notCompared,
   ];
 }
@@ -149,7 +139,7 @@ function checkComparable(
   revision: bigint,
   hashed: readonly Hashed[],
   isAll: boolean,
-  expectation: Expectation,
+  advice: AdviceContext,
 ): Finding[] {
   const groups = bySize(groupLabels(hashed, ({ hash }) => hex(hash)));
   const [largest, second] = groups;
@@ -161,15 +151,16 @@ function checkComparable(
       : [passed(`hash ${hash} at revision ${revision}`)];
   }
   const hasMajority = labels.length * 2 > hashed.length;
-  const { outcome, remedy } = severityOf(hashed, corruptionRemedy(expectation, hasMajority));
+  const { outcome, remedy } = severityOf(hashed, corruptionRemedy(advice, hasMajority));
   if (!hasMajority) {
     const reason = `the members have different data at revision ${revision} (${describeGroups(groups)})`;
-    return [{ outcome, reason, remedy, lasting: true }];
+    return [{ outcome, kind: "different-data", reason, remedy, lasting: true }];
   }
   return hashed
     .filter((member) => hex(member.hash) !== hash)
     .map((member) => ({
       outcome,
+      kind: "different-data",
       endpoint: member.endpoint,
       reason: `data differs from ${joinAnd(labels)}: hash ${hex(member.hash)} instead of ${hash} at revision ${revision}`,
       remedy,
@@ -178,10 +169,10 @@ function checkComparable(
 }
 
 /** @param hasMajority whether most members have the same data; `undefined` if that is unknown */
-export function corruptionRemedy(expectation: Expectation, hasMajority?: boolean): string {
+export function corruptionRemedy({ expectation, etcdctl }: AdviceContext, hasMajority?: boolean): string {
   // Without a definition, `up` and `restore` would change a different cluster.
   if (expectation === undefined)
-    return `If cdktf-etcd deployed this cluster, run \`cdktf-etcd verify\` with its definition. Otherwise, remove the member whose data differs (\`etcdctl endpoint hashkv\`), run \`etcdctl alarm disarm\`, and add the member again with an empty data directory: ${docs}.`;
+    return `If cdktf-etcd deployed this cluster, run \`cdktf-etcd verify\` with its definition. Otherwise, remove the member whose data differs (${etcdctl("endpoint hashkv")}), run ${etcdctl("alarm disarm")}, and add the member again with an empty data directory: ${docs}.`;
   const [up, take, restore] = ["up", "backup take", "restore"].map((words) =>
     advisedCommand(words, expectation),
   );

@@ -1,106 +1,99 @@
-import { prefixRange, settle, type MemberClient } from "../../client";
+import { EventEmitter, once } from "node:events";
+import { prefixRange, settle, timedOut, withDeadline, type MemberClient } from "../../client";
+import type { WatchListener } from "../../client/watch";
 import { joinAnd } from "../../common/messages";
 import {
-  checkAll,
+  checkEach,
   failed,
-  leaseForWrites,
-  noResponse,
   passed,
   requestFailure,
+  skipIfFull,
   skipped,
   type Check,
   type CheckContext,
-  type CheckedMember,
   type Finding,
 } from "../check";
-import { putKey } from "../temporary-keys";
 
-const remedy = "These members do not share one Raft log. Compare their member lists, and check the logs.";
-
-/** The result of one member's write. */
-interface Attempt {
-  readonly member: CheckedMember;
+/** A key that was written through a member. */
+interface Written {
+  readonly client: MemberClient;
+  readonly clusterId: string;
   readonly key: string;
-  /** Why the write failed; `undefined` if it did not. */
-  readonly failure: Finding | undefined;
 }
 
 /**
- * Each member writes a key, then each member reads all of them. The reads are linearizable, so that a member that lags
- * behind does not return old data.
+ * Each member writes a key with a lease, and reports it to a watch. Then each member reads all keys. The reads are
+ * linearizable, so that a member that lags behind does not return old data.
  */
 export const writeRead: Check = {
   id: "write-read",
-  title: "reads and writes",
+  title: "reads, writes and watches",
   run: async (context) => {
-    const prefix = `${context.keyPrefix}write/`;
-    const attempts = await Promise.all(
-      context.members.map(async (member, index): Promise<Attempt> => {
-        const key = `${prefix}${index}`;
-        return { member, key, failure: await write(context, member, key) };
-      }),
-    );
-    const written = attempts.filter(({ failure }) => failure === undefined);
-    const findings = await checkAll(
-      context,
-      ({ client }, index) => attempts[index]?.failure ?? read(client, prefix, written),
-    );
-    return [...findings, ...(await remove(written, prefix))];
+    const written: Written[] = [];
+    const failures = await checkEach(context, async ({ client }, status, index) => {
+      if (status.isLearner) return skipped("learners do not accept writes");
+      const key = `${context.keyPrefix}${index}`;
+      const failure = skipIfFull(status) ?? (await writeAndWatch(context, client, key));
+      if (failure === undefined) written.push({ client, clusterId: status.clusterId, key });
+      return failure ?? [];
+    });
+    return checkEach(context, ({ client, endpoint }, { clusterId }) => {
+      // `same-cluster` reports endpoints of different clusters.
+      const expected = written.filter((each) => each.clusterId === clusterId);
+      return failures.find((each) => each.endpoint === endpoint) ?? read(client, context.keyPrefix, expected);
+    });
   },
 };
 
-/** @returns why the write failed; `undefined` if it did not */
-async function write(
-  context: CheckContext,
-  member: CheckedMember,
+/**
+ * Writes the key when the member has confirmed a watch for it, and waits for the event.
+ *
+ * @returns what failed; `undefined` if nothing did
+ */
+async function writeAndWatch(
+  { keys, callTimeoutMs }: CheckContext,
+  client: MemberClient,
   key: string,
 ): Promise<Finding | undefined> {
-  const status = await member.status;
-  if (!status.ok) return noResponse;
-  if (status.value.isLearner) return skipped("learners do not accept writes");
-  const lease = await leaseForWrites(context, status.value, "write failed");
-  if ("outcome" in lease) return lease;
-  const answer = await settle(putKey(member.client, key, member.endpoint.label, lease.id));
-  return answer.ok ? undefined : requestFailure("write failed", answer.problem);
+  const replies = new EventEmitter();
+  // Without a listener for errors, the end of the stream would be an uncaught exception.
+  replies.on("error", () => undefined);
+  const [created, event] = [once(replies, "created"), once(replies, "event")];
+  // After a failure, nothing else waits for them.
+  void Promise.allSettled([created, event]);
+  const inTime = (reply: Promise<unknown>) =>
+    settle(withDeadline(reply, callTimeoutMs, () => timedOut(callTimeoutMs)));
+  const listener: WatchListener = {
+    reply: ({ problem, isCreated }) =>
+      problem === undefined ? replies.emit(isCreated ? "created" : "event") : replies.emit("error", problem),
+    ended: (problem) => replies.emit("error", problem),
+  };
+  // `one-leader` checks whether there is a leader.
+  const stream = await settle(client.watch(listener, { requiresLeader: false }));
+  if (!stream.ok) return requestFailure("watch failed", stream.problem);
+  try {
+    stream.value.create({ key: Buffer.from(key), watchId: 1 });
+    const confirmed = await inTime(created);
+    const write = await settle(keys.put(client, key));
+    if (!write.ok) return requestFailure("write failed", write.problem);
+    const seen = confirmed.ok ? await inTime(event) : confirmed;
+    // A watch starts at the member's latest revision, which may be compacted before the watch exists:
+    // https://github.com/etcd-io/etcd/blob/v3.5.16/server/etcdserver/api/v3rpc/watch.go
+    if (seen.ok || seen.problem.kind === "compacted") return undefined;
+    return requestFailure("watch failed", seen.problem);
+  } finally {
+    stream.value.close();
+  }
 }
 
-async function read(reader: MemberClient, prefix: string, written: readonly Attempt[]): Promise<Finding> {
-  // Counting is enough if all keys exist. With 200 endpoints, reading the keys would decode 40,000 of them.
-  const count = await settle(countKeys(reader, prefix));
-  if (count.ok && count.value === written.length) return passed("read every key that was written");
-  const answer = count.ok ? await settle(readKeys(reader, prefix)) : count;
+async function read(reader: MemberClient, prefix: string, written: readonly Written[]): Promise<Finding> {
+  const answer = await settle(reader.call((etcd, options) => etcd.kv.range(prefixRange(prefix), options)));
   if (!answer.ok) return requestFailure("read failed", answer.problem);
-  const missing = written.filter(({ member, key }) => answer.value.get(key) !== member.endpoint.label);
+  const keys = answer.value.kvs.map(({ key }) => key.toString());
+  const missing = written.filter(({ key }) => !keys.includes(key));
   if (missing.length === 0) return passed("read every key that was written");
-  const writers = joinAnd(missing.map(({ member }) => member.endpoint.label));
-  return failed(`did not return the keys written through ${writers}`, remedy);
-}
-
-/** Deletes the keys of all members through one of them. */
-async function remove(written: readonly Attempt[], prefix: string): Promise<Finding[]> {
-  const [first] = written;
-  if (first === undefined) return [];
-  const { member } = first;
-  const answer = await settle(deleteKeys(member.client, prefix));
-  if (!answer.ok)
-    return [requestFailure("the test keys could not be deleted", answer.problem, member.endpoint)];
-  const reason = `found only ${answer.value} of ${written.length} test keys`;
-  // There may be more, because a write that timed out may still have been applied.
-  return answer.value >= written.length ? [] : [failed(reason, remedy, member.endpoint)];
-}
-
-async function countKeys(member: MemberClient, prefix: string): Promise<number> {
-  const request = { ...prefixRange(prefix), count_only: true };
-  return Number((await member.call((etcd, options) => etcd.kv.range(request, options))).count);
-}
-
-async function readKeys(member: MemberClient, prefix: string): Promise<Map<string, string>> {
-  const { kvs } = await member.call((etcd, options) => etcd.kv.range(prefixRange(prefix), options));
-  return new Map(kvs.map(({ key, value }) => [key.toString(), value.toString()]));
-}
-
-/** @returns the number of deleted keys */
-async function deleteKeys(member: MemberClient, prefix: string): Promise<number> {
-  const reply = await member.call((etcd, options) => etcd.kv.deleteRange(prefixRange(prefix), options));
-  return Number(reply.deleted);
+  return failed(
+    `did not return the keys written through ${joinAnd(missing.map(({ client }) => client.endpoint.label))}`,
+    "These members do not share one Raft log. Compare their member lists, and check the logs.",
+  );
 }

@@ -36,6 +36,7 @@ function reportJson(report: VerificationReport) {
       tookMs: Math.round(tookMs),
       results: results.map((result) => ({
         outcome: result.outcome,
+        kind: result.kind ?? null,
         member: result.member ?? null,
         endpoint: result.endpoint ?? null,
         reason: result.reason,

@@ -23,8 +23,6 @@ interface AskStatusOptions {
   readonly tls: TlsContexts;
   /** The peer URLs of this member that are known when it is probed. */
   readonly peerUrls: () => readonly string[];
-  /** Whether another member has reported a leader by then. */
-  readonly hasLeader: () => boolean;
   /** Whether a proxy may respond instead of the member. */
   readonly privateNetwork: boolean;
   readonly remedies: CertificateRemedies | undefined;
@@ -36,33 +34,22 @@ interface AskStatusOptions {
  */
 export async function askStatus(
   member: MemberClient,
-  { callTimeoutMs, tls, peerUrls, hasLeader, ...others }: AskStatusOptions,
+  { callTimeoutMs, tls, peerUrls, ...others }: AskStatusOptions,
 ): Promise<Answer<MemberStatus>> {
   const { endpoint } = member;
   const half = callTimeoutMs / 2;
-  const answered = new AbortController();
-  let probing: Promise<EndpointProbe | undefined> | undefined;
-  const probeFor = (timeoutMs: number, holdBackMs = 0): Promise<EndpointProbe | undefined> =>
-    probeEndpoint(endpoint, peerUrls, tls, { timeoutMs, holdBackMs, signal: answered.signal });
-  const timer = setTimeout(() => void (probing = probeFor(half, half / 2)), half);
+  let probing: Promise<EndpointProbe> | undefined;
+  const probeFor = (timeoutMs: number) => probeEndpoint(endpoint, peerUrls(), tls, timeoutMs);
+  const timer = setTimeout(() => void (probing = probeFor(half)), half);
   const answer = await settle(getStatus(member));
   clearTimeout(timer);
-  if (answer.ok || !needsProbe(answer.problem)) {
-    answered.abort();
-    return answer;
-  }
-  let probe = await (probing ?? probeFor(half));
-  // The server has ended the call, so the probe was too short: for a busy machine, or a load balancer that retries.
-  if (answer.problem.kind !== "timed-out" && probe && hasTimedOut(probe))
-    probe = await probeFor(callTimeoutMs);
-  if (probe === undefined) return answer;
-  const circumstances = { endpoint, tls: tls.options, callTimeoutMs, hasLeader: hasLeader(), ...others };
+  if (answer.ok || !needsProbe(answer.problem)) return answer;
+  // A server that has ended the call does respond, but it may need more than half of the timeout.
+  const probe = await (answer.problem.kind === "timed-out" && probing ? probing : probeFor(callTimeoutMs));
+  const circumstances = { endpoint, tls: tls.options, callTimeoutMs, ...others };
   const problem = diagnose({ problem: answer.problem, probe, ...circumstances });
   return { ok: false, problem: (await metricsPortProblem(problem, endpoint, tls.options, half)) ?? problem };
 }
-
-const hasTimedOut = ({ inTheClear: { server }, tls }: EndpointProbe): boolean =>
-  tls.chain.length === 0 && (server === "silent" || (server === "closed" && tls.error === undefined));
 
 /** On `--listen-metrics-urls`, etcd only serves /metrics and /health, which fails for an unhealthy member. */
 async function metricsPortProblem(
@@ -76,9 +63,7 @@ async function metricsPortProblem(
   const answers = await Promise.allSettled(
     [endpoint, inTheClear].map((each) => httpGet(each, "/metrics", tls, timeoutMs)),
   );
-  return answers.some(
-    (answer) => answer.status === "fulfilled" && answer.value.text.includes("\netcd_server_"),
-  )
+  return answers.some((answer) => answer.status === "fulfilled" && answer.value.includes("\netcd_server_"))
     ? restate(problem, "not-etcd", "this port only serves metrics", {
         remedy: "Use the member's client port, which is 2379 by default.",
       })
@@ -103,8 +88,6 @@ interface Evidence extends Pick<AskStatusOptions, "callTimeoutMs" | "privateNetw
   readonly probe: EndpointProbe;
   readonly endpoint: Endpoint;
   readonly tls: TlsOptions | undefined;
-  /** Whether another member knows a leader. */
-  readonly hasLeader: boolean;
 }
 
 /** The cause of a failed call, from the error of the client and from the probe. */
@@ -118,7 +101,7 @@ function diagnoseConnection({ problem, probe, callTimeoutMs }: Evidence): Endpoi
   // The reset can arrive before Node reports the connection.
   if (problem.kind !== "timed-out") return closedConnection(problem, probe) ?? problem;
   if (tls.error !== undefined) return classify(tls.error);
-  return restate(problem, "unreachable", `no response to connection attempts within ${callTimeoutMs} ms`, {
+  return restate(problem, "unreachable", `no connection within ${callTimeoutMs / 1000} s`, {
     remedy: "Check that the machine runs, then check routes, security groups and firewalls.",
   });
 }
@@ -166,14 +149,7 @@ function diagnoseTls(evidence: Evidence): EndpointProblem {
     const renew = fault.kind === "client-certificate-expired" ? evidence.remedies?.client : undefined;
     return restate(problem, fault.kind, fault.message, { remedy: renew ?? fault.remedy });
   }
-  if (problem.kind !== "timed-out") return problem;
-  return (
-    peerCertificateProblem(evidence) ??
-    restate(problem, "timed-out", describeSilence(evidence), {
-      remedy:
-        "Check its log: it may be overloaded or waiting for a disk. On a slow network, raise the call timeout.",
-    })
-  );
+  return problem.kind === "timed-out" ? diagnoseSilence(evidence) : problem;
 }
 
 /** A server with a certificate of an unknown CA that does not answer may be anything. */
@@ -207,51 +183,19 @@ function closedConnection(
   });
 }
 
-const describeSilence = ({ callTimeoutMs }: Evidence): string =>
-  `accepts connections but does not respond (${callTimeoutMs} ms)`;
+const CHECK_SILENT_MEMBER =
+  "If other members are down, start them: it may be waiting for a quorum. Otherwise, check its log and the endpoint, and restart it if it is frozen.";
 
-/** The port accepts connections, which the kernel also does for a frozen process, but does not respond. */
-function diagnoseSilence(evidence: Evidence): EndpointProblem {
-  const { problem, probe } = evidence;
-  const silent = describeSilence(evidence);
-  if (probe.peer === undefined) {
-    return restate(problem, "silent", silent, {
-      remedy:
-        "Check its log: it may be waiting for a quorum, frozen or overloaded. Or another program uses the port.",
-    });
-  }
-  if (!probe.peer.isAlive) {
-    return restate(problem, "frozen", `${silent}, not even to its peers: the process is frozen`, {
-      remedy:
-        "Restart it, for example with `cdktf-etcd roll MEMBER`. If it freezes again, check for a stopped process, swapping or a hung disk.",
-    });
-  }
-  const rejected = peerCertificateProblem(evidence);
-  if (rejected !== undefined) return rejected;
-  // A member that does not serve clients yet looks like any program that accepts connections without responding.
-  if (!evidence.hasLeader) {
-    return restate(problem, "not-serving", `${silent}: no quorum yet?`, {
-      remedy:
-        "Start the other members. If they run, check the endpoint, and the logs of the member and its peers.",
-    });
-  }
-  const message = `${silent}: the member has not joined the cluster, or another program uses the port`;
-  return restate(problem, "not-serving", message, {
-    remedy:
-      "Compare the endpoint with the member's --listen-client-urls. If it is correct, check the logs of the member and its peers.",
-  });
-}
-
-/** Why the other members reject its peer certificate, if they do. */
-function peerCertificateProblem(evidence: Evidence): EndpointProblem | undefined {
-  const { problem, probe, tls, remedies } = evidence;
-  if (probe.peer === undefined) return undefined;
-  const { chain } = probe.peer;
+/** The port accepts connections, but does not respond. One cause is that the peers reject the member's certificate. */
+function diagnoseSilence({ problem, probe, tls, remedies, callTimeoutMs }: Evidence): EndpointProblem {
+  const silent = `connects, but no response within ${callTimeoutMs / 1000} s`;
+  const chain = probe.peerChain;
   // Peers may have a different CA from clients.
   const trust = tls?.peerCa && trustOf({ ca: tls.peerCa });
   const [fault] = serverCertificateFaults({ chain, chainError: undefined }, { trust, remedies });
-  if (fault === undefined || fault.kind === "server-certificate-invalid") return undefined;
-  const subject = `${describeSilence(evidence)}: its peer certificate`;
+  if (fault === undefined || fault.kind === "server-certificate-invalid")
+    return restate(problem, "timed-out", silent, { remedy: CHECK_SILENT_MEMBER });
+  const subject = `${silent}: its peer certificate`;
   if (fault.kind !== "server-certificate-unknown-ca")
     return restate(problem, "outdated-peer-certificate", `${subject} ${fault.message}`, fault);
   const message = `${subject} is signed by another CA, "${issuerOf(chain[0]!)}"`;

@@ -16,12 +16,6 @@ import {
 /** Far above any valid response: the metrics of a large member are about 200 kB. */
 const MAX_ANSWER_BYTES = 16 * 2 ** 20;
 
-interface HttpAnswer {
-  readonly text: string;
-  /** The clock of the member's machine; `undefined` if the response has no date. */
-  readonly clock: ClockReading | undefined;
-}
-
 /**
  * Sends an HTTP request to a member's client URL.
  *
@@ -32,18 +26,14 @@ export async function httpGet(
   path: string,
   tls: TlsOptions | undefined,
   timeoutMs: number,
-): Promise<HttpAnswer> {
+): Promise<string> {
   try {
-    const { response, body, sentAt, receivedAt } = await ask(endpoint, path, tls, timeoutMs);
+    const { response, body } = await ask(endpoint, path, tls, timeoutMs);
     const { statusCode = 0, headers } = response;
     if (statusCode !== 200) {
       throw notServed(`${path} returned HTTP status ${statusCode}`, `HTTP ${statusCode}`);
     }
-    const date = new Date(headers.date ?? Number.NaN);
-    return {
-      text: await textOf(body, headers["content-encoding"]),
-      clock: Number.isNaN(date.getTime()) ? undefined : clockReading(date, sentAt, receivedAt),
-    };
+    return await textOf(body, headers["content-encoding"]);
   } catch (error) {
     throw protocolProblem(error) ?? classify(withCode(error));
   }
@@ -86,8 +76,6 @@ export async function gatewayHasUser(
 interface RawAnswer {
   readonly response: IncomingMessage;
   readonly body: Buffer;
-  readonly sentAt: number;
-  readonly receivedAt: number;
 }
 
 function ask(
@@ -107,19 +95,15 @@ function ask(
     const call = isTls
       ? requestOverTls({ ...options, ...identity(serverName, tls) })
       : requestPlainText(options);
-    let sentAt = performance.now();
     let isHttpAgreed = true;
-    // The member reads its clock after the connection is established.
     call.on("socket", (socket) => {
-      socket.once(isTls ? "secureConnect" : "connect", () => {
-        sentAt = performance.now();
+      socket.once("secureConnect", () => {
         isHttpAgreed = !(socket instanceof TLSSocket) || socket.alpnProtocol !== false;
       });
     });
     // The socket's idle timeout would not limit a server that sends single bytes.
     const timer = setTimeout(() => call.destroy(timedOut(timeoutMs)), timeoutMs);
     call.on("response", (response) => {
-      const receivedAt = performance.now();
       const chunks: Buffer[] = [];
       let bytes = 0;
       response.on("data", (chunk: Buffer) => {
@@ -128,7 +112,7 @@ function ask(
         if (bytes > MAX_ANSWER_BYTES) call.destroy(tooLong());
       });
       response.on("error", reject);
-      response.on("end", () => resolve({ response, body: Buffer.concat(chunks), sentAt, receivedAt }));
+      response.on("end", () => resolve({ response, body: Buffer.concat(chunks) }));
     });
     call.on("error", (error) => {
       // A gRPC-only port of recent etcd releases accepts the connection without a protocol (ALPN), then closes it.
@@ -185,28 +169,7 @@ function withCode(error: unknown): unknown {
 function notServed(message: string, detail: string): EndpointProblem {
   return new EndpointProblem("unknown", message, {
     remedy:
-      "etcd serves /metrics and /version on its client URL, unless --listen-client-http-urls is set. A proxy must forward these paths.",
+      "etcd serves /metrics on its client URL, unless --listen-client-http-urls is set. A proxy must forward this path.",
     detail,
   });
-}
-
-/**
- * The bounds of a machine's clock, in milliseconds relative to this process's monotonic clock (`performance.now()`).
- * This makes readings at different times comparable.
- */
-export interface ClockReading {
-  readonly earliestMs: number;
-  readonly latestMs: number;
-}
-
-/** HTTP dates are rounded down to seconds: RFC 9110, 5.6.7. */
-const RESOLUTION_MS = 1000;
-
-/**
- * The bounds of a clock, from a time stamp that was read between `sentAt` and `receivedAt`.
- *
- * @param stamp in whole seconds
- */
-export function clockReading(stamp: Date, sentAt: number, receivedAt: number): ClockReading {
-  return { earliestMs: stamp.getTime() - receivedAt, latestMs: stamp.getTime() + RESOLUTION_MS - sentAt };
 }

@@ -1,6 +1,5 @@
-import { EndpointProblem, type Endpoint, type TlsOptions } from "../../client";
-import { groupBy } from "../group-by";
-import { httpGet, type ClockReading } from "./member-http";
+import type { Endpoint, TlsOptions } from "../../client";
+import { httpGet } from "./member-http";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -13,40 +12,23 @@ interface Sample {
 /**
  * The metrics of a member: https://etcd.io/docs/v3.5/metrics/
  *
- * Only requested metrics are parsed, because the text has about 150 kB for each of up to hundreds of members.
+ * Only requested metrics are parsed, because the text has about 150 kB.
  */
 export class Metrics {
   private readonly text: string;
 
-  /** @param clock the member's clock, from the same response */
-  constructor(
-    text: string,
-    readonly clock?: ClockReading | undefined,
-  ) {
+  constructor(text: string) {
     this.text = `\n${text}`;
   }
 
-  /**
-   * The value of the first counter or gauge with these labels; `undefined` if this release does not have it.
-   */
-  value(name: string, labels: Labels = {}): number | undefined {
-    return this.family(name).find((sample) => has(sample.labels, labels))?.value;
+  /** The value of a counter or gauge without labels; `undefined` if this release does not have it. */
+  value(name: string): number | undefined {
+    return this.family(name)[0]?.value;
   }
 
   /** `undefined` if this release does not have it. */
   histogram(name: string): Histogram | undefined {
     return histogramOf(name, this.family(name));
-  }
-
-  /** One histogram for each value of a label; empty if there is none. */
-  histogramsBy(name: string, label: string): Map<string, Histogram> {
-    const groups = groupBy(this.family(name), ({ labels }) => labels[label] ?? "");
-    return new Map(
-      [...groups].flatMap(([key, samples]) => {
-        const histogram = histogramOf(name, samples);
-        return histogram === undefined ? [] : [[key, histogram]];
-      }),
-    );
   }
 
   /**
@@ -81,15 +63,11 @@ function parseSample(line: string): Sample[] {
 /** Parses numbers in Go's format: `+Inf`, `1e-05`. */
 const numberOf = (text: string): number => Number(text.replace("Inf", "Infinity"));
 
-const has = (labels: Labels, expected: Labels): boolean =>
-  Object.entries(expected).every(([key, value]) => labels[key] === value);
-
 function histogramOf(name: string, samples: readonly Sample[]): Histogram | undefined {
   const buckets: Bucket[] = samples
     .filter((sample) => sample.name === `${name}_bucket`)
     .map(({ labels, value }) => ({ upperBound: numberOf(labels["le"] ?? ""), count: value }));
-  const sum = samples.find((sample) => sample.name === `${name}_sum`)?.value;
-  return buckets.length === 0 || sum === undefined ? undefined : new Histogram(buckets, sum);
+  return buckets.length === 0 ? undefined : new Histogram(buckets);
 }
 
 /**
@@ -102,19 +80,7 @@ export async function memberMetrics(
   tls: TlsOptions | undefined,
   timeoutMs: number,
 ): Promise<Metrics> {
-  const { text, clock } = await httpGet(endpoint, "/metrics", tls, timeoutMs);
-  return new Metrics(text, clock);
-}
-
-/** @throws EndpointProblem if the metrics are not those of the member that responded at this endpoint before */
-export function expectMember(metrics: Metrics, memberId: string): Metrics {
-  const id = "etcd_server_id";
-  if (metrics.value(id) === undefined || metrics.value(id, { server_id: memberId }) !== undefined)
-    return metrics;
-  throw new EndpointProblem("load-balancer", "a load balancer: requests reach different members", {
-    remedy: "Use the members' client URLs, so that each member is checked.",
-    detail: `the metrics are not those of member ${memberId}`,
-  });
+  return new Metrics(await httpGet(endpoint, "/metrics", tls, timeoutMs));
 }
 
 export interface Bucket {
@@ -129,18 +95,10 @@ export interface Bucket {
  * https://prometheus.io/docs/concepts/metric_types/#histogram
  */
 export class Histogram {
-  constructor(
-    readonly buckets: readonly Bucket[],
-    readonly sum: number,
-  ) {}
+  constructor(readonly buckets: readonly Bucket[]) {}
 
   get count(): number {
     return this.buckets.at(-1)?.count ?? 0;
-  }
-
-  /** `undefined` without an observation. */
-  get mean(): number | undefined {
-    return this.count === 0 ? undefined : this.sum / this.count;
   }
 
   /**
@@ -165,33 +123,10 @@ export class Histogram {
     }
     return below.upperBound;
   }
-
-  /** The observations since `earlier`; all observations if the process was restarted in between. */
-  since(earlier: Histogram): Histogram {
-    const isRestarted =
-      earlier.buckets.length !== this.buckets.length ||
-      this.buckets.some(({ count }, index) => count < (earlier.buckets[index]?.count ?? 0));
-    if (isRestarted) return this;
-    const buckets = this.buckets.map(({ upperBound, count }, index) => ({
-      upperBound,
-      count: count - (earlier.buckets[index]?.count ?? 0),
-    }));
-    return new Histogram(buckets, this.sum - earlier.sum);
-  }
 }
 
 /** How long a member's process has been running, in milliseconds. */
 export function processAgeMs(metrics: Metrics): number | undefined {
-  return ageMs(metrics, metrics.value("process_start_time_seconds"));
-}
-
-/**
- * The time since an event at a member, by the member's own clock if it is known.
- *
- * @param atSeconds Unix time of the event
- */
-export function ageMs({ clock }: Metrics, atSeconds: number | undefined): number | undefined {
-  if (atSeconds === undefined) return undefined;
-  const nowMs = clock === undefined ? Date.now() : performance.now() + clock.earliestMs;
-  return Math.max(0, nowMs - atSeconds * 1000);
+  const startSeconds = metrics.value("process_start_time_seconds");
+  return startSeconds === undefined ? undefined : Date.now() - startSeconds * 1000;
 }

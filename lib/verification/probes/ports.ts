@@ -1,9 +1,9 @@
 import type { SecureContext } from "node:tls";
 import { isSignedByAny } from "../../certificates/facts";
 import { certificatesIn } from "../../certificates/pem";
-import { addressOf, pause, type Answer, type Endpoint, type TlsOptions } from "../../client";
+import { addressOf, type Answer, type Endpoint, type TlsOptions } from "../../client";
 import { getVersion, type VersionReply } from "../../common/etcd-version";
-import { isLoopback, isUnspecified } from "../addresses";
+import { isLoopback, isPlainText, isUnspecified } from "../addresses";
 import type { ClusterExpectation } from "../options";
 import type { ListedMember, StatusAnswer } from "./member-status";
 import { probeTls, type TlsContexts, type TlsHandshake } from "./tls-handshake";
@@ -14,60 +14,27 @@ export interface EndpointProbe {
   readonly tls: TlsHandshake;
   readonly inTheClear: VersionReply;
   readonly overTls: VersionReply;
-  /** The peer port, if this machine can reach it. */
-  readonly peer: PeerProbe | undefined;
+  /** The certificates of the peer port; empty for plain text, or if this machine cannot reach it. */
+  readonly peerChain: TlsHandshake["chain"];
 }
 
-interface PeerProbe {
-  /** Whether the process responds at all. */
-  readonly isAlive: boolean;
-  /** Empty for plain text. */
-  readonly chain: TlsHandshake["chain"];
-}
-
-interface ProbeTimes {
-  readonly timeoutMs: number;
-  /** During this time, only the TLS handshake runs: more connections would slow down a busy member. */
-  readonly holdBackMs: number;
-  /** Aborted when the result is no longer needed. */
-  readonly signal: AbortSignal;
-}
-
-/** Tries TLS and plain text at an endpoint, and the peer port. Never rejects; `undefined` if aborted. */
+/** Tries TLS and plain text at an endpoint, and TLS at the peer port. Never rejects. */
 export async function probeEndpoint(
-  endpoint: Endpoint,
-  peerUrls: () => readonly string[],
-  contexts: TlsContexts,
-  { timeoutMs, holdBackMs, signal }: ProbeTimes,
-): Promise<EndpointProbe | undefined> {
-  const shakingHands = probeTls(endpoint, contexts.own(), timeoutMs);
-  if (!(await pause(holdBackMs, signal))) return undefined;
-  const leftMs = timeoutMs - holdBackMs;
-  const [tls, inTheClear, overTls, peer] = await Promise.all([
-    shakingHands,
-    getVersion(endpoint.address, leftMs),
-    getVersion(endpoint.address, leftMs, { tls: contexts.bare() }),
-    probePeer(endpoint, peerUrls(), contexts, leftMs),
-  ]);
-  return { tls, inTheClear, overTls, peer };
-}
-
-async function probePeer(
   endpoint: Endpoint,
   peerUrls: readonly string[],
   contexts: TlsContexts,
   timeoutMs: number,
-): Promise<PeerProbe | undefined> {
-  const url = peerUrls.find((candidate) => whyUnreachable(endpoint, candidate) === undefined);
-  if (url === undefined) return undefined;
-  const address = addressOf(url);
-  const [tls, version] = await Promise.all([
-    probeTls({ address, serverName: address.host }, contexts.peer(), timeoutMs),
-    url.startsWith("https:") ? undefined : getVersion(address, timeoutMs),
+): Promise<EndpointProbe> {
+  const [address] = peerUrls
+    .filter((url) => !isPlainText(url) && whyUnreachable(endpoint, url) === undefined)
+    .map(addressOf);
+  const [tls, inTheClear, overTls, peer] = await Promise.all([
+    probeTls(endpoint, contexts.own(), timeoutMs),
+    getVersion(endpoint.address, timeoutMs),
+    getVersion(endpoint.address, timeoutMs, { tls: contexts.bare() }),
+    address && probeTls({ address, serverName: address.host }, contexts.peer(), timeoutMs),
   ]);
-  const { connected, chain, error } = tls;
-  const isAlive = version?.server === "etcd" || chain.length > 0 || error !== undefined;
-  return connected ? { isAlive, chain } : undefined;
+  return { tls, inTheClear, overTls, peerChain: peer?.chain ?? [] };
 }
 
 /** Why this machine cannot reach a peer URL; `undefined` if it may. */

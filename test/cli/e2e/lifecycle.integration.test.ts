@@ -137,18 +137,18 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     expect((await project.run(["status", ...old])).code).toBe(EXIT.unhealthy);
   });
 
-  test("verify and up: name a changed setting, and restart the members with it", async () => {
+  test("up: names a changed setting, and restarts the members with it", async () => {
     const tls = { tlsMaxVersion: "TLS1.2" } as const;
     await project.define({
       etcd: { settings: { heartbeatInterval: 120, electionTimeout: 1200, ...tls, logLevel: "warn" } },
     });
     const changes = async (): Promise<string> =>
-      (await project.run(["verify", "--checks", "definition"])).stdout.replaceAll(/\s+/g, " ");
+      (await project.run(["up", "--dry-run"])).stdout.replaceAll(/\s+/g, " ");
     const before = await changes();
-    expect(before).toContain("etcd.settings.tlsMaxVersion changed from unset to TLS1.2");
-    expect(before).toContain("etcd.settings.logLevel changed from info to warn");
+    expect(before).toMatch(/tlsMaxVersion \w+ → TLS1\.2/);
+    expect(before).toContain("logLevel info → warn");
     await up();
-    expect(await changes()).not.toContain("changed");
+    expect(await changes()).toContain("no changes");
     for (const pid of Object.values(project.pids()))
       expect(readFileSync(`/proc/${pid}/environ`, "utf8").split("\0")).toContain(
         "ETCD_HEARTBEAT_INTERVAL=120",

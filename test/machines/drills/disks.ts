@@ -5,7 +5,7 @@ import { QUOTA_MIB } from "../lab/lab-definition";
 import type { Drill } from "./drill";
 import { HANG_MS } from "../hypervisor/machine";
 
-const OFF = /connection refused|no response to connection attempts/;
+const OFF = /connection refused|no connection within/;
 
 /** Writes large values until etcd rejects them. */
 const FILL = `for i in $(seq 100); do

@@ -52,7 +52,7 @@ export const foreignCertificates: Drill = {
       return undo;
     });
     // Until it has joined the others, etcd accepts connections but does not respond.
-    await waitForReport(name, /accepts connections but does not respond|is signed by/);
+    await waitForReport(name, /connects, but no response|is signed by/);
     const leaderMachine = lab.machine(await leader());
     const from = lab.machine(name).address.replaceAll(".", "\\.");
     const message = new RegExp(`rejected connection.*"${from}:\\d+".*?((?:remote error: )?tls: [^"\\\\]+)`);

@@ -16,7 +16,7 @@ export const cablePulled: Drill = {
   async run({ lab, followers, causeFault, waitForReport, repair }) {
     const [name = ""] = await followers();
     await causeFault(() => lab.network.pullCable(name));
-    await waitForReport(name, /no response to connection attempts/);
+    await waitForReport(name, /no connection within/);
     await repair(() => lab.network.plugCable(name));
   },
 };

@@ -3,7 +3,7 @@ import { expect } from "vitest";
 import type { Drill } from "./drill";
 import { HANG_MS } from "../hypervisor/machine";
 
-const OFF = /no response to connection attempts/;
+const OFF = /no connection within/;
 
 export const rebooted: Drill = {
   title: "the leader's machine reboots (systemctl reboot)",

@@ -22,7 +22,7 @@ export const leaderFrozen: Drill = {
   async run({ lab, leader, causeFault, waitForReport, repair }) {
     const name = await leader();
     await causeFault(() => lab.machine(name).freeze());
-    await waitForReport(name, /accepts connections but does not respond/);
+    await waitForReport(name, /connects, but no response/);
     await repair(() => lab.machine(name).thaw());
   },
 };

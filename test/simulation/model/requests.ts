@@ -5,7 +5,7 @@ import { untilHealthy, type HealthOptions } from "../../../lib/changes/health";
 import type { MembersAnswer } from "../../../lib/changes/situation";
 import { ExternalError } from "../../../lib/common/errors";
 import { pollUntil } from "../../../lib/common/poll";
-import type { VerificationReport } from "../../../lib/verification";
+import type { FindingKind, VerificationReport } from "../../../lib/verification";
 import type { ListedMember, MemberStatus } from "../../../lib/verification/probes/member-status";
 import {
   clientUrlOf,
@@ -82,6 +82,11 @@ export function askMembers(network: Network): MembersAnswer | undefined {
   return { leaderId: cluster.leader.data.id, listed: listOf(cluster), statuses };
 }
 
+const KINDS: Readonly<Record<string, FindingKind>> = {
+  "same-data": "different-data",
+  "no-alarms": "corrupt",
+};
+
 /** The failed checks of `verify`. */
 function reportOf(network: Network, members: Via): VerificationReport {
   const responders = respondersOf(network, members);
@@ -93,7 +98,7 @@ function reportOf(network: Network, members: Via): VerificationReport {
     "no-alarms": responders.some(({ cluster }) => cluster.alarms.length > 0) && "alarm CORRUPT",
   };
   const checks = Object.entries(reasons).flatMap(([id, reason]) =>
-    reason === false ? [] : { id, results: [{ outcome: "failed", reason }] },
+    reason === false ? [] : { id, results: [{ outcome: "failed", kind: KINDS[id], reason }] },
   );
   return { checks } as unknown as VerificationReport;
 }

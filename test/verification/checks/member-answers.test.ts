@@ -5,6 +5,7 @@ import { learners, noAlarms } from "../../../lib/verification/checks/member-answ
 import { compareMembership } from "../../../lib/verification/checks/membership";
 import type { MemberFacts, ListedMember } from "../../../lib/verification/probes/member-status";
 import {
+  advice,
   factsOf,
   describeFindings,
   withMemberList,
@@ -30,7 +31,7 @@ function withThirdRemoved(thirdKnows: boolean): MemberFacts[] {
 
 describe("membership, with a definition", () => {
   const findingsFor = (facts: readonly MemberFacts[]): string[] =>
-    describeFindings(compareMembership(threeMembers, facts));
+    describeFindings(compareMembership(facts, { ...advice, expectation: { members: threeMembers } }));
   const lagging = withMemberList(
     withStatus(second, { raftAppliedIndex: 5n }),
     listOf(threeMembers).slice(0, 2),
@@ -70,11 +71,11 @@ describe("membership, with a definition", () => {
   });
 });
 
-test("membership: a removed member cannot start again with its data", () => {
-  const left = all.slice(0, 2).map((facts) => withMemberList(facts, listOf(threeMembers).slice(0, 2)));
-  expect(compareMembership(threeMembers, [...left, withoutResponse(third)])[0]?.remedy).toBe(
-    "Add it with `etcdctl member add etcd-3 --peer-urls=https://10.0.0.3:2380`, then start it with an empty data directory.",
-  );
+test("membership: does not advise changing a member's peer URLs, because the definition may be outdated", () => {
+  const members = threeMembers.with(2, { ...threeMembers[2]!, peerUrls: ["https://10.0.0.9:2380"] });
+  expect(compareMembership(all, { ...advice, expectation: { members } })).toMatchObject([
+    { outcome: "failed", remedy: "The definition may be out of date: get the latest one, or correct it." },
+  ]);
 });
 
 describe("membership, without a definition", () => {
@@ -133,11 +134,11 @@ describe("membership, without a definition", () => {
       "failed: the member lists differ (etcd-1: etcd-1=https://10.0.0.1:2380,etcd-2=https://10.0.0.2:2380; etcd-2: etcd-1=p0,etcd-2=p1)",
     ],
   ])("%s", (_what, facts, expected) => {
-    expect(describeFindings(compareMembership(undefined, facts))).toEqual([expected]);
+    expect(describeFindings(compareMembership(facts, advice))).toEqual([expected]);
   });
 
   test("the remedy for members that were not checked has the endpoints of all members", () => {
-    expect(compareMembership(undefined, checked(1))[0]?.remedy).toBe(
+    expect(compareMembership(checked(1), advice)[0]?.remedy).toBe(
       "Check all members: --endpoints https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379.",
     );
   });

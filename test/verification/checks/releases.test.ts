@@ -1,38 +1,35 @@
 /** Checks of releases, and of data, whose hashes depend on the release. */
 import { describe, expect, test } from "vitest";
 import { defineCluster } from "../../../lib/cluster/define";
-import { compareReleases, parseVersion } from "../../../lib/cluster/etcd-release";
-import { advisories, advisoriesFor } from "../../../lib/verification/advisories";
+import { parseVersion } from "../../../lib/cluster/etcd-release";
 import type { CheckContext } from "../../../lib/verification/check";
 import {
   endOfSupport,
   checkReleases,
   knownReleases,
+  permissionBypass,
   release,
   upgradePath,
 } from "../../../lib/verification/checks/releases";
 import { checkHashes, type Hashed } from "../../../lib/verification/checks/same-data";
-import { factsOf, describeFindings, run, withStatus } from "../support/facts";
+import { advice, factsOf, describeFindings, run, withStatus } from "../support/facts";
 
 const findingsFor = (
   versions: Readonly<Record<string, readonly string[]>>,
-  { isPinned = false, isOverNetworkTls = false } = {},
+  { isPinned = false } = {},
 ): string[] =>
   describeFindings(
     checkReleases(
       Object.entries(versions).map(([text, labels]) => ({ text, labels, ...parseVersion(text)! })),
-      { isPinned, isOverNetworkTls },
+      isPinned,
     ),
   );
 
 describe("known-releases", () => {
-  const supported = "(supported, no known critical issues)";
-
   test.each<[Record<string, string[]>, Parameters<typeof findingsFor>[1], string]>([
-    [{ "3.5.34": ["a", "b"] }, { isOverNetworkTls: true }, `passed: 3.5.34 ${supported}`],
-    [{ "4.0.0": ["a"] }, { isOverNetworkTls: true }, `passed: 4.0.0 ${supported}`],
-    [{ "3.5.16": ["a"] }, {}, `passed: 3.5.16 ${supported}`],
-    [{ "3.5.16": ["a"] }, { isOverNetworkTls: true }, "CVE-2026-73500"],
+    [{ "3.5.34": ["a", "b"] }, {}, "passed: 3.5.34"],
+    [{ "4.0.0": ["a"] }, {}, "passed: 4.0.0"],
+    [{ "3.5.16": ["a"] }, {}, "passed: 3.5.16"],
     [{ "3.4.45": ["a"] }, {}, "warned: etcd 3.4 is no longer supported"],
     [{ "3.8.0-rc.0": ["a"] }, {}, "warned: 3.8.0-rc.0 is a pre-release"],
     [
@@ -41,7 +38,7 @@ describe("known-releases", () => {
       "warned: the members run different releases (a and b: 3.5.34; c: 3.6.15)",
     ],
     // The check "release" names members without the pinned release.
-    [{ "3.5.33": ["a"], "3.5.34": ["b"] }, { isPinned: true }, `passed: 3.5.33 and 3.5.34 ${supported}`],
+    [{ "3.5.33": ["a"], "3.5.34": ["b"] }, { isPinned: true }, "passed: 3.5.33 and 3.5.34"],
     [{ "3.5.34": ["a"], "3.7.2": ["b"] }, {}, "failed: the members run incompatible releases"],
     [{ "3.7.2": ["a"], "4.0.0": ["b"] }, { isPinned: true }, "failed: the members run incompatible releases"],
   ])("%j with %j", (versions, options, expected) => {
@@ -73,7 +70,7 @@ describe("known-releases", () => {
       withStatus(one, { version: index === 0 ? "3.7.2" : "custom" }),
     );
     expect(await run(knownReleases, facts)).toEqual([
-      `passed: 3.7.2 ${supported}`,
+      "passed: 3.7.2",
       "skipped: custom is not a release number",
     ]);
   });
@@ -92,10 +89,10 @@ describe("known-releases", () => {
     }
   });
 
-  test("advisories have valid ranges", () => {
-    for (const { ranges } of advisories)
-      for (const { from, fixedIn } of ranges) expect(compareReleases(from, fixedIn)).toBeLessThan(0);
-    expect(advisoriesFor("3.5.30", ["authentication"]).map(({ fixedIn }) => fixedIn)).toEqual(["3.5.33"]);
+  test("warns about releases that let users past their permissions", () => {
+    const affected = ["3.4.45", "3.5.32", "3.6.0", "3.6.13", "3.7.0"];
+    const all = [...affected, "3.5.33", "3.6.14", "3.7.1", "custom"];
+    expect(all.filter((text) => permissionBypass(text)[0]?.outcome === "warned")).toEqual(affected);
   });
 });
 
@@ -147,8 +144,8 @@ describe("same-data", () => {
       ["skipped: no other member to compare etcd-1 with", "skipped etcd-2: no hash: timed out"],
     ],
   ])("hashes: %s", (_what, members, missing, expected) => {
-    expect(describeFindings(checkHashes({ revision: 7n, hashed: members, notHashed: missing }))).toEqual(
-      expected,
-    );
+    expect(
+      describeFindings(checkHashes({ revision: 7n, hashed: members, notHashed: missing }, advice)),
+    ).toEqual(expected);
   });
 });

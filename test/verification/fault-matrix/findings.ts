@@ -6,8 +6,6 @@ import type { Verdict } from "../../../lib/verification/report";
 export interface InjectedFault {
   /** Options for `verify`. @default - those for a healthy cluster */
   readonly options?: VerifyOverrides | undefined;
-  /** Runs during the verification. @default - nothing */
-  readonly duringVerify?: (() => Promise<void>) | undefined;
   /** Findings that must be reported. */
   readonly expected: readonly ExpectedFinding[];
   /** Findings that may be reported as consequences of the fault. All others fail the test. */

@@ -4,7 +4,7 @@ import { etcdBinaries } from "../../support/etcd";
 import type { Fault } from "./fault";
 import { families } from "./faults";
 import { releaseFaults } from "./faults/releases";
-import { callTimeoutMs, FaultSetup } from "./setup";
+import { ALLOWED_WHEN_HEALTHY, callTimeoutMs, FaultSetup } from "./setup";
 import { expectFindings } from "./findings";
 import { FaultRecord, isPageWritten } from "./record";
 import { filterProblem } from "./support/packet-filter";
@@ -66,27 +66,24 @@ function isInThisRun(fault: Fault): boolean {
   return areAllRun ? fault.transport === undefined : !releaseFaults.includes(fault);
 }
 
-/** @param attempts for faults that must happen during a verification, which a busy machine can miss */
-async function testFault(fault: Fault, setup: FaultSetup, record: FaultRecord, attempts = 3): Promise<void> {
+async function testFault(fault: Fault, setup: FaultSetup, record: FaultRecord): Promise<void> {
   const injected = await fault.inject(setup);
   const verify = async (): Promise<ReturnType<typeof expectFindings>> => {
-    const [report] = await Promise.all([setup.verify(injected.options), injected.duringVerify?.()]);
-    return expectFindings(report, injected, setup.alwaysAllowed);
+    const report = await setup.verify(injected.options);
+    return expectFindings(report, injected, ALLOWED_WHEN_HEALTHY);
   };
-  let found: ReturnType<typeof expectFindings> | undefined;
+  let found: ReturnType<typeof expectFindings>;
   const began = performance.now();
   try {
     found = await verify().catch((error: unknown) => {
-      if (injected.duringVerify !== undefined && attempts > 1) return undefined;
       // On a busy machine, a healthy member can miss a timeout. A verification that took less time is final.
       const mayBeLate = performance.now() - began >= (injected.options?.callTimeoutMs ?? callTimeoutMs);
-      if (injected.duringVerify !== undefined || !mayBeLate) throw error;
+      if (!mayBeLate) throw error;
       return vi.waitFor(verify, { timeout: 20_000 });
     });
   } finally {
     await injected.undo?.();
     if (injected.undo !== undefined) await setup.recover();
   }
-  if (found === undefined) return testFault(fault, setup, record, attempts - 1);
   record.add(fault.title, setup.transport, found);
 }

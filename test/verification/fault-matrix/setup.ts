@@ -70,16 +70,6 @@ export class FaultSetup {
     await rm(this.folder, { recursive: true, force: true });
   }
 
-  /** Findings that are also allowed after the cluster has recovered. */
-  get alwaysAllowed(): ExpectedFinding[] {
-    return [
-      ...ALLOWED_WHEN_HEALTHY,
-      // The metrics contain elections and delays of earlier faults.
-      { check: "round-trip", outcome: "warned", reason: / is too long for --heartbeat-interval/ },
-      { check: "stable-leader", outcome: "warned", reason: /^\d+ leader changes in / },
-    ];
-  }
-
   get isTls(): boolean {
     return this.transport === "mTLS";
   }
@@ -103,7 +93,7 @@ export class FaultSetup {
     ...otherwise
   }: VerifyOverrides = {}): Promise<VerificationReport> {
     const cluster = endpoints === undefined ? { expectation } : { endpoints };
-    return verify({ tls: this.tls, callTimeoutMs, skip: ["lease-expires"], ...otherwise, ...cluster });
+    return verify({ tls: this.tls, callTimeoutMs, ...otherwise, ...cluster });
   }
 
   async leader(): Promise<RawMember> {
@@ -191,12 +181,11 @@ export class FaultSetup {
       if (!member.isRunning) member.start();
     }
     await Promise.all(members.map((member) => member.ready()));
-    const allowed = this.alwaysAllowed;
     await vi.waitFor(
       async () => {
         const report = await this.verify();
         const problems = reportedFindings(report).filter(
-          (one) => !allowed.some((each) => matches(one, each)),
+          (one) => !ALLOWED_WHEN_HEALTHY.some((each) => matches(one, each)),
         );
         if (problems.length > 0) throw new Error(`not recovered: ${describeFindings(problems)}`);
       },

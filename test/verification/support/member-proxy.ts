@@ -45,21 +45,6 @@ export class MemberProxy {
     return proxy;
   }
 
-  /**
-   * Simulates a wrong clock by changing the `Date` in HTTP responses of a real member. Its own clock cannot be changed,
-   * because Go reads the kernel's clock, which all members share.
-   */
-  static withClockAhead(endpoint: string, aheadMs: number): Promise<MemberProxy> {
-    const transformResponse = (chunk: Buffer): Buffer => {
-      const text = chunk.toString("latin1");
-      const date = /^Date: (.*)\r$/m.exec(text)?.[1];
-      return date === undefined
-        ? chunk
-        : Buffer.from(text.replace(date, new Date(Date.parse(date) + aheadMs).toUTCString()), "latin1");
-    };
-    return MemberProxy.to(endpoint, { transformResponse });
-  }
-
   async stop(): Promise<void> {
     this.sockets.forEach((socket) => socket.destroy());
     await new Promise((done) => this.server.close(done));

@@ -37,7 +37,7 @@ export const alarmFaults: readonly Fault[] = [
       await raise(setup, member, "ACTIVATE");
       return {
         expected: [{ check: "no-alarms", member: member.name, reason: /^raised the alarm CORRUPT$/ }],
-        allowed: ["write-read", "watch-sees"].map((check) => ({ check, reason: /corrupt/i })),
+        allowed: [{ check: "write-read", reason: /corrupt/i }],
         undo: () => raise(setup, member, "DEACTIVATE"),
       };
     },

@@ -54,10 +54,7 @@ export const dataFaults: readonly Fault[] = [
         options: { expectation: cluster.expectation },
         expected: [{ check: "raft-lag", outcome: "warned", member: name, reason: /^\d+ entries behind: / }],
         // Linearizable reads wait for the entries.
-        allowed: [
-          { check: "write-read", member: name, reason: /no quorum/ },
-          { check: "watch-sees", member: name, reason: /^watch failed/ },
-        ],
+        allowed: [{ check: "write-read", member: name, reason: /no quorum/ }],
         verdict: "unhealthy",
         undo: async () => {
           proxies.release();

@@ -73,7 +73,7 @@ export const definitionFaults: readonly Fault[] = [
     }),
     expected: () => [
       {
-        check: "advertised-urls",
+        check: "membership",
         member: "etcd-2",
         reason: /^etcd-2 advertises the client URLs .*, expected /,
       },
@@ -99,19 +99,5 @@ export const definitionFaults: readonly Fault[] = [
         reason: /^etcd-3 is declared as a learner, but is a voting member$/,
       },
     ],
-  }),
-  definitionFault({
-    title: "a member became a learner in the definition after the deploy",
-    change: ({ members, release }) => ({
-      defined: { source: "cluster.yaml", members, release, learners: ["etcd-3"] },
-    }),
-    expected: () => [
-      { check: "definition", outcome: "warned", reason: /: etcd-3 is declared as a learner$/ },
-    ],
-  }),
-  definitionFault({
-    title: "the definition was edited after the deploy",
-    change: ({ members }) => ({ defined: { source: "cluster.yaml", members: members.slice(0, 2) } }),
-    expected: () => [{ check: "definition", outcome: "warned", reason: /etcd-3/ }],
   }),
 ];

@@ -35,8 +35,8 @@ export const endpointsOnlyFaults: readonly Fault[] = [
           {
             check: "member-answers",
             member: victim.endpoint,
-            reason: /^accepts connections but .*: the process is frozen$/,
-            kind: "frozen",
+            reason: /^connects, but no response within 1.5 s$/,
+            kind: "timed-out",
           },
         ],
         undo: () => Promise.resolve(),
@@ -90,7 +90,6 @@ export const endpointsOnlyFaults: readonly Fault[] = [
         allowed: [
           { check: "raft-lag", outcome: "warned", member: victim.endpoint, reason: /entries behind/ },
           { check: "write-read", member: victim.endpoint, reason: /no quorum/ },
-          { check: "watch-sees", member: victim.endpoint, reason: /^watch failed/ },
         ],
         undo: async () => {
           proxies.release();

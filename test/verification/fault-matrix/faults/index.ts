@@ -3,11 +3,9 @@ import { advertisedUrlFaults } from "./advertised-urls";
 import { alarmFaults } from "./alarms";
 import { authenticationFaults } from "./authentication";
 import { certificateFaults } from "./certificates";
-import { clockFaults } from "./clocks";
 import { dataFaults } from "./data";
 import { definitionFaults } from "./definition";
 import { endpointsOnlyFaults } from "./endpoints-only";
-import { leaderFaults } from "./leaders";
 import { membershipFaults } from "./membership";
 import { networkFaults } from "./network";
 import { processFaults } from "./processes";
@@ -24,8 +22,6 @@ export const families: Readonly<Record<string, readonly Fault[]>> = {
   "advertised URLs": advertisedUrlFaults,
   releases: releaseFaults,
   data: dataFaults,
-  leaders: leaderFaults,
-  clocks: clockFaults,
   alarms: alarmFaults,
   authentication: authenticationFaults,
 };

@@ -113,7 +113,6 @@ export const membershipFaults: readonly Fault[] = [
         allowed: [
           { check: "one-leader", reason: /^the members report 2 different leaders/ },
           { check: "raft-term", reason: /different terms/ },
-          { check: "write-read", reason: /^belongs to a different cluster than/ },
         ],
         undo: async () => {
           const left = await other.etcdctl(["get", "", "--from-key", "--keys-only"]);

@@ -20,8 +20,6 @@ async function withOtherEndpoint(
   return Promise.resolve({
     options: { expectation: { ...setup.expectation, members } },
     expected: [{ check: "member-answers", member: "etcd-3", ...expectedFinding }],
-    // A known issue of releases whose TLS port is reachable over a network.
-    allowed: [{ check: "known-releases", outcome: "warned", reason: /TLS port \(CVE/ }],
     undo,
   });
 }
@@ -65,8 +63,8 @@ export const networkFaults: readonly Fault[] = [
         setup,
         inSchemeOf(setup, listener),
         {
-          reason: /: the member has not joined the cluster, or another program uses the port$/,
-          kind: "not-serving",
+          reason: /^connects, but no response within 1.5 s$/,
+          kind: "timed-out",
         },
         () => listener.stop(),
       );
@@ -79,7 +77,7 @@ export const networkFaults: readonly Fault[] = [
       return withOtherEndpoint(
         setup,
         inSchemeOf(setup, hole),
-        { reason: /^no response to connection attempts/, kind: "unreachable" },
+        { reason: /^no connection within 1.5 s$/, kind: "unreachable" },
         () => hole.stop(),
       );
     },
@@ -97,7 +95,7 @@ export const networkFaults: readonly Fault[] = [
     inject: (setup) =>
       // The discard prefix, to which Linux has no route: RFC 6666.
       withOtherEndpoint(setup, `${setup.isTls ? "https" : "http"}://[100::1]:2379`, {
-        reason: /^no (?:route|response)/,
+        reason: /^no (?:route|connection)/,
       }),
   },
   {

@@ -16,8 +16,8 @@ const refused = ({ name }: RawMember): ExpectedFinding => ({
 const frozen = ({ name }: RawMember): ExpectedFinding => ({
   check: "member-answers",
   member: name,
-  reason: /^accepts connections but .*: the process is frozen$/,
-  kind: "frozen",
+  reason: /^connects, but no response within 1.5 s$/,
+  kind: "timed-out",
 });
 
 /** The findings for a member that runs without a quorum. */
@@ -25,7 +25,6 @@ export function noQuorum({ name }: RawMember): ExpectedFinding[] {
   return [
     { check: "one-leader", member: name, reason: /^has no leader$/ },
     { check: "write-read", member: name, reason: /^write failed: .*no (?:quorum|leader)/ },
-    { check: "watch-sees", member: name, reason: /^watch failed: .*no (?:quorum|leader)/ },
   ];
 }
 
@@ -81,8 +80,8 @@ export const processFaults: readonly Fault[] = [
           {
             check: "member-answers",
             member: first.name,
-            reason: /: no quorum yet\?$/,
-            kind: "not-serving",
+            reason: /^connects, but no response within 1.5 s$/,
+            kind: "timed-out",
           },
         ],
         undo,
