@@ -6,7 +6,7 @@ import { basename, resolve } from "node:path";
 import { quoteForShell, reasonOf } from "../common/messages";
 import { namesOf, subjectOf } from "./facts";
 import { faultsOf, type Fault, type Requirements } from "./faults";
-import { certificateOf, certificatesIn, keyOf, privateKeyIn } from "./pem";
+import { certificatesIn, privateKeyIn } from "./pem";
 
 export interface PemFile {
   /** How messages name it, for example `--key client.key`. */
@@ -81,7 +81,7 @@ export function tlsProblems({ ca, cert, key, peerCa }: PemFiles): FileProblem[] 
   const authorities = [ca, peerCa].flatMap((file) => fileProblems(file, "certificate"));
   const pair = [...fileProblems(cert, "certificate"), ...fileProblems(key, "private key")];
   if (!isPemFile(cert) || !isPemFile(key)) return [...authorities, ...pair];
-  // A file with both, for example in PKCS#12 format, needs only one explanation.
+  // A file with both needs only one explanation.
   if (pair.length > 0) return [...authorities, ...(cert.path === key.path ? pair.slice(0, 1) : pair)];
   return [...authorities, ...matchProblems(cert, key)];
 }
@@ -92,66 +92,21 @@ function fileProblems(
 ): FileProblem[] {
   if (file === undefined) return [];
   if (!isPemFile(file)) return [file];
-  const { title, path, content } = file;
+  const { title, content } = file;
   const isUsable =
     expected === "certificate" ? certificatesIn(content).length > 0 : privateKeyIn(content) !== undefined;
   if (isUsable) return [];
-  const problem = (message: string, remedy: string): FileProblem[] => [
-    { kind: "unusable", message: `${title} ${message}`, remedy },
-  ];
-  const [from, to] = [path, newFile(path, expected === "certificate" ? ".crt" : ".key")].map(quoteForShell);
-  const command = expected === "certificate" ? "x509" : "pkey";
-  const text = content.toString("latin1");
-  if (PKCS12.test(text))
-    return problem(
-      "is in PKCS#12 format, not PEM",
-      `convert it, and use the new file as certificate and as key: openssl pkcs12 ${text.includes(RC2) ? "-legacy " : ""}-nodes -in ${from} -out ${to}`,
-    );
-  // DER begins with an ASN.1 sequence, 0x30, which is "0" in ASCII.
-  if (text.startsWith("0") && (expected === "certificate" ? certificateOf(content) : keyOf(content)))
-    return problem(
-      "is in DER format, not PEM",
-      `convert it, and use the new file: openssl ${command} -inform der -in ${from} -out ${to}`,
-    );
-  const labels = text.match(/(?<=-----BEGIN )[A-Z0-9 ]+(?=-----)/g) ?? [];
-  const [label] = labels;
-  if (label === undefined)
-    return problem(
-      text === "" ? "is empty" : "is not a PEM file",
-      `use a file with the line -----BEGIN ${expected.toUpperCase()}-----`,
-    );
-  if (text.includes("----------BEGIN "))
-    return problem(
-      "lacks a line break before the second -----BEGIN",
-      "add the line break: `cat` joined two files, and the first one ends without one",
-    );
-  if (/[^\n]-----BEGIN /.test(text))
-    return problem(
-      "has spaces or a byte order mark before -----BEGIN, which etcd does not support",
-      `remove them, and use the new file: (umask 077 && LC_ALL=C sed 's/^[^[:alnum:]+/=-]*//' ${from} > ${to})`,
-    );
-  if (label === "OPENSSH PRIVATE KEY")
-    return problem("contains an SSH key", `use the file with the ${expected} for TLS`);
-  if (!labels.some((each) => each.endsWith(expected.toUpperCase())))
-    return problem(
-      `contains a ${label.endsWith("KEY") ? "private key" : label.toLowerCase()}, not a ${expected}`,
-      `use the file with the ${expected}`,
-    );
-  if (expected === "private key" && text.includes("ENCRYPTED"))
-    return problem(
-      "is encrypted with a passphrase, which etcd does not support",
-      `remove the passphrase, and use the new file: openssl pkey -in ${from} -out ${to}`,
-    ).map((each) => ({ ...each, kind: "encrypted" }));
-  return problem(
-    `contains a ${expected} that cannot be read`,
-    `copy the file again, and check it: openssl ${command} -noout -in ${from}`,
-  );
+  const remedy = 'see "File formats" in docs/certificates.md';
+  return expected === "private key" && content.includes("ENCRYPTED")
+    ? [
+        {
+          kind: "encrypted",
+          message: `${title} is encrypted with a passphrase, which etcd does not support`,
+          remedy,
+        },
+      ]
+    : [{ kind: "unusable", message: `${title} is not a PEM ${expected}`, remedy }];
 }
-
-/** An ASN.1 sequence that begins with version 3: https://www.rfc-editor.org/rfc/rfc7292#section-4 */
-const PKCS12 = /^0[^]{1,4}\x02\x01\x03/;
-/** An old encryption, which OpenSSL 3 only reads with an option. */
-const RC2 = "\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x01\x06";
 
 /** Like etcd, expects the certificate of the key first, followed by those of its CAs. */
 function matchProblems(cert: PemFile, key: PemFile): FileProblem[] {

@@ -57,16 +57,16 @@ export function privateKeyIn(file: Buffer): KeyObject | undefined {
 }
 
 /** @param der in base64; undefined if it is damaged */
-export function certificateOf(der: Buffer | string): X509Certificate | undefined {
+export function certificateOf(der: string): X509Certificate | undefined {
   try {
-    return new X509Certificate(typeof der === "string" ? Buffer.from(der, "base64") : der);
+    return new X509Certificate(Buffer.from(der, "base64"));
   } catch {
     return undefined;
   }
 }
 
 /** Undefined if it is encrypted, damaged, or of another type. */
-export function keyOf(der: Buffer): KeyObject | undefined {
+function keyOf(der: Buffer): KeyObject | undefined {
   // Like Go, do not rely on the label.
   for (const type of ["pkcs8", "pkcs1", "sec1"] as const) {
     try {

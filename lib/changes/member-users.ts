@@ -90,7 +90,7 @@ async function ensureMemberUsers(
     const [conflict] = conflictOf(name, roles, exists && (await hasPassword(member, name)));
     if (conflict !== undefined)
       throw new ExternalError(`an application may have created the user of a member: ${conflict}`, {
-        remedy: `rename the member, or delete the user with \`etcdctl user delete ${name}\``,
+        remedy: `rename the member, or delete the user with \`cdktf-etcd etcdctl user delete ${name}\``,
       });
     if (roles.includes(ROOT)) continue;
     await grantRoot(member, name, !exists);

@@ -194,7 +194,7 @@ async function refuseUnstartedVoter(memberName: string, context: StepContext): P
   throw new ExternalError(
     `${memberName} is not restarted, because the cluster would lose its quorum: the member at ${first.peerUrls.join()} has never joined`,
     {
-      remedy: `start that member and let it reach its peers, or remove it with \`etcdctl member remove ${first.id}\``,
+      remedy: `start that member and let it reach its peers, or remove it with \`cdktf-etcd etcdctl member remove ${first.id}\``,
     },
   );
 }

@@ -9,10 +9,6 @@ export const OPTIONS = {
     "-t, --target <target>",
     "aws, ssh or local (default: $TARGET, then `target` in cluster.yaml, then local)",
   ],
-  from: [
-    "--from <source>",
-    "deployed: endpoints of the last deployment (default); definition: computed from cluster.yaml",
-  ],
   outputsFile: [
     "--outputs-file <file>",
     "outputs of the deployed cluster, written by `terraform output -json` or `cdktf deploy --outputs-file FILE --outputs-file-include-sensitive-outputs`; - for stdin",
@@ -53,9 +49,9 @@ export const repeated = (value: string, before: readonly string[] | undefined): 
 
 export const ENDPOINTS_HELP = `
 Endpoints are taken from the first of:
-  1. --endpoints, --discovery-srv
-  2. the cluster selected by --outputs-file, --cluster, --stack, --target, --from, $CLUSTER or $TARGET
-  3. ETCDCTL_DISCOVERY_SRV, ETCDCTL_ENDPOINTS
+  1. --endpoints
+  2. the cluster selected by --outputs-file, --cluster, --stack, --target, $CLUSTER or $TARGET
+  3. ETCDCTL_ENDPOINTS
   4. the deployed cluster that cluster.yaml defines
 In cases 1 and 3, ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_USER also apply.
 In cases 2 and 4, ETCDCTL_USER applies to clusters without TLS.
@@ -97,11 +93,6 @@ export class CliCommand extends Command {
       "comma-separated client URLs; ignores cluster.yaml",
       (value: string, before?: string) => (before === undefined ? value : `${before},${value}`),
     )
-      .option("-d, --discovery-srv <domain>", "domain whose SRV records list the endpoints")
-      .option(
-        "--discovery-srv-name <name>",
-        "suffix of the SRV service name, if the domain lists several clusters",
-      )
       .option("--cacert <file>", "CA certificate of the members (PEM)")
       .commonOptions("cert", "key");
   }
@@ -109,7 +100,7 @@ export class CliCommand extends Command {
   /** Adds the options that select endpoints and credentials. */
   endpointOptions(): this {
     return this.optionsGroup("Connection options:")
-      .commonOptions("from", "outputsFile", "via")
+      .commonOptions("outputsFile", "via")
       .otherClusterOptions()
       .commonOptions("user");
   }

@@ -39,10 +39,10 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
     if (error instanceof CdktfEtcdError && error.remedy?.includes("`cdktf-etcd ") === true) {
-      const { adviceForLogs, adviceForStack } = await import("../project/definition-file.js");
+      const { adviceForCluster, adviceForStack } = await import("../project/definition-file.js");
       const { stack } = options;
       const remedy =
-        stack === undefined ? adviceForLogs(error.remedy, options) : adviceForStack(error.remedy, stack);
+        stack === undefined ? adviceForCluster(error.remedy, options) : adviceForStack(error.remedy, stack);
       Object.assign(error, { remedy });
     }
     const code = reportError(await withMissingChecksums(error, signal));

@@ -1,10 +1,9 @@
 import { resolve } from "node:path";
 import { parseEndpoints } from "../client";
-import { pkiLayout } from "../cluster/pki-layout";
 import { UsageError } from "../common/errors";
 import type { EndpointOptions } from "./endpoint-options";
 import { resolveEndpoints } from "./endpoints";
-import { etcdctlVariables, PASSWORD_VARIABLE } from "./etcdctl-environment";
+import { etcdctlVariables } from "./etcdctl-environment";
 
 /** Endpoints and credentials for an application or etcdctl. */
 export interface ClientConfiguration {
@@ -18,8 +17,6 @@ export interface ClientConfiguration {
     /** @default - no client certificate */
     readonly certFile?: string | undefined;
     readonly keyFile?: string | undefined;
-    /** A DNS name that the certificates of all members contain. @default - unknown */
-    readonly commonName?: string;
   };
   /** User who logs in with a password, which is not part of this. @default - the user of the certificate */
   readonly user?: string;
@@ -38,10 +35,10 @@ export async function clientConfiguration({
   if (user === "" || user?.includes(":") === true)
     throw new UsageError(
       `--user must be a user name${user === "" ? "" : " without a password"}, got "${user.replace(/:.*/s, ":…")}"`,
-      { remedy: `clients read the password from ${PASSWORD_VARIABLE}` },
+      { remedy: "etcdctl reads the password from ETCDCTL_PASSWORD" },
     );
   const variables = etcdctlVariables(process.env);
-  const isGiven = (options.endpoints ?? options.discoverySrv) !== undefined;
+  const isGiven = options.endpoints !== undefined;
   // Otherwise, the variables may be for another cluster: an earlier `connect` has set them.
   const { cluster, tls } = await resolveEndpoints(options, isGiven ? variables : etcdctlVariables({}));
   const endpoints = parseEndpoints(cluster).map(({ url }) => url);
@@ -53,15 +50,12 @@ export async function clientConfiguration({
       remedy:
         "use the CA certificate of the members; for a public CA, use the file of the system, for example /etc/ssl/certs/ca-certificates.crt",
     });
-  const isOurs = clusterName !== undefined && tls.caFile === pkiLayout(clusterName).clientCa.certFile;
   return {
     ...configuration,
     tls: {
       caFile: resolve(tls.caFile),
       certFile: tls.certFile && resolve(tls.certFile),
       keyFile: tls.keyFile && resolve(tls.keyFile),
-      // All member certificates of cdktf-etcd contain this name, see lib/pki/plan.ts.
-      ...(isOurs ? { commonName: "localhost" } : {}),
     },
   };
 }

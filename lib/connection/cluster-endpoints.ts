@@ -1,47 +1,19 @@
-/** Endpoints of a deployed or defined cluster, and what `verify` expects of its members. */
+/** Endpoints of a deployed cluster, and what `verify` expects of its members. */
 import { existsSync, readFileSync } from "node:fs";
 import { isPemFile, readPemFile } from "../certificates/files";
 import { memberUsers } from "../changes/member-users";
-import { DEFAULT_TARGET, type Cluster, type TlsFiles } from "../cluster/cluster";
+import type { Cluster, TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
 import { clientFiles, readTlsFiles } from "../project/credentials";
-import { clusterOn, commandFor, definitionFile, loadCluster } from "../project/definition-file";
+import { clusterOn, commandFor } from "../project/definition-file";
 import type { ClusterExpectation, ExpectedMember, TlsOptions } from "../verification";
 import { deployedOutputs } from "./deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
 
-type ClusterEndpoints = Omit<ResolvedEndpoints, "user">;
-
-/** The members in the definition, whether they are deployed or not. */
-export async function fromDefinition(options: EndpointOptions): Promise<ClusterEndpoints> {
-  const cluster = await loadCluster(options, DEFAULT_TARGET);
-  const { name, target, learners, etcd, tls } = cluster;
-  const clientTls = readClusterTls(options, name, tls?.operator);
-  return {
-    cluster: {
-      expectation: {
-        clusterName: name,
-        certificateRemedies: certificateRemedies(options, cluster, clientTls),
-        members: cluster.members.map(({ name, clientUrl, peerUrl }) =>
-          expectedMember(name, clientUrl, peerUrl),
-        ),
-        release: etcd.release,
-        learners,
-        memberUsers: memberUsers(cluster, tls?.operator, cluster.members),
-        auth: cluster.auth,
-        ...pkiFacts(cluster, tls?.operator),
-      },
-    },
-    tls: clientTls,
-    privateNetwork: TRAITS[target].hasPrivateNetwork,
-    notice: `using the members in ${definitionFile(options)}, ${TRAITS[target].location}`,
-  };
-}
-
 /** The deployed members. If the definition is valid and for the same cluster, its `auth` is expected, too. */
-export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpoints> {
+export async function fromDeploy(options: EndpointOptions): Promise<Omit<ResolvedEndpoints, "user">> {
   const outputs = await deployedOutputs(options);
   const { name, target, members, learners, release } = outputs;
   const tls = readClusterTls(options, name, outputs.tls);
@@ -75,7 +47,7 @@ export async function fromDeploy(options: EndpointOptions): Promise<ClusterEndpo
 }
 
 function pkiFacts(
-  { name, members }: Cluster | ClusterOutputs,
+  { name, members }: ClusterOutputs,
   operator: TlsFiles | undefined,
 ): Pick<ClusterExpectation, "hasManagedPki" | "gatewayClient"> {
   const layout = pkiLayout(name);

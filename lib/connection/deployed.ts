@@ -64,7 +64,7 @@ export async function deployedOutputs(options: DeployedOptions): Promise<Cluster
   throw new ExternalError(
     `cluster ${cluster.name} is not deployed (no ${joinOr(deployments.map(({ state }) => state.name))})`,
     {
-      remedy: `run \`${commandFor("up", { ...options, target })}\`, or go to the folder where you ran it; for other endpoints, \`verify\` and \`status\` have --endpoints URL,URL or --from definition`,
+      remedy: `run \`${commandFor("up", { ...options, target })}\`, or go to the folder where you ran it; for other endpoints, \`verify\` and \`status\` have --endpoints URL,URL`,
     },
   );
 }

@@ -4,16 +4,9 @@ import type { TlsOptions } from "../verification";
 import type { ClusterEndpoints } from "../verification/options";
 import type { DeployedOptions } from "./deployed";
 
-/** Sources of the endpoints, if they are not given as an option. */
-export const SOURCES = ["deployed", "definition"] as const;
-
 /** Options that select endpoints and credentials. */
 export interface EndpointOptions extends DeployedOptions, ClientCertificateOptions {
   readonly endpoints?: string | undefined;
-  readonly discoverySrv?: string | undefined;
-  readonly discoverySrvName?: string | undefined;
-  /** One of {@link SOURCES}. */
-  readonly from?: string | undefined;
   /** `ssm` or `ssh`: connect through AWS Session Manager or SSH. */
   readonly via?: string | undefined;
   /** `name` or `name:password`. */
@@ -28,6 +21,6 @@ export interface ResolvedEndpoints {
   readonly privateNetwork: boolean;
   /** Terraform outputs of the deployed cluster. @default - the endpoints have another source */
   readonly outputs?: ClusterOutputs;
-  /** Message that names the endpoints, if they come from a variable, DNS or the definition. */
+  /** Message that names the endpoints, if they come from a variable. */
   readonly notice?: string | undefined;
 }

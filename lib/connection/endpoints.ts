@@ -8,38 +8,38 @@ import { readTlsFiles, type GivenUser } from "../project/credentials";
 import { commandWith, definitionFile } from "../project/definition-file";
 import { oneOf } from "../project/options";
 import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
-import { discoverEndpoints } from "./dns-discovery";
-import { SOURCES, type EndpointOptions, type ResolvedEndpoints } from "./endpoint-options";
+import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
 import { etcdctlVariables, type EtcdctlVariables } from "./etcdctl-environment";
 
 /**
  * Takes the endpoints from the options, else from etcdctl's environment variables, else from the deployed cluster.
  *
- * Certificates from etcdctl's variables are not used for a deployed or defined cluster, which has its own.
+ * Certificates from etcdctl's variables are not used for a deployed cluster, which has its own.
  *
  * @throws {UsageError} for invalid or conflicting options
- * @throws {ExternalError} if nothing is deployed, or a file or DNS record is missing
+ * @throws {ExternalError} if nothing is deployed, or a file is missing
  */
 export async function resolveEndpoints(
   options: EndpointOptions,
   variables: EtcdctlVariables,
 ): Promise<ResolvedEndpoints> {
   checkConflicts(options);
-  const { endpoints, discoverySrv } = options;
+  const { endpoints } = options;
   if (endpoints !== undefined) return fromList(splitEndpoints(endpoints), undefined, options, variables);
-  if (discoverySrv !== undefined) return fromDns(discoverySrv, "--discovery-srv", options, variables);
   if (!selectsCluster(options)) {
-    // etcdctl also prefers discovery.
+    // etcdctl prefers this variable, so ignoring it could select a different cluster.
     if (variables.discoverySrv !== undefined)
-      return fromDns(variables.discoverySrv, "ETCDCTL_DISCOVERY_SRV", options, variables);
+      throw new UsageError("ETCDCTL_DISCOVERY_SRV is not supported", {
+        remedy: "unset it, or use --endpoints",
+      });
     if (variables.endpoints !== undefined) {
       const list = splitEndpoints(variables.endpoints);
-      return fromList(list, `using ETCDCTL_ENDPOINTS: ${summary(list)}`, options, variables);
+      return fromList(list, `using ETCDCTL_ENDPOINTS: ${list.join(", ")}`, options, variables);
     }
   }
   // Imported only if needed, because loading zod takes as long as the requests to three members.
-  const { fromDefinition, fromDeploy } = await import("./cluster-endpoints.js");
-  const resolved = await (options.from === "definition" ? fromDefinition : fromDeploy)(options);
+  const { fromDeploy } = await import("./cluster-endpoints.js");
+  const resolved = await fromDeploy(options);
   const hasTls = resolved.tls !== undefined;
   reportIgnored(options, variables, hasTls);
   return { ...resolved, user: userOf(options, hasTls ? { ...variables, user: undefined } : variables) };
@@ -52,8 +52,7 @@ export async function resolveEndpoints(
  */
 export async function selectedClusterName(options: EndpointOptions): Promise<string | undefined> {
   const variables = selectsCluster(options) ? undefined : etcdctlVariables(process.env);
-  if ([options, variables].some((given) => (given?.endpoints ?? given?.discoverySrv) !== undefined))
-    return undefined;
+  if ((options.endpoints ?? variables?.endpoints ?? variables?.discoverySrv) !== undefined) return undefined;
   return (await import("./deployed.js")).definedName(options);
 }
 
@@ -87,26 +86,19 @@ export function splitEndpoints(text: string): string[] {
 const VIA = TARGETS.flatMap((target) => TRAITS[target].via ?? []);
 
 /** @throws {UsageError} if the options select several sources of endpoints, or an unknown one */
-function checkConflicts(options: EndpointOptions): void {
-  const { endpoints, discoverySrv, discoverySrvName, outputsFile, from, via, client } = options;
+function checkConflicts({ endpoints, outputsFile, via, client }: EndpointOptions): void {
   if (via !== undefined) oneOf("--via", via, VIA);
-  if (from !== undefined) oneOf("--from", from, SOURCES);
-  const given = [
-    ...(endpoints === undefined ? [] : ["--endpoints"]),
-    ...(discoverySrv === undefined ? [] : ["--discovery-srv"]),
-    ...(outputsFile === undefined ? [] : ["--outputs-file"]),
-    ...(from === undefined ? [] : ["--from"]),
-  ];
-  if (given.length > 1)
-    throw new UsageError(`${joinAnd(given)} cannot be combined`, { remedy: "use only one of them" });
-  if (via !== undefined && given.length > 0 && outputsFile === undefined && from !== "deployed")
-    throw new UsageError(`--via can only be used for the deployed cluster, not with ${given.join(", ")}`);
-  if (client !== undefined && (endpoints ?? discoverySrv) !== undefined)
-    throw new UsageError("--client cannot be used with --endpoints or --discovery-srv", {
+  if (endpoints === undefined) return;
+  if (outputsFile !== undefined)
+    throw new UsageError("--endpoints and --outputs-file cannot be combined", {
+      remedy: "use only one of them",
+    });
+  if (via !== undefined)
+    throw new UsageError("--via can only be used for the deployed cluster, not with --endpoints");
+  if (client !== undefined)
+    throw new UsageError("--client cannot be used with --endpoints", {
       remedy: "use --cert and --key instead",
     });
-  if (discoverySrvName !== undefined && discoverySrv === undefined)
-    throw new UsageError("--discovery-srv-name requires --discovery-srv");
 }
 
 /** Whether our own options or variables select a cluster. They take precedence over etcdctl's variables. */
@@ -115,16 +107,10 @@ function selectsCluster(options: EndpointOptions): boolean {
   return hasClusterOption(options) || variables.some((value) => value !== undefined && value !== "");
 }
 
-const hasClusterOption = ({
-  cluster,
-  stack,
-  target,
-  outputsFile,
-  from,
-  via,
-  client,
-}: EndpointOptions): boolean =>
-  [cluster, stack, target, outputsFile, from, via, client].some((value) => value !== undefined);
+function hasClusterOption(options: EndpointOptions): boolean {
+  const { cluster, stack, target, outputsFile, deployed, via, client } = options;
+  return [cluster, stack, target, outputsFile, deployed, via, client].some((value) => value !== undefined);
+}
 
 /**
  * Names the cluster, and the variables of etcdctl that are not used for it. Prints nothing if an option selects the
@@ -167,15 +153,12 @@ export const etcdctlCommand = (options: EndpointOptions): string => clientComman
 
 /** A command with the same endpoints and certificates, and as the user with this name. */
 export function clientCommand(name: string, options: EndpointOptions, user?: string): string {
-  const { endpoints, cluster, stack, target, from, outputsFile, via, client, cacert, cert, key } = options;
+  const { endpoints, cluster, stack, target, outputsFile, via, client, cacert, cert, key } = options;
   return commandWith(name, {
     endpoints: endpoints && splitEndpoints(endpoints).join(","),
-    "discovery-srv": options.discoverySrv,
-    "discovery-srv-name": options.discoverySrvName,
     cluster,
     stack,
     target,
-    from,
     "outputs-file": outputsFile,
     via,
     client,
@@ -184,19 +167,6 @@ export function clientCommand(name: string, options: EndpointOptions, user?: str
     key,
     user,
   });
-}
-
-async function fromDns(
-  domain: string,
-  origin: string,
-  options: EndpointOptions,
-  variables: EtcdctlVariables,
-): Promise<ResolvedEndpoints> {
-  const serviceName = options.discoverySrvName ?? variables.discoverySrvName;
-  const endpoints = await discoverEndpoints({ domain, serviceName });
-  const ignored =
-    variables.endpoints === undefined || origin.startsWith("--") ? "" : "; ignoring ETCDCTL_ENDPOINTS";
-  return fromList(endpoints, `using ${summary(endpoints)} from ${origin}${ignored}`, options, variables);
 }
 
 function fromList(
@@ -227,10 +197,3 @@ function fromList(
 export const overTls = (endpoint: string): string =>
   // Other texts without a host are not changed, so that errors contain what the user wrote.
   /:\/\/|^https?[:/]|^\d+$/.test(endpoint) ? endpoint : `https://${endpoint}`;
-
-/** Lists the first few endpoints. */
-function summary(endpoints: readonly string[]): string {
-  const SHOWN = 5;
-  const more = endpoints.length - SHOWN;
-  return more > 0 ? `${endpoints.slice(0, SHOWN).join(", ")} and ${more} more` : endpoints.join(", ");
-}

@@ -1,9 +1,6 @@
 import type { TlsOptions } from "../client";
 import { UsageError } from "../common/errors";
 
-/** etcdctl and the clients that `connect` generates read the password from this variable. */
-export const PASSWORD_VARIABLE = "ETCDCTL_PASSWORD";
-
 /** Values that Go's `strconv.ParseBool` accepts, which etcdctl uses. */
 const TRUE = ["1", "t", "T", "TRUE", "true", "True"];
 const FALSE = ["0", "f", "F", "FALSE", "false", "False"];
@@ -23,7 +20,6 @@ export function etcdctlVariables(env: NodeJS.ProcessEnv) {
   return {
     endpoints: variable("ENDPOINTS"),
     discoverySrv: variable("DISCOVERY_SRV"),
-    discoverySrvName: variable("DISCOVERY_SRV_NAME"),
     cacert: variable("CACERT"),
     cert: variable("CERT"),
     key: variable("KEY"),
@@ -58,7 +54,7 @@ interface EtcdctlConnection {
 }
 
 /**
- * The variables that configure etcdctl for a cluster. The password is not included, see {@link PASSWORD_VARIABLE}.
+ * The variables that configure etcdctl for a cluster. The password is not included.
  *
  * @returns `undefined` for variables that must be unset, because they may be for another cluster
  * @see https://etcd.io/docs/v3.5/dev-guide/interacting_v3/

@@ -1,8 +1,6 @@
 /** The configuration of Kubernetes or Patroni, and what it still needs before it can use the cluster. */
 import { existsSync } from "node:fs";
 import { ROOT } from "../client";
-import { DEFAULT_TARGET } from "../cluster/cluster";
-import { outputsOf } from "../cluster/outputs";
 import { checkClientNames, OPERATOR, pkiLayout } from "../cluster/pki-layout";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
@@ -13,7 +11,7 @@ import { deployedOutputs } from "../connection/deployed";
 import type { EndpointOptions } from "../connection/endpoint-options";
 import { clientLeaf } from "../pki/inventory";
 import type { LeafPlan } from "../pki/plan";
-import { clusterOn, commandFor, loadCluster } from "../project/definition-file";
+import { clusterOn, commandFor } from "../project/definition-file";
 import { listMembers } from "../verification/probes/member-status";
 import { usersWithPassword } from "./authentication";
 import { listPermissions, passwordCommands, prefixOf } from "./grant";
@@ -35,12 +33,9 @@ export async function applicationConfiguration(
   given: EndpointOptions,
   signal: AbortSignal,
 ): Promise<ApplicationConfiguration> {
-  if ((given.endpoints ?? given.discoverySrv) !== undefined) return clientConfiguration(given);
+  if (given.endpoints !== undefined) return clientConfiguration(given);
   const isPatroni = application === "patroni";
-  const deployed =
-    given.from === "definition"
-      ? outputsOf(await loadCluster(given, DEFAULT_TARGET))
-      : await deployedOutputs(given);
+  const deployed = await deployedOutputs(given);
   const options = { ...given, deployed };
   const { target, tls } = deployed;
   const command = (words: string): string => commandFor(words, given, target);

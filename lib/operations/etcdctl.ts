@@ -1,4 +1,4 @@
-/** Runs etcdctl and etcdutl for a cluster. Downloads them if they are not installed. */
+/** Runs etcdctl for a cluster. Downloads it if it is not installed. */
 import { existsSync } from "node:fs";
 import { resolveProgram, type ResolveEtcdOptions } from "../binaries/resolve-etcd";
 import { addressOf, isAboutUser, parseEndpoints } from "../client";
@@ -9,7 +9,7 @@ import { quoteForShell } from "../common/messages";
 import { printNotice } from "../common/print";
 import { parseCallTimeout, tunnelsIfNeeded } from "../connection/connect";
 import { explainDenied } from "../connection/denied";
-import { deployedOutputs, loadDeployedCluster, type DeployedOptions } from "../connection/deployed";
+import { loadDeployedCluster, type DeployedOptions } from "../connection/deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "../connection/endpoint-options";
 import { overTls, resolveEndpoints, splitEndpoints } from "../connection/endpoints";
 import {
@@ -32,13 +32,11 @@ export interface EtcdctlOptions extends EndpointOptions {
  * Runs etcdctl with the endpoints and certificates of the cluster.
  *
  * @param args subcommand, its arguments and flags
- * @param variables `ETCDCTL_*` variables for global flags
  * @returns its exit code
  */
 export async function runEtcdctl(
   args: readonly string[],
   options: EtcdctlOptions,
-  variables: Readonly<Record<string, string>>,
   signal: AbortSignal,
 ): Promise<number> {
   const { flags, words } = splitArguments(args);
@@ -50,11 +48,13 @@ export async function runEtcdctl(
   const isForFile = subcommand === "snapshot" && ["status", "restore"].includes(detail);
   if (isHelp || isForFile) {
     const { file, release } = await findProgram("etcdctl", options, signal);
-    if (!isHelp && compareReleases(release, "3.6.0") >= 0)
+    if (!isHelp && compareReleases(release, "3.6.0") >= 0) {
+      const etcdutl = await findProgram("etcdutl", options, signal);
       throw new UsageError(`etcdctl ${release} does not have \`snapshot ${detail}\``, {
-        remedy: `run \`cdktf-etcd etcdutl snapshot ${detail} FILE\``,
+        remedy: `run \`${[etcdutl.file, ...args].map(quoteForShell).join(" ")}\``,
       });
-    return runCommand([file, ...args], { env: { ...process.env, ETCDCTL_API: undefined, ...variables } });
+    }
+    return runCommand([file, ...args], { env: { ...process.env, ETCDCTL_API: undefined } });
   }
 
   const members = await resolveMembers(options);
@@ -74,9 +74,8 @@ export async function runEtcdctl(
     let endpoints = members.selected ?? parseEndpoints(cluster).map(({ url }) => url);
     // `snapshot save` accepts only one endpoint, and waits forever if it does not respond.
     if (subcommand === "snapshot" && detail === "save") {
-      const timeout =
-        variables["ETCDCTL_COMMAND_TIMEOUT"] ?? etcdctlVariables(process.env).commandTimeout ?? "5s";
-      const callTimeoutMs = parseCallTimeout("the command timeout", timeout);
+      const timeout = etcdctlVariables(process.env).commandTimeout ?? "5s";
+      const callTimeoutMs = parseCallTimeout("ETCDCTL_COMMAND_TIMEOUT", timeout);
       const { connectTo, tunnelFailure } = tunnels ?? {};
       endpoints = [
         await healthyEndpoint({ endpoints, tls, signal, connectTo, tunnelFailure, callTimeoutMs }),
@@ -91,7 +90,6 @@ export async function runEtcdctl(
         ...etcdctlEnvironment(connection),
         // With this variable, etcdctl would use `name:password` as the name.
         ...(user?.text.includes(":") === true ? { ETCDCTL_PASSWORD: undefined } : {}),
-        ...variables,
       },
       onErrorOutput: (text) => {
         // The message can arrive in two parts.
@@ -100,24 +98,13 @@ export async function runEtcdctl(
     });
   } finally {
     // With a token, etcdctl ignores the user.
-    if (isDenied(errors) && variables["ETCDCTL_AUTH_JWT_TOKEN"] === undefined) {
+    if (isDenied(errors) && !flags.some((flag) => flag.startsWith("--auth-jwt-token"))) {
       const { message, remedy } = explainDenied(options, { tls, user: user?.text });
       printNotice(`${message}\n  ${remedy}`);
     }
     sockets?.close();
     await tunnels?.close();
   }
-}
-
-/** Runs etcdutl of the cluster's release. */
-export async function runEtcdutl(
-  args: readonly string[],
-  options: DeployedOptions,
-  signal: AbortSignal,
-): Promise<number> {
-  const outputs = options.outputsFile === undefined ? undefined : await deployedOutputs(options);
-  const { file } = await findProgram("etcdutl", options, signal, outputs);
-  return runCommand([file, ...args]);
 }
 
 const isDenied = (errors: string): boolean => errors.includes("etcdserver: permission denied");
@@ -150,21 +137,21 @@ async function releaseOf(
   return { release, sha256, downloadBaseUrl, hasDefinition: true, ...installedEtcd(cluster) };
 }
 
-/** Separates flags from other arguments. Global flags with a value must have been removed. */
+/** etcdctl's global flags whose value is the next argument. */
+const TAKES_VALUE = /^(-w|--(write-out|password|auth-jwt-token|\w+-timeout|keepalive-time|max-\w+-bytes))$/;
+
+/** Separates flags from other arguments, and omits the values of global flags. */
 function splitArguments(args: readonly string[]): { flags: readonly string[]; words: readonly string[] } {
   const end = args.includes("--") ? args.indexOf("--") : args.length;
   const isFlag = (arg: string): boolean => arg.startsWith("-");
-  const before = args.slice(0, end);
+  const before = args.slice(0, end).filter((_, index) => !TAKES_VALUE.test(args[index - 1] ?? ""));
   return {
     flags: before.filter(isFlag),
     words: [...before.filter((arg) => !isFlag(arg)), ...args.slice(end + 1)],
   };
 }
 
-/**
- * Requires --all-keys to delete everything, because the key may be an empty variable of a script. Rejects a definition
- * that etcdctl would ignore, because the command would be for another cluster.
- */
+/** Requires --all-keys to delete everything, because the key may be an empty variable of a script. */
 function checkFlags(
   flags: readonly string[],
   words: readonly string[],
@@ -173,19 +160,16 @@ function checkFlags(
   for (const flag of flags) {
     const [name, value = "true"] = flag.split("=");
     if (name === "--insecure-skip-tls-verify") requireTlsVerification(name, value);
+    // It would replace the endpoints of the selected cluster.
+    if (name === "--discovery-srv" || name === "-d")
+      throw new UsageError(`${name} is not supported`, { remedy: "use --endpoints" });
   }
   const [subcommand, key] = words;
-  // etcdctl has a flag `--cluster` without a value, and ignores the file.
-  const file = flags.includes("--cluster") ? words.find((word) => /\.ya?ml$/.test(word)) : undefined;
-  if (file !== undefined)
-    throw new UsageError(`--cluster ${file} must precede the subcommand`, {
-      remedy: `run \`cdktf-etcd etcdctl --cluster ${quoteForShell(file)} ${words.filter((word) => word !== file).join(" ")}\``,
-    });
   if (allKeys && subcommand !== "del") throw new UsageError("--all-keys can only be used with `del`");
   const range = flags.find((flag) => /^--(prefix|from-key)(=(1|t|true))?$/i.test(flag));
   if (subcommand === "del" && key === "" && range !== undefined && !allKeys)
     throw new UsageError(`the key is empty: with ${range}, this deletes all keys`, {
-      remedy: "if you want to delete all keys, add --all-keys",
+      remedy: "if you want to delete all keys, add --all-keys directly after the word etcdctl",
     });
 }
 

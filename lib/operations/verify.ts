@@ -51,8 +51,6 @@ export interface VerifyClusterOptions
   readonly waitMs?: number | "default" | undefined;
   /** Run by Terraform, whose deploy does not promote new members, or apply `auth` or a new release. */
   readonly postDeploy?: boolean | undefined;
-  /** Succeed if no endpoint is reachable. */
-  readonly allowUnreachable?: boolean | undefined;
 }
 
 const DEFAULT_WAIT_MS = 60_000;
@@ -81,7 +79,7 @@ export async function verifyCluster(
       const aws = isUnreachable && options.afterDeploy === true ? outputs?.aws : undefined;
       const wayOut = `${aws?.sessionManager === true ? "fix Session Manager" : "set aws.sessionManager: true"} (see docs/access.md), or use a machine with a route to the members`;
       return {
-        isHealthy: report.verdict === "healthy" || (isUnreachable && options.allowUnreachable === true),
+        isHealthy: report.verdict === "healthy",
         report,
         notVerified: aws && (await notVerified("no member is reachable", wayOut, options)),
         outputs,

@@ -51,7 +51,7 @@ const deployCommand = (stack: string): string => `npx cdktf deploy ${quoteForShe
 /** Rewrites the commands in advice that assumes a `cluster.yaml`, for a cluster in the user's own stack. */
 export const adviceForStack = (advice: string, stack: string): string =>
   advice.replaceAll(
-    /`cdktf-etcd (?!etcdutl|schema|services|[^`]*--stack)([^`]+?)(?: --target aws)?`/g,
+    /`cdktf-etcd (?!services|[^`]*--stack)([^`]+?)(?: --target aws)?`/g,
     (_, command: string) =>
       // `cdktf destroy` would also destroy the rest of the stack.
       /^down\b/.test(command)
@@ -59,10 +59,10 @@ export const adviceForStack = (advice: string, stack: string): string =>
         : `\`${commandFor(command, { stack })}\``,
   );
 
-/** Adds the options that select the cluster to the command `logs` in advice. The targets do not know them. */
-export const adviceForLogs = (advice: string, options: DefinitionOptions): string =>
+/** Adds the options that select the cluster to `logs` and `etcdctl` in advice. The targets do not know them. */
+export const adviceForCluster = (advice: string, options: DefinitionOptions): string =>
   advice.replaceAll(
-    /`cdktf-etcd (logs(?: [\w.-]+)?)`/g,
+    /`cdktf-etcd (logs(?: [\w.-]+)?|etcdctl \w[^`]*)`/g,
     (_, words: string) => `\`${commandFor(words, options)}\``,
   );
 
@@ -71,7 +71,9 @@ export function commandWith(command: string, options: Readonly<Record<string, st
   const words = Object.entries(options).flatMap(([name, value]) =>
     value === undefined ? [] : [`--${name}`, quoteForShell(value)],
   );
-  return ["cdktf-etcd", command, ...words].join(" ");
+  // Everything after etcdctl's subcommand is passed to etcdctl.
+  const [name, ...rest] = command.split(" ");
+  return ["cdktf-etcd", name, ...(name === "etcdctl" ? [...words, ...rest] : [...rest, ...words])].join(" ");
 }
 
 /**

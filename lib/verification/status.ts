@@ -1,9 +1,9 @@
-import { pause, untilAborted, type Endpoint } from "../client";
+import { untilAborted, type Endpoint } from "../client";
 import { withLogsCommand } from "./check";
 import type { ClusterConnection, ClusterExpectation } from "./options";
 import type { StatusAnswer } from "./probes/member-status";
 import type { EndpointStatus } from "./report";
-import { withSession, type Session } from "./session";
+import { withSession } from "./session";
 
 /**
  * Requests the status of all endpoints in parallel, like `etcdctl endpoint status`.
@@ -12,41 +12,12 @@ import { withSession, type Session } from "./session";
  * @throws UsageError if the options are wrong
  */
 export async function status(options: ClusterConnection): Promise<EndpointStatus[]> {
-  return withSession(options, (session) => askRound(session, options));
-}
-
-export type WatchStatusOptions = ClusterConnection & {
-  /**
-   * Pause between two rounds, in milliseconds.
-   * @default 2000
-   */
-  readonly intervalMs?: number | undefined;
-  /** Called with the rows of every round. */
-  readonly onRound: (rows: readonly EndpointStatus[]) => void;
-};
-
-/**
- * Polls the status of all endpoints, over connections that stay open.
- *
- * @returns never: rejects with the signal's reason
- * @throws UsageError if the options are wrong
- */
-export async function watchStatus(options: WatchStatusOptions): Promise<never> {
-  const { intervalMs = 2000, onRound, signal } = options;
-  return withSession(options, async (session) => {
-    for (;;) {
-      onRound(await askRound(session, options));
-      await pause(intervalMs, signal);
-      signal?.throwIfAborted();
-    }
+  return withSession(options, (session) => {
+    const rows = session.members.map(async (member) =>
+      statusRow(member.endpoint, await session.askStatus(member), options.expectation),
+    );
+    return untilAborted(Promise.all(rows), options.signal);
   });
-}
-
-function askRound(session: Session, { expectation, signal }: ClusterConnection): Promise<EndpointStatus[]> {
-  const rows = session.members.map(async (member) =>
-    statusRow(member.endpoint, await session.askStatus(member), expectation),
-  );
-  return untilAborted(Promise.all(rows), signal);
 }
 
 /** The row of one endpoint. */

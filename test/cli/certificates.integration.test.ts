@@ -1,16 +1,15 @@
 /** Certificates, keys and CAs from files and from the system. */
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, beforeEach, describe, expect, test, type TestContext } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { TestAuthority, type CertificateFiles, type IssueOptions } from "../support/certificates";
 import { CLI } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { skipWithout } from "../support/skip";
 import { cli, inEmptyFolder, type InProcessResult } from "./in-process";
 
 let folder: string;
@@ -123,45 +122,16 @@ describe("the client certificate and its key", () => {
     return name;
   };
 
-  test("in DER: the error contains the commands that convert them", async (context) => {
-    skipWithout(context, "openssl");
-    const cert = write("my cert.der", new X509Certificate(readFileSync(operator.certFile)).raw);
-    const key = write(
-      "my.der",
-      createPrivateKey(readFileSync(operator.keyFile)).export({ type: "pkcs8", format: "der" }),
-    );
-    const { code, stderr } = await get({ cert, key });
-    expect(code).toBe(EXIT.usage);
-    const commands = [...stderr.matchAll(/convert it, and use the new file: (.*)/g)];
-    expect(commands).toHaveLength(2);
-    for (const [, command = ""] of commands) execFileSync("sh", ["-c", command]);
-    expect(await get({ cert: "my cert-new.crt", key: "my-new.key" })).toMatchObject({
-      code: EXIT.ok,
-      stderr: "",
-    });
-    expect(statSync("my-new.key").mode & 0o077).toBe(0);
-  });
-
-  test.each([
-    ["a byte order mark", (pem: string) => `\ufeff${pem}`],
-    ["indentation", (pem: string) => pem.replace(/^/gm, "    ")],
-  ])("with %s: the error contains the command that removes it", async (_, change) => {
-    const cert = write("my.crt", change(readFileSync(operator.certFile, "utf8")));
-    const { stderr } = await get({ cert });
-    expect(stderr).toContain("--cert my.crt has spaces or a byte order mark before -----BEGIN");
-    execFileSync("sh", ["-c", /use the new file: (.*)/.exec(stderr)![1]!]);
-    expect(await get({ cert: "my-new.crt" })).toMatchObject({ code: EXIT.ok, stderr: "" });
-  });
-
-  test.for<[string, (context: TestContext) => Files, string]>([
+  test.each<[string, () => Files, string]>([
     [
-      "an SSH key that no certificate uses",
-      (context) => {
-        skipWithout(context, "ssh-keygen");
-        execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", "id_ed25519"]);
-        return { key: "id_ed25519" };
-      },
-      "--key id_ed25519 contains an SSH key",
+      "DER",
+      () => ({ cert: write("my.der", new X509Certificate(readFileSync(operator.certFile)).raw) }),
+      '--cert my.der is not a PEM certificate\n  see "File formats" in docs/certificates.md',
+    ],
+    [
+      "a byte order mark, which etcd rejects",
+      () => ({ cert: write("my.crt", `\ufeff${readFileSync(operator.certFile, "utf8")}`) }),
+      "--cert my.crt is not a PEM certificate",
     ],
     [
       "an encrypted key",
@@ -170,17 +140,7 @@ describe("the client certificate and its key", () => {
         const key = createPrivateKey(readFileSync(operator.keyFile));
         return { key: write("my.key", key.export({ type: "pkcs8", format: "pem", ...encryption })) };
       },
-      "--key my.key is encrypted with a passphrase, which etcd does not support\n  remove the passphrase, and use the new file: openssl pkey -in my.key -out my-new.key",
-    ],
-    [
-      "PKCS#12",
-      (context) => {
-        skipWithout(context, "openssl");
-        const files = ["-in", operator.certFile, "-inkey", operator.keyFile, "-out", "my.p12"];
-        execFileSync("openssl", ["pkcs12", "-export", "-passout", "pass:secret", ...files]);
-        return { cert: "my.p12", key: "my.p12" };
-      },
-      "--cert my.p12 is in PKCS#12 format, not PEM\n  convert it, and use the new file as certificate and as key: openssl pkcs12 -nodes -in my.p12 -out my-new.crt",
+      "--key my.key is encrypted with a passphrase, which etcd does not support",
     ],
     [
       "the key of another certificate",
@@ -190,11 +150,7 @@ describe("the client certificate and its key", () => {
       },
       "--key other.key does not belong to --cert ",
     ],
-    [
-      "swapped files",
-      () => ({ cert: operator.keyFile, key: operator.certFile }),
-      "contains a private key, not a certificate\n  use the file with the certificate",
-    ],
+    ["swapped files", () => ({ cert: operator.keyFile, key: operator.certFile }), "is not a PEM private key"],
     [
       "a file with both, without --key",
       () => ({
@@ -206,10 +162,10 @@ describe("the client certificate and its key", () => {
       }),
       "both.pem also contains the key: set --key to the same file",
     ],
-    ["an empty file", () => ({ cert: write("my.crt", "") }), "--cert my.crt is empty"],
+    ["an empty file", () => ({ cert: write("my.crt", "") }), "--cert my.crt is not a PEM certificate"],
     ["a folder", () => ({ key: "." }), "cannot read --key .: it is a folder"],
-  ])("%s: reports the file, the problem and the remedy", async ([, make, message], context) => {
-    const { code, stderr } = await get(make(context));
+  ])("%s: reports the file, the problem and the remedy", async (_, make, message) => {
+    const { code, stderr } = await get(make());
     expect(code).toBe(EXIT.usage);
     expect(stderr).toContain(message);
   });

@@ -1,4 +1,4 @@
-/** The output of `connect`. connect.drills.ts runs the generated code. */
+/** The output of `connect`. connect.drills.ts uses it with real clients. */
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test, vi } from "vitest";
@@ -7,7 +7,7 @@ import type { ClusterOutputs } from "../../lib/cluster/outputs";
 import { TestAuthority } from "../support/certificates";
 import { cli, inEmptyFolder, writeState } from "./in-process";
 
-const FORMATS = ["shell", "json", "typescript", "go", "python"] as const;
+const FORMATS = ["shell", "json"] as const;
 /** Names with characters that the output formats have to escape. */
 const TLS = {
   caFile: "it's $HOME's/ca.crt",
@@ -53,9 +53,7 @@ test.each(FORMATS)("connect: %s without TLS contains only the endpoints", async 
   deployed("http");
   const text = await connect("--output", format);
   expect(text).toContain("10.40.0.10");
-  expect(text).not.toMatch(
-    /export ETCDCTL_[CKU]|readFile|credentials|auth:|"tls": \{|tls\.|Username|cert_|user=/,
-  );
+  expect(text).not.toMatch(/export ETCDCTL_[CKU]|"tls": \{/);
 });
 
 test("connect: rejects invalid clients and users", async () => {
@@ -108,14 +106,13 @@ describe("connect: for a cluster that was deployed elsewhere", () => {
   test.each(FORMATS)("%s without a client certificate", async (format) => {
     const text = await connect(...endpoints, "--cacert", "ca.crt", "--output", format);
     expect(text).toContain("/srv/ca.crt");
-    expect(text).not.toMatch(/undefined|export ETCDCTL_(CERT|KEY)|certChain|GetClient|cert_cert/);
+    expect(text).not.toMatch(/undefined|export ETCDCTL_(CERT|KEY)/);
   });
 
   test.each([
     [["--endpoints", "https://h:1"], "--cacert is required for endpoints with https://"],
     [[...endpoints, "--client", "my-app"], "--client cannot be used with --endpoints"],
     [[...endpoints, "--cert", "app.crt"], "--cert and --key must be used together"],
-    [[...endpoints, "--from", "definition"], "--endpoints and --from cannot be combined"],
     [[], "for a cluster that was deployed elsewhere, use --outputs-file FILE or --endpoints URL,URL"],
   ])("rejects %j", async (options, message) => {
     const { code, stderr } = await cli("connect", ...options);
@@ -134,6 +131,8 @@ describe("connect: for a cluster that was deployed elsewhere", () => {
 test("docs/applications.md: describes all fields of the JSON", async () => {
   deployed("https", TLS);
   const { tls, ...top } = JSON.parse(await connect("--output", "json")) as { tls: object };
-  const fields = Object.keys(tls).map((name) => (page.includes(`tls.${name}`) ? `tls.${name}` : `.${name}`));
+  const fields = Object.keys(tls).map((name) =>
+    page.includes(`\`tls.${name}`) ? `tls.${name}` : `.${name}`,
+  );
   for (const field of [...Object.keys(top), ...fields]) expect(page).toContain(`\`${field}\``);
 });

@@ -91,17 +91,6 @@ test("status and verify: fail if an endpoint does not respond", async () => {
   expect(JSON.parse(stdout)).toMatchObject({ verdict: "unhealthy" });
 });
 
-test("status: --from definition does not need a deployed cluster", async () => {
-  writeFileSync(
-    "fresh.yaml",
-    "name: fresh\nmembers: 3\ntls: false\nlocal: { clientPort: 20100, peerPort: 20101 }\n",
-  );
-  expect(await status("--cluster", "fresh.yaml", "--from", "definition")).toMatchObject({
-    stderr: "using the members in fresh.yaml, on this machine\n",
-    endpoints: ["http://127.0.0.1:20100", "http://127.0.0.1:20110", "http://127.0.0.1:20120"],
-  });
-});
-
 test.each([
   ["[127.0.0.1:1; [::1]:2]"],
   ["127.0.0.1:1 [::1]:2,"],
@@ -154,7 +143,6 @@ describe("ETCDCTL_* variables", () => {
   test.each([
     ["--cluster", "cluster.yaml"],
     ["--target", "local"],
-    ["--from", "deployed"],
   ])("are ignored with %s %s", async (...options) => {
     setUpShell({ ...shell, ETCDCTL_ENDPOINTS: "http://127.0.0.1:1", ETCDCTL_USER: "a" });
     expect(await status(...options)).toMatchObject({ code: EXIT.ok, stderr: "", endpoints: [endpoint] });
@@ -198,10 +186,11 @@ describe("ETCDCTL_* variables", () => {
 
     test.each(commands)("of %s", async (command) => {
       const words = command.split(" ");
+      const position = words[0] === "etcdctl" ? 1 : words.length;
       for (const value of ["true", "1"]) {
         vi.stubEnv("ETCDCTL_INSECURE_SKIP_TLS_VERIFY", value);
         for (const endpoints of [[], ["--endpoints", endpoint]]) {
-          const result = await cli(...words, ...endpoints);
+          const result = await cli(...words.toSpliced(position, 0, ...endpoints));
           expect(result).toMatchObject(refused);
           expect(result.stderr).toContain("certificates are always verified");
         }
@@ -219,6 +208,7 @@ describe("ETCDCTL_* variables", () => {
 
   test.each([
     [{ ETCDCTL_USER: "root" }, "no password for the user root (from ETCDCTL_USER)"],
+    [{ ETCDCTL_DISCOVERY_SRV: "a.example" }, "ETCDCTL_DISCOVERY_SRV is not supported"],
     [{ ETCDCTL_USER: ":secret" }, "ETCDCTL_USER has no user name"],
     [{ ETCDCTL_CACERT: "nowhere.crt" }, "ETCDCTL_CACERT nowhere.crt does not exist"],
     [{ ETCDCTL_KEY: "" }, "ETCDCTL_CERT and ETCDCTL_KEY must be used together"],

@@ -1,4 +1,4 @@
-/** `etcdctl` and `etcdutl` with an etcd that was deployed elsewhere, in an empty folder. */
+/** `etcdctl` with an etcd that was deployed elsewhere, in an empty folder. */
 import { mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -42,18 +42,18 @@ afterAll(async () => {
 });
 
 const etcdctl = (...args: string[]): Promise<CliResult> =>
-  project.run(["etcdctl", ...args, ...etcd.cliOptions], { env });
+  project.run(["etcdctl", ...etcd.cliOptions, ...args], { env });
 
 test("etcdctl: runs the cached program, and keeps binary values and exit codes", async () => {
   const options = [...etcd.cliOptions, "--user", "app"].join(" ");
-  const line = `head -c 1000000 /dev/urandom | tee value | "$@" etcdctl put ${options} /app/a &&
+  const line = `head -c 1000000 /dev/urandom | tee value | "$@" etcdctl ${options} put /app/a &&
     "$@" etcdctl ${options} get /app/a --print-value-only | head -c 1000000 | cmp - value`;
   const shell = {
     env: { ...env, ETCDCTL_PASSWORD: "word", PATH: `${dirname(process.execPath)}:/usr/bin:/bin` },
   };
   const { result } = project.startProgram(["/bin/sh", "-c", line, "sh", process.execPath, ...CLI], shell);
   expect(await result).toMatchObject({ code: 0, output: "OK\n" });
-  expect(await etcdctl("put", ...ROOT)).toMatchObject({ code: 128 });
+  expect(await etcdctl(...ROOT, "put")).toMatchObject({ code: 128 });
 });
 
 test.each([
@@ -61,36 +61,52 @@ test.each([
   ["del", "--prefix=true", ""],
   ["-w", "json", "del", "--from-key", "--prev-kv", ""],
   ["--command-timeout=5s", "del", "--prefix", "--", ""],
+  ["del", "--dial-timeout", "5s", "", "--prefix"],
   ["--", "del", "", "--prefix"],
 ])("etcdctl: %j needs --all-keys", async (...args) => {
   inEmptyFolder();
   const { code, stderr } = await cli("etcdctl", "--endpoints", "http://127.0.0.1:1", ...args);
   expect(code).toBe(EXIT.usage);
-  expect(stderr).toMatch(/^error: the key is empty: with \S+, this deletes all keys\n.* add --all-keys\n$/);
+  expect(stderr).toMatch(
+    /^error: the key is empty: with \S+, this deletes all keys\n.* add --all-keys .*\n$/,
+  );
 });
 
-test("etcdctl: rejects a definition after the subcommand, because etcdctl would use the default cluster", async () => {
+test.each([
+  ["endpoint health --cluster staging.yaml", "--cluster"],
+  ["defrag --cluster staging", "--cluster"],
+  ["defrag --cluster=staging.yaml", "--cluster"],
+  ["del x --target aws", "--target"],
+  ["del x -t aws", "-t"],
+  ["del x --endpoints=http://127.0.0.1:1", "--endpoints"],
+  ["-w json --stack folder del x", "--stack"],
+  ["get x --user app:word", "--user"],
+])("etcdctl: rejects our option in `%s`", async (line, option) => {
   inEmptyFolder();
-  expect(await cli("etcdctl", "endpoint", "health", "--cluster", "staging.yaml")).toMatchObject({
-    code: EXIT.usage,
-    stderr: `error: --cluster staging.yaml must precede the subcommand
-  run \`cdktf-etcd etcdctl --cluster staging.yaml endpoint health\`
-`,
-  });
+  const { code, stderr } = await cli("etcdctl", ...line.split(" "));
+  expect(code).toBe(EXIT.usage);
+  expect(stderr).toContain(`error: ${option} must precede etcdctl's arguments\n`);
 });
 
-test("etcdctl del --all-keys: deletes all keys", async () => {
+test.each(["endpoint status --cluster", "endpoint status --cluster -w json", "endpoint --cluster status"])(
+  "etcdctl: passes on etcdctl's own flag in `%s`",
+  async (line) => {
+    expect(await etcdctl(...ROOT, ...line.split(" "))).toMatchObject({ code: 0 });
+  },
+);
+
+test("etcdctl --all-keys del: deletes all keys", async () => {
   expect(
-    (await project.run(["etcdctl", "put", ...etcd.cliOptions, ...ROOT, "--", "-w", "-1"], { env })).output,
+    (await project.run(["etcdctl", ...etcd.cliOptions, ...ROOT, "put", "--", "-w", "-1"], { env })).output,
   ).toBe("OK\n");
-  const deleted = await etcdctl("del", "", "--prefix", "--all-keys", ...ROOT);
+  const deleted = await etcdctl(...ROOT, "--all-keys", "del", "", "--prefix");
   expect(deleted).toMatchObject({ code: 0, stdout: expect.stringMatching(/^[1-9]\d*\n$/) as string });
-  expect((await etcdctl("get", "", "--prefix", ...ROOT)).output).toBe("");
+  expect((await etcdctl(...ROOT, "get", "", "--prefix")).output).toBe("");
 });
 
 test("etcdctl: names the user without permission, and the command that lists the permissions", async () => {
   const user = ["--user", "app:word"];
-  const denied = await etcdctl("get", "/other", ...user);
+  const denied = await etcdctl(...user, "get", "/other");
   expect(denied.code).toBe(1);
   const [, command = ""] =
     /etcdserver: permission denied\npermission denied for user app\n {2}.*; to list .*: cdktf-etcd (.*)\n$/.exec(
@@ -99,27 +115,27 @@ test("etcdctl: names the user without permission, and the command that lists the
   const list = await project.run(command.split(" "), { env: { ...env, ETCDCTL_PASSWORD: "word" } });
   expect(list.stdout).toContain("[/app/, /app0) (prefix /app/)");
   // Other programs can report a missing permission, too.
-  const unreadable = await etcdctl("snapshot", "save", "/sys/x", ...ROOT);
+  const unreadable = await etcdctl(...ROOT, "snapshot", "save", "/sys/x");
   expect(unreadable.stderr).toContain("permission denied");
   expect(unreadable.stderr).not.toContain("for user");
 });
 
 test("etcdctl: accepts -w=json", async () => {
-  expect(JSON.parse((await etcdctl("member", "list", "-w=json", ...ROOT)).stdout)).toHaveProperty("members");
+  expect(JSON.parse((await etcdctl(...ROOT, "member", "list", "-w=json")).stdout)).toHaveProperty("members");
 });
 
 test("etcdctl snapshot save: fails if the endpoint does not respond, instead of waiting forever", async () => {
-  const save = ["etcdctl", "snapshot", "save", "never.db", "--endpoints", "http://127.0.0.1:1"];
+  const save = ["etcdctl", "--endpoints", "http://127.0.0.1:1", "snapshot", "save", "never.db"];
   const { code, stderr } = await project.run(save, { env });
   expect(code).toBe(EXIT.external);
   expect(stderr).toContain("error: no member responds: http://127.0.0.1:1: connection refused");
 });
 
-test("etcdutl: shows a snapshot", async () => {
-  expect(await etcdctl("snapshot", "save", "backup.db", ...ROOT)).toMatchObject({ code: 0 });
-  const status = ["snapshot", "status", "backup.db"];
-  expect((await project.run(["etcdutl", ...status, "-w", "json"], { env })).stdout).toContain('"totalKey"');
+test("etcdctl snapshot status: prints the command for etcdutl", async () => {
+  expect(await etcdctl(...ROOT, "snapshot", "save", "backup.db")).toMatchObject({ code: 0 });
+  const status = ["snapshot", "status", "backup.db", "-w", "json"];
   const old = await project.run(["etcdctl", ...status], { env });
   expect(old).toMatchObject({ code: EXIT.usage });
-  expect(old.stderr).toContain("run `cdktf-etcd etcdutl snapshot status FILE`");
+  const { stdout } = await project.shell(/run `(.*)`/.exec(old.stderr)![1]!);
+  expect(stdout).toContain('"totalKey"');
 });

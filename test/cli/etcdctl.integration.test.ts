@@ -5,7 +5,6 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterOutputs } from "../../lib/cluster/outputs";
 import { CliProject } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
-import { freePortRange } from "../support/free-ports";
 import { processTree } from "../support/process-tree";
 import { RawCluster } from "../support/raw-cluster";
 
@@ -23,20 +22,19 @@ test(
     try {
       for (const words of ["user add root:secret", "user grant-role root root", "auth enable"])
         await cluster.etcdctl(words.split(" "));
-      const clientPort = Number(new URL(cluster.endpoints[0]!).port);
-      const local = { clientPort, peerPort: await freePortRange(1) };
-      const project = await CliProject.create({ members: 1, tls: false, local });
+      const project = await CliProject.create({ members: 1, tls: false });
       const env = {
         ...LONG_TIMEOUTS,
+        CDKTF_ETCD_OUTPUTS: JSON.stringify(outputsOf(cluster)),
         ETCDCTL_USER: "root:secret",
         ETCDCTL_CACERT: "nowhere.crt",
         ETCDCTL_DISCOVERY_SRV: "nowhere.invalid",
       };
-      const put = await project.run(["etcdctl", "--from", "definition", "put", "greeting", "hello"], { env });
+      const put = await project.run(["etcdctl", "put", "greeting", "hello"], { env });
       expect(put.output).toContain("OK\n");
       expect(put.code).toBe(0);
       // Members that deny access to their status can still be selected.
-      const save = ["etcdctl", "--from", "definition", "snapshot", "save", "backup.db"];
+      const save = ["etcdctl", "snapshot", "save", "backup.db"];
       expect(await project.run(save, { env })).toMatchObject({ code: 0 });
     } finally {
       await cluster.stop();
@@ -46,7 +44,7 @@ test(
 
 test("etcdctl: exits like a shell if a signal ends it", { timeout: TEST_MS }, async () => {
   const project = await CliProject.create({ members: 1, tls: false });
-  const watching = project.start(["etcdctl", "--from", "definition", "watch", "greeting"]);
+  const watching = project.start(["etcdctl", "--endpoints", "http://127.0.0.1:1", "watch", "greeting"]);
   // `etcdctl version` runs before.
   const running = (): number | undefined =>
     processTree(watching.child.pid!).find(
@@ -93,26 +91,25 @@ test(
       [`--endpoints=${second}`, "-w", "json"],
       ["--endpoints", second, "--write-out=json"],
     ]) {
-      const status = await project.run(["etcdctl", ...flags, "endpoint", "status"], {
-        env: { ...env, ETCDCTL_WRITE_OUT: "table" },
-      });
+      const status = await project.run(["etcdctl", ...flags, "endpoint", "status"], { env });
       expect(status).toMatchObject({ code: 0, stderr: "" });
       expect(JSON.parse(status.stdout)).toMatchObject([{ Endpoint: second }]);
     }
 
     await cluster.members[0]!.kill();
-    const save = ["etcdctl", "snapshot", "save"];
-    const saved = await project.run([...save, "backup.db"], { env });
+    const save = ["snapshot", "save"];
+    const saved = await project.run(["etcdctl", "-w", "simple", ...save, "backup.db"], { env });
     expect(saved.output).toContain("Snapshot saved at backup.db");
     expect(saved.code).toBe(0);
-    expect(await project.run([...save, "other.db", "--endpoints", second], { env })).toMatchObject({
-      code: 0,
-    });
+    expect(await project.run(["etcdctl", "--endpoints", second, ...save, "other.db"], { env })).toMatchObject(
+      {
+        code: 0,
+      },
+    );
   },
 );
 
 function outputsOf({ members, secrets }: RawCluster): ClusterOutputs {
-  const { clientAuthority, operator } = secrets!;
   return {
     schemaVersion: 2,
     name: "e2e",
@@ -124,6 +121,6 @@ function outputsOf({ members, secrets }: RawCluster): ClusterOutputs {
       address: "127.0.0.1",
     })),
     learners: [],
-    tls: { caFile: clientAuthority.caFile, ...operator },
+    tls: secrets && { caFile: secrets.clientAuthority.caFile, ...secrets.operator },
   };
 }

@@ -24,7 +24,7 @@ test("status, verify, backup, etcdctl and down: use a running local cluster, wit
   await run("etcdctl --command-timeout 60s put a b");
   await run("backup take --call-timeout 60s");
   expect(JSON.parse(await run("verify -o json --wait 60s"))).toMatchObject({ verdict: "healthy" });
-  for (const line of ["up", "restore --yes", "roll --all", "status --from definition"])
+  for (const line of ["up", "restore --yes", "roll --all"])
     expect((await project.run(line.split(" "))).output).toContain("3 errors in the definition");
   await run("down");
   expect(project.running()).toEqual({});

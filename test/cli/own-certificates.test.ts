@@ -165,9 +165,7 @@ describe("up reports", () => {
   test("files that were joined without a line break", async () => {
     const certFile = joined("joined.crt", good.certFile, ca.caFile);
     writeFileSync(certFile, readFileSync(certFile, "utf8").replaceAll("-\n-", "--"));
-    expect(await problemsOf({ client: { certFile } })).toContain(
-      "joined.crt lacks a line break before the second -----BEGIN\n",
-    );
+    expect(await problemsOf({ client: { certFile } })).toContain("joined.crt is not a PEM certificate\n");
   });
 
   test("a certificate after the one of its CA", async () => {

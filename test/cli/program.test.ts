@@ -21,9 +21,7 @@ const COMMANDS = [
   "logs",
   "connect",
   "etcdctl",
-  "etcdutl",
   "render",
-  "schema",
   "services",
   "pki",
   "grant",
@@ -114,11 +112,14 @@ test.each<[string[], string]>([
   [["verify", "--endpoints", "http://256.1.1.1:2379"], '"http://256.1.1.1:2379" is not an endpoint'],
   [["status", ...ENDPOINT, "--cacert", "nowhere.pem"], "--cacert nowhere.pem does not exist"],
   [["status", ...ENDPOINT, "--cert", __filename], "--cert and --key must be used together"],
-  [["verify", ...ENDPOINT, "--cacert", __filename], "program.test.ts is not a PEM file"],
-  [["verify", ...ENDPOINT, "--cert", __filename, "--key", __filename], "program.test.ts is not a PEM file"],
-  [["status", ...ENDPOINT, "--watch", "0s"], "--watch must be from 100ms to 24h"],
+  [["verify", ...ENDPOINT, "--cacert", __filename], "program.test.ts is not a PEM certificate"],
+  [
+    ["verify", ...ENDPOINT, "--cert", __filename, "--key", __filename],
+    "program.test.ts is not a PEM certificate",
+  ],
   [["status", ...ENDPOINT, "--via", "vpn"], '--via must be ssm or ssh, got "vpn"'],
   [["status", ...ENDPOINT, "--user", "root"], "no password for the user root"],
+  [["etcdctl", "--discovery-srv", "a.example", "del", "a"], "--discovery-srv is not supported"],
   [["up", "--timeout", "a while"], "--timeout "],
   [["down", "--target", "azure"], '--target must be aws, local or ssh, got "azure"'],
 ])("rejects the options %j", async (argv, words) => {
@@ -129,29 +130,18 @@ test.each<[string[], string]>([
   expect(stderr).not.toMatch(STACK);
 });
 
-test("verify --list-checks: prints the IDs and titles of all checks", async () => {
-  const { code, stdout } = await cli("verify", "--list-checks");
-  expect(code).toBe(EXIT.ok);
-  expect(stdout.split("\n").filter((line) => line !== "")).toHaveLength(allChecks.length);
-  for (const { id, title } of allChecks) expect(stdout).toMatch(new RegExp(`^${id} +${title}$`, "m"));
-});
-
-test("schema: prints a JSON Schema", async () => {
-  const { code, stdout } = await cli("schema");
-  expect(code).toBe(EXIT.ok);
-  expect(JSON.parse(stdout)).toMatchObject({ type: "object", required: ["name"] });
+test("verify: lists the checks if an ID is wrong", async () => {
+  const { code, stderr } = await cli("verify", ...ENDPOINT, "--checks", "wrong");
+  expect(code).toBe(EXIT.usage);
+  for (const { id } of allChecks) expect(stderr).toContain(id);
 });
 
 test.each([
-  [["--endpoints", "a:1", "--from", "definition"], "--endpoints and --from cannot be combined"],
-  [["--endpoints", "a:1", "--discovery-srv", "b"], "--endpoints and --discovery-srv cannot be combined"],
-  [["--outputs-file", "a", "--from", "deployed"], "--outputs-file and --from cannot be combined"],
-  [["--from", "memory"], '--from must be deployed or definition, got "memory"'],
+  [["--endpoints", "a:1", "--outputs-file", "a"], "--endpoints and --outputs-file cannot be combined"],
   [
     ["--endpoints", "a:1", "--via", "ssm"],
     "--via can only be used for the deployed cluster, not with --endpoints",
   ],
-  [["--discovery-srv-name", "x"], "--discovery-srv-name requires --discovery-srv"],
 ])("status: rejects the options %j", async (options, message) => {
   const { code, stderr } = await cli("status", ...options);
   expect(code).toBe(EXIT.usage);

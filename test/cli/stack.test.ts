@@ -106,10 +106,14 @@ test("--stack: reads the endpoints from the stack's state, and ignores variables
 
 test.each([
   ...["backup", "backup take", "backup get", "restore", "verify", "status", "defrag", "grant", "connect"],
-  ...["etcdctl member list", "pki rotate-ca"],
+  ...["etcdctl", "pki rotate-ca"],
 ])("%s --stack: reports a cluster that is not deployed, with the commands to deploy it", async (command) => {
   copyStack();
-  const { code, stderr } = await cli(...command.split(" "), ...STACK);
+  const { code, stderr } = await cli(
+    ...command.split(" "),
+    ...STACK,
+    ...(command === "etcdctl" ? ["get", "a"] : []),
+  );
   expect(code).not.toBe(EXIT.ok);
   expect(stderr).toContain("cluster shop is not deployed (no terraform.platform.tfstate)");
   expect(stderr).toContain("`npx cdktf deploy platform");
@@ -129,6 +133,9 @@ test("--stack: is part of the commands that an error advises", async () => {
   const advice = adviceForStack(failureAdvice("BucketNotEmpty") ?? "", `shop=${FOLDER}`);
   expect(advice).toContain(`\`npx cdktf deploy platform; npx cdktf-etcd roll --stack 'shop=${FOLDER}'\``);
   expect(advice).toContain("then `npx cdktf deploy platform` without the EtcdCluster");
+  expect(adviceForStack("`cdktf-etcd etcdctl alarm disarm`", FOLDER)).toBe(
+    `\`npx cdktf-etcd etcdctl --stack ${FOLDER} alarm disarm\``,
+  );
 });
 
 test("--stack: does not advise a deploy, which would destroy the cluster, if its construct has a new ID", async () => {

@@ -2,9 +2,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { jsonSchemaVersion } from "../../lib/verification/printers/json";
-import { processTree } from "../support/process-tree";
 import { CLI, CliProject, STACK } from "../support/cli";
 import { freePortRange } from "../support/free-ports";
 import { RawCluster } from "../support/raw-cluster";
@@ -54,7 +53,7 @@ describe("verify and status", { timeout: TEST_MS }, () => {
 });
 
 describe("output", { timeout: TEST_MS }, () => {
-  test.each(["schema", "--help", "verify", "status"])(
+  test.each(["--help", "verify", "status"])(
     "%s exits with 0 if standard output is closed",
     async (command) => {
       const words = [command, ...(command === "verify" || command === "status" ? endpointOptions : [])].join(
@@ -72,7 +71,7 @@ describe("output", { timeout: TEST_MS }, () => {
   );
 
   test("that cannot be written causes an error", async () => {
-    const { code, stderr } = await project.shell("exec $CLI schema >/dev/full");
+    const { code, stderr } = await project.shell("exec $CLI --help >/dev/full");
     expect(code).toBe(4);
     expect(stderr).toMatch(/^error: cannot write the output: .*ENOSPC/);
     expect(stderr).not.toMatch(STACK);
@@ -121,65 +120,5 @@ describe("output", { timeout: TEST_MS }, () => {
     expect(code).toBe(130);
     expect(stderr).toMatch(/interrupted\n$/);
     expect(stdout).toBe("");
-  });
-});
-
-describe("status --watch", { timeout: TEST_MS }, () => {
-  const watch = [...CLI, "status", "--watch", "200ms"];
-
-  test("prints a line of JSON per round, and exits with 0 on Ctrl-C", async () => {
-    const running = project.start(["status", "--watch", "200ms", ...endpointOptions, "--output", "json"]);
-    const rounds = (): string[] => running.output().trimEnd().split("\n");
-    await vi.waitFor(() => expect(rounds().length).toBeGreaterThan(2), { timeout: 20_000 });
-    process.kill(-running.child.pid!, "SIGINT");
-    const { code, stdout, stderr } = await running.result;
-    expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
-    for (const line of stdout.trimEnd().split("\n"))
-      expect(JSON.parse(line)).toMatchObject({
-        askedAt: expect.stringMatching(/Z$/),
-        endpoints: [{ status: { isLeader: true } }],
-      });
-  });
-
-  test("exits with the code of the last round", async () => {
-    const unreachable = `http://127.0.0.1:${await freePortRange(1)}`;
-    const running = project.start(["status", "--watch", "200ms", "--endpoints", unreachable]);
-    await vi.waitFor(() => expect(running.output()).toContain("connection refused"), { timeout: 20_000 });
-    process.kill(-running.child.pid!, "SIGINT");
-    expect((await running.result).code).toBe(1);
-  });
-
-  test("exits when standard output is closed", async () => {
-    const { stdout, stderr } = await project.shell(
-      `{ $CLI status --watch 200ms ${endpointOptions.join(" ")} --output json; echo "exit $?" >&2; } | head -1`,
-      { timeoutMs: 30_000 },
-    );
-    expect(stdout.split("\n")).toHaveLength(2);
-    expect(stderr).toBe("exit 0\n");
-  });
-
-  test("redraws in place on a terminal, and restores the cursor", async () => {
-    const command = [process.execPath, ...watch, ...endpointOptions].join(" ");
-    const words = [
-      "script",
-      "--quiet",
-      "--flush",
-      "--return",
-      "--command",
-      `stty rows 30 cols 200; exec ${command}`,
-      "/dev/null",
-    ];
-    const running = project.startProgram(words, { env: { SHELL: "/bin/sh", TERM: "xterm" } });
-    const frames = (): string[] => running.output().split("\u001b[J");
-    await vi.waitFor(() => expect(frames().length).toBeGreaterThan(3), { timeout: 20_000 });
-    const [, second = ""] = frames();
-    // Moves up over the headline and two lines of the table.
-    expect(second).toMatch(/\u001b\[3A.*press Ctrl-C to exit.*\nMEMBER /s);
-    const shown = processTree(running.child.pid!).find(({ name }) => name === "node");
-    process.kill(shown!.pid, "SIGINT");
-    const { output } = await running.result;
-    expect(output).toContain("\u001b[?25l");
-    expect(output.slice(output.lastIndexOf("\u001b[?25l"))).toContain("\u001b[?25h");
-    expect(output.slice(output.lastIndexOf("\u001b[?7l"))).toContain("\u001b[?7h");
   });
 });

@@ -33,7 +33,7 @@ test("registry: reports all invalid options", () => {
   const tls = { cert: Buffer.from("none"), key: Buffer.from("none") };
   expect(
     () => new ServiceRegistry({ endpoints: ["https://localhost:1"], tls, timing: { hedgeAfterMs: NaN } }),
-  ).toThrow(/hedgeAfterMs .*got NaN\ntls\.cert is not a PEM file/);
+  ).toThrow(/hedgeAfterMs .*got NaN\ntls\.cert is not a PEM certificate/);
 });
 
 test("registry: lists the current instances, and fails if no member responds", async () => {

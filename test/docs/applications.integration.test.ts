@@ -48,9 +48,6 @@ test("docs/applications.md: the commands give an application access to its own k
   const read = ["etcdctl", "--client", "my-app", "get", "/micro/user-srv/hello", "--print-value-only"];
   const another = { ETCDCTL_USER: "other:user", ETCDCTL_PASSWORD: "else" };
   expect(await project.run(read, { env: another })).toMatchObject({ code: EXIT.ok, stdout: "world\n" });
-  // Without this option, etcd3 does not reach an IP address on Node 26.
-  const connect = await project.run(["connect", "--client", "my-app", "--output", "typescript"]);
-  expect(connect.stdout).toContain('grpcOptions: { "grpc.ssl_target_name_override": "localhost" }');
   const verify = await project.run(["verify"]);
   expect(verify.code, verify.output).toBe(EXIT.ok);
   expect(verify.output).toContain("besides root and operator: early\n");

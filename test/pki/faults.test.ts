@@ -49,12 +49,12 @@ ${PEER}.key does not exist -> run cdktf-etcd pki init`,
     [
       "the certificate is DER",
       (project) => project.write(`${SERVER}.crt`, new X509Certificate(project.read(`${SERVER}.crt`)).raw),
-      `${SERVER}.crt is in DER format, not PEM -> run cdktf-etcd pki init`,
+      `${SERVER}.crt is not a PEM certificate -> run cdktf-etcd pki init`,
     ],
     [
       "the key is incomplete",
       (project) => project.write(`${OPERATOR}.key`, project.read(`${OPERATOR}.key`).slice(0, 120)),
-      `${OPERATOR}.key contains a private key that cannot be read -> run cdktf-etcd pki init`,
+      `${OPERATOR}.key is not a PEM private key -> run cdktf-etcd pki init`,
     ],
     [
       "it is signed by another CA with the same name",

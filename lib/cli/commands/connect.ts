@@ -11,7 +11,7 @@ export function declare(program: CliCommand, run: Run): void {
   program
     .command("connect")
     .description("Print the client configuration for an application or etcdctl")
-    .commonOptions("cluster", "stack", "target", "from", "outputsFile")
+    .commonOptions("cluster", "stack", "target", "outputsFile")
     .otherClusterOptions()
     .commonOptions("client")
     .option("--user <name>", "etcd user to log in as, with the password from ETCDCTL_PASSWORD")
@@ -19,19 +19,12 @@ export function declare(program: CliCommand, run: Run): void {
       "--password-file <file>",
       "with --output patroni: file with the password to print, or - for stdin",
     )
-    .option(
-      "-o, --output <format>",
-      "shell, json, typescript, go, python, kubeadm, kube-apiserver, k3s or patroni",
-      "shell",
-    )
+    .option("-o, --output <format>", "shell, json, kubeadm, kube-apiserver, k3s or patroni", "shell")
     .action((options: ConnectOptions) => run((signal) => connect(options, signal)))
     .examples([
       "connect > etcdctl.sh && . ./etcdctl.sh && etcdctl endpoint health",
       "connect --client my-app --output json",
       "connect --endpoints https://10.0.0.11:2379,https://10.0.0.12:2379 --cacert ca.crt --user my-app",
-      "connect --output typescript > etcd.ts",
-      "connect --client my-app --output go > etcd.go",
-      "connect --client my-app --output python > etcd_client.py",
       "connect --client kube-apiserver --output kubeadm",
       "connect --client patroni --output patroni",
     ]);

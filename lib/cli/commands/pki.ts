@@ -6,6 +6,7 @@ import { CdktfEtcdError, ExternalError, UsageError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
 import { printLine, printWarning } from "../../common/print";
 import { withMembers } from "../../connection/connect";
+import { deployedOutputs } from "../../connection/deployed";
 import type { UpOptions } from "../../operations/up";
 import { reasons } from "../../pki/examine";
 import { listCertificates, type ListedCertificate } from "../../pki/inventory";
@@ -141,7 +142,9 @@ async function warnWithoutAuth(
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    await withMembers({ cluster, stack, from: "deployed" }, signal, async (client, connection) => {
+    // ETCDCTL_ENDPOINTS may name a different cluster.
+    const deployed = await deployedOutputs({ cluster, stack });
+    await withMembers({ cluster, stack, deployed }, signal, async (client, connection) => {
       const { value: isEnabled } = await client.hedged(isAuthEnabled, { signal });
       if (!isEnabled) warnAboutDisabledAuth(connection, { cluster, stack });
     });

@@ -7,7 +7,6 @@ import { durationMs, oneOf, splitList } from "../../project/options";
 import { TIMEOUT_VARIABLE } from "../../terraform/deploy-variables";
 import { isStep } from "../../terraform/step-error";
 import type { VerifyOptions } from "../../verification";
-import { allChecks } from "../../verification/checks";
 import { formats } from "../../verification/printers";
 import { repeated, type CliCommand } from "../common-options";
 import { EXIT, type ExitCode, type Run } from "../exit-codes";
@@ -24,7 +23,6 @@ export function declare(program: CliCommand, run: Run): void {
       "verify --target aws --via ssm",
       "verify --strict --report json=etcd.json",
       "verify --skip os-image",
-      "verify --list-checks",
     ])
     .option(
       "--wait [duration]",
@@ -36,7 +34,6 @@ export function declare(program: CliCommand, run: Run): void {
       "comma-separated IDs of the checks to run; member-answers, no-alarms and authentication always run",
     )
     .option("--skip <ids>", "comma-separated IDs of the checks to skip")
-    .option("--list-checks", "print the ID and title of every check")
     .option("-o, --output <format>", "table, json or prometheus", "table")
     .option(
       "--report <format=file>",
@@ -45,7 +42,6 @@ export function declare(program: CliCommand, run: Run): void {
     )
     .option("--name <name>", "with --endpoints, the name of the cluster in the files of --report")
     .option("-v, --verbose", "also print the checks that passed or were skipped")
-    .option("--allow-unreachable", "exit with 0 if no endpoint is reachable")
     .addOption(
       new Option("--post-deploy", "for Terraform: implies --wait, ignores ETCDCTL_* variables").hideHelp(),
     )
@@ -57,7 +53,6 @@ interface VerifyCommandOptions extends Omit<VerifyClusterOptions, "checks" | "sk
   readonly wait?: string | true | undefined;
   readonly checks?: string | undefined;
   readonly skip?: string | undefined;
-  readonly listChecks?: boolean | undefined;
   readonly output: string;
   readonly verbose?: boolean | undefined;
   readonly report?: readonly string[] | undefined;
@@ -68,7 +63,6 @@ async function verify(options: VerifyCommandOptions, signal: AbortSignal): Promi
   const { postDeploy, verbose } = options;
   // `up` and `roll` verify the cluster themselves, after the last member.
   if (postDeploy === true && isStep()) return EXIT.ok;
-  if (options.listChecks === true) return listChecks();
   const format = oneOf("--output", options.output, formats);
   const files = parseReportFiles(options.report ?? [], options.name);
   const startedAt = new Date();
@@ -110,10 +104,4 @@ function parseChecks({ checks }: VerifyCommandOptions): VerifyOptions["checks"] 
   const ids = splitList(checks);
   if (ids.length === 0) throw new UsageError("--checks is empty", { remedy: "To run all checks, omit it." });
   return ids;
-}
-
-function listChecks(): ExitCode {
-  const width = Math.max(...allChecks.map(({ id }) => id.length));
-  for (const { id, title } of allChecks) printLine(`${id.padEnd(width)}  ${title}`);
-  return EXIT.ok;
 }

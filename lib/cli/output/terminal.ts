@@ -43,7 +43,7 @@ function rowsOf({ rows }: Pick<NodeJS.WriteStream, "rows">): number {
   return rows > 0 ? rows : 24;
 }
 
-/** Lines at the end of a terminal that are redrawn in place. Nothing else may be printed between `draw` and `end`. */
+/** Lines at the end of a terminal that are redrawn in place. Nothing else may be printed between `draw` and `clear`. */
 export class LiveLines {
   private rows = 0;
   private isDrawing = false;
@@ -69,13 +69,8 @@ export class LiveLines {
 
   /** Removes the lines. */
   clear(): void {
-    if (this.isDrawing) this.stream.write(`\r${up(this.rows)}${ERASE_BELOW}`);
-    this.end();
-  }
-
-  /** Keeps the lines. */
-  end(): void {
     if (!this.isDrawing) return;
+    this.stream.write(`\r${up(this.rows)}${ERASE_BELOW}`);
     this.isDrawing = false;
     this.rows = 0;
     process.off("exit", this.restore);

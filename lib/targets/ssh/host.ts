@@ -250,6 +250,6 @@ export interface Problem {
   readonly remedy: string;
   /** etcd can run despite it. @default false */
   readonly isWarning?: boolean;
-  /** It ends when the etcd that is already on the machine is removed. @default false */
+  /** It reports an etcd that `up` has not installed. @default false */
   readonly isOldEtcd?: boolean;
 }

@@ -1,7 +1,7 @@
 import { MACHINE } from "../../rendering/machine-layout";
 import type { Facts, Problem } from "./host";
 
-export const TAKE_OVER = 'to take it over, see "Take over an existing etcd" in docs/ssh.md';
+const TAKE_OVER = 'to take it over, see "Take over an existing etcd" in docs/ssh.md';
 
 /** A problem with an etcd that `up` has not installed. @param otherwise the remedy if it is not taken over */
 export const oldEtcdProblem = (message: string, otherwise?: string): Problem => ({

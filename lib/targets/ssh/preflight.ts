@@ -15,7 +15,7 @@ import type { Fleet } from "./fleet";
 import type { Facts, Host, Problem } from "./host";
 import { installedPaths } from "./installation";
 import { addressProblems, lookUp, resolveOwn } from "./network";
-import { oldEtcdProblem, oldPackageProblems, TAKE_OVER } from "./old-package";
+import { oldEtcdProblem, oldPackageProblems } from "./old-package";
 
 export interface HostProblem extends Problem {
   readonly host: Host;
@@ -80,7 +80,7 @@ export async function preflight(
         ...systemProblems(cluster, host, facts),
         ...addressProblems(fleet, host, facts, isNew(host)),
         ...found,
-        ...ofFolder.map((problem) => ({ ...problem, isOldEtcd: hasConflict })),
+        ...ofFolder.map((problem) => (hasConflict ? { ...problem, isWarning: true } : problem)),
         ...backupFolderProblems(cluster, facts),
         ...capacityProblems(cluster, facts, isNew(host)),
       ].map((problem) => ({
@@ -97,10 +97,8 @@ export async function preflight(
     throw new ExternalError(
       `found ${counted(count, "problem")}; nothing was changed\n${problemTable(problems)}`,
     );
-  for (const { host, message, remedy } of problems)
-    onLine(
-      `warning: ${host.label}: ${message}; ${remedy.startsWith(TAKE_OVER) ? "the takeover must remove it" : remedy}`,
-    );
+  for (const { host, message, remedy, isOldEtcd = false } of problems)
+    onLine(`warning: ${host.label}: ${message}; ${isOldEtcd ? "the takeover must remove it" : remedy}`);
   return new Map(
     surveys.map(({ host, facts: { architecture = "" } }) => [host, ARCHITECTURES[architecture]!]),
   );

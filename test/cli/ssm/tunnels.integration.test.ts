@@ -212,44 +212,39 @@ describe("--via ssm", { timeout: TEST_MS }, () => {
     expect(left()).toEqual([]);
   });
 
-  test("status --watch: opens a tunnel again after it was closed", async () => {
-    const watch = project.start(["status", "--via", "ssm", "--watch", "200ms", "--output", "json"], {
-      env: environment(),
-    });
-    const lastProblems = (): (string | null)[] => {
-      const line = watch.output().trimEnd().split("\n").at(-1) ?? "";
-      if (!line.startsWith("{")) return [];
-      const { endpoints } = JSON.parse(line) as { endpoints: { problem: { message: string } | null }[] };
-      return endpoints.map(({ problem }) => problem?.message ?? null);
-    };
-    await vi.waitFor(() => expect(lastProblems()).toEqual([null, null, null]), WAIT);
+  test("verify --wait: opens a tunnel again after it was closed", async () => {
+    // This member keeps the command waiting.
+    instance(1, "TargetNotConnected");
+    const verify = project.start(["verify", "--via", "ssm", "--wait", "10m"], { env: environment() });
+    const lastLine = (): string | undefined =>
+      verify
+        .output()
+        .match(/etcd-0.*/g)
+        ?.at(-1);
+    await vi.waitFor(() => expect(verify.output()).toMatch(/etcd-1.*not connected/), WAIT);
     const broken = processes().find(({ target }) => target === INSTANCES[0]);
     // Only the CLI. Without the process group, the plugin would keep running.
     process.kill(broken!.cli, "SIGKILL");
-    await vi.waitFor(
-      () => expect(lastProblems()).toEqual([expect.stringContaining("tunnel was closed"), null, null]),
-      WAIT,
-    );
+    await vi.waitFor(() => expect(verify.output()).toContain("tunnel was closed"), WAIT);
     expect(isAlive(broken!.plugin)).toBe(false);
-    await vi.waitFor(() => expect(lastProblems()).toEqual([null, null, null]), WAIT);
+    await vi.waitFor(() => expect(lastLine()).toMatch(/leader|follower/), WAIT);
 
-    process.kill(-watch.child.pid!, "SIGINT");
-    const { code, stderr } = await watch.result;
-    expect(code, stderr).toBe(0);
+    process.kill(-verify.child.pid!, "SIGINT");
+    const { code, stderr } = await verify.result;
+    expect(code, stderr).toBe(130);
     expect(left()).toEqual([]);
   });
 
   test.each(["SIGTERM", "SIGKILL"] as const)(
-    "status --watch: the tunnels are closed after %s",
+    "services register: the tunnels are closed after %s",
     async (signal) => {
       instance(2, "ends-never");
-      const watch = project.start(["status", "--via", "ssm", "--watch", "200ms", "--output", "json"], {
-        env: environment(),
-      });
-      await vi.waitFor(() => expect(watch.output()).toContain('"status"'), WAIT);
+      const words = ["services", "register", "held", "--prefix", "/held/", "--endpoint", "http://h"];
+      const register = project.start([...words, "--via", "ssm"], { env: environment() });
+      await vi.waitFor(() => expect(register.output()).toContain("registered"), WAIT);
       expect(left()).toHaveLength(6);
-      process.kill(watch.child.pid!, signal);
-      await watch.result;
+      process.kill(register.child.pid!, signal);
+      await register.result;
       await vi.waitFor(() => expect(left()).toEqual([]), WAIT);
       for (const target of INSTANCES) expect(log()).toContain(`terminated ${target}`);
     },
@@ -259,7 +254,7 @@ describe("--via ssm", { timeout: TEST_MS }, () => {
     instance(1, "TargetNotConnected");
     const env = environment();
     const options = { env: { ...env, PATH: `${env["PATH"]}:${dirname(project.etcd.etcdctl)}` } };
-    const put = await project.run(["etcdctl", "put", "a", "b", "--via", "ssm"], options);
+    const put = await project.run(["etcdctl", "--via", "ssm", "put", "a", "b"], options);
     expect(put).toMatchObject({ code: 0, stdout: "OK\n" });
     expect(put.stderr).toContain(`https://${ADDRESSES[1]}:2379: the instance is not connected`);
     const save = ["etcdctl", "--via", "ssm", "snapshot", "save", "backup.db"];

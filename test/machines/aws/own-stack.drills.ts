@@ -85,7 +85,7 @@ async function succeeds(line: string): Promise<CliResult> {
 /** Without `npx`, which takes a second. */
 const cli = (words: string): string => `node_modules/.bin/cdktf-etcd ${words} --stack ${FOLDER}`;
 const colour = async (): Promise<string> =>
-  (await succeeds(cli("etcdctl get /app/colour --print-value-only"))).stdout.trim();
+  (await succeeds(`${cli("etcdctl")} get /app/colour --print-value-only`)).stdout.trim();
 
 describe("own stack", IN_LAB, () => {
   shareLab(() => lab);
@@ -123,7 +123,7 @@ describe("own stack", IN_LAB, () => {
   });
 
   test("restore: brings back the backup, and prints the command that undoes it", async () => {
-    await succeeds(cli("etcdctl put /app/colour red"));
+    await succeeds(`${cli("etcdctl")} put /app/colour red`);
     const restored = await succeeds(cli("restore --yes"));
     expect(await colour(), "lost write").toBe("green");
     await succeeds(`${printed(/npx cdktf-etcd restore .*/, restored.output)} --yes`);

@@ -1,15 +1,9 @@
 import { singleQuoted } from "../../../common/messages";
 import type { ClientConfiguration } from "../../../connection/client-configuration";
 import { etcdctlEnvironment } from "../../../connection/etcdctl-environment";
-import { go } from "./go";
-import { python } from "./python";
-import { typescript } from "./typescript";
 
 /** The formats of `connect --output`. The output does not end with a line feed. */
-export const clientFormats = { shell, json, typescript, go, python } as const satisfies Record<
-  string,
-  (configuration: ClientConfiguration) => string
->;
+export const clientFormats = { shell, json } as const;
 export type ClientFormat = keyof typeof clientFormats;
 
 /** For `eval "$(cdktf-etcd connect)"`. */
