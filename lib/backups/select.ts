@@ -28,7 +28,8 @@ export function futureWarnings(backups: readonly Backup[]): { message: string; r
   const ignored = backups.filter(isInFuture);
   return ignored.slice(0, 1).map((first) => ({
     message: `ignoring ${formatCount(ignored.length, "backup")} dated in the future, such as ${backupName(first)}`,
-    remedy: "check the clocks of this machine and the members; `restore --from NAME` uses such a backup",
+    remedy:
+      "check the clocks of this machine and the members; a restore only uses such a backup with --from NAME",
   }));
 }
 

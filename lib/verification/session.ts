@@ -66,8 +66,8 @@ export async function withSession<T>(
 /** The caller may know that a tunnel has failed, or how to start a member that is not running. */
 function withKnownCause(problem: EndpointProblem, url: string, options: ClusterConnection): EndpointProblem {
   const failure = options.tunnelFailure?.(url);
-  if (failure !== undefined) return restate(problem, failure.kind ?? "unreachable", failure.message, failure);
+  const known = failure ? restate(problem, failure.kind ?? "unreachable", failure.message, failure) : problem;
   const remedy = options.expectation?.startMembers;
-  if (problem.kind !== "refused" || remedy === undefined) return problem;
-  return restate(problem, problem.kind, problem.message, { remedy });
+  if (known.kind !== "refused" || remedy === undefined) return known;
+  return restate(known, known.kind, known.message, { remedy });
 }

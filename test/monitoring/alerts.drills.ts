@@ -124,7 +124,7 @@ describe("alerts", { timeout: 600_000 }, () => {
     await prometheus.untilFiring("EtcdAlarmActive");
     await prometheus.untilFiring("EtcdDatabaseNearlyFull");
     const { output } = await project.run(["verify"]);
-    await cluster.run(/etcdctl compact --physical \d+/.exec(output)?.[0] ?? output);
+    await cluster.run(/etcdctl compact [^`]+/.exec(output)?.[0] ?? output);
     await cluster.run("defrag");
     await cluster.run("etcdctl alarm disarm");
     await prometheus.untilResolved("EtcdAlarmActive");

@@ -13,6 +13,7 @@ import { joinAnd, joinOr } from "../../common/messages";
 import { printNotice } from "../../common/print";
 import { sha256OfFile } from "../../downloads/tarball";
 import { backupFolderOf } from "../../rendering/backup-files";
+import { commandFor } from "../../project/definition-file";
 import type { OpenOptions } from "../target";
 import { copyProblems } from "./backup-copy";
 import type { Fleet } from "./fleet";
@@ -182,6 +183,7 @@ export class SshBackupStore implements BackupStore {
         listings.flatMap(({ host, backups, facts }) =>
           wanted.includes(host) ? { name: host.label, backups, facts } : [],
         ),
+        (words) => commandFor(words, this.options),
       );
     const names = listings.flatMap(({ host, isShare }) => (isShare ? [] : host.label));
     if (names.length === 0) return [];

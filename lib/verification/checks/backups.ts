@@ -56,7 +56,7 @@ export function checkLatestBackup(
   expectation?: CheckContext["expectation"],
 ): Finding {
   const take = `Run ${advisedCommand("backup take", expectation)}`;
-  const stopped = `${take}. To see why backups stopped, run \`journalctl -u etcd-backup\` on a member.`;
+  const stopped = `${take}. To see why backups stopped, run \`sudo journalctl -u etcd-backup\` on a member.`;
   if (latest === undefined)
     return isHourly && uptimeMs > WARN_AFTER_MS
       ? failed(`no backup found in ${location}`, stopped)

@@ -15,16 +15,16 @@ interface WrapOptions {
   readonly hanging: number;
 }
 
-/**
- * Wraps lines between words. Longer words, such as URLs and paths, are not split, so that they can be copied.
- */
+/** A command in backticks is one word. So is `a ::b`: a line that starts with `::` can be a command of GitHub Actions. */
+const WORD = /(?:`[^`]*`| +(?=::)|[^ ])+/g;
+
+/** Wraps lines between words. Commands, URLs and paths are not split, so that they can be copied. */
 export function wrap(
   spans: readonly Span[],
   { columns, first, width: firstWidth = first.length, hanging }: WrapOptions,
 ): string[] {
   const words = spans.flatMap(({ text, paint = (word: string) => word }) =>
-    // A line that starts with `::` can be a command of GitHub Actions.
-    text.split(/ (?!::)/).map((word) => ({ width: word.length, painted: paint(word) })),
+    (text.match(WORD) ?? []).map((word) => ({ width: word.length, painted: paint(word) })),
   );
   const lines: string[] = [];
   let line = first;

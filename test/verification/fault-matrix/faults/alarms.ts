@@ -5,7 +5,10 @@ import { quotaBytes, type FaultSetup } from "../setup";
 import { post, writeBytes } from "../support/gateway";
 
 /** Writes until each database reaches this share of its quota, or etcd rejects writes. */
-async function fill({ cluster, tls }: FaultSetup, share: number): Promise<void> {
+export async function fill(
+  { cluster, tls }: Pick<FaultSetup, "cluster" | "tls">,
+  share: number,
+): Promise<void> {
   const { endpoints } = cluster;
   // A member that does not respond in time would look empty.
   const options = { endpoints, tls, callTimeoutMs: 20_000 };

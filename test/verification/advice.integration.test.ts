@@ -1,0 +1,97 @@
+/** Follows the commands that `verify` prints, word for word. */
+import { rename } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { CliProject, type ProjectOptions } from "../support/cli";
+import { RawCluster } from "../support/raw-cluster";
+import { fill } from "./fault-matrix/faults/alarms";
+import { quotaBytes } from "./fault-matrix/setup";
+
+const LONG = { timeout: 300_000 };
+/** etcd rejects changes of the member list until all members have been connected for some seconds. */
+const MEMBER_CHANGE = { timeout: 60_000, interval: 500 };
+
+/** The commands in the text that `verify` prints. */
+async function advice(project: CliProject, options: readonly string[]): Promise<string[]> {
+  const { stdout } = await project.run(["verify", ...options, "--call-timeout", "30s"]);
+  const commands = [...stdout.matchAll(/`([^`]+)`/g)].map(([, command = ""]) => command);
+  expect(commands, stdout).not.toEqual([]);
+  return [...new Set(commands)];
+}
+
+async function follow(project: CliProject, commands: readonly string[]): Promise<void> {
+  for (const command of commands) {
+    const { code, output } = await project.shell(command.replace(/^cdktf-etcd /, "$CLI "));
+    expect(code, `${command}\n${output}`).toBe(0);
+  }
+}
+
+test(
+  "verify: its advice frees a full database, with TLS, auth and a definition in another file",
+  LONG,
+  async () => {
+    const withQuota = (quotaBackendBytes: string): ProjectOptions => ({
+      members: 1,
+      auth: true,
+      etcd: { settings: { quotaBackendBytes } },
+    });
+    const project = await CliProject.create(withQuota("4MiB"));
+    const options = ["--cluster", "my prod.yaml"];
+    const moveDefinition = () =>
+      rename(join(project.folder, "cluster.yaml"), join(project.folder, options[1]!));
+    await moveDefinition();
+    await project.succeeds("up", ...options);
+    const writeUntilFull = async (key: (round: number) => string): Promise<void> => {
+      for (let round = 0; ; round += 1) {
+        const { code, output } = await project.etcdctl(["put", key(round), "x".repeat(120_000)]);
+        if (code !== 0) return expect(output).toContain("database space exceeded");
+      }
+    };
+    const isHealthy = async () =>
+      (await project.run(["verify", ...options, "--strict", "--checks", "database-size,write-read"])).code ===
+      0;
+
+    await writeUntilFull(() => "history");
+    await follow(project, await advice(project, options));
+    expect(await isHealthy()).toBe(true);
+
+    // Compacting does not help if all keys are current. The advice then names the quota.
+    await writeUntilFull((round) => `key-${round}`);
+    await follow(project, await advice(project, options));
+    const { stdout } = await project.run(["verify", ...options]);
+    expect(stdout).toContain("etcd.settings.quotaBackendBytes");
+    await project.define(withQuota("16MiB"));
+    await moveDefinition();
+    await follow(project, await advice(project, options));
+    // If the alarm has come back, it still has to be disarmed.
+    if (!(await isHealthy())) await follow(project, await advice(project, options));
+    expect(await isHealthy()).toBe(true);
+  },
+);
+
+test.each([
+  { title: "TLS", tls: {} },
+  { title: "plain text", tls: undefined },
+])("verify: its advice works with --endpoints and $title", LONG, async ({ tls }) => {
+  const project = await CliProject.create();
+  const flags = [`--quota-backend-bytes=${quotaBytes}`];
+  const cluster = await RawCluster.start({ binaries: project.etcd, tls, flags });
+  onTestFinished(() => cluster.stop());
+  const repair = async (check: string): Promise<void> => {
+    const options = [...cluster.cliOptions, "--strict", "--checks", check];
+    const commands = await advice(project, options);
+    await vi.waitFor(() => follow(project, commands), MEMBER_CHANGE);
+    await project.succeeds("verify", ...options, "--wait", "60s");
+  };
+
+  await fill({ cluster, tls: cluster.tls }, 0.77);
+  await cluster.etcdctl(["del", "filler/", "--prefix"]);
+  await repair("database-size");
+
+  const add = ["member", "add", "never", "--learner", "--peer-urls=https://127.0.0.1:1"];
+  await vi.waitFor(() => cluster.etcdctl(add), MEMBER_CHANGE);
+  await repair("membership");
+
+  await cluster.addLearner("learner");
+  await repair("learners");
+});
