@@ -1,6 +1,6 @@
 /** Requests a greeting from the registered services four times a second. README.md describes how to run it. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { healthAware, type Discovery, type Picker } from "cdktf-etcd/discovery";
+import { roundRobin, type Discovery, type Picker } from "cdktf-etcd/discovery";
 import { openRegistry } from "../greeting-service/open-registry";
 
 /** A service that hangs accepts requests and never responds. */
@@ -13,28 +13,24 @@ async function main(): Promise<void> {
   greeters.on("problem", ({ message }) => console.error(`etcd: ${message}`));
   await greeters.ready();
 
-  // After one failure, an instance is not used for a while, because there are others.
-  const picker = healthAware({ failures: 1 });
+  const pick = roundRobin();
   for (;;) {
-    console.log((await greeting(greeters, picker)) ?? "no service available");
+    console.log((await greeting(greeters, pick)) ?? "no service available");
     await sleep(250);
   }
 }
 
 /** Retries a failed request with another service. This is safe only for requests that may be processed twice. */
-async function greeting(greeters: Discovery, picker: Picker): Promise<string | undefined> {
+async function greeting(greeters: Discovery, pick: Picker): Promise<string | undefined> {
   for (let tries = greeters.snapshot.instances.length; tries > 0; tries--) {
     // The list may have changed since the last attempt.
-    const greeter = picker.pick(greeters.snapshot.instances);
+    const greeter = pick(greeters.snapshot.instances);
     if (greeter === undefined) return undefined;
     try {
       const response = await fetch(greeter.endpoint, { signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) });
-      if (!response.ok) throw new Error(`${greeter.endpoint} responded with ${response.status}`);
-      const text = await response.text();
-      picker.report(greeter, "succeeded");
-      return text;
+      if (response.ok) return await response.text();
     } catch {
-      picker.report(greeter, "failed");
+      // A service that has crashed stays listed until its lease expires.
     }
   }
   return undefined;

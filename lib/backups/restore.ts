@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
-import { EndpointProblem, isAboutUser, readPosition, settle } from "../client";
+import { EndpointProblem, isAboutUser, readRevision, settle } from "../client";
 import { initialCluster, quorum } from "../cluster/cluster";
 import { compareReleases, minorVersion, PINNED_RELEASES } from "../cluster/etcd-release";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
@@ -314,10 +314,10 @@ async function untilServing(
       const serves = async (): Promise<boolean> => {
         const alarms = await settle(disarmRestoredAlarms(member, onLine));
         const mustRetry = !alarms.ok && !isAboutUser(alarms.problem.kind);
-        const read = mustRetry ? alarms : await settle(readPosition(member, PROBE_KEY));
+        const read = mustRetry ? alarms : await settle(readRevision(member, PROBE_KEY));
         problem = read.ok ? "still serves the old data" : read.problem.message;
         // The backup may have different users. A member checks them only after it has joined a quorum.
-        return read.ok ? read.value.revision >= revision : isAboutUser(read.problem.kind);
+        return read.ok ? read.value >= revision : isAboutUser(read.problem.kind);
       };
       if (!(await pollUntil(serves, { signal, timeoutMs, intervalMs: POLL_MS })))
         throw new ExternalError(`${member.endpoint.label}: ${problem}`);

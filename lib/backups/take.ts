@@ -5,7 +5,7 @@ import { NEEDS_ROOT } from "../changes/membership";
 import {
   isAboutUser,
   openSnapshot,
-  readPosition,
+  readRevision,
   settle,
   type ClusterClient,
   type MemberClient,
@@ -91,7 +91,7 @@ export async function sourceMembers({ all }: ClusterClient): Promise<[SourceMemb
 
 async function describeMember(client: MemberClient): Promise<SourceMember> {
   const [read, status, members] = await Promise.all([
-    settle(readPosition(client, PROBE_KEY)),
+    settle(readRevision(client, PROBE_KEY)),
     getStatus(client),
     listMembers(client),
   ]);

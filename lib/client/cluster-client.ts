@@ -7,7 +7,9 @@ import type { TlsOptions } from "./tls";
 export interface ClusterClientOptions {
   /** Client URLs of all members, for example `https://10.0.1.10:2379`. */
   readonly endpoints: readonly string[];
+  /** For `https://` endpoints. @default - the CAs that the system and Node trust, and no client certificate */
   readonly tls?: TlsOptions | undefined;
+  /** For clusters with authentication. @default - none */
   readonly user?: UserCredentials | undefined;
   /**
    * The address to connect to for an endpoint, for example the local end of a tunnel.

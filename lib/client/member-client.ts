@@ -30,6 +30,9 @@ export interface CallOptions {
   readonly isAnonymous?: boolean;
 }
 
+/** Sends a request with the given client and options. */
+export type MemberRequest<T> = (etcd: Etcd3, options: { deadline: number }) => Promise<T>;
+
 /** A client of etcd3. It is closed when it is abandoned and no call uses it. */
 interface Connection {
   readonly etcd: Etcd3;
@@ -71,14 +74,8 @@ export class MemberClient {
     if (!this.isClosed) this.connection ??= this.open();
   }
 
-  /**
-   * @param ask sends the request with the given client and options
-   * @throws EndpointProblem
-   */
-  async call<T>(
-    ask: (etcd: Etcd3, options: { deadline: number }) => Promise<T>,
-    options: CallOptions = {},
-  ): Promise<T> {
+  /** @throws EndpointProblem */
+  async call<T>(ask: MemberRequest<T>, options: CallOptions = {}): Promise<T> {
     const { callTimeoutMs = this.options.callTimeoutMs(), needsQuorum = true, isAnonymous = false } = options;
     const call = { callTimeoutMs, needsQuorum };
     return this.using(async (connection) => {

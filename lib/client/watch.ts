@@ -82,10 +82,6 @@ export class RawWatch {
     this.write({ create_request });
   }
 
-  cancel(watchId: number): void {
-    this.write({ cancel_request: { watch_id: watchId } });
-  }
-
   /**
    * Requests a reply with -1 as the watch ID, to check that the stream is alive. In older releases, earlier events may
    * follow after this reply (https://github.com/etcd-io/etcd/issues/15220).

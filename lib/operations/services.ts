@@ -21,8 +21,7 @@ export function withRegistry<T>(
   return withEndpoints(options, signal, async (connection) => {
     const { tls, user, connectTo, callTimeoutMs } = connection;
     const endpoints = clientUrls(connection);
-    const timing = callTimeoutMs === undefined ? {} : { callTimeoutMs };
-    const registry = new ServiceRegistry({ endpoints, tls, user, connectTo, layout, timing });
+    const registry = new ServiceRegistry({ endpoints, tls, user, connectTo, layout, callTimeoutMs });
     try {
       return await use(registry);
     } catch (error) {

@@ -44,15 +44,21 @@ test(
     const put = (name: string) => project.etcdctl(`put ${key} ${value}`.replaceAll("template", name));
 
     await put("old");
+    // The backup brings back the entry of a predecessor, which must not replace the running instance.
+    const predecessor = register("live");
+    await predecessor.ready();
     const backup = await project.take();
+    await predecessor.close();
     await project.etcdctl(`del ${key.replace("template", "old")}`);
     await put("new");
-    await register("live").ready();
+    const live = register("live");
+    await live.ready();
     await expectInstances("live", "new");
 
     const [written, first] = await Promise.all([writeUntilStopped(project), project.restore()]);
     expect(first.output).toMatch(/will be lost: [\d,]+ revisions since/);
     await expectInstances("live", "old");
+    await live.update({ endpoint: "http://restored" });
     await put("between");
     await expectInstances("between", "live", "old");
 

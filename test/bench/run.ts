@@ -2,7 +2,6 @@ import Table from "cli-table3";
 import { cpus } from "node:os";
 import { benchBackup } from "./backup";
 import { benchDeadMembers } from "./dead-members";
-import { benchIdle } from "./idle";
 import { benchRestore } from "./restore";
 import { benchRoll } from "./roll";
 import { benchServices } from "./services";
@@ -27,7 +26,6 @@ const benches: Readonly<Record<string, () => string[][] | Promise<string[][]>>> 
   dead: () => benchDeadMembers(FEW_ROUNDS),
   services: async () => [...(await benchServices(ROUNDS, false)), ...(await benchServices(ROUNDS, true))],
   backup: () => benchBackup(1),
-  idle: benchIdle,
 };
 
 /**

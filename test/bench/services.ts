@@ -10,24 +10,15 @@ import { connectionTo, etcdctl, type Connection } from "./same-facts";
 
 const TTL_SECONDS = 60;
 
-/** Instances that one process registers at once. */
-const INSTANCES = 500;
-/** Concurrent calls of `etcd3`. `ServiceRegistry` writes the same number of entries in one transaction. */
-const CONCURRENCY = 64;
-/** Fewer, because etcdctl registers one after another. */
-const ETCDCTL_INSTANCES = 10;
-
 /** A client to compare. */
 interface Client {
   readonly label: string;
   /** Registers an instance, and resolves when a watch reports it. */
   readonly registerAndWatch: (key: string) => Promise<void>;
-  /** Measures how many instances can be registered per second. */
-  readonly perSecond: () => Promise<number>;
   readonly stop: () => void | Promise<void>;
 }
 
-/** Measures the time from registering an instance until a watch reports it, and the registrations per second. */
+/** Measures the time from registering an instance until a watch reports it. */
 export async function benchServices(rounds: number, isTls: boolean): Promise<string[][]> {
   const binaries = await defaultEtcd();
   const cluster = await RawCluster.start({ binaries, ...(isTls ? { tls: {} } : {}) });
@@ -43,9 +34,6 @@ export async function benchServices(rounds: number, isTls: boolean): Promise<str
       await registerAndWatch(`seen-${round}`);
       return performance.now() - began;
     });
-    const perSecond = await measureInTurn(clients, Math.min(rounds, 3), ({ perSecond: measure }) =>
-      measure(),
-    );
     const [usingEtcdctl, usingEtcd3, own] = clients;
     const of = (times: ReadonlyMap<Client, number>, client: Client): number => times.get(client) ?? 0;
     const kind = isTls ? "with mutual TLS" : "without TLS";
@@ -57,23 +45,11 @@ export async function benchServices(rounds: number, isTls: boolean): Promise<str
           other && { label: other.label, tookMs: of(latencies, other) },
         ),
       );
-    const rate = (client: Client, ...against: readonly Client[]): string[][] =>
-      (against.length === 0 ? [undefined] : against).map((other, index) => [
-        index === 0 ? `– ${client.label}` : "",
-        `${of(perSecond, client).toFixed(0)} / s`,
-        other === undefined
-          ? ""
-          : `${(of(perSecond, client) / of(perSecond, other)).toFixed(2)} × ${other.label}`,
-      ]);
     return [
       [`three members ${kind}: time until a watch reports a registration`, "", ""],
       ...seen(usingEtcdctl),
       ...seen(usingEtcd3),
       ...seen(own, usingEtcd3, usingEtcdctl),
-      [`registrations per second, ${INSTANCES} at once (etcdctl: one after another)`, "", ""],
-      ...rate(usingEtcdctl),
-      ...rate(usingEtcd3),
-      ...rate(own, usingEtcd3, usingEtcdctl),
     ];
   } finally {
     for (const client of clients) await client.stop();
@@ -142,11 +118,6 @@ async function etcdctlClient(connection: Connection): Promise<Client> {
       register(prefix + name);
       await seen;
     },
-    perSecond: () => {
-      const began = performance.now();
-      for (let index = 0; index < ETCDCTL_INSTANCES; index += 1) register(`/micro/many/etcdctl-${index}`);
-      return Promise.resolve((ETCDCTL_INSTANCES * 1000) / (performance.now() - began));
-    },
     stop: async () => {
       const exited = once(watching, "exit");
       watching.kill("SIGKILL");
@@ -166,23 +137,12 @@ async function etcd3Client({ endpoints, tls }: RawCluster): Promise<Client> {
     const { ID } = await etcd.leaseClient.leaseGrant({ TTL: TTL_SECONDS });
     await etcd.kv.put({ key: Buffer.from(key), value: Buffer.from(VALUE), lease: ID });
   };
-  let rounds = 0;
   return {
     label: "etcd3",
     registerAndWatch: async (name) => {
       const seen = waiters.of(prefix + name);
       await register(prefix + name);
       await seen;
-    },
-    perSecond: async () => {
-      rounds += 1;
-      const names = Array.from({ length: INSTANCES }, (_, index) => `/micro/many/plain-${rounds}-${index}`);
-      const began = performance.now();
-      const work = async (): Promise<void> => {
-        for (let name = names.pop(); name !== undefined; name = names.pop()) await register(name);
-      };
-      await Promise.all(Array.from({ length: CONCURRENCY }, work));
-      return (INSTANCES * 1000) / (performance.now() - began);
     },
     stop: () => etcd.close(),
   };
@@ -201,9 +161,7 @@ async function registryClient({ endpoints, tls }: RawCluster): Promise<Client> {
       instance,
       endpoint: "http://10.0.3.7:8080",
       ttlSeconds: TTL_SECONDS,
-      withdrawOn: [],
     });
-  let rounds = 0;
   return {
     label: "cdktf-etcd/discovery",
     registerAndWatch: async (name) => {
@@ -211,15 +169,6 @@ async function registryClient({ endpoints, tls }: RawCluster): Promise<Client> {
       const registration = register("own", name);
       await seen;
       await registration.close();
-    },
-    perSecond: async () => {
-      rounds += 1;
-      const began = performance.now();
-      const all = Array.from({ length: INSTANCES }, (_, index) => register("many", `${rounds}-${index}`));
-      await Promise.all(all.map((each) => each.ready()));
-      const tookMs = performance.now() - began;
-      await Promise.all(all.map((each) => each.close()));
-      return (INSTANCES * 1000) / tookMs;
     },
     stop: async () => {
       await Promise.all([registering.close(), watching.close()]);

@@ -1,19 +1,10 @@
 import Table from "cli-table3";
-import {
-  healthAware,
-  microLayout,
-  ServiceRegistry,
-  type Discovery,
-  type Registration,
-} from "../../lib/discovery";
-import { openEtcd3, parseEndpoints } from "../../lib/client";
+import { ServiceRegistry, type Discovery, type Registration } from "../../lib/discovery";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 
-const SERVICES = 1000;
+const SERVICES = 10;
 const INSTANCES_PER_SERVICE = 10;
-/** etcd's limit is 128 (`--max-txn-ops`). */
-const PUTS_PER_TRANSACTION = 100;
 const STEPS_PER_SECOND = 100;
 /** Enough to allocate what is only allocated once, such as compiled code. */
 const WARM_UP_STEPS = 1000;
@@ -32,14 +23,11 @@ interface Sample {
 }
 
 /**
- * Registers, changes and withdraws instances of many services, which one discovery per service and one for all services
- * follow.
+ * Registers, changes and withdraws instances of several services. One discovery per service and one for all services
+ * follow them.
  */
 class Soak {
   private readonly discoveries: Discovery[] = [];
-  /** Keys that were not written by `ServiceRegistry`. */
-  private readonly foreignKeys: string[] = [];
-  private readonly pickers = Array.from({ length: SERVICES }, () => healthAware());
   private readonly registrations: Registration[] = [];
   private readonly pending = new Set<Promise<unknown>>();
   private names = 0;
@@ -49,14 +37,10 @@ class Soak {
   constructor(
     private readonly registering: ServiceRegistry,
     private readonly discovering: ServiceRegistry,
-    private readonly cluster: RawCluster,
-    /** How many instances of each service are registered with `ServiceRegistry`. */
-    private readonly ownInstances: number,
   ) {}
 
   async begin(): Promise<void> {
-    await this.writeForeignInstances();
-    for (let index = 0; index < SERVICES * this.ownInstances; index += 1)
+    for (let index = 0; index < SERVICES * INSTANCES_PER_SERVICE; index += 1)
       this.registrations.push(this.register(index % SERVICES));
     await Promise.all(this.registrations.map((registration) => registration.ready()));
     for (let index = 0; index < SERVICES; index += 1)
@@ -66,7 +50,7 @@ class Soak {
     await Promise.all(this.discoveries.map((discovery) => discovery.ready()));
   }
 
-  /** Changes or replaces one instance, and reports a result for another. */
+  /** Changes or replaces one instance. */
   step(): void {
     this.steps += 1;
     const index = Math.floor(Math.random() * this.registrations.length);
@@ -76,10 +60,6 @@ class Soak {
       this.registrations[index] = this.register(index % SERVICES);
       this.track(registration.close());
     }
-    const service = this.steps % SERVICES;
-    const picked = this.pickers[service]!.pick(this.discoveries[service]!.snapshot.instances);
-    if (picked !== undefined)
-      this.pickers[service]!.report(picked, this.steps % 3 === 0 ? "failed" : "succeeded");
   }
 
   async allSettled(): Promise<void> {
@@ -89,7 +69,7 @@ class Soak {
 
   /** Compares the discovered instances with the registered ones. Returns `undefined` if they are equal. */
   difference(): string | undefined {
-    const expected = [...this.foreignKeys, ...this.registrations.map(({ key }) => key)].sort();
+    const expected = this.registrations.map(({ key }) => key).sort();
     const discovered = this.discoveries.map(({ snapshot }) => snapshot.instances.map(({ key }) => key));
     const all = discovered.pop() ?? [];
     for (const [source, keys] of [
@@ -101,41 +81,12 @@ class Soak {
     return undefined;
   }
 
-  private async writeForeignInstances(): Promise<void> {
-    const layout = microLayout();
-    const names = Array.from(
-      { length: INSTANCES_PER_SERVICE - this.ownInstances },
-      (_, index) => `other-${index}`,
-    );
-    const puts: { readonly key: Buffer; readonly value: Buffer }[] = [];
-    for (let index = 0; index < SERVICES; index += 1)
-      for (const instance of names) {
-        const service = serviceOf(index);
-        const key = layout.keyOf(service, instance);
-        const value = layout.encode({ service, instance, endpoint: "http://10.0.3.8:8080", metadata: {} });
-        this.foreignKeys.push(key);
-        puts.push({ key: Buffer.from(key), value: Buffer.from(value) });
-      }
-    const etcd = openEtcd3(parseEndpoints({ endpoints: this.cluster.endpoints })[0]!, {
-      leftMs: () => 30_000,
-    });
-    try {
-      while (puts.length > 0) {
-        const success = puts.splice(0, PUTS_PER_TRANSACTION).map((put) => ({ request_put: put }));
-        await etcd.kv.txn({ success });
-      }
-    } finally {
-      etcd.close();
-    }
-  }
-
   private register(service: number): Registration {
     this.names += 1;
     return this.registering.register({
       service: serviceOf(service),
       instance: `instance-${this.names}`,
       endpoint: `http://10.0.3.7:${1024 + (this.names % 60_000)}`,
-      withdrawOn: [],
     });
   }
 
@@ -148,28 +99,24 @@ class Soak {
 
 const serviceOf = (index: number): string => `soak/service-${index}`;
 
-/** @param registered how many of the ten instances of each service are registered with `ServiceRegistry` */
-async function main(registered = "1"): Promise<number> {
-  const ownInstances = Number(registered);
-  if (!Number.isInteger(ownInstances) || ownInstances < 1 || ownInstances > INSTANCES_PER_SERVICE)
-    throw new Error(`"${registered}" is not a number from 1 to ${INSTANCES_PER_SERVICE}`);
+async function main(): Promise<number> {
   const { gc } = globalThis;
   if (gc === undefined) throw new Error("run it with node --expose-gc");
   const cluster = await RawCluster.start({ binaries: await defaultEtcd() });
   const { endpoints } = cluster;
   const [registering, discovering] = [new ServiceRegistry({ endpoints }), new ServiceRegistry({ endpoints })];
   try {
-    const soak = new Soak(registering, discovering, cluster, ownInstances);
+    const soak = new Soak(registering, discovering);
     await soak.begin();
     const samples = await measure(soak, () => {
       gc();
       const { heapUsed, external } = process.memoryUsage();
       return heapUsed + external;
     });
-    return report(samples, soak.difference(), ownInstances);
+    return report(samples, soak.difference());
   } finally {
     await discovering.close();
-    // `registering` is not closed: withdrawing thousands of instances would only take time.
+    await registering.close();
     await cluster.stop();
   }
 }
@@ -209,7 +156,7 @@ async function waitUntilSynced(soak: Soak): Promise<void> {
   while (soak.difference() !== undefined && performance.now() < until) await seconds(0.2);
 }
 
-function report(samples: readonly Sample[], difference: string | undefined, ownInstances: number): number {
+function report(samples: readonly Sample[], difference: string | undefined): number {
   const table = new Table({
     head: ["second", "memory after gc", "steps", "changes reported", "timers and sockets"],
     colAligns: ["right", "right", "right", "right", "right"],
@@ -220,7 +167,7 @@ function report(samples: readonly Sample[], difference: string | undefined, ownI
   const growth = (samples.at(-1)?.bytes ?? 0) / (samples[0]?.bytes ?? 0) - 1;
   const percent = (part: number): string => `${(part * 100).toFixed(1)} %`;
   process.stdout.write(
-    `${SERVICES} services with ${INSTANCES_PER_SERVICE} instances, of which ${ownInstances} registered with ServiceRegistry; ${STEPS_PER_SECOND} steps per second\n${table.toString()}\n` +
+    `${SERVICES} services with ${INSTANCES_PER_SERVICE} instances; ${STEPS_PER_SECOND} steps per second\n${table.toString()}\n` +
       `memory growth: ${percent(growth)} (limit: ${percent(MAX_GROWTH)})\n` +
       `discovered instances: ${difference ?? "same as registered"}\n`,
   );
@@ -230,7 +177,7 @@ function report(samples: readonly Sample[], difference: string | undefined, ownI
 const seconds = (count: number): Promise<void> =>
   new Promise((resolve) => void setTimeout(resolve, count * 1000));
 
-main(process.argv[2]).then(
+main().then(
   (code) => process.exit(code),
   (error: unknown) => {
     console.error(error);

@@ -42,20 +42,24 @@ interface Files {
   readonly key?: string;
 }
 
-function get(files: Files): Promise<InProcessResult> {
+function list(files: Files): Promise<InProcessResult> {
   const { cacert = intermediateFile(), cert = operator.certFile, key = operator.keyFile } = files;
   const options = ["--cacert", cacert, "--cert", cert, ...(key === "" ? [] : ["--key", key])];
-  return cli("services", "get", "login", "--endpoints", etcd.endpoints[0]!, ...options);
+  return cli("services", "list", "login", "--endpoints", etcd.endpoints[0]!, ...options);
 }
 
 describe("--cacert", () => {
   test("accepts an intermediate CA", async () => {
-    expect(await get({})).toEqual({ code: EXIT.ok, stdout: "http://h\n", stderr: "" });
+    expect(await list({})).toEqual({
+      code: EXIT.ok,
+      stdout: expect.stringContaining("http://h") as string,
+      stderr: "",
+    });
     expect((await cli("verify", ...etcd.cliOptions)).stdout).toContain("is healthy");
   });
 
   test("reports an intermediate CA whose certificate the member does not send", async () => {
-    const { code, stderr } = await get({ cacert: root.caFile });
+    const { code, stderr } = await list({ cacert: root.caFile });
     expect(code).toBe(EXIT.external);
     expect(stderr).toContain(`is signed by "intermediate CA", not by the CA in ${root.caFile}\n`);
     expect(stderr).toContain(
@@ -76,8 +80,12 @@ describe("--cacert", () => {
     const expired = await TestAuthority.create(join(folder, "expired"), "expired CA", { notBefore });
     const files = [expired.caFile, intermediateFile(), expired.caFile];
     writeFileSync("bundle.crt", files.map((file) => readFileSync(file, "utf8")).join(""));
-    expect(await get({ cacert: "bundle.crt" })).toEqual({ code: EXIT.ok, stdout: "http://h\n", stderr: "" });
-    expect((await get({ cacert: expired.caFile })).stderr).toContain("ca.crt has expired");
+    expect(await list({ cacert: "bundle.crt" })).toEqual({
+      code: EXIT.ok,
+      stdout: expect.stringContaining("http://h") as string,
+      stderr: "",
+    });
+    expect((await list({ cacert: expired.caFile })).stderr).toContain("ca.crt has expired");
   });
 });
 
@@ -108,7 +116,7 @@ describe("the client certificate and its key", () => {
     ],
   ])("%s: names the file and the command that requests a new one", async (_, options, warning, error) => {
     const { certFile: cert, keyFile: key } = await etcd.secrets!.clientAuthority.issue("app", options);
-    const { code, stderr } = await get({ cert, key });
+    const { code, stderr } = await list({ cert, key });
     expect(code).toBe(EXIT.external);
     const [first, remedy, last] = stderr.split("\n");
     expect(first).toContain(`warning: --cert ${cert} ${warning}`);
@@ -165,7 +173,7 @@ describe("the client certificate and its key", () => {
     ["an empty file", () => ({ cert: write("my.crt", "") }), "--cert my.crt is not a PEM certificate"],
     ["a folder", () => ({ key: "." }), "cannot read --key .: it is a folder"],
   ])("%s: reports the file, the problem and the remedy", async (_, make, message) => {
-    const { code, stderr } = await get(make());
+    const { code, stderr } = await list(make());
     expect(code).toBe(EXIT.usage);
     expect(stderr).toContain(message);
   });

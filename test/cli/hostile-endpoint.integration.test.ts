@@ -29,6 +29,7 @@ beforeAll(async () => {
   await etcd.etcdctl(["user", "grant-role", HOSTILE, HOSTILE]);
   const instance = { endpoint: HOSTILE, metadata: { text: HOSTILE } };
   await etcd.etcdctl(["put", "/micro/evil/1", JSON.stringify(instance)]);
+  await etcd.etcdctl(["put", `/micro/evil/${HOSTILE}`, HOSTILE]);
   await etcd.etcdctl(["put", HOSTILE, HOSTILE]);
 });
 afterAll(() => Promise.all([failing?.stop(), etcd?.stop()]));
@@ -50,7 +51,6 @@ test.each([
   "grant",
   "grant my-app --all-keys --read",
   "services list",
-  "services get evil",
 ])("%s: escapes the error messages of the server", async (command) => {
   const result = await cli(...command.split(" "), "--endpoints", failing.endpoint, "--call-timeout", "20s");
   expect(result.code).not.toBe(0);
@@ -63,8 +63,6 @@ test.each([
   "grant --output json",
   "services list",
   "services list --output json",
-  "services get evil",
-  "services get evil --output table",
   "status --output json",
 ])("%s: escapes the names in etcd", async (command) => {
   const result = await cli(...command.split(" "), "--endpoints", etcd.endpoints[0]!, "--call-timeout", "20s");

@@ -24,7 +24,7 @@ test.each<[string, () => Promise<TestEtcd | undefined>]>([
   expect((await run("status")).stdout).toContain(`${minorVersion}.`);
 
   await cluster.etcdctl(["put", "/micro/login/a", '{"endpoint":"http://a"}']);
-  expect(await run("services get login")).toMatchObject({ code: 0, stdout: "http://a\n" });
+  expect((await run("services list login")).stdout).toContain("http://a");
   const granted = await run("grant my-app", "--prefix", "/a/", "--read");
   expect(granted.stdout).toContain("my-app  my-app  read    /a/*\n");
 });

@@ -25,7 +25,7 @@ const note = (message: unknown): void => void sockets.push((message as { socket:
 describe("TLS handshakes with frozen members", () => {
   test("are limited, and closed with the registry", async () => {
     const registry = new ServiceRegistry({ endpoints: cluster.endpoints, tls: cluster.tls });
-    const registration = registry.register({ service: "s", endpoint: "x", ttlSeconds: 5, withdrawOn: [] });
+    const registration = registry.register({ service: "s", endpoint: "x", ttlSeconds: 5 });
     const discovery = registry.discover("s");
     await Promise.all([registration.ready(), discovery.ready()]);
     cluster.members.forEach((member) => member.freeze());

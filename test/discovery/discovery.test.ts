@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { goNamingLayout, type Change, type InvalidEntry, type Selection } from "../../lib/discovery";
+import { goNamingLayout, microLayout, type Change, type Selection } from "../../lib/discovery";
 import { defaultEtcd } from "../support/etcd";
 import { DiscoveryFixture, recordReports, names, SOON, words } from "./support/discovery-fixture";
 
@@ -22,11 +22,9 @@ test("discovery: does not include services whose names continue after a slash", 
   };
   expect(await of(above)).toEqual(["shop/1"]);
   expect(await of(below)).toEqual(["shop/basket/1"]);
-  expect(await of({ all: true, below: "shop" })).toEqual(["shop/basket/1"]);
-  expect(await of([above, "shopping", above])).toEqual(["shop/1", "shopping/1"]);
   expect(await of({ all: true })).toEqual(expect.arrayContaining(["shop/1", "shop/basket/1", "shopping/1"]));
-  const { instances } = await registry.list({ all: true, below: "shop" });
-  expect(instances.map(({ service }) => service)).toEqual([below]);
+  const { instances } = await registry.list(above);
+  expect(instances.map(({ service }) => service)).toEqual([above]);
 });
 
 test("discovery: reports an invalid entry once, and adds it when it becomes valid", async () => {
@@ -64,70 +62,38 @@ test("discovery: reports an invalid entry once, and adds it when it becomes vali
   for (const { reason } of reported.invalid) expect(reason).toMatch(/^[^\n.]+$/);
 });
 
-test("discovery: validates metadata with a schema, and returns the schema's result", async () => {
-  const service = fixture.service();
-  const schema = {
-    parse: (value: unknown): { weight: number } => {
-      const { weight = 1 } = value as { weight?: unknown };
-      if (typeof weight !== "number") throw new Error("the weight is not a number");
-      return { weight };
-    },
-  };
-  const endpoint = "http://x";
-  for (const [name, metadata] of [
-    ["a", { weight: 5, more: true }],
-    ["b", {}],
-    ["c", { weight: "heavy" }],
-  ] as const)
-    await fixture.writer.putRaw(`/micro/${service}/${name}`, JSON.stringify({ endpoint, metadata }));
-  const discovery = fixture.registry().discover(service, { schema });
-  const invalid: InvalidEntry[] = [];
-  discovery.on("invalid", (entry) => invalid.push(entry));
-  const { instances } = await discovery.ready();
-  expect(instances.map(({ metadata }) => metadata)).toEqual([{ weight: 5 }, { weight: 1 }]);
-  expect(invalid).toMatchObject([{ key: `/micro/${service}/c`, reason: "the weight is not a number" }]);
-  // Go's package writes null for no metadata.
-  await fixture.writer.putRaw("go-target/1", '{"Op":0,"Addr":"10.0.3.7:80","Metadata":null}');
-  const go = fixture.registry({ layout: goNamingLayout() }).discover("go-target", { schema });
-  expect((await go.ready()).instances).toMatchObject([{ endpoint: "10.0.3.7:80", metadata: { weight: 1 } }]);
+test("list: gives the reason for each entry that it cannot read", async () => {
+  const entries = [
+    ["odd/no-instance", '{"endpoint":"x"}', "the key is not odd/SERVICE/INSTANCE"],
+    ["odd/s/", '{"endpoint":"x"}', "the key is not odd/SERVICE/INSTANCE"],
+    ["odd/s/1", "", "the value is not JSON"],
+    ["odd/s/2", "null", "the value has no endpoint"],
+    ["odd/s/3", '"x"', "the value has no endpoint"],
+    ["odd/s/4", '{"endpoint":""}', "the value has no endpoint"],
+  ] as const;
+  for (const [key, value] of entries) await fixture.writer.putRaw(key, value);
+  const listing = await fixture.registry({ layout: microLayout({ prefix: "odd/" }) }).list({ all: true });
+  expect(listing).toMatchObject({
+    instances: [],
+    invalid: entries.map(([key, , reason]) => ({ key, reason })),
+  });
 });
 
-test("discovery: supports more services than fit into one request", async () => {
-  const name = fixture.service().split("/")[0]!;
-  // Twice the limit of one request (--max-txn-ops), and one more.
-  const services = Array.from({ length: 257 }, (_, index) => `${name}/s-${String(index).padStart(3, "0")}`);
-  for (const service of services) await fixture.writer.put(service, "1");
-  const registry = fixture.registry();
-  const each = services.map((service) => registry.discover(service));
-  const together = registry.discover(services);
-  const reported = recordReports(together);
-  await Promise.all([...each, together].map((discovery) => discovery.ready({ timeoutMs: 20_000 })));
-  const expected = services.map((service) => `${service}/1`);
-  expect(each.flatMap(names)).toEqual(expected);
-  expect(names(together)).toEqual(expected);
-  // All changes are from the same revision.
-  expect(new Set(reported.changes.map(({ revision }) => revision)).size).toBe(expected.length);
-  expect(reported.changes.at(-1)?.revision).toBeLessThanOrEqual(together.snapshot.revision);
-  await fixture.writer.put(services.at(-1)!, "2");
-  await vi.waitFor(() => expect(names(together).at(-1)).toBe(`${services.at(-1)!}/2`), SOON);
-  await vi.waitFor(() => expect(names(each.at(-1)!)).toHaveLength(2), SOON);
-  expect((await registry.list(services)).instances).toHaveLength(expected.length + 1);
-});
-
-test("discovery: reports each key once if one Go target contains another", async () => {
-  const put = (key: string): Promise<bigint> => fixture.writer.putRaw(key, `{"Op":0,"Addr":"${key}"}`);
-  for (const key of ["go-a/1", "go-a/b/1"]) await put(key);
+// The values are what Go prints for the type `Update` in etcd's client/v3/naming/endpoints/internal/update.go.
+test("goNamingLayout: writes and reads the format of Go, in which instances may have slashes", async () => {
   const registry = fixture.registry({ layout: goNamingLayout() });
-  const [outer, both] = [registry.discover("go-a"), registry.discover(["go-a", "go-a/b"])];
-  const reported = recordReports(both);
-  await Promise.all([outer.ready(), both.ready()]);
-  const named = ({ snapshot }: typeof both): string[] =>
-    snapshot.instances.map(({ service, instance }) => `${service} ${instance}`);
-  expect(named(outer)).toEqual(["go-a 1", "go-a b/1"]);
-  expect(named(both)).toEqual(["go-a 1", "go-a/b 1"]);
-  for (const key of ["go-a/b/2", "go-a/2"]) await put(key);
-  await vi.waitFor(() => expect(named(both)).toEqual(["go-a 1", "go-a 2", "go-a/b 1", "go-a/b 2"]), SOON);
-  expect(reported.changes.map(({ type }) => type)).toEqual(Array<string>(4).fill("added"));
+  await registry
+    .register({ service: "go", instance: "rack/1", endpoint: "h:1", metadata: { weight: 3 } })
+    .ready();
+  expect((await fixture.entry("go/rack/1"))?.value).toBe('{"Op":0,"Addr":"h:1","Metadata":{"weight":3}}');
+  await fixture.writer.putRaw("go/a", '{"Op":0,"Addr":"h:2","Metadata":null}');
+  await fixture.writer.putRaw("go/b", '{"Op":0,"Addr":"h:3","Metadata":"eu-1a"}');
+  const { instances } = await registry.discover("go").ready();
+  expect(instances.map(({ instance, endpoint, metadata }) => [instance, endpoint, metadata])).toEqual([
+    ["a", "h:2", {}],
+    ["b", "h:3", "eu-1a"],
+    ["rack/1", "h:1", { weight: 3 }],
+  ]);
 });
 
 test("discovery: changes() returns all changes to each reader", async () => {
@@ -163,7 +129,7 @@ test("discovery: changes() returns all changes to each reader", async () => {
   expect(words((await waiting).value as Change)).toBe("added third");
   await fixture.writer.put(service, "fourth");
   await vi.waitFor(() => expect(names(discovery)).toHaveLength(3), SOON);
-  await discovery.close();
+  discovery.close();
   // Changes from before the close can still be read.
   expect(await read(late, 5)).toEqual(["added fourth"]);
   expect(await read(discovery.changes(), 5)).toEqual(["added second", "added third", "added fourth"]);
@@ -190,7 +156,7 @@ test("discovery: continues when a listener throws", async () => {
   const closed: string[] = [];
   closing.on("change", (change) => {
     closed.push(words(change));
-    void closing.close();
+    closing.close();
   });
   closing.on("fresh", () => closed.push("fresh"));
   await discovery.ready();
@@ -204,7 +170,7 @@ test("discovery: continues when a listener throws", async () => {
   expect(closing.snapshot.isStale).toBe(true);
 });
 
-test("discovery: returns the same snapshot until something changes, and does not modify old ones", async () => {
+test("discovery: returns the same instances until something changes, and does not modify old ones", async () => {
   const service = fixture.service();
   const discovery = fixture.registry().discover(service);
   expect(discovery.snapshot).toMatchObject({ instances: [], revision: 0n, isStale: true });
@@ -217,8 +183,8 @@ test("discovery: returns the same snapshot until something changes, and does not
   const { instances } = discovery.snapshot;
   expect(discovery.snapshot.instances).toBe(instances);
   expect(empty.instances).toEqual([]);
-  await discovery.close();
-  await discovery.close();
+  discovery.close();
+  discovery.close();
   expect(discovery.snapshot).toMatchObject({ isStale: true, instances: [{}, {}] });
 });
 
@@ -231,7 +197,7 @@ test("discovery: ready() times out and gives the reason", async () => {
   controller.abort(new Error("aborted"));
   await expect(waiting).rejects.toThrow("aborted");
   const closing = unreachable.ready();
-  await unreachable.close();
-  await expect(closing).rejects.toThrow("closed before its services were listed");
+  unreachable.close();
+  await expect(closing).rejects.toThrow("the discovery is closed");
   await expect(unreachable.ready()).rejects.toThrow("closed");
 });

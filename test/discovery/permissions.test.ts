@@ -1,6 +1,4 @@
-import { once } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import type { Registration } from "../../lib/discovery";
 import { defaultEtcd } from "../support/etcd";
 import { DiscoveryFixture, names, SOON, statesOf } from "./support/discovery-fixture";
@@ -50,20 +48,22 @@ test("registration: needs no permission for other keys than its own", async () =
   const key = "/micro/single/1";
   await etcdctl(`--user=root:secret role grant-permission own readwrite ${key}`);
   const registry = fixture.registry({ user });
-  const registration = registry.register({ service: "single", instance: "1", endpoint: "x" });
-  const { createRevision } = await registration.ready();
+  const registration = registry.register({ service: "single", instance: "1", endpoint: "x", ttlSeconds: 10 });
+  await registration.ready();
+  // The token expires before the next renewal.
   await etcdctl(`--user=root:secret del ${key}`);
-  await expect.poll(() => registration.current?.createRevision, SOON).toBeGreaterThan(createRevision);
+  await expect.poll(() => etcdctl(`--user=root:secret get ${key}`), SOON).toContain(key);
+  expect(await registration.close()).toEqual({ isConfirmed: true });
 });
 
 test("registration: continues when its token expires and when all members restart", async () => {
   const registration = fixture.registry({ user }).register({ service: "own", endpoint: "x", ttlSeconds: 5 });
   const states = statesOf(registration);
-  const { createRevision } = await registration.ready();
+  await registration.ready();
   await Promise.all(fixture.cluster.members.map((member) => member.kill()));
   fixture.cluster.members.forEach((member) => member.start());
-  const updated = await registration.update({ endpoint: "y" });
-  expect(updated).toMatchObject({ endpoint: "y", createRevision });
+  await registration.update({ endpoint: "y" });
+  expect(await etcdctl(`--user=root:secret get ${registration.key}`)).toContain('"y"');
   expect(states).toEqual(["registered"]);
 });
 
@@ -78,19 +78,14 @@ test("discovery: reports a missing permission, and lists the service once it is 
   await expect.poll(() => names(denied), SOON).toEqual(["secret/1"]);
 });
 
-test("discovery: continues if its last readable service is closed while it connects to another member", async () => {
-  const registry = fixture.registry({ user, timing: { checkEveryMs: 100, hedgeAfterMs: 300 } });
-  const [allowed, refused] = [registry.discover("own"), registry.discover("hidden")];
-  await allowed.ready({ timeoutMs: 20_000 });
-  await expect(refused.ready()).rejects.toMatchObject({ kind: "permission-denied" });
-  const { members } = fixture.cluster;
-  const thaw = (): void => members.forEach((member) => member.thaw());
-  onTestFinished(thaw);
-  members.forEach((member) => member.freeze());
-  // The registry notices this after 400 ms. After 700 ms, it asks a second member for the services it still watches.
-  await sleep(550);
-  await allowed.close();
-  await once(refused, "problem", { signal: AbortSignal.timeout(20_000) });
-  thaw();
-  await registry.discover("own").ready({ timeoutMs: 20_000 });
+test("discovery: needs only the permission to read its service, and continues when its token is invalid", async () => {
+  await etcdctl("--user=root:secret role grant-permission own --prefix=true read /micro/public/");
+  const discovery = fixture.registry({ user }).discover("public");
+  await discovery.ready();
+  // Disabling authentication discards all tokens. The restarts then end the watch.
+  await etcdctl("--user=root:secret auth disable");
+  await etcdctl("auth enable");
+  await Promise.all(fixture.cluster.members.map((member) => member.restart()));
+  await etcdctl('--user=root:secret put /micro/public/1 {"endpoint":"x"}');
+  await expect.poll(() => names(discovery), SOON).toEqual(["public/1"]);
 });

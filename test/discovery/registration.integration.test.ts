@@ -1,8 +1,9 @@
 import { getEventListeners } from "node:events";
-import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { type RegisterOptions, type Registration } from "../../lib/discovery";
 import { defaultEtcd } from "../support/etcd";
 import { DiscoveryFixture, SOON, statesOf } from "./support/discovery-fixture";
+import { GrpcProxy } from "./support/grpc-proxy";
 
 let fixture: DiscoveryFixture;
 beforeAll(async () => {
@@ -21,12 +22,29 @@ function register(options: Partial<RegisterOptions> = {}): { registration: Regis
 /** Lease ID in the format of etcdctl. */
 const hexOf = (leaseId: string): string => BigInt(leaseId).toString(16);
 const leases = (): Promise<string> => fixture.cluster.etcdctl(["lease", "list"]);
+const valueOf = async ({ key }: Registration) => (await fixture.entry(key))?.value;
+
+/** Waits until it is registered, and returns its entry. */
+async function listed(registration: Registration): Promise<{ leaseId: string }> {
+  await registration.ready();
+  return (await fixture.entry(registration.key))!;
+}
+
+/** Starts a registration, and waits until a proxy holds its first request of this method. */
+async function registerUntil(method: string): Promise<{ registration: Registration; proxy: GrpcProxy }> {
+  const proxy = await GrpcProxy.to(fixture.cluster.endpoints[0]!);
+  proxy.held = method;
+  const registry = fixture.registry({ endpoints: [proxy.endpoint] });
+  const registration = registry.register({ service: fixture.service(), endpoint: "old" });
+  await expect.poll(() => proxy.waiting.length, SOON).toBeGreaterThan(0);
+  return { registration, proxy };
+}
 
 test("registration: writes an entry with a lease, and deletes both when it is closed", async () => {
   const { registration, states } = register({ ttlSeconds: 30, metadata: { zone: "a" } });
   expect(registration.state).toBe("registering");
-  const instance = await registration.ready();
-  expect(registration).toMatchObject({ state: "registered", current: instance });
+  const instance = await listed(registration);
+  expect(registration.state).toBe("registered");
   expect(await fixture.entry(registration.key)).toEqual({
     value: '{"endpoint":"10.0.3.7:8080","metadata":{"zone":"a"}}',
     leaseId: instance.leaseId,
@@ -42,26 +60,14 @@ test("registration: writes an entry with a lease, and deletes both when it is cl
   await expect(registration.update({ endpoint: "b" })).rejects.toThrow(/is closed/);
 });
 
-test("registration: shares its lease with others of the same registry and TTL; close() only deletes its key", async () => {
+test("registration: has its own lease, so close() does not affect others of its registry", async () => {
   const registry = fixture.registry();
-  const service = fixture.service();
-  const [first, second, other] = [15, 15, 30].map((ttlSeconds) =>
-    registry.register({ service, endpoint: "x", ttlSeconds }),
-  ) as [Registration, Registration, Registration];
-  const [{ leaseId }, { leaseId: secondLease }, { leaseId: otherLease }] = await Promise.all([
-    first.ready(),
-    second.ready(),
-    other.ready(),
-  ]);
-  expect(secondLease).toBe(leaseId);
-  expect(otherLease).not.toBe(leaseId);
-  expect(await first.close()).toEqual({ isConfirmed: true });
-  expect((await registry.list(service)).instances.map(({ key }) => key).sort()).toEqual(
-    [second.key, other.key].sort(),
-  );
-  await second.close();
-  expect(await leases()).not.toContain(hexOf(leaseId));
-  expect(await leases()).toContain(hexOf(otherLease));
+  const options = { service: fixture.service(), endpoint: "x" };
+  const [first, second] = [registry.register(options), registry.register(options)];
+  const kept = await listed(second);
+  expect((await listed(first)).leaseId).not.toBe(kept.leaseId);
+  await first.close();
+  expect(await fixture.entry(second.key)).toEqual(kept);
 });
 
 test("registration: replaces an earlier registration of the same name in the same registry", async () => {
@@ -79,28 +85,23 @@ test("registration: replaces an earlier registration of the same name in the sam
   expect((await fixture.entry(third.key))?.value).toContain("y");
 });
 
-test("registration: does not reappear when a frozen member resumes and processes old requests", async () => {
-  // Puts the first member first in the registry's order.
-  const random = vi.spyOn(Math, "random").mockReturnValue(0);
-  const registry = fixture.registry();
-  random.mockRestore();
-  const service = fixture.service();
-  const lasting = registry.register({ service, endpoint: "x" });
-  await lasting.ready();
-  const [member] = fixture.cluster.members;
-  member!.freeze();
-  onTestFinished(() => member!.thaw());
-  const closed = Array.from({ length: 10 }, () => registry.register({ service, endpoint: "x" }));
-  await Promise.all(closed.map((registration) => registration.ready()));
-  await Promise.all(closed.map((registration) => registration.close()));
-  member!.thaw();
-  // By then it has processed the requests from before it was frozen.
-  await vi.waitFor(
-    () => fixture.cluster.etcdctl(["endpoint", "health", `--endpoints=${member!.endpoint}`]),
-    SOON,
-  );
-  const keys = async (): Promise<string[]> => (await registry.list(service)).instances.map(({ key }) => key);
-  await expect.poll(keys, SOON).toEqual([lasting.key]);
+test.each(["LeaseGrant", "Txn"])(
+  "registration: stays closed if a member applies its %s late",
+  async (method) => {
+    const { registration, proxy } = await registerUntil(method);
+    expect(await registration.close()).toEqual({ isConfirmed: true });
+    await proxy.release();
+    expect(await valueOf(registration)).toBeUndefined();
+    expect(registration.state).toBe("withdrawn");
+  },
+);
+
+test("registration: keeps an update if a member applies an earlier write late", async () => {
+  const { registration, proxy } = await registerUntil("Txn");
+  proxy.held = undefined;
+  await registration.update({ endpoint: "new" });
+  await proxy.release();
+  expect(await valueOf(registration)).toContain("new");
 });
 
 test("registration: is never written if closed immediately", async () => {
@@ -117,52 +118,24 @@ test("registration: takes over a crashed process's key, and gives it up when ano
   const key = `/micro/${options.service}/same`;
   await fixture.cluster.etcdctl(["put", key, "old"]);
   const { registration: first, states } = register(options);
-  const { leaseId } = await first.ready();
+  const { leaseId } = await listed(first);
   expect(await fixture.entry(key)).toMatchObject({ leaseId });
 
   const { registration: next } = register({ ...options, endpoint: "10.0.3.8:8080" });
-  const instance = await next.ready();
-  await expect
-    .poll(() => states, SOON)
-    .toEqual(["registered", "replaced: another process has registered under the same name"]);
+  const instance = await listed(next);
+  await expect.poll(() => states, SOON).toEqual(["registered", "replaced"]);
   await expect.poll(leases, SOON).not.toContain(hexOf(leaseId));
-  expect(first.current).toBeUndefined();
   await expect(first.update({ endpoint: "c" })).rejects.toThrow(/another process has registered/);
   await first.close();
   expect(await fixture.entry(key)).toMatchObject({ leaseId: instance.leaseId });
   expect(next.state).toBe("registered");
 });
 
-test("registration: with onReplaced: retake, registers again, with increasing delays if two processes compete", async () => {
-  const began = performance.now();
-  const options = {
-    service: fixture.service(),
-    instance: "1",
-    onReplaced: "retake",
-    ttlSeconds: 60,
-  } as const;
-  const { registration, states } = register(options);
-  await registration.ready();
-  const { registration: other } = register({ ...options, endpoint: "other:1" });
-  await expect.poll(() => states.length, SOON).toBeGreaterThan(8);
-  expect(states.slice(0, 3)).toEqual([
-    "registered",
-    "recovering: another process registered under the same name",
-    "registered",
-  ]);
-  // Half of each delay is random: at least 50, 100 and 200 ms.
-  expect(performance.now() - began).toBeGreaterThan(50 + 100 + 200);
-  await Promise.all([registration.close(), other.close()]);
-});
-
 test("registration: is restored after its lease is revoked, its key deleted or its value changed", async () => {
-  // Renewal is only every 10 s, so a faster reaction must come from the watch.
-  const { registration, states } = register({ ttlSeconds: 30 });
-  const { leaseId, modRevision } = await registration.ready();
-  await fixture.cluster.etcdctl(["lease", "revoke", hexOf(leaseId)]);
-  await expect.poll(() => registration.current?.leaseId, SOON).not.toBe(leaseId);
-  const second = registration.current!;
-  expect(second.modRevision).toBeGreaterThan(modRevision);
+  const { registration, states } = register({ ttlSeconds: 5 });
+  await fixture.cluster.etcdctl(["lease", "revoke", hexOf((await listed(registration)).leaseId)]);
+  await expect.poll(() => states.length, SOON).toBe(3);
+  const second = await listed(registration);
   await fixture.cluster.etcdctl(["del", registration.key]);
   await expect.poll(() => states.length, SOON).toBe(5);
   expect(states).toEqual([
@@ -174,24 +147,23 @@ test("registration: is restored after its lease is revoked, its key deleted or i
   ]);
   expect(await fixture.entry(registration.key)).toMatchObject({ leaseId: second.leaseId });
 
-  const { registration: overwritten } = register({ ttlSeconds: 5 });
-  await overwritten.ready();
-  await fixture.cluster.etcdctl(["put", "--ignore-lease", overwritten.key, "overwritten"]);
-  await expect.poll(async () => (await fixture.entry(overwritten.key))?.value, SOON).toContain("10.0.3.7");
+  for (const flags of [["--ignore-lease"], []]) {
+    await fixture.cluster.etcdctl(["put", ...flags, registration.key, "overwritten"]);
+    await expect.poll(() => fixture.entry(registration.key), SOON).toEqual(second);
+  }
 });
 
 test("registration: the last of several updates is written, and one that is too large has no effect", async () => {
   const { registration } = register({ metadata: { weight: 0 } });
   const updates = [1, 2, 3].map((weight) => registration.update({ metadata: { weight } }));
-  const last = (await Promise.all(updates)).at(-1);
-  expect(last).toMatchObject({ endpoint: "10.0.3.7:8080", metadata: { weight: 3 } });
-  const moved = await registration.update({ endpoint: "10.0.3.9:8080" });
-  expect(moved).toMatchObject({ metadata: { weight: 3 }, createRevision: last?.createRevision });
-  expect((await fixture.entry(registration.key))?.value).toContain("10.0.3.9");
+  await Promise.all(updates);
+  await registration.update({ endpoint: "10.0.3.9:8080" });
+  expect(await valueOf(registration)).toBe('{"endpoint":"10.0.3.9:8080","metadata":{"weight":3}}');
   await expect(registration.update({ endpoint: "" })).rejects.toMatchObject({ code: "ERR_USAGE" });
   const large = registration.update({ metadata: { text: "x".repeat(2_000_000) } });
   await expect(large).rejects.toMatchObject({ kind: "too-large" });
-  expect(registration.current).toEqual(moved);
+  await registration.update({ endpoint: "y" });
+  expect(await valueOf(registration)).toBe('{"endpoint":"y","metadata":{"weight":3}}');
 });
 
 test("registration: ready() times out and removes its listeners", async () => {
@@ -199,32 +171,10 @@ test("registration: ready() times out and removes its listeners", async () => {
   const reason = new Error("aborted");
   await expect(registration.ready({ signal: AbortSignal.abort(reason) })).rejects.toBe(reason);
   const { signal } = new AbortController();
-  await expect(registration.ready({ signal, timeoutMs: 0 })).rejects.toThrow(/not registered within 0 ms/);
+  await expect(registration.ready({ signal, timeoutMs: 0 })).rejects.toThrow(/not ready within 0 ms/);
   await expect.poll(() => getEventListeners(signal, "abort")).toEqual([]);
-  expect(await registration.ready({ signal })).toBe(registration.current);
+  await registration.ready({ signal });
   expect(getEventListeners(signal, "abort")).toEqual([]);
-});
-
-test("registration: 200 registrations share one SIGTERM listener", async () => {
-  const before = process.listenerCount("SIGTERM");
-  // On a busy machine, hundreds of writes take longer than the default timeout.
-  const registry = fixture.registry({ timing: { callTimeoutMs: 20_000 } });
-  const service = fixture.service();
-  const all = Array.from({ length: 200 }, () =>
-    registry.register({ service, endpoint: "x", ttlSeconds: 60 }),
-  );
-  expect(process.listenerCount("SIGTERM")).toBe(before + 1);
-  await Promise.all(all.map((registration) => registration.ready()));
-  const listed = async (): Promise<number> => (await registry.list(service)).instances.length;
-  expect(await listed()).toBe(200);
-  // They do not fit into one transaction.
-  const { leaseId } = all[0]!.current!;
-  await fixture.cluster.etcdctl(["lease", "revoke", hexOf(leaseId)]);
-  await expect.poll(() => all.every(({ current }) => current?.leaseId !== leaseId), SOON).toBe(true);
-  expect(await listed()).toBe(200);
-  const withdrawals = await Promise.all(all.map((registration) => registration.close()));
-  expect(withdrawals.every(({ isConfirmed }) => isConfirmed)).toBe(true);
-  expect(process.listenerCount("SIGTERM")).toBe(before);
 });
 
 test("registration: reports all invalid options", () => {
@@ -233,10 +183,9 @@ test("registration: reports all invalid options", () => {
     endpoint: "",
     metadata: [] as unknown as Record<string, unknown>,
     ttlSeconds: 4,
-    onReplaced: "maybe" as "yield",
-    withdrawOn: ["SIGKILL" as const],
+    instance: "a/b",
   };
-  for (const word of ["service", "endpoint", "metadata", "ttlSeconds", "maybe", "SIGKILL"])
+  for (const word of ["service", "endpoint", "metadata", "TTL", "instance"])
     expect(() => register(wrong)).toThrow(word);
 });
 
@@ -264,6 +213,7 @@ test("registration: without a quorum, is recovering, and close() reports isConfi
   const update = first.registration.update({ metadata: { late: true } });
   expect(await second.registration.close()).toEqual({ isConfirmed: false });
   others.forEach((member) => member.start());
-  await expect(update).resolves.toMatchObject({ metadata: { late: true } });
+  await update;
+  expect(await valueOf(first.registration)).toContain("late");
   await expect.poll(() => fixture.entry(second.registration.key), SOON).toBeUndefined();
 });

@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { ServiceRegistry, UsageError, type Change, type Selection } from "../../lib/discovery";
+import { UsageError, type Change, type Selection } from "../../lib/discovery";
 import { defaultEtcd } from "../support/etcd";
 import { DiscoveryFixture, words } from "./support/discovery-fixture";
 
@@ -10,30 +10,16 @@ beforeAll(async () => {
 afterEach(() => fixture.closeRegistries());
 afterAll(() => fixture?.stop());
 
-test("registry: reports all invalid options", () => {
+test("registry: rejects invalid options and names", () => {
   const registry = fixture.registry();
-  const shown = (selection: Selection): string => {
-    try {
-      registry.discover(selection);
-    } catch (error) {
-      return error instanceof UsageError ? error.message : String(error);
-    }
-    return "nothing";
-  };
-  expect(shown([])).toBe("no service given");
-  expect(shown("")).toBe("service must not be empty");
-  expect(shown({ all: true, below: "" })).toBe("service must not be empty");
-  expect(shown(["/a", "fine", "b\u0000"])).toMatch(
-    /leading, trailing or double slashes, got "\/a"\n.*control characters/,
-  );
+  for (const selection of ["", "/a", "a//b", "b\0", "\ud83c", ["a"], { all: false }, undefined])
+    expect(() => registry.discover(selection as Selection)).toThrow(UsageError);
   expect(() => fixture.registry({ endpoints: [] })).toThrow(/endpoint/);
-  expect(
-    () => new ServiceRegistry({ endpoints: ["non sense"], timing: { callTimeoutMs: 0, checkEveryMs: -1 } }),
-  ).toThrow(/callTimeoutMs .*got 0; checkEveryMs .*got -1\n"non sense" is not an endpoint/);
+  expect(() => fixture.registry({ callTimeoutMs: 0 })).toThrow(/callTimeoutMs .*got 0/);
   const tls = { cert: Buffer.from("none"), key: Buffer.from("none") };
-  expect(
-    () => new ServiceRegistry({ endpoints: ["https://localhost:1"], tls, timing: { hedgeAfterMs: NaN } }),
-  ).toThrow(/hedgeAfterMs .*got NaN\ntls\.cert is not a PEM certificate/);
+  expect(() => fixture.registry({ endpoints: ["https://localhost:1"], tls })).toThrow(
+    "tls.cert is not a PEM",
+  );
 });
 
 test("registry: lists the current instances, and fails if no member responds", async () => {
@@ -44,17 +30,17 @@ test("registry: lists the current instances, and fails if no member responds", a
   const list = await fixture.registry().list(service);
   expect(list.instances.map(({ instance }) => instance)).toEqual(["a", "b"]);
   expect(list.instances[0]).toMatchObject({ service, endpoint: "http://a", modRevision: revision });
-  expect(list).toMatchObject({ isStale: false, revision });
-  expect(list.confirmedAt).toBeLessThanOrEqual(Date.now());
+  expect(list).toMatchObject({ invalid: [{ key: `/micro/${service}/c` }], revision });
   const unreachable = fixture.registry({ endpoints: ["http://127.0.0.1:1"] });
   await expect(unreachable.list(service)).rejects.toMatchObject({ name: "EndpointProblem", kind: "refused" });
 });
 
 test("registry: is closed when the leases of registrations that were replaced are revoked, too", async () => {
-  const options = { service: fixture.service(), instance: "1", endpoint: "x", withdrawOn: [] };
+  const options = { service: fixture.service(), instance: "1", endpoint: "x" };
   const registry = fixture.registry();
   const registration = registry.register(options);
-  const { leaseId } = await registration.ready();
+  await registration.ready();
+  const { leaseId } = (await fixture.entry(registration.key))!;
   const closed = new Promise<void>((resolve, reject) => {
     registration.on("state", () => void registry.close().then(resolve, reject));
   });
@@ -67,7 +53,7 @@ test("registry: is closed when the leases of registrations that were replaced ar
 test("registry: close() withdraws registrations and ends discoveries, and later calls fail", async () => {
   const service = fixture.service();
   const registry = fixture.registry();
-  const registration = registry.register({ service, instance: "1", endpoint: "http://x", withdrawOn: [] });
+  const registration = registry.register({ service, instance: "1", endpoint: "http://x" });
   await registration.ready();
   const [own, other] = [registry.discover(service), fixture.registry().discover(service)];
   await Promise.all([own.ready(), other.ready()]);

@@ -1,17 +1,10 @@
+import { once } from "node:events";
 import { untilAborted } from "../../client";
 import { allOf, ExternalError, UsageError } from "../../common/errors";
-import { joinAnd, oneLine, reasonOf } from "../../common/messages";
+import { oneLine, reasonOf } from "../../common/messages";
 import { printLine, printNotice } from "../../common/print";
 import type { ConnectionOptions } from "../../connection/connect";
-import {
-  goNamingLayout,
-  microLayout,
-  type Layout,
-  type Metadata,
-  type Registration,
-  type Selection,
-  type ServiceInstance,
-} from "../../discovery";
+import { goNamingLayout, microLayout, type Layout, type Registration } from "../../discovery";
 import { runCommand } from "../../operations/run-command";
 import { followServices, withRegistry, type WatchRecord } from "../../operations/services";
 import { durationMs, oneOf } from "../../project/options";
@@ -22,6 +15,7 @@ import {
   logWithdrawal,
   renderInstances,
   renderInstancesJson,
+  renderInvalid,
   renderRecord,
   renderRecordJson,
 } from "../output/services";
@@ -34,12 +28,7 @@ export function declare(program: CliCommand, run: Run): void {
     .description("Register, list and watch services")
     .helpCommand(false)
     .examples(
-      [
-        "services register user-srv/login --endpoint http://10.0.3.7:8080",
-        "services list",
-        "services get user-srv/login --one",
-        "services watch",
-      ],
+      ["services register user-srv/login --endpoint http://10.0.3.7:8080", "services list", "services watch"],
       "\nEach instance of a service is a key with a lease. If the process dies, the lease expires and the\nkey is deleted.\n",
     );
   const command = (usage: string, description: string, examples: readonly string[], details = "") =>
@@ -77,65 +66,27 @@ command, signals are forwarded to it, and its exit code is returned.
       repeated,
     )
     .option("--ttl <duration>", "how long a crashed instance stays listed, at least 5s (default: 15s)")
-    .option("--retake", "take the name back if another process registers it")
     .action((service: string, words: string[], options: RegisterOptions) =>
       run((signal) => register(service, words, options, signal)),
     );
 
-  command("list [service...]", "List the instances of services", [
+  command("list [service]", "List the instances of one service, or of all", [
     "services list",
-    "services list user-srv/login user-srv/payment",
-    "services list --below user-srv --output json",
+    "services list user-srv/login --output json",
   ])
-    .option("--below <name>", "only services whose names start with NAME/")
-    .option(...LEASED_OPTION)
     .option("-o, --output <format>", "table or json", "table")
-    .action((names: string[], options: ListOptions) => run((signal) => list(names, options, signal)));
+    .action((name: string | undefined, options: ListOptions) => run((signal) => list(name, options, signal)));
 
   command(
-    "get <service> [instance]",
-    "Print the endpoints of a service; exits with code 1 if there are none",
-    [
-      "services get user-srv/login",
-      "services get user-srv/login --one",
-      "services get user-srv/login login-1 --output json",
-    ],
-  )
-    .option("--one", "print one endpoint, chosen at random")
-    .option(...LEASED_OPTION)
-    .option("-o, --output <format>", "endpoints, table or json", "endpoints")
-    .action((service: string, instance: string | undefined, options: GetOptions) =>
-      run((signal) => get(service, instance, options, signal)),
-    );
-
-  command(
-    "watch [service...]",
-    "Watch the instances of services",
-    ["services watch", "services watch user-srv/login", "services watch --below user-srv --output json"],
+    "watch [service]",
+    "Watch the instances of one service, or of all",
+    ["services watch", "services watch user-srv/login --output json"],
     "\nPrints a line for each change. If no member responds, it reports that the list is stale; exits with\ncode 1 if the list is stale when you stop watching.\n",
   )
-    .option("--below <name>", "only services whose names start with NAME/")
     .option("-o, --output <format>", "text, or json with one object per line", "text")
-    .action((names: string[], options: ListOptions) => run((signal) => watch(names, options, signal)));
-}
-
-const LEASED_OPTION = [
-  "--leased",
-  "omit instances without a lease, which stay listed after their process has ended",
-] as const;
-
-/** Warns about instances without a lease, or omits them. */
-function checkLeases(
-  instances: readonly ServiceInstance[],
-  isLeasedOnly = false,
-): readonly ServiceInstance[] {
-  const leased = instances.filter(({ leaseId }) => leaseId !== "0");
-  if (isLeasedOnly || leased.length === instances.length) return leased;
-  const names = instances.filter((each) => !leased.includes(each)).map(({ key }) => oneLine(key));
-  printNotice(
-    `warning: no lease: ${joinAnd(names)}; instances without a lease stay listed after their process has ended. To omit them, use --leased`,
-  );
-  return instances;
+    .action((name: string | undefined, options: ListOptions) =>
+      run((signal) => watch(name, options, signal)),
+    );
 }
 
 interface LayoutOptions extends ConnectionOptions {
@@ -143,119 +94,42 @@ interface LayoutOptions extends ConnectionOptions {
   readonly prefix?: string | undefined;
 }
 
-const LAYOUTS = { micro: microLayout, go: goNamingLayout } as const;
-
 function parseLayout({ layout, prefix }: LayoutOptions): Layout {
-  const create = LAYOUTS[oneOf("--layout", layout, Object.keys(LAYOUTS) as (keyof typeof LAYOUTS)[])];
-  return prefix === undefined ? create() : create({ prefix });
+  const create = oneOf("--layout", layout, ["micro", "go"]) === "go" ? goNamingLayout : microLayout;
+  return create({ prefix });
 }
 
 interface ListOptions extends LayoutOptions {
-  readonly leased?: boolean | undefined;
-  readonly below?: string | undefined;
   readonly output: string;
 }
 
-function parseListOptions<Format extends string>(
-  services: readonly string[],
-  options: ListOptions,
-  formats: readonly Format[],
-) {
-  const { below } = options;
-  const parsed = allOf({
+function parseListOptions<Format extends string>(options: ListOptions, formats: readonly Format[]) {
+  return allOf({
     format: () => oneOf("--output", options.output, formats),
     layout: () => parseLayout(options),
-    selection: (): Selection => {
-      if (below === undefined) return services.length === 0 ? { all: true } : [...new Set(services)];
-      if (services.length === 0) return { all: true, below };
-      throw new UsageError(`--below cannot be combined with service names (${services.join(", ")})`, {
-        remedy: "use only one of them",
-      });
-    },
   });
-  checkNames(services, below, parsed.layout);
-  return parsed;
 }
 
-/** The library rejects the same names, but its advice is for programmers. */
-function checkNames(services: readonly string[], below: string | undefined, layout: Layout): void {
-  const names = below === undefined ? services : [below.replace(/\/$/, "")];
-  try {
-    allOf(Object.fromEntries(names.map((name) => [name, () => layout.keyOf(name, "instance")])));
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    const remedy =
-      below === undefined
-        ? "service names look like user-srv/login; to list all services, run `cdktf-etcd services list`"
-        : "for all services, omit --below";
-    throw new UsageError(error.message, { remedy, cause: error });
-  }
-}
-
-async function list(services: readonly string[], options: ListOptions, signal: AbortSignal): Promise<void> {
-  const { format, layout, selection } = parseListOptions(services, options, ["table", "json"]);
-  const snapshot = await withRegistry(options, layout, signal, (registry) =>
-    untilAborted(registry.list(selection), signal),
+async function list(name: string | undefined, options: ListOptions, signal: AbortSignal): Promise<void> {
+  const { format, layout } = parseListOptions(options, ["table", "json"]);
+  const listing = await withRegistry(options, layout, signal, (registry) =>
+    untilAborted(registry.list(name ?? { all: true }), signal),
   );
   const { columns } = terminalOf(process.stdout);
-  const instances = checkLeases(snapshot.instances, options.leased);
-  printLine(
-    format === "json" ? renderInstancesJson({ ...snapshot, instances }) : renderInstances(instances, columns),
-  );
-}
-
-interface GetOptions extends Omit<ListOptions, "below"> {
-  readonly one?: boolean | undefined;
-}
-
-/** @returns exit code 1 if no instance is registered */
-async function get(
-  service: string,
-  instance: string | undefined,
-  options: GetOptions,
-  signal: AbortSignal,
-): Promise<ExitCode> {
-  const { format, layout } = allOf({
-    format: () => oneOf("--output", options.output, ["endpoints", "table", "json"] as const),
-    layout: () => parseLayout(options),
-  });
-  checkNames([service], undefined, layout);
-  const snapshot = await withRegistry(options, layout, signal, (registry) =>
-    untilAborted(registry.list(service), signal),
-  );
-  const found = checkLeases(
-    snapshot.instances.filter((each) => instance === undefined || each.instance === instance),
-    options.leased,
-  );
-  const start = Math.floor(Math.random() * found.length);
-  const instances = options.one === true ? found.slice(start, start + 1) : found;
-  if (format === "json") printLine(renderInstancesJson({ ...snapshot, instances }));
-  else if (instances.length > 0) {
-    const { columns } = terminalOf(process.stdout);
-    const endpoints = instances.map(({ endpoint }) => oneLine(endpoint)).join("\n");
-    printLine(format === "table" ? renderInstances(instances, columns) : endpoints);
-  }
-  if (instances.length > 0) return EXIT.ok;
-  const missing =
-    instance === undefined
-      ? `service ${service} has no instances`
-      : `instance ${instance} of ${service} not found`;
-  printNotice(missing);
-  return EXIT.unhealthy;
+  printLine(format === "json" ? renderInstancesJson(listing) : renderInstances(listing.instances, columns));
+  for (const entry of listing.invalid) printNotice(`warning: ${renderInvalid(entry)}`);
+  for (const { key } of listing.instances.filter(({ leaseId }) => leaseId === "0"))
+    printNotice(`warning: ${oneLine(key)} has no lease, so it stays listed after its process has ended`);
 }
 
 /** @returns exit code 1 if the last list was stale */
-async function watch(
-  services: readonly string[],
-  options: ListOptions,
-  signal: AbortSignal,
-): Promise<ExitCode> {
-  const { format, layout, selection } = parseListOptions(services, options, ["text", "json"]);
+async function watch(name: string | undefined, options: ListOptions, signal: AbortSignal): Promise<ExitCode> {
+  const { format, layout } = parseListOptions(options, ["text", "json"]);
   return withRegistry(options, layout, signal, (registry) =>
     untilOutputCloses(signal, async (outputClosed) => {
       const render = format === "json" ? renderRecordJson : renderRecord;
       const show = (record: WatchRecord): void => printLine(render(record, new Date()));
-      const { isStale } = await followServices(registry.discover(selection), show, outputClosed);
+      const { isStale } = await followServices(registry.discover(name ?? { all: true }), show, outputClosed);
       return isStale ? EXIT.unhealthy : EXIT.ok;
     }),
   );
@@ -266,7 +140,6 @@ interface RegisterOptions extends LayoutOptions {
   readonly instance?: string | undefined;
   readonly metadata?: readonly string[] | undefined;
   readonly ttl?: string | undefined;
-  readonly retake?: boolean | undefined;
 }
 
 /**
@@ -282,25 +155,11 @@ async function register(
   const { layout, metadata, ttlSeconds } = allOf({
     layout: () => parseLayout(options),
     metadata: () => parseMetadata(options.metadata ?? []),
-    ttlSeconds: () => {
-      if (options.ttl === undefined) return undefined;
-      const seconds = durationMs("--ttl", options.ttl) / 1000;
-      if (Number.isInteger(seconds)) return seconds;
-      throw new UsageError(`--ttl must be in whole seconds, got "${options.ttl}"`);
-    },
+    ttlSeconds: () => (options.ttl === undefined ? undefined : durationMs("--ttl", options.ttl) / 1000),
   });
-  const { instance, endpoint, retake = false } = options;
+  const { instance, endpoint } = options;
   return withRegistry(options, layout, signal, (registry): Promise<number> => {
-    const registration = registry.register({
-      service,
-      instance,
-      endpoint,
-      metadata,
-      ttlSeconds,
-      onReplaced: retake ? "retake" : "yield",
-      // The CLI handles signals itself.
-      withdrawOn: [],
-    });
+    const registration = registry.register({ service, instance, endpoint, metadata, ttlSeconds });
     logRegistration(registration);
     return command.length === 0
       ? untilInterrupted(registration, signal)
@@ -313,7 +172,7 @@ async function register(
  *
  * @throws {UsageError} with all errors
  */
-function parseMetadata(given: readonly string[]): Metadata {
+function parseMetadata(given: readonly string[]): object {
   const errors: string[] = [];
   const values = new Map<string, unknown>();
   for (const text of given) {
@@ -347,21 +206,14 @@ function parseEntries(text: string): readonly (readonly [string, unknown])[] | s
 }
 
 async function untilInterrupted(registration: Registration, signal: AbortSignal): Promise<ExitCode> {
-  const replaced = (): ExternalError =>
-    new ExternalError(`another process has taken over ${registration.key}`, {
-      remedy: "use a different --instance for each process, or --retake to take it back",
+  await registration.ready({ signal });
+  // `once` only rejects when the signal is aborted.
+  while (!signal.aborted && registration.state !== "replaced")
+    await once(registration, "state", { signal }).catch(() => undefined);
+  if (registration.state === "replaced")
+    throw new ExternalError(`another process has taken over ${registration.key}`, {
+      remedy: "use a different --instance for each process",
     });
-  await registration.ready({ signal }).catch((error: unknown) => {
-    throw registration.state === "replaced" ? replaced() : error;
-  });
-  await new Promise<void>((resolve, reject) => {
-    signal.addEventListener("abort", () => resolve(), { once: true });
-    if (signal.aborted) resolve();
-    registration.on("state", ({ state }) => {
-      if (state === "replaced") reject(replaced());
-    });
-    if (registration.state === "replaced") reject(replaced());
-  });
   const withdrawal = await registration.close();
   logWithdrawal(withdrawal);
   return withdrawal.isConfirmed ? EXIT.ok : EXIT.external;

@@ -2,7 +2,7 @@
 import { renderColumns } from "../../common/columns";
 import { counted, oneLine, quoteForShell } from "../../common/messages";
 import { printNotice } from "../../common/print";
-import type { Registration, ServiceInstance, Snapshot, Withdrawal } from "../../discovery";
+import type { InvalidEntry, Listing, Registration, ServiceInstance } from "../../discovery";
 import type { WatchRecord } from "../../operations/services";
 
 const INSTANCE_HEADERS = ["SERVICE", "INSTANCE", "ENDPOINT", "LEASE", "METADATA"] as const;
@@ -46,41 +46,44 @@ function recordText(record: WatchRecord): string {
       return `fresh   ${counted(instances.length, "instance")} at revision ${String(revision)}`;
     }
     case "invalid":
-      return `invalid ${oneLine(record.entry.key)}: ${oneLine(record.entry.reason)}`;
+      return renderInvalid(record.entry);
   }
+}
+
+export function renderInvalid({ key, reason }: InvalidEntry): string {
+  return `invalid ${oneLine(key)}: ${oneLine(reason)}`;
 }
 
 /** Increase this when a field is removed or changes its meaning. */
 const SCHEMA_VERSION = 1;
 
-/** Revisions are strings, because they can exceed 2^53. */
-export function renderInstancesJson({ revision, instances }: Snapshot): string {
-  const snapshot = { revision: String(revision), instances: instances.map(instanceJson) };
-  return JSON.stringify({ schemaVersion: SCHEMA_VERSION, ...snapshot }, null, 2);
+/** Revisions are strings in JSON, because they can exceed 2^53. */
+function toJson(fields: object, indent?: number): string {
+  const replacer = (_key: string, value: unknown) => (typeof value === "bigint" ? String(value) : value);
+  return JSON.stringify({ schemaVersion: SCHEMA_VERSION, ...fields }, replacer, indent);
+}
+
+export function renderInstancesJson({ revision, instances, invalid }: Listing): string {
+  return toJson({ revision, instances: instances.map(instanceJson), invalid }, 2);
 }
 
 /** One line. */
 export function renderRecordJson(record: WatchRecord, at: Date): string {
-  return JSON.stringify({ schemaVersion: SCHEMA_VERSION, at: at.toISOString(), ...recordJson(record) });
+  return toJson({ at: at.toISOString(), ...recordJson(record) });
 }
 
 function recordJson(record: WatchRecord): object {
   switch (record.type) {
     case "change": {
-      const { type, instance, previous, revision, isFromList } = record.change;
-      return {
-        type,
-        revision: String(revision),
-        isFromList,
-        instance: instanceJson(instance),
-        previous: previous === undefined ? null : instanceJson(previous),
-      };
+      const { change } = record;
+      const previous = change.previous === undefined ? null : instanceJson(change.previous);
+      return { ...change, instance: instanceJson(change.instance), previous };
     }
     case "stale": {
       const { revision, instances, confirmedAt } = record.snapshot;
       return {
         type: "stale",
-        revision: String(revision),
+        revision,
         instanceCount: instances.length,
         confirmedAt: confirmedAt === undefined ? null : new Date(confirmedAt).toISOString(),
         reason: record.reason,
@@ -88,27 +91,15 @@ function recordJson(record: WatchRecord): object {
     }
     case "fresh": {
       const { revision, instances } = record.snapshot;
-      return { type: "fresh", revision: String(revision), instanceCount: instances.length };
+      return { type: "fresh", revision, instanceCount: instances.length };
     }
-    case "invalid": {
-      const { key, reason, modRevision } = record.entry;
-      return { type: "invalid", key, reason, modRevision: String(modRevision) };
-    }
+    case "invalid":
+      return { type: "invalid", ...record.entry };
   }
 }
 
 function instanceJson(instance: ServiceInstance): object {
-  const { service, instance: name, endpoint, metadata, key, createRevision, modRevision, leaseId } = instance;
-  return {
-    service,
-    instance: name,
-    endpoint,
-    metadata,
-    key,
-    createRevision: String(createRevision),
-    modRevision: String(modRevision),
-    leaseId: formatLeaseId(leaseId),
-  };
+  return { ...instance, leaseId: formatLeaseId(instance.leaseId) };
 }
 
 /** Logs the state of a registration to stderr. */
@@ -139,7 +130,7 @@ export function logRegistration(registration: Registration): void {
   });
 }
 
-export function logWithdrawal({ isConfirmed }: Withdrawal): void {
+export function logWithdrawal({ isConfirmed }: { readonly isConfirmed: boolean }): void {
   log(
     isConfirmed
       ? "registration removed"

@@ -33,38 +33,17 @@ test.each<[string[], string[]]>([
     ],
     ['got "zone"\n', 'got "=a"\n', " is not JSON: ", 'duplicate key "a" in --metadata\n'],
   ],
-  [
-    ["list", "a", "--below", "b", ...UNREACHABLE, "--output", "yaml"],
-    ["--below cannot be combined with service names (a)", '--output must be table or json, got "yaml"'],
-  ],
+  [["list", ...UNREACHABLE, "--output", "yaml"], ['--output must be table or json, got "yaml"']],
+  [["list", "a", "b", ...UNREACHABLE], ["too many arguments"]],
   [["watch", ...UNREACHABLE, "--output", "endpoints"], ['--output must be text or json, got "endpoints"']],
-  [["get", "a", ...UNREACHABLE, "--output", "x"], ['--output must be endpoints, table or json, got "x"']],
-  [["get", ...UNREACHABLE], ["missing required argument 'service'"]],
   [["register", "a", ...UNREACHABLE], ["required option '--endpoint <url>' not specified"]],
   [["regster"], ["Did you mean register?"]],
   [["register", "a", "--endpoint", "x", ...UNREACHABLE, "--ttl", "1s"], ["5"]],
   [["register", "a", "--endpoint", "0.0.0.0:8080", ...UNREACHABLE], ["is an address to listen on"]],
   [["register", "/a/", "--endpoint", "x", ...UNREACHABLE], ['"/a/"']],
-  [
-    ["list", "", "a//b", ...UNREACHABLE],
-    [
-      "service must not be empty",
-      'service must not have leading, trailing or double slashes, got "a//b"',
-      "to list all services, run `cdktf-etcd services list`",
-    ],
-  ],
-  [
-    ["watch", "", ...UNREACHABLE],
-    ["service must not be empty", "to list all services, run `cdktf-etcd services list`"],
-  ],
-  [
-    ["get", "", ...UNREACHABLE],
-    ["service must not be empty", "to list all services, run `cdktf-etcd services list`"],
-  ],
-  [
-    ["list", "--below", "", ...UNREACHABLE],
-    ["service must not be empty", "for all services, omit --below"],
-  ],
+  [["register", "a", "--endpoint", "x", ...UNREACHABLE, "--ttl", "5500ms"], ["whole number of seconds"]],
+  [["list", "a//b", ...UNREACHABLE], ['double slashes, got "a//b"']],
+  [["watch", "", ...UNREACHABLE], ["service must be a non-empty string"]],
 ])("services: rejects the arguments %j", async (argv, words) => {
   const { code, stdout, stderr } = await cli("services", ...argv);
   expect(code, stderr).toBe(EXIT.usage);

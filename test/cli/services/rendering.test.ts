@@ -57,6 +57,7 @@ test("renderInstancesJson: prints all fields, with 64-bit numbers as strings", (
   expect(JSON.parse(renderInstancesJson(snapshotOf([login])))).toEqual({
     schemaVersion: 1,
     revision: "42",
+    invalid: [],
     instances: [
       {
         service: "user-srv/login",
@@ -151,7 +152,7 @@ function instanceOf(
 }
 
 function snapshotOf(instances: readonly ServiceInstance[], changes: Partial<Snapshot> = {}): Snapshot {
-  return { instances, revision: 42n, isStale: false, confirmedAt: 0, ...changes };
+  return { instances, invalid: [], revision: 42n, isStale: false, confirmedAt: 0, ...changes };
 }
 
 function changeOf(type: Change["type"], instance: ServiceInstance, previous?: ServiceInstance): Change {

@@ -57,8 +57,6 @@ const typesAndNames = (running: RunningCli): string[] =>
 
 describe("services register", { timeout: TEST_MS }, () => {
   test("registers an instance until Ctrl-C", async () => {
-    const nothing = await run("get", "login");
-    expect(nothing).toMatchObject({ code: 1, stdout: "", stderr: "service login has no instances\n" });
     const registering = start(
       "register",
       ...["login", "--instance", "a", "--endpoint", "http://10.0.3.7:8080"],
@@ -67,11 +65,9 @@ describe("services register", { timeout: TEST_MS }, () => {
     await isPrinted(registering, "registered as /micro/login/a\n");
     // On a busy machine, starting several processes delays the members.
     const patient = ["--call-timeout", "20s"];
-    const [listed, got, one, json] = await Promise.all([
+    const [listed, json] = await Promise.all([
       run("list", ...patient),
-      run("get", "login", ...patient),
-      run("get", "login", "a", "--one", "--output", "table", ...patient),
-      run("list", "--below", "log", "--output", "json", ...patient),
+      run("list", "log", "--output", "json", ...patient),
     ]);
     expect(listed).toMatchObject({ code: 0, stderr: "" });
     const lease = (await etcd.etcdctl(["lease", "list"])).trim().split("\n").at(-1)!;
@@ -82,16 +78,12 @@ describe("services register", { timeout: TEST_MS }, () => {
         "",
       ].join("\n"),
     );
-    expect(got).toMatchObject({ code: 0, stdout: "http://10.0.3.7:8080\n", stderr: "" });
-    expect(one).toMatchObject({ code: 0, stdout: listed.stdout });
     expect(JSON.parse(json.stdout)).toMatchObject({ schemaVersion: 1, instances: [] });
 
     await etcd.etcdctl(["put", "/micro/login/dead", '{"endpoint":"http://10.0.3.8:8080"}']);
-    const all = await run("get", "login", ...patient);
-    const leased = await run("get", "login", "--leased", ...patient);
-    expect(all.stdout).toBe("http://10.0.3.7:8080\nhttp://10.0.3.8:8080\n");
-    expect(all.stderr).toContain("warning: no lease: /micro/login/dead; ");
-    expect(leased).toMatchObject({ code: 0, stdout: "http://10.0.3.7:8080\n", stderr: "" });
+    expect((await run("list", "login", ...patient)).stderr).toContain(
+      "warning: /micro/login/dead has no lease",
+    );
     await etcd.etcdctl(["del", "/micro/login/dead"]);
 
     await etcd.etcdctl(["lease", "revoke", lease]);
@@ -103,6 +95,19 @@ describe("services register", { timeout: TEST_MS }, () => {
       /^registered as \/micro\/login\/a\nregistration interrupted: .*lease.*; retrying\nregistered again as \/micro\/login\/a\nregistration removed\n$/,
     );
     expect(await keys("login")).toEqual([]);
+  });
+
+  test("exits with 4 when another process registers the same name", async () => {
+    const words = ["twice", "--instance", "a", "--endpoint", "x", "--ttl", "5s"];
+    const first = start("register", ...words);
+    await isPrinted(first, "registered as ");
+    const second = start("register", ...words);
+    expect((await first.result).code).toBe(4);
+    expect(first.output()).toContain("error: another process has taken over /micro/twice/a");
+    expect(await keys("twice")).toHaveLength(1);
+    signal(second, "SIGTERM");
+    expect((await second.result).code).toBe(0);
+    expect(await keys("twice")).toEqual([]);
   });
 
   test("runs a command, forwards signals, and removes the registration before the command exits", async () => {
@@ -149,14 +154,21 @@ describe("services register", { timeout: TEST_MS }, () => {
       ...go,
     );
     await isPrinted(registering, "registered as go/greeter/g\n");
-    expect((await run("get", "greeter", ...go)).stdout).toBe("10.0.3.7:50051\n");
-    expect((await run("get", "greeter")).code).toBe(1);
+    expect((await run("list", "greeter", ...go)).stdout).toContain("10.0.3.7:50051");
     expect(await etcd.etcdctl(["get", "go/greeter/g", "--print-value-only"])).toContain(
       '"Addr":"10.0.3.7:50051"',
     );
     ctrlC(registering);
     expect((await registering.result).code).toBe(0);
   });
+});
+
+test("services list: reports an entry that it cannot read", async () => {
+  const [key, reason] = ["/micro/user-srv/loginService", "the value is not JSON"];
+  await etcd.etcdctl(["put", key, "10.0.0.1:80"]);
+  expect(await run("list")).toMatchObject({ code: 0, stderr: `warning: invalid ${key}: ${reason}\n` });
+  const json = await run("list", "user-srv", "--output", "json");
+  expect(JSON.parse(json.stdout)).toMatchObject({ instances: [], invalid: [{ key, reason }] });
 });
 
 describe("services watch", { timeout: TEST_MS }, () => {

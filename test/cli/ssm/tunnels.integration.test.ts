@@ -267,13 +267,13 @@ describe("--via ssm", { timeout: TEST_MS }, () => {
     const endpoint = ["--endpoint", "http://10.40.9.9:80"];
     const registering = project.start(["services", "register", "far", "--via", "ssm", ...endpoint], options);
     await vi.waitFor(() => expect(registering.output()).toContain("registered as /micro/far/"), WAIT);
-    const get = (): Promise<CliResult> => project.run(["services", "get", "far", "--via", "ssm"], options);
-    expect(await get()).toMatchObject({ code: 0, stdout: "http://10.40.9.9:80\n" });
+    const list = (): Promise<CliResult> => project.run(["services", "list", "far", "--via", "ssm"], options);
+    expect((await list()).stdout).toContain("http://10.40.9.9:80");
     process.kill(-registering.child.pid!, "SIGINT");
     const { code, stderr } = await registering.result;
     expect(code, stderr).toBe(0);
     expect(stderr).toMatch(/registration removed\n$/);
-    expect(await get()).toMatchObject({ code: 1, stdout: "" });
+    expect((await list()).stdout).toMatch(/^SERVICE .*\n$/);
     expect(left()).toEqual([]);
   });
 });

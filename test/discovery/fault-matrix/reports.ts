@@ -1,9 +1,7 @@
 /** What registrations and watchers in client processes have reported. */
-import type { Selection } from "../../../lib/discovery";
 import type { TimedChange } from "./check-changes";
 import type { ClientProcess } from "./support/client-process";
 import type { Report } from "./support/protocol";
-import { prefix } from "./testbed";
 
 /** A registration in a client process. */
 export interface RemoteRegistration {
@@ -12,13 +10,10 @@ export interface RemoteRegistration {
   readonly key: string;
 }
 
-/** A discovery in a client process. */
+/** A discovery of all services in a client process. */
 export interface Watcher {
   readonly client: ClientProcess;
   readonly id: string;
-  /** If set, the order of changes is only checked within each service. */
-  readonly services: readonly string[] | undefined;
-  readonly covers: (key: string) => boolean;
   readonly firstRevision: number;
 }
 
@@ -73,18 +68,4 @@ export function staleMs(watcher: Watcher): number {
     }
   }
   return longest;
-}
-
-/** Returns whether a selection includes a key. Does not use the library's own code for this. */
-export function coveredBy(selection: Selection): (key: string) => boolean {
-  if (typeof selection === "string") {
-    const start = `${prefix}${selection}/`;
-    return (key) => key.startsWith(start) && !key.slice(start.length).includes("/");
-  }
-  if ("all" in selection) {
-    const start = selection.below === undefined ? prefix : `${prefix}${selection.below}/`;
-    return (key) => key.startsWith(start);
-  }
-  const each = selection.map((service) => coveredBy(service));
-  return (key) => each.some((covers) => covers(key));
 }

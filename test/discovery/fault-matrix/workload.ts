@@ -1,10 +1,8 @@
 import { expect, vi } from "vitest";
 import type { UserCredentials } from "../../../lib/client";
-import type { Selection } from "../../../lib/discovery";
 import { checkChanges, keysAt, overlapMs, type ChangeCheck, type Period } from "./check-changes";
 import {
   changesOf,
-  coveredBy,
   instanceCountAt,
   snapshotsOf,
   staleMs,
@@ -51,7 +49,7 @@ export class Workload {
   readonly registrations: RemoteRegistration[] = [];
   private readonly ownClients = new Set<ClientProcess>();
   private readonly registries: { client: ClientProcess; id: string }[] = [];
-  /** Keys of closed registrations whose lease was still in use. */
+  /** Keys of closed registrations. */
   private readonly closed: string[] = [];
   private firstRevision = 0;
   private changeCount = 0;
@@ -67,9 +65,7 @@ export class Workload {
     testbed.log = () => workload.log();
     await Promise.all(testbed.members.map((_, index) => workload.addRegistration(index)));
     workload.firstRevision = testbed.recorder.history.at(-1)?.revision ?? 0;
-    const services = ["permanent", "own-process", "temporary", "last"].map((each) => workload.service(each));
-    const selections: readonly Selection[] = [{ all: true }, services, { all: true, below: name }];
-    await Promise.all(selections.map((selection, index) => workload.addWatcher(index, selection)));
+    await Promise.all(testbed.members.map((_, index) => workload.addWatcher(index)));
     return workload;
   }
 
@@ -87,9 +83,9 @@ export class Workload {
     this.registrations[index] = await this.register(sharedClient, id, "permanent", String(index + 1), index);
   }
 
-  private async addWatcher(index: number, selection: Selection): Promise<void> {
+  private async addWatcher(index: number): Promise<void> {
     const id = `${this.name} watcher ${index + 1}`;
-    this.watchers[index] = await this.watch(this.testbed.sharedClient, id, selection, index);
+    this.watchers[index] = await this.watch(this.testbed.sharedClient, id, index);
   }
 
   private connect(
@@ -119,23 +115,10 @@ export class Workload {
   }
 
   /** @param endpoints @default - those of all members */
-  async watch(
-    client: ClientProcess,
-    id: string,
-    selection: Selection,
-    firstMember = 0,
-    endpoints?: string[],
-  ): Promise<Watcher> {
+  async watch(client: ClientProcess, id: string, firstMember = 0, endpoints?: string[]): Promise<Watcher> {
     const registry = this.connect(client, id, firstMember, endpoints);
-    const ready = await client.run({ action: "discover", id, registry, selection }, "ready");
-    const services = Array.isArray(selection) ? (selection as readonly string[]) : undefined;
-    return {
-      client,
-      id,
-      services,
-      covers: coveredBy(selection),
-      firstRevision: Number(ready.kind === "ready" ? ready.revision : 0),
-    };
+    const ready = await client.run({ action: "discover", id, registry }, "ready");
+    return { client, id, firstRevision: Number(ready.kind === "ready" ? ready.revision : 0) };
   }
 
   async registerInOwnProcess(instance: string, firstMember = 0): Promise<RemoteRegistration> {
@@ -180,7 +163,7 @@ export class Workload {
         "temporary",
         instance,
         index,
-        // In the same registry, so that its lease is not revoked with it.
+        // In the same registry, whose connection to this member is already open.
         `${id}'s registry`,
       );
       await client.run({ action: "close", id: temporary.id }, "closed");
@@ -319,36 +302,28 @@ export class Workload {
   }
 
   private checkWatcher(watcher: Watcher): ChangeCheck {
-    const all = changesOf(watcher);
-    const { id, firstRevision, services } = watcher;
-    const selections = services?.map((service) => coveredBy(service)) ?? [watcher.covers];
-    const checks = selections.map((covers) =>
-      checkChanges(this.testbed.recorder.history, {
-        firstRevision,
-        covers,
-        changes: all.filter(({ key }) => covers(key)),
-      }),
-    );
+    const { id, firstRevision } = watcher;
+    const watched = { firstRevision, covers: () => true, changes: changesOf(watcher) };
+    const { problems, lags, lists } = checkChanges(this.testbed.recorder.history, watched);
     const wasEmptied = snapshotsOf(watcher).some(
       ({ isStale, count, at }, index) =>
         index > 0 && isStale && count === 0 && instanceCountAt(watcher, at) > 0,
     );
     return {
       problems: [
-        ...checks.flatMap(({ problems }) => problems.map((problem) => `${id}: ${problem}`)),
+        ...problems.map((problem) => `${id}: ${problem}`),
         ...(wasEmptied ? [`${id}: had no instances while it was stale`] : []),
       ],
-      lags: checks.flatMap(({ lags }) => lags.map((lag) => ({ ...lag, change: `${id}: ${lag.change}` }))),
-      lists: Math.max(...checks.map(({ lists }) => lists)),
+      lags: lags.map((lag) => ({ ...lag, change: `${id}: ${lag.change}` })),
+      lists,
     };
   }
 
   /** Compares the last snapshot of a watcher with the keys in etcd. */
-  private async snapshotProblems({ client, id, covers }: Watcher): Promise<string[]> {
+  private async snapshotProblems({ client, id }: Watcher): Promise<string[]> {
     const report = await client.run({ action: "list", id }, "listed");
     const listed = report.kind === "listed" ? report.entries : [];
     const expected = [...keysAt(this.testbed.recorder.history, Infinity)]
-      .filter(([key]) => covers(key))
       .map(([key, revision]) => `${key} ${revision}`)
       .sort();
     const isEqual = JSON.stringify([...listed].sort()) === JSON.stringify(expected);

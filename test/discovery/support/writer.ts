@@ -1,15 +1,14 @@
 import type { Etcd3 } from "etcd3";
-import { microLayout } from "../../../lib/discovery";
 
-const layout = microLayout();
+const keyOf = (service: string, instance: string): string => `/micro/${service}/${instance}`;
 
 /** Writes entries like those of registrations. */
 export class Writer {
   constructor(private readonly etcd: Etcd3) {}
 
   async put(service: string, instance: string, endpoint = `http://${instance}`): Promise<bigint> {
-    const value = layout.encode({ service, instance, endpoint, metadata: {} });
-    return this.putRaw(layout.keyOf(service, instance), value);
+    const value = JSON.stringify({ endpoint, metadata: {} });
+    return this.putRaw(keyOf(service, instance), value);
   }
 
   /** @returns the revision */
@@ -20,7 +19,7 @@ export class Writer {
 
   async remove(service: string, instance: string): Promise<bigint> {
     const { header } = await this.etcd.kv.deleteRange({
-      key: Buffer.from(layout.keyOf(service, instance)),
+      key: Buffer.from(keyOf(service, instance)),
     });
     return BigInt(header.revision);
   }
@@ -29,14 +28,12 @@ export class Writer {
   async addAndRemove(service: string, added: readonly string[], removed: readonly string[]): Promise<void> {
     const puts = added.map((instance) => ({
       request_put: {
-        key: Buffer.from(layout.keyOf(service, instance)),
-        value: Buffer.from(
-          layout.encode({ service, instance, endpoint: `http://${Math.random()}`, metadata: {} }),
-        ),
+        key: Buffer.from(keyOf(service, instance)),
+        value: Buffer.from(JSON.stringify({ endpoint: `http://${Math.random()}`, metadata: {} })),
       },
     }));
     const deletions = removed.map((instance) => ({
-      request_delete_range: { key: Buffer.from(layout.keyOf(service, instance)) },
+      request_delete_range: { key: Buffer.from(keyOf(service, instance)) },
     }));
     await this.etcd.kv.txn({ success: [...puts, ...deletions] });
   }

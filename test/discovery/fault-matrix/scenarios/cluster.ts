@@ -6,7 +6,7 @@ import { now } from "../support/protocol";
 import { expectWithin } from "../time-limits";
 import { waitForLeaseExpiry, Workload } from "../workload";
 
-/** Two checks and the timeout of a call (`staleAfterMs`), plus 1 s. */
+/** Two checks and the timeout of a call, plus 1 s. */
 const staleWithinMs = 4000;
 
 export const cluster: readonly Scenario[] = [

@@ -13,19 +13,10 @@ export const compaction: Scenario = {
     const [first, second, third] = testbed.members;
     await testbed.makeLeader(first!);
     const workload = await Workload.start(testbed, "compaction");
-    const suspended = await workload.watch(
-      workload.startClient(),
-      `${workload.name} suspended`,
-      { all: true },
-      2,
-    );
-    const limited = await workload.watch(
-      workload.startClient(),
-      `${workload.name} limited`,
-      { all: true },
-      0,
-      [third!.endpoint],
-    );
+    const suspended = await workload.watch(workload.startClient(), `${workload.name} suspended`, 2);
+    const limited = await workload.watch(workload.startClient(), `${workload.name} limited`, 0, [
+      third!.endpoint,
+    ]);
     suspended.client.freeze();
     third!.freeze();
     await workload.makeChanges(0);

@@ -20,9 +20,7 @@ export const registrations: Scenario = {
       RemoteRegistration,
       RemoteRegistration,
     ];
-    const suspended = await workload.watch(workload.startClient(), `${workload.name} suspended`, {
-      all: true,
-    });
+    const suspended = await workload.watch(workload.startClient(), `${workload.name} suspended`);
 
     const began = now();
     suspended.client.freeze();

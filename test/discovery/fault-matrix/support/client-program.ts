@@ -49,9 +49,6 @@ function connect({ endpoints, tls, user }: Connection, firstMember: number): Ser
 
 function reportRegistration(id: string, registration: Registration): void {
   registration.on("state", ({ state, reason }) => print({ id, kind: "state", state, reason }));
-  registration.on("written", ({ key, modRevision }) =>
-    print({ id, kind: "written", key, revision: String(modRevision) }),
-  );
   registration.on("problem", ({ message, detail }) =>
     print({ id, kind: "problem", message: `${message} (${detail})` }),
   );
@@ -96,12 +93,12 @@ async function run(command: Command): Promise<void> {
       const registration = get(registries, command.registry).register({ endpoint, ...command.options });
       registrations.set(id, registration);
       reportRegistration(id, registration);
-      const { modRevision } = await registration.ready();
-      print({ id, kind: "ready", revision: String(modRevision) });
+      await registration.ready();
+      print({ id, kind: "ready", revision: "0" });
       break;
     }
     case "discover": {
-      const discovery = get(registries, command.registry).discover(command.selection);
+      const discovery = get(registries, command.registry).discover({ all: true });
       discoveries.set(id, discovery);
       reportDiscovery(id, discovery);
       const { revision } = await discovery.ready();
@@ -132,6 +129,12 @@ async function run(command: Command): Promise<void> {
       break;
   }
 }
+
+// Like an application, it withdraws its registrations before it lets the signal end the process.
+process.once("SIGTERM", () => {
+  const closed = Array.from(registries.values(), (registry) => registry.close());
+  void Promise.all(closed).then(() => process.kill(process.pid, "SIGTERM"));
+});
 
 createInterface({ input: process.stdin })
   .on("line", (line) => {

@@ -1,5 +1,5 @@
 import type { UserCredentials } from "../../../../lib/client";
-import type { ChangeType, RegistrationState, Selection } from "../../../../lib/discovery";
+import type { Change, RegistrationState } from "../../../../lib/discovery";
 
 /** How a client connects. Certificates and keys are in PEM. */
 export interface Connection {
@@ -21,7 +21,7 @@ export type Command = { readonly id: string } & (
       readonly registry: string;
       readonly options: { readonly service: string; readonly instance: string; readonly ttlSeconds: number };
     }
-  | { readonly action: "discover"; readonly registry: string; readonly selection: Selection }
+  | { readonly action: "discover"; readonly registry: string }
   | { readonly action: "update"; readonly metadata: Readonly<Record<string, unknown>> }
   | { readonly action: "list" }
   | {
@@ -39,7 +39,6 @@ export type Command = { readonly id: string } & (
 export type Report = { readonly id: string; readonly at: number } & (
   | { readonly kind: "ready"; readonly revision: string }
   | { readonly kind: "state"; readonly state: RegistrationState; readonly reason?: string | undefined }
-  | { readonly kind: "written"; readonly key: string; readonly revision: string }
   | ReportedChange
   | { readonly kind: "snapshot"; readonly isStale: boolean; readonly count: number }
   /** Entries have the format `key modRevision`. */
@@ -50,7 +49,7 @@ export type Report = { readonly id: string; readonly at: number } & (
 
 export interface ReportedChange {
   readonly kind: "change";
-  readonly type: ChangeType;
+  readonly type: Change["type"];
   readonly key: string;
   readonly revision: string;
   /** Revision of the instance. */

@@ -1,0 +1,104 @@
+import { keyValueOf, readRevision, settle, timedOut } from "../client";
+import type { ClusterClient, EndpointProblem, MemberClient, RawWatch, WatchReply } from "../client";
+import type { Finding, InstanceTable } from "./instances";
+
+export const CHECK_EVERY_MS = 500;
+/** A watch hangs if it has sent neither events nor its progress after so many checks. */
+const MAX_SILENT_CHECKS = 2;
+
+interface FeedListener {
+  found(findings: readonly Finding[]): void;
+  /** The table has everything that had happened at this time, by `performance.now()`. */
+  confirmed(at: number): void;
+}
+
+/** Keeps a table up to date: lists its keys, watches them on one member, and checks this member and the watch. */
+export class Feed {
+  private member: MemberClient | undefined;
+  private watch: RawWatch | undefined;
+  /** Why the watch has ended. */
+  private problem: EndpointProblem | undefined;
+  /** The oldest check that the watch has not caught up with. */
+  private awaited: { readonly revision: bigint; readonly at: number } | undefined;
+  private silentChecks = 0;
+
+  constructor(
+    private readonly client: ClusterClient,
+    private readonly table: InstanceTable,
+    private readonly listener: FeedListener,
+  ) {}
+
+  /** Starts the watch, moves it to a different member, or checks it. @throws EndpointProblem; the signal's reason */
+  async check(signal: AbortSignal): Promise<void> {
+    this.throwIfBroken();
+    const at = performance.now();
+    const { range, revision: known } = this.table;
+    // The read needs a quorum, so a different member responds first if this one is frozen or cut off. It also renews
+    // an expired token, which a watch cannot do.
+    const read = (member: MemberClient): Promise<bigint> => readRevision(member, range.key);
+    const { member, value: revision } = await this.client.hedged(read, { first: this.member, signal });
+    const isRestored = revision < known;
+    if (this.watch !== undefined && member === this.member && !isRestored) {
+      // A watch that hangs looks like one without events, so it has to report that it has reached this revision.
+      this.awaited ??= { revision, at };
+      this.silentChecks += 1;
+      this.watch.requestProgress();
+      return;
+    }
+    this.close();
+    this.member = member;
+    await this.list(member, isRestored ? 0n : this.table.revision, signal);
+    if (this.table.revision >= revision) this.listener.confirmed(at);
+    this.watch = await member.watch({
+      reply: (reply) => this.receive(reply),
+      ended: (problem) => (this.problem ??= problem),
+    });
+    // The watch starts one revision early, because a member reports no progress while a watch waits for its first
+    // revision (`progressIfSync` in etcd's server/storage/mvcc/watchable_store.go).
+    this.watch.create({ ...range, watchId: 1, startRevision: this.table.revision });
+    if (signal.aborted) this.close();
+  }
+
+  close(): void {
+    this.watch?.close();
+    this.watch = this.problem = this.awaited = undefined;
+    this.silentChecks = 0;
+  }
+
+  /** Gives up a watch that has ended or hangs. The next check prefers a different member, even if reads still work. */
+  private throwIfBroken(): void {
+    const isHung = this.silentChecks >= MAX_SILENT_CHECKS;
+    const problem = this.problem ?? (isHung ? timedOut(MAX_SILENT_CHECKS * CHECK_EVERY_MS) : undefined);
+    if (problem === undefined) return;
+    this.close();
+    this.member?.suspect();
+    this.member = this.client.ranked()[0];
+    throw problem;
+  }
+
+  /**
+   * Lists the keys at a revision, or at the latest one for 0. At the table's own revision, the list only differs if the
+   * cluster was restored and has passed that revision again, which nothing else would show.
+   */
+  private async list(member: MemberClient, revision: bigint, signal: AbortSignal): Promise<void> {
+    const request = { ...this.table.range, revision: String(revision) };
+    const list = await settle(member.call((etcd, call) => etcd.kv.range(request, call)));
+    signal.throwIfAborted();
+    if (!list.ok && list.problem.kind === "compacted" && revision > 0n) return this.list(member, 0n, signal);
+    if (!list.ok) throw list.problem;
+    const { kvs, header } = list.value;
+    this.listener.found(this.table.replace(kvs.map(keyValueOf), revision || BigInt(header.revision)));
+  }
+
+  private receive({ watchId, revision, events, problem }: WatchReply): void {
+    this.problem ??= problem;
+    if (events.length > 0) this.silentChecks = 0;
+    const unseen = events.filter(({ kv }) => kv.modRevision > this.table.revision);
+    this.listener.found(unseen.flatMap((event) => this.table.apply(event)));
+    const isProgress = watchId === -1 && this.problem === undefined;
+    if (!isProgress || this.awaited === undefined || revision < this.awaited.revision) return;
+    this.listener.confirmed(this.awaited.at);
+    this.awaited = undefined;
+    this.silentChecks = 0;
+  }
+}

@@ -1,0 +1,144 @@
+import { isUtf8 } from "node:buffer";
+import { isDeepStrictEqual } from "node:util";
+import { prefixRange, type KeyRange, type KeyValue, type WatchEvent } from "../client";
+import { checkName, type Layout } from "./layouts";
+
+/** The name of one service, or all services. */
+export type Selection = string | { readonly all: true };
+
+/** One running copy of a service, as registered in etcd. */
+export interface ServiceInstance {
+  readonly service: string;
+  readonly instance: string;
+  /** Address in any format that its clients understand: `http://10.0.3.7:8080`, `10.0.3.7:8080`. */
+  readonly endpoint: string;
+  /** `{}` if there is none. It is not validated: other programs can write any JSON. */
+  readonly metadata: Readonly<Record<string, unknown>>;
+  readonly key: string;
+  readonly createRevision: bigint;
+  readonly modRevision: bigint;
+  /** Decimal; `0` without a lease. */
+  readonly leaseId: string;
+}
+
+/** An entry that cannot be read. If it could be read before, its instance is `removed`. */
+export interface InvalidEntry {
+  readonly key: string;
+  /** One phrase, e.g. `the value is not JSON`. */
+  readonly reason: string;
+  readonly modRevision: bigint;
+}
+
+/** All entries at one revision, ordered by key. */
+export interface Listing {
+  readonly instances: readonly ServiceInstance[];
+  readonly invalid: readonly InvalidEntry[];
+  readonly revision: bigint;
+}
+
+/** A change of one instance. Each is reported once, in the order of the revisions. */
+export interface Change {
+  readonly type: "added" | "changed" | "removed";
+  /** The instance after the change; if it was removed, its last state. */
+  readonly instance: ServiceInstance;
+  /** The instance before the change; only if it was `changed`. */
+  readonly previous?: ServiceInstance | undefined;
+  /** Revision of the change, or of the list if `isFromList`. */
+  readonly revision: bigint;
+  /** Whether it was found by comparing two lists, after a compaction or a restore. Changes in between are unknown. */
+  readonly isFromList: boolean;
+}
+
+export type Finding = Change | InvalidEntry;
+
+/** The known entries of a selection. Each update returns what is new. */
+export class InstanceTable {
+  readonly range: KeyRange;
+  /** Revision of the last update; 0 before the first. */
+  revision = 0n;
+  private readonly service: string | undefined;
+  /** By key in hexadecimal, because not every key is text. */
+  private readonly entries = new Map<string, { entry: ServiceInstance | InvalidEntry; source: string }>();
+  private sorted: Omit<Listing, "revision"> | undefined;
+
+  constructor(
+    private readonly layout: Layout,
+    selection: Selection,
+  ) {
+    this.service = isDeepStrictEqual(selection, { all: true }) ? undefined : checkName("service", selection);
+    this.range = prefixRange(this.service === undefined ? layout.prefix : `${layout.prefix}${this.service}/`);
+  }
+
+  get listing(): Listing {
+    if (this.sorted === undefined) {
+      const all = Array.from(this.entries.values(), ({ entry }) => entry);
+      all.sort((one, other) => (one.key < other.key ? -1 : 1));
+      const instances = all.filter((entry) => "endpoint" in entry);
+      this.sorted = { instances, invalid: all.filter((entry) => "reason" in entry) };
+    }
+    return { ...this.sorted, revision: this.revision };
+  }
+
+  /** Applies an event of a watch. */
+  apply({ type, kv }: WatchEvent): Finding[] {
+    this.revision = kv.modRevision;
+    return this.set(kv.key.toString("hex"), type === "put" ? kv : undefined, false);
+  }
+
+  /** Replaces all entries with a list. The first list counts as the writes of its entries. */
+  replace(kvs: readonly KeyValue[], revision: bigint): Finding[] {
+    if (this.revision === 0n) {
+      const writes = kvs.toSorted(byRevision).flatMap((kv) => this.apply({ type: "put", kv }));
+      this.revision = revision;
+      return writes;
+    }
+    this.revision = revision;
+    const listed = new Map(kvs.map((kv) => [kv.key.toString("hex"), kv]));
+    const ids = new Set([...listed.keys(), ...this.entries.keys()]);
+    return [...ids].flatMap((id) => this.set(id, listed.get(id), true));
+  }
+
+  private set(id: string, kv: KeyValue | undefined, isFromList: boolean): Finding[] {
+    // The revision is not enough: after a restore, the same revision can have a different value.
+    const source = [kv?.modRevision, kv?.leaseId, kv?.value].join();
+    const [known, entry] = [this.entries.get(id), kv && this.read(kv)];
+    if (entry === undefined ? known === undefined : known?.source === source) return [];
+    if (entry === undefined) this.entries.delete(id);
+    else this.entries.set(id, { entry, source });
+    this.sorted = undefined;
+    const moment = { revision: this.revision, isFromList };
+    const previous = known && "endpoint" in known.entry ? known.entry : undefined;
+    if (entry && "endpoint" in entry)
+      return [{ type: previous ? "changed" : "added", instance: entry, previous, ...moment }];
+    const removed: Finding[] = previous ? [{ type: "removed", instance: previous, ...moment }] : [];
+    return entry ? [...removed, entry] : removed;
+  }
+
+  /** @returns `undefined` for a different service with the same prefix, such as `shop/basket` for `shop` */
+  private read({ key: bytes, value, ...stored }: KeyValue): ServiceInstance | InvalidEntry | undefined {
+    const { prefix, hasNestedInstances, endpointField, metadataField } = this.layout;
+    const key = bytes.toString();
+    const invalid = (reason: string): InvalidEntry => ({ key, reason, modRevision: stored.modRevision });
+    const path = key.slice(prefix.length);
+    const slash = hasNestedInstances && this.service ? this.service.length : path.lastIndexOf("/");
+    const [service, instance] = [path.slice(0, slash), path.slice(slash + 1)];
+    if (this.service !== undefined && service !== this.service) return undefined;
+    if (slash < 1 || instance === "" || !isUtf8(bytes) || /\p{Cc}/u.test(path))
+      return invalid(`the key is not ${prefix}SERVICE/INSTANCE`);
+    let fields: Record<string, unknown> | null;
+    try {
+      fields = JSON.parse(value.toString()) as typeof fields;
+    } catch {
+      return invalid("the value is not JSON");
+    }
+    const endpoint = fields?.[endpointField];
+    if (typeof endpoint !== "string" || endpoint === "") return invalid(`the value has no ${endpointField}`);
+    // Go writes null for no metadata.
+    const metadata = (fields?.[metadataField] ?? {}) as ServiceInstance["metadata"];
+    return { service, instance, endpoint, metadata, key, ...stored };
+  }
+}
+
+export function byRevision(one: { modRevision: bigint }, other: { modRevision: bigint }): number {
+  return Number(one.modRevision - other.modRevision);
+}

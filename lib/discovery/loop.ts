@@ -1,0 +1,97 @@
+import { isAboutUser, pause, settle, untilAborted, type EndpointProblem } from "../client";
+import { ExternalError } from "../common/errors";
+
+/** Limits the time to wait. The registration or discovery itself continues until it is closed. */
+export interface ReadyOptions {
+  /** Rejects with the signal's reason. @default - none */
+  readonly signal?: AbortSignal | undefined;
+  /** @default - as long as it takes */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** Repeats the step of a registration or discovery, and lets callers wait for its result. */
+export class Loop {
+  private readonly stopping = new AbortController();
+  /** Aborted by `stop()`. */
+  readonly signal: AbortSignal = this.stopping.signal;
+  /** Why the last step failed; `undefined` if it succeeded. */
+  problem: EndpointProblem | undefined;
+  private resting = new AbortController();
+  private readonly waiters = new Set<(error?: Error) => void>();
+
+  /** Runs until `stop()`. Its pauses keep the process alive. */
+  async run(everyMs: number, step: () => Promise<void>, failed: (problem: EndpointProblem) => void) {
+    let failures = 0;
+    try {
+      while (!this.signal.aborted) {
+        this.resting = new AbortController();
+        const result = await settle(untilAborted(step(), this.signal));
+        this.problem = result.ok ? undefined : result.problem;
+        failures = result.ok ? 0 : failures + 1;
+        if (!result.ok) emitSafely(() => failed(result.problem));
+        if (result.ok || needsAction(result.problem)) for (const notify of this.waiters) notify(this.problem);
+        await pause(result.ok ? everyMs : retryDelayMs(failures), this.resting.signal);
+      }
+    } catch (error) {
+      if (error !== this.signal.reason) throw error;
+    }
+  }
+
+  /** Starts the next step now, or as soon as the current one has ended. */
+  wake(): void {
+    this.resting.abort();
+  }
+
+  /** @param reason the error for all callers of `until()` */
+  stop(reason: Error): void {
+    this.stopping.abort(reason);
+    this.wake();
+    for (const notify of this.waiters) notify(reason);
+  }
+
+  /** Waits for a step after which `isDone` is true. Fails if a step has a problem that retries cannot solve. */
+  async until(isDone: () => boolean, { signal, timeoutMs = Infinity }: ReadyOptions = {}): Promise<void> {
+    this.signal.throwIfAborted();
+    if (isDone()) return;
+    let notify!: (error?: Error) => void;
+    const done = new Promise<void>((resolve, reject) => {
+      notify = (error) => {
+        if (error !== undefined) reject(error);
+        else if (isDone()) resolve();
+      };
+    });
+    this.waiters.add(notify);
+    const timer = timeoutMs < Infinity && setTimeout(() => notify(this.timedOut(timeoutMs)), timeoutMs);
+    await untilAborted(done, signal).finally(() => {
+      if (timer) clearTimeout(timer);
+      this.waiters.delete(notify);
+    });
+  }
+
+  private timedOut(timeoutMs: number): Error {
+    const { message = "no member has responded", remedy } = this.problem ?? {};
+    return new ExternalError(`not ready within ${timeoutMs} ms: ${message}`, { remedy, cause: this.problem });
+  }
+}
+
+/** Whether retries cannot succeed until the user, the request or the certificates are corrected. */
+function needsAction({ kind }: EndpointProblem): boolean {
+  if (isAboutUser(kind)) return kind !== "invalid-token";
+  return kind === "too-large" || kind === "tls" || /^(speaks|(server|client)-certificate)-/.test(kind);
+}
+
+/** The delay starts short, to notice the end of an election. Half of it is random, to spread the clients' retries. */
+function retryDelayMs(failures: number): number {
+  return Math.min(1000, 50 * 2 ** failures) * (0.5 + Math.random() / 2);
+}
+
+/** Emits an event. An error thrown by a listener becomes an uncaught exception, and does not interrupt the caller. */
+export function emitSafely(emit: () => void): void {
+  try {
+    emit();
+  } catch (error) {
+    queueMicrotask(() => {
+      throw error;
+    });
+  }
+}

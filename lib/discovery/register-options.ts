@@ -1,0 +1,74 @@
+import { randomBytes } from "node:crypto";
+import { isIPv6 } from "node:net";
+import { hostname } from "node:os";
+import { inspect } from "node:util";
+import { allOf, UsageError } from "../common/errors";
+import { checkName, type Layout } from "./layouts";
+
+/** One running copy of a service. */
+export interface RegisterOptions {
+  /** Name of the service, e.g. `user-srv/login`. */
+  readonly service: string;
+  /** Unique name within the service. @default - host name, process ID and a random part */
+  readonly instance?: string | undefined;
+  /** Address for clients, in any format. Addresses that are only for listening, like `0.0.0.0:8080`, are refused. */
+  readonly endpoint: string;
+  /** A small object that can be converted to JSON. @default {} */
+  readonly metadata?: object | undefined;
+  /** How long a crashed process stays listed. A whole number, at least 5. @default 15 */
+  readonly ttlSeconds?: number | undefined;
+}
+
+/** A lease must outlast an election, which takes 1 to 2 s: https://etcd.io/docs/v3.5/tuning/ */
+const MIN_TTL_SECONDS = 5;
+/** Limit of Node's timers: https://nodejs.org/api/timers.html#settimeoutcallback-delay-args */
+const MAX_TTL_SECONDS = Math.floor((2 ** 31 - 1) / 1000);
+/** Hosts with which servers listen on all addresses: as `URL` writes them, and the wildcards of other languages. */
+const UNSPECIFIED_HOSTS = ["0.0.0.0", "[::]", "[::ffff:0:0]", "", "*", "+"];
+
+/** Adds the defaults. @throws UsageError naming every invalid option */
+export function checkOptions(options: RegisterOptions, layout: Layout) {
+  // The name has a random part, because containers often have the same host name and process ID.
+  const { instance = `${hostname()}-${process.pid}-${randomBytes(4).toString("hex")}` } = options;
+  return allOf({
+    service: () => checkName("service", options.service),
+    instance: () => checkName("instance", instance, layout.hasNestedInstances),
+    endpoint: () => checkEndpoint(options.endpoint),
+    metadata: () => copyMetadata(options.metadata ?? {}),
+    ttlSeconds: () => checkTtl(options.ttlSeconds ?? 15),
+  });
+}
+
+function checkTtl(seconds: number): number {
+  if (Number.isInteger(seconds) && seconds >= MIN_TTL_SECONDS && seconds <= MAX_TTL_SECONDS) return seconds;
+  const range = `from ${MIN_TTL_SECONDS} to ${MAX_TTL_SECONDS}`;
+  throw new UsageError(`the TTL must be a whole number of seconds ${range}, got ${inspect(seconds)}`);
+}
+
+/** Refuses addresses that a server can listen on, but no client can connect to. Other formats are not checked. */
+function checkEndpoint(endpoint: unknown): string {
+  const invalid = (reason: string): Error => new UsageError(`endpoint ${inspect(endpoint)} ${reason}`);
+  if (typeof endpoint !== "string" || endpoint === "") throw invalid("is not an address like 10.0.3.7:8080");
+  const authority = /^(?:[\w+.-]+:\/{2,3}|\/\/)?(?:[^/@]*@)?([^/?#]*)/.exec(endpoint.trim())?.[1] ?? "";
+  // Paths of sockets and plain numbers are not network addresses.
+  if (authority === "" || /^(unix|\d+$)/.test(endpoint)) return endpoint;
+  // Without brackets, the end of an IPv6 address looks like a port.
+  const [, host = authority, port] = (isIPv6(authority) ? null : /^(.*):(\d+)$/.exec(authority)) ?? [];
+  const url = `http://${isIPv6(host) ? `[${host}]` : host}`;
+  if (UNSPECIFIED_HOSTS.includes(URL.canParse(url) ? new URL(url).hostname : host))
+    throw invalid("is an address to listen on: use the address or name at which clients reach this machine");
+  if (Number(port) === 0 && !/^[^[].*:/.test(host))
+    throw invalid("has the port 0: use the port that the server listens on");
+  return endpoint;
+}
+
+/** Returns a copy, so that later changes of the application's object have no effect in etcd. */
+function copyMetadata(metadata: unknown): object {
+  if (typeof metadata !== "object" || Array.isArray(metadata))
+    throw new UsageError(`metadata must be an object, got ${inspect(metadata)}`);
+  try {
+    return JSON.parse(JSON.stringify(metadata)) as object;
+  } catch (cause) {
+    throw new UsageError(`metadata cannot be converted to JSON: ${(cause as Error).message}`, { cause });
+  }
+}
