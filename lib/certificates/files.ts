@@ -92,20 +92,18 @@ function fileProblems(
 ): FileProblem[] {
   if (file === undefined) return [];
   if (!isPemFile(file)) return [file];
-  const { title, content } = file;
+  const { title, path, content } = file;
   const isUsable =
     expected === "certificate" ? certificatesIn(content).length > 0 : privateKeyIn(content) !== undefined;
   if (isUsable) return [];
+  if (expected === "private key" && content.includes("ENCRYPTED")) {
+    const [from, to] = [path, newFile(path, ".key")].map(quoteForShell);
+    const message = `${title} is encrypted with a passphrase, which etcd does not support`;
+    const remedy = `remove the passphrase, and use the new file: openssl pkey -in ${from} -out ${to}`;
+    return [{ kind: "encrypted", message, remedy }];
+  }
   const remedy = 'see "File formats" in docs/certificates.md';
-  return expected === "private key" && content.includes("ENCRYPTED")
-    ? [
-        {
-          kind: "encrypted",
-          message: `${title} is encrypted with a passphrase, which etcd does not support`,
-          remedy,
-        },
-      ]
-    : [{ kind: "unusable", message: `${title} is not a PEM ${expected}`, remedy }];
+  return [{ kind: "unusable", message: `${title} is not a PEM ${expected}`, remedy }];
 }
 
 /** Like etcd, expects the certificate of the key first, followed by those of its CAs. */

@@ -292,7 +292,10 @@ export function refuse(problems: readonly FileProblem[]): void {
 }
 
 /** @param leaves the certificates that this CA has to sign */
-function missingSigner({ signer, problems, keyProblem }: Authority, leaves: readonly Leaf[]): FileProblem[] {
+function missingSigner(
+  { plan: { keyFile }, signer, problems, keyProblem }: Authority,
+  leaves: readonly Leaf[],
+): FileProblem[] {
   // Other problems of the CA are already reported.
   if (signer !== undefined || keyProblem === undefined || problems.length > 0 || leaves.length === 0)
     return [];
@@ -306,7 +309,7 @@ function missingSigner({ signer, problems, keyProblem }: Authority, leaves: read
       remedy:
         keyProblem.kind === "missing"
           ? "restore the key and try again; you can remove the key afterwards"
-          : `replace it with a decrypted copy: ${keyProblem.remedy}\nyou can restore the encrypted key afterwards`,
+          : `${keyProblem.remedy}\nthen move it to ${keyFile}; you can restore the encrypted key afterwards`,
     },
   ];
 }

@@ -227,7 +227,7 @@ describe("--via ssm", { timeout: TEST_MS }, () => {
     process.kill(broken!.cli, "SIGKILL");
     await vi.waitFor(() => expect(verify.output()).toContain("tunnel was closed"), WAIT);
     expect(isAlive(broken!.plugin)).toBe(false);
-    await vi.waitFor(() => expect(lastLine()).toMatch(/leader|follower/), WAIT);
+    await vi.waitFor(() => expect(lastLine()).toBe("etcd-0: healthy"), WAIT);
 
     process.kill(-verify.child.pid!, "SIGINT");
     const { code, stderr } = await verify.result;
