@@ -61,7 +61,8 @@ export async function withEndpoints<T>(
     privateNetwork,
     callTimeoutMs,
     signal,
-    clientCommand: (name) => clientCommand(name, { ...options, target }, options.user && user?.name),
+    clientCommand: (name, asUser = options.user && user?.name) =>
+      clientCommand(name, { ...options, target }, asUser),
   };
   const tunnels = await tunnelsIfNeeded(options.via, outputs, connection, signal);
   const route = tunnels && { connectTo: tunnels.connectTo, tunnelFailure: tunnels.tunnelFailure };

@@ -63,7 +63,9 @@ async function unconfirmedMembers(cluster: Cluster, options: DefinitionOptions, 
     verify({ ...connection, checks: [gatewayAccess.id, "membership"] }),
   );
   const { results = [] } = checks.find(({ id }) => id === gatewayAccess.id) ?? {};
-  const open = results.filter(({ outcome }) => outcome === "failed" || outcome === "warned");
+  const open = results.filter(
+    ({ outcome, kind }) => outcome === "failed" || (outcome === "warned" && kind !== "unfinished"),
+  );
   if (open.length > 0) return open.map(({ endpoint = "" }) => endpoint);
   const isTested = results.every(({ kind }) => kind === "gateway-rejects-anonymous");
   if (verdict === "healthy" && isTested && cluster.learners.length === 0) return [];

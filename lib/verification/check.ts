@@ -27,8 +27,10 @@ export type FindingKind =
   | "different-data"
   /** The HTTP gateway was tested, and requires a password. */
   | "gateway-rejects-anonymous"
-  /** The HTTP gateway can only be tested with a client certificate that has no common name. */
-  | "gateway-not-tested";
+  /** Skipped, because the cluster does not have what the check is about. */
+  | "not-applicable"
+  /** A security check has no result. */
+  | "unfinished";
 
 /** A finding of a check, about one member or about the cluster. */
 export interface Finding {
@@ -56,6 +58,14 @@ export const skipped = (reason: string, endpoint?: Endpoint): Finding => ({
   endpoint,
   reason,
 });
+
+export const notApplicable = (reason: string): Finding => ({ ...skipped(reason), kind: "not-applicable" });
+
+/** A security check without a result. It becomes a warning, unless another check fails. */
+export const unfinished = (
+  reason: string,
+  remedy = "Check again, with a longer --call-timeout.",
+): Finding => ({ ...skipped(`could not be checked: ${reason}`), kind: "unfinished", remedy });
 
 export const warned = (reason: string, remedy?: string, endpoint?: Endpoint): Finding => ({
   outcome: "warned",
@@ -85,7 +95,7 @@ export interface CheckedMember {
   readonly status: Promise<StatusAnswer>;
   /** The member list that this member returns. */
   readonly memberList: Promise<Answer<readonly ListedMember[]>>;
-  /** A TLS handshake without a client certificate; for `https://` only. */
+  /** A TLS handshake with our client certificate; for `https://` only. */
   readonly handshake: () => Promise<TlsHandshake>;
   /** The results of probing this member's peer URLs. */
   readonly peers: () => Promise<readonly PeerPort[]>;
@@ -105,6 +115,8 @@ export interface CheckContext extends AdviceContext {
   readonly members: readonly CheckedMember[];
   /** The responses of all endpoints: settles with the slowest one. */
   readonly facts: Promise<readonly MemberFacts[]>;
+  /** The command `grant` for this cluster, without backticks. By default, it runs as the current user. */
+  readonly grantCommand: (user?: string) => string;
   readonly keys: TemporaryKeys;
   /** The prefix of all keys that the checks write; ends with a slash. */
   readonly keyPrefix: string;
@@ -222,12 +234,13 @@ export async function allMetrics({ members }: CheckContext): Promise<Metrics[]> 
 /** Checks the peer ports of each member that responds, even if it rejects the user. */
 export function checkPeerPorts(
   context: CheckContext,
-  check: (ports: readonly PeerPort[]) => Finding[],
+  check: (ports: readonly PeerPort[]) => MemberFindings,
+  ifUnknown: (reason: string) => Finding = skipped,
 ): Promise<Finding[]> {
   return checkAll(context, async ({ status, peers }) => {
     if (isSilent(await status)) return noResponse;
     const ports = await peers();
-    return ports.length === 0 ? skipped("its peer URLs are unknown") : check(ports);
+    return ports.length === 0 ? ifUnknown("its peer URLs are unknown") : check(ports);
   });
 }
 

@@ -47,10 +47,10 @@ export type ClusterConnection = ClusterEndpoints & {
    */
   readonly user?: UserCredentials | undefined;
   /**
-   * Formats a command of `cdktf-etcd` with the options of this connection, for advice.
+   * Formats a command of `cdktf-etcd` with the options of this connection, for advice. `user` replaces its user.
    * @default - with `--endpoints`; the credentials are left to etcdctl's environment variables
    */
-  readonly clientCommand?: ((name: "etcdctl" | "defrag") => string) | undefined;
+  readonly clientCommand?: ((name: "etcdctl" | "defrag" | "grant", user?: string) => string) | undefined;
   /**
    * Cancels all requests. The promise rejects with the signal's reason, after the keys that were written are removed.
    */

@@ -1,7 +1,14 @@
 import { isAboutUser, isOutOfReach, settle, untilAborted } from "../client";
 import { UsageError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
-import { withLogsCommand, type Check, type CheckContext, type CheckedMember, type Finding } from "./check";
+import {
+  notApplicable,
+  withLogsCommand,
+  type Check,
+  type CheckContext,
+  type CheckedMember,
+  type Finding,
+} from "./check";
 import { allChecks } from "./checks";
 import { authentication } from "./checks/authentication";
 import { latestBackup } from "./checks/backups";
@@ -13,7 +20,7 @@ import type { ListedMember, MemberFacts } from "./probes/member-status";
 import { memberMetrics } from "./probes/metrics";
 import { peerUrlsOf, probePeerPort } from "./probes/ports";
 import { probeTls } from "./probes/tls-handshake";
-import type { CheckReport, EndpointStatus, Verdict, VerificationReport } from "./report";
+import type { CheckReport, CheckResult, EndpointStatus, Verdict, VerificationReport } from "./report";
 import { withSession, type Session } from "./session";
 import { statusRow } from "./status";
 import { randomKeyPrefix, TemporaryKeys } from "./temporary-keys";
@@ -61,12 +68,13 @@ export async function verifyOnce(
   try {
     const answers = Promise.all([
       context.facts,
-      Promise.all(checks.map((check) => runCheck(check, context, options))),
+      Promise.all(checks.map((check) => runCheck(check, context))),
       certificateExpiries(context, checks),
       // The check reports why backups cannot be read.
       checks.includes(latestBackup) ? context.backups?.().catch(() => undefined) : undefined,
     ]);
-    const [facts, reports, certificates, backups] = await untilAborted(answers, options.signal);
+    const [facts, ran, certificates, backups] = await untilAborted(answers, options.signal);
+    const reports = withFinalOutcomes(ran, options);
     const endpoints = facts.map((fact) => statusRow(fact.endpoint, fact.status, options.expectation));
     return {
       verdict: verdictOf(endpoints, reports, options),
@@ -123,7 +131,7 @@ function startRequests(session: Session, options: VerifyOptions): CheckContext {
       client: member,
       status,
       memberList,
-      handshake: once(() => probeTls(endpoint, session.tls.bare(), callTimeoutMs)),
+      handshake: once(() => probeTls(endpoint, session.tls.own(), callTimeoutMs)),
       peers: once(async () => {
         const urls = await peerUrlsOf(endpoint, options.expectation, status, memberList);
         return Promise.all(urls.map((url) => probePeerPort(endpoint, url, session.tls, callTimeoutMs)));
@@ -142,13 +150,16 @@ function startRequests(session: Session, options: VerifyOptions): CheckContext {
     })),
   );
   const urls = quoteForShell(members.map(({ endpoint }) => endpoint.url).join(","));
-  const { clientCommand = (name) => `cdktf-etcd ${name} --endpoints ${urls}` } = options;
+  const withEndpoints = (name: string, user?: string): string =>
+    `cdktf-etcd ${name} --endpoints ${urls}${user === undefined ? "" : ` --user ${user}`}`;
+  const { clientCommand = withEndpoints } = options;
   return {
     members,
     expectation: options.expectation,
     facts,
     etcdctl: (args) => `\`${clientCommand("etcdctl")} ${args}\``,
     defrag: `\`${clientCommand("defrag")}\``,
+    grantCommand: (user) => clientCommand("grant", user),
     keys: new TemporaryKeys(callTimeoutMs),
     keyPrefix: randomKeyPrefix(),
     callTimeoutMs,
@@ -160,22 +171,16 @@ function startRequests(session: Session, options: VerifyOptions): CheckContext {
   };
 }
 
-async function runCheck(
-  check: Check,
-  context: CheckContext,
-  { strict = false }: VerifyOptions,
-): Promise<CheckReport> {
+async function runCheck(check: Check, context: CheckContext): Promise<Omit<CheckReport, "outcome">> {
   const began = performance.now();
   const skipped = check.skip?.(context);
-  const found: Finding[] =
+  const findings =
     skipped === undefined
       ? await explainSkipped(await check.run(context), context)
-      : [{ outcome: "skipped", reason: skipped }];
-  const findings = strict ? found.map(warningAsFailure) : found;
+      : [notApplicable(skipped)];
   return {
     id: check.id,
     title: check.title,
-    outcome: worstOutcome(findings.map(({ outcome }) => outcome)),
     results: findings.map(({ outcome, kind, endpoint, reason, remedy, lasting }) => ({
       outcome,
       kind,
@@ -187,6 +192,21 @@ async function runCheck(
     })),
     tookMs: performance.now() - began,
   };
+}
+
+/** After a failure, such as a lost quorum, unfinished checks stay skipped: their warnings would hide the cause. */
+function withFinalOutcomes(
+  checks: readonly Omit<CheckReport, "outcome">[],
+  { strict = false }: VerifyOptions,
+): CheckReport[] {
+  const hasFailed = checks.some(({ results }) => results.some(({ outcome }) => outcome === "failed"));
+  return checks.map((check) => {
+    const results = check.results.map((result): CheckResult => {
+      const isWarning = result.outcome === "warned" || (result.kind === "unfinished" && !hasFailed);
+      return isWarning ? { ...result, outcome: strict ? "failed" : "warned" } : result;
+    });
+    return { ...check, outcome: worstOutcome(results.map(({ outcome }) => outcome)), results };
+  });
 }
 
 /** Members that reject the user do respond. `authentication` reports the cause and the remedy. */
@@ -208,9 +228,6 @@ function verdictOf(
   if (privateNetwork && endpoints.every(({ problem }) => isOutOfReach(problem?.kind))) return "unreachable";
   return checks.some(({ outcome }) => outcome === "failed") ? "unhealthy" : "healthy";
 }
-
-const warningAsFailure = (finding: Finding): Finding =>
-  finding.outcome === "warned" ? { ...finding, outcome: "failed" } : finding;
 
 /** Sends a request when it is first needed, and keeps the answer. */
 function once<T>(request: () => Promise<T>): () => Promise<T> {

@@ -84,6 +84,6 @@ test("verify: reports a user with the name of a member, the role root and a pass
   await etcdctl("user add booting:secret");
   await etcdctl("user grant-role booting root");
   expect((await run("verify --checks full-access --output json")).stdout).toContain(
-    "revoke-role booting root",
+    "revoke-role -- booting root",
   );
 });

@@ -61,7 +61,7 @@ function deploy(value: object = OUTPUTS): void {
 test("monitoring --stack: takes the members from the stack", async () => {
   synth([{ ...SHOP, etcd: { metricsPort: 2381 } }]);
   const { stdout } = await cli("monitoring", ...STACK);
-  expect(stdout).toContain(`npx cdktf-etcd verify --stack ${FOLDER} --report`);
+  expect(stdout).toContain(`npx cdktf-etcd verify --stack ${FOLDER} --skip`);
   expect(readFileSync("monitoring/shop.prometheus.yml", "utf8").match(/ 10\.[\d.]+:2381$/gm)).toHaveLength(3);
 });
 

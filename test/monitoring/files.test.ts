@@ -4,7 +4,9 @@ import { expect, test } from "vitest";
 import { parse, stringify } from "yaml";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { allChecks } from "../../lib/verification/checks";
+import { renderPrometheus } from "../../lib/verification/printers/prometheus";
 import { cli, inEmptyFolder } from "../cli/in-process";
+import { sampleReport } from "../verification/support/sample-report";
 import { alertsIn } from "./rules";
 
 const etcd = { metricsPort: 2381 };
@@ -45,7 +47,7 @@ test("monitoring: prints the files, and the command for the timer", async () => 
 
     Prometheus must reach [fd00::1]:2381, [fd00::2]:2381, [fd00::3]:2381.
     Run this every 5 minutes on the machine of node_exporter (localhost:9100):
-      cdktf-etcd verify --target ssh --report prometheus=/var/lib/prometheus/node-exporter/etcd-demo.prom
+      cdktf-etcd verify --target ssh --skip full-access,gateway-access,client-access,peer-access --report prometheus=/var/lib/prometheus/node-exporter/etcd-demo.prom
     "
   `);
   expect(targets()).toEqual(["a [fd00::1]:2381", "no [fd00::2]:2381", "c [fd00::3]:2381"]);
@@ -79,7 +81,7 @@ test.each([
 ])("monitoring --endpoints %s %j: needs no definition", async (endpoints, options, expected) => {
   const output = await write(undefined, "--endpoints", endpoints, "--name", "demo", ...options);
   expect(targets()).toEqual(expected);
-  expect(output).toMatch(/cdktf-etcd verify --endpoints \S+ --name demo --report/);
+  expect(output).toMatch(/cdktf-etcd verify --endpoints \S+ --name demo --skip \S+ --report/);
 });
 
 test("monitoring: each alert links to its section of the written runbook, which needs no other page", async () => {
@@ -101,11 +103,29 @@ test("docs/monitoring.md: lists every alert", () => {
   expect(listed.map(([, name]) => name).sort()).toEqual(names.sort());
 });
 
-test("docs/runbook.md: names only checks that exist", () => {
-  const lists = [...readFileSync("docs/runbook.md", "utf8").matchAll(/--checks (\S+)/g)];
-  expect(allChecks.map(({ id }) => id)).toEqual(
-    expect.arrayContaining(lists.flatMap(([, ids = ""]) => ids.split(","))),
-  );
+const READERS = [
+  "templates/monitoring/rules.yml",
+  "templates/monitoring/dashboard.json",
+  "docs/runbook.md",
+  "docs/monitoring.md",
+]
+  .map((file) => readFileSync(file, "utf8"))
+  .join("\n");
+
+test("monitoring: rules, panels and pages name only checks that exist", () => {
+  const lists = [...READERS.matchAll(/(?:--checks |--skip |\bcheck[=!~]+\\?")([\w,|-]+)/g)];
+  const named = lists.flatMap(([, ids = ""]) => ids.split(/[,|]/));
+  expect(named).toContain("no-alarms");
+  expect(allChecks.map(({ id }) => id)).toEqual(expect.arrayContaining(named));
+});
+
+test("monitoring: verify writes exactly the documented metrics, and all that rules and panels read", () => {
+  const namesIn = (text: string): string[] => [...new Set(text.match(/cdktf_etcd_\w+/g))].sort();
+  const now = new Date();
+  const certificates = [{ purpose: "server", owner: "a", expiresAt: now, renewAt: now }] as const;
+  const written = namesIn(renderPrometheus({ ...sampleReport, certificates, latestBackupAt: now }));
+  expect(written).toEqual(namesIn(readFileSync("docs/verification.md", "utf8")));
+  expect(written).toEqual(expect.arrayContaining(namesIn(READERS)));
 });
 
 test("monitoring --runbook-url: cannot add code to the templates of Prometheus", async () => {

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { EndpointProblem, MemberClient } from "../../lib/client";
 import { renderTable, verify, waitUntilHealthy, type VerificationReport } from "../../lib/verification";
+import { CliProject } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { stopAfterFailure } from "../support/stop-after-failure";
@@ -22,6 +23,16 @@ stopAfterFailure();
 
 const verifyAs = (user: typeof root): Promise<VerificationReport> =>
   verify({ expectation: cluster.expectation, callTimeoutMs: 10_000, user });
+
+/** Runs the commands of a remedy in a shell that is set up for root. */
+async function follow(remedy = ""): Promise<void> {
+  const project = await CliProject.create();
+  const env = { ETCDCTL_USER: root.name, ETCDCTL_PASSWORD: root.password };
+  for (const [, command] of remedy.matchAll(/`cdktf-etcd ([^`]+)`/g)) {
+    const { code, output } = await project.shell(`$CLI ${command}`, { env });
+    expect(code, output).toBe(0);
+  }
+}
 
 test("authentication: warns if a user is given but authentication is not enabled, and passes as root", async () => {
   const before = await verifyAs(root);
@@ -61,23 +72,18 @@ test("full-access: names users with the role root, or with write access to all k
   expect(report.verdict).toBe("healthy");
   const [finding] = check(report, "full-access").results;
   expect(finding).toMatchObject({ outcome: "warned", reason: "besides root: eve, mallory and trudy" });
-  for (const command of /revoke it: `(.*)`/.exec(finding?.remedy ?? "")![1]!.split("; "))
-    await etcdctl(command.replace("etcdctl ", ""));
+  await follow(finding?.remedy);
   expect(check(await verifyAs(root), "full-access").outcome).toBe("passed");
 });
 
 test("authentication: the commands in the remedy grant the missing permissions", async () => {
   const refused = await verifyAs(app);
   expect(failedChecks(refused)).toEqual(["authentication"]);
-  const commands = /`(.*)`/.exec(check(refused, "authentication").results[0]?.remedy ?? "")?.[1] ?? "";
-  for (const command of commands.split("; ")) {
-    const [program, ...args] = command.split(" ");
-    expect(program).toBe("etcdctl");
-    await cluster.etcdctl([asRoot, ...args]);
-  }
+  await follow(check(refused, "authentication").results[0]?.remedy);
   const allowed = await verifyAs(app);
   expect(failedChecks(allowed)).toEqual([]);
   expect(check(allowed, "write-read").outcome).toBe("passed");
+  expect(check(allowed, "full-access").results).toMatchObject([{ outcome: "warned", kind: "unfinished" }]);
 });
 
 test("verify: gives one reason for all checks that need the status, if only root can read it", async () => {
@@ -121,5 +127,5 @@ test("authentication: does not fail if there is no quorum", async () => {
     { timeout: 20_000, interval: 200 },
   );
   expect(failedChecks(report)).toContain("member-answers");
-  expect(failedChecks(report)).not.toContain("authentication");
+  expect(check(report, "authentication").outcome).toBe("skipped");
 });

@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from "node:util";
 import { describe, expect, test } from "vitest";
-import { renderTable, type VerificationReport } from "../../lib/verification";
+import { renderTable, type CheckResult, type VerificationReport } from "../../lib/verification";
 import { formats, printers } from "../../lib/verification/printers";
 import { renderJson, renderStatusJson } from "../../lib/verification/printers/json";
 import { renderStatusTable } from "../../lib/verification/printers/status-table";
@@ -47,10 +47,17 @@ describe("table", () => {
     expect(renderTable(sampleReport, { verbose: true })).toMatchSnapshot();
   });
 
-  test("counts checks that no member could complete, unless others failed", () => {
+  test("names the skipped checks that apply to the cluster, unless others failed", () => {
     const slow = reportOfMany(3, () => ({ outcome: "skipped", reason: "does not respond" }));
     const skipped = slow.checks.map((check) => ({ ...check, outcome: "skipped" as const }));
-    expect(renderTable({ ...slow, checks: skipped })).toMatch(/: \d+ checks? skipped in /);
+    expect(renderTable({ ...slow, checks: skipped })).toMatch(/; skipped: raft-lag$/);
+    const only = (change: Partial<CheckResult>): string =>
+      renderTable({
+        ...slow,
+        checks: skipped.map((one) => ({ ...one, results: [{ ...one.results[0]!, ...change }] })),
+      });
+    expect(only({ member: undefined, endpoint: undefined })).toMatch(/; skipped: raft-lag$/);
+    expect(only({ kind: "not-applicable" })).not.toContain("skipped");
     const failed = sampleReport.checks.filter(({ outcome }) => outcome === "failed");
     expect(renderTable({ ...slow, checks: [...skipped, ...failed] })).not.toContain("skipped");
   });

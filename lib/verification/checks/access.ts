@@ -9,13 +9,14 @@ import {
   noResponse,
   passed,
   skipped,
+  unfinished,
   warned,
   type Check,
   type CheckContext,
   type CheckedMember,
   type Finding,
 } from "../check";
-import type { PeerPort } from "../probes/ports";
+import { tryAsPeer, type PeerPort } from "../probes/ports";
 import { probeTls } from "../probes/tls-handshake";
 import { readAuthEnabled } from "./authentication";
 
@@ -29,11 +30,11 @@ export const clientAccess: Check = {
 async function tryClientPort(context: CheckContext, member: CheckedMember): Promise<Finding[]> {
   const { endpoint, status } = member;
   if (isSilent(await status)) return [noResponse];
-  if (isPlainText(endpoint.url)) return [checkPlainTextClients(member)];
+  if (isPlainText(endpoint.url)) return [checkPlainTextClients(context, member)];
 
   const { callTimeoutMs } = context;
   const [bare, foreign, inTheClear] = await Promise.all([
-    member.handshake(),
+    probeTls(endpoint, context.tlsContexts.bare(), callTimeoutMs),
     probeTls(endpoint, context.tlsContexts.foreign(), callTimeoutMs),
     getVersion(endpoint.address, callTimeoutMs),
   ]);
@@ -59,27 +60,40 @@ async function tryClientPort(context: CheckContext, member: CheckedMember): Prom
   if (findings.length > 0) return findings;
   return bare.answer === "refused" && foreign.answer === "refused"
     ? [passed("rejects plain text, missing certificates and unknown CAs")]
-    : [skipped("no result in time")];
+    : [unfinished("no result in time")];
 }
 
-function checkPlainTextClients({ endpoint }: CheckedMember): Finding {
+function checkPlainTextClients(context: CheckContext, { endpoint }: CheckedMember): Finding {
   // Only root can read loopback traffic, and root can also read etcd's memory.
   return isLoopback(endpoint.serverName)
     ? passed("plain text on a loopback address")
     : warned(
         "plain text: traffic is not encrypted, and clients are not identified",
-        "Enable TLS: set --cert-file, --key-file, --client-cert-auth and --trusted-ca-file.",
+        enableTls(context, "--cert-file, --key-file, --client-cert-auth and --trusted-ca-file"),
       );
 }
+
+/** A cluster with a definition does not take etcd's flags. */
+const enableTls = ({ expectation }: CheckContext, flags: string): string =>
+  expectation?.command === undefined
+    ? `Enable TLS: set ${flags}.`
+    : "Enable TLS: remove tls: false from the definition. In a running cluster, this takes a backup and a restore.";
 
 /** A client that can connect as a peer can write any data: users and roles do not apply to Raft. */
 export const peerAccess: Check = {
   id: "peer-access",
   title: "mutual TLS on the peer port",
-  run: (context) => checkPeerPorts(context, (ports) => ports.map(checkPeerPort)),
+  run: (context) =>
+    checkPeerPorts(
+      context,
+      (ports) => Promise.all(ports.map((port) => checkPeerPort(context, port))),
+      unfinished,
+    ),
 };
 
-function checkPeerPort({ url, host, unreached, tls, toForeign, toClient, inTheClear }: PeerPort): Finding {
+async function checkPeerPort(context: CheckContext, port: PeerPort): Promise<Finding> {
+  const { url, host, unreached, tls } = port;
+  // This is not a warning, because a firewall should block the peer port.
   if (unreached !== undefined) return skipped(unreached);
   if (isPlainText(url)) {
     // Only a warning, because the URL makes it obvious. An unprotected port with TLS is a failure.
@@ -87,9 +101,17 @@ function checkPeerPort({ url, host, unreached, tls, toForeign, toClient, inTheCl
       ? passed("plain text on a loopback address")
       : warned(
           `${url} is plain text: anyone who can connect can write any data`,
-          "Enable TLS between the members: set --peer-cert-file, --peer-key-file, --peer-client-cert-auth and --peer-trusted-ca-file.",
+          enableTls(
+            context,
+            "--peer-cert-file, --peer-key-file, --peer-client-cert-auth and --peer-trusted-ca-file",
+          ),
         );
   }
+  const { toForeign, toClient, inTheClear } = await tryAsPeer(
+    port,
+    context.tlsContexts,
+    context.callTimeoutMs,
+  );
   if (inTheClear.server === "etcd") {
     return openToPeers(`${url} also accepts plain text`, "Remove the http:// URL from --listen-peer-urls.");
   }
@@ -111,7 +133,7 @@ function checkPeerPort({ url, host, unreached, tls, toForeign, toClient, inTheCl
   const others = toClient === undefined ? " and unknown CAs" : ", unknown CAs and client certificates";
   return answers.every((answer) => answer === "refused")
     ? passed(`rejects plain text, missing certificates${others}`)
-    : skipped(`${url}: no result in time`);
+    : unfinished(`no result from ${url} in time`);
 }
 
 const openToPeers = (what: string, remedy: string, who = "anyone who can connect"): Finding =>

@@ -1,5 +1,14 @@
-import { commonNameOf, isAboutUser, isAuthEnabled, prefixRange, settle, type Answer } from "../../client";
-import { joinAnd } from "../../common/messages";
+import {
+  commonNameOf,
+  isAboutUser,
+  isAuthEnabled,
+  prefixRange,
+  settle,
+  type Answer,
+  type EndpointProblem,
+} from "../../client";
+import { compareReleases, parseVersion } from "../../cluster/etcd-release";
+import { joinAnd, quoteForShell } from "../../common/messages";
 import { isPlainText } from "../addresses";
 import {
   advisedCommand,
@@ -11,7 +20,9 @@ import {
   noResponse,
   passed,
   permanentFailure,
+  respondingMembers,
   skipped,
+  unfinished,
   warned,
   type Check,
   type CheckContext,
@@ -33,10 +44,6 @@ interface AuthenticationState {
   /** Whether the user has the access that the checks need; `undefined` if that was not checked. */
   readonly allowed?: Answer<void> | undefined;
 }
-
-const grant =
-  `Grant access to the keys that the checks write: \`etcdctl role add verify; etcdctl role grant-permission verify --prefix=true readwrite ${verificationPrefix}; ` +
-  "etcdctl user grant-role USER verify`.";
 
 /** https://github.com/etcd-io/etcd/issues/21663 */
 const STATUS_NEEDS_ROOT =
@@ -79,7 +86,7 @@ export const authSetting: Check = {
       // The member may not have applied the change yet.
       if (isEnabled.ok && isEnabled.value !== auth)
         isEnabled = await settle(readAuthEnabled(context, member, { isLinearizable: true }));
-      if (!isEnabled.ok) return skipped(isEnabled.problem.message);
+      if (!isEnabled.ok) return unanswered(isEnabled.problem);
       const state = isEnabled.value ? "enabled" : "not enabled";
       if (isEnabled.value === auth) return passed(state);
       return (auth === true && !isRollPending ? permanentFailure : warned)(
@@ -105,11 +112,15 @@ async function probeMember(context: CheckContext, member: CheckedMember): Promis
 const problemsOf = (...answers: (Answer<unknown> | undefined)[]) =>
   answers.flatMap((answer) => (answer?.ok === false ? [answer.problem] : []));
 
+/** Learners reject most requests, and have the users of the other members. */
+export const unanswered = ({ kind, message }: EndpointProblem): Finding =>
+  kind === "learner" ? skipped(message) : unfinished(message);
+
 /** Findings for members that could not be checked. */
 function skippedFindings({ member: { endpoint }, enabled, allowed }: AuthenticationState): Finding[] {
   if (enabled === undefined) return [{ ...noResponse, endpoint }];
   const problem = problemsOf(enabled, allowed).find(({ kind }) => !isAboutUser(kind));
-  return problem === undefined ? [] : [skipped(`could not be checked: ${problem.message}`, endpoint)];
+  return problem === undefined ? [] : [{ ...unanswered(problem), endpoint }];
 }
 
 /** Checks again with linearizable reads, because a member may lag behind. */
@@ -127,7 +138,8 @@ async function findDisagreement(
   const labelsWhere = (value: boolean): string[] =>
     again.flatMap(({ endpoint, enabled }) => (enabled.ok && enabled.value === value ? [endpoint.label] : []));
   const [on, off] = [labelsWhere(true), labelsWhere(false)];
-  if (on.length === 0 || off.length === 0) return undefined;
+  const [problem] = problemsOf(...again.map(({ enabled }) => enabled));
+  if (on.length === 0 || off.length === 0) return problem && unfinished(problem.message);
   return failed(
     `authentication is enabled on ${joinAnd(on)}, but not on ${joinAnd(off)}`,
     "Users and roles differ between the members. Remove the members of the smaller group one by one, and add each again with an empty data directory.",
@@ -139,7 +151,7 @@ function findingIfDisabled({ userName }: CheckContext): Finding {
     ? passed("authentication is not enabled")
     : warned(
         `authentication is not enabled: every client has full access, not only ${userName}`,
-        "Enable it with `etcdctl auth enable`, or omit the user.",
+        "Omit the user, or enable authentication.",
       );
 }
 
@@ -159,16 +171,25 @@ function accessFailure(
   const user = userLabel(context);
   const refused = (reason: string, remedy?: string): Finding =>
     permanentFailure(reason, remedy, member.endpoint);
-  if (problem.kind === "user-required") return refused(problem.message, `Pass a user. ${grant}`);
+  if (problem.kind === "user-required")
+    return refused(problem.message, `Pass a user who can read and write below ${verificationPrefix}.`);
   if (problem.kind !== "permission-denied")
     return refused(`${user} was rejected: ${problem.message}`, problem.remedy);
   if (allowed?.ok !== false)
     return refused(`${user} cannot read the status of the members`, STATUS_NEEDS_ROOT);
   return refused(
     `${user} cannot read and write below ${verificationPrefix}`,
-    // With a string, `$&` in the user name would be replaced.
-    status.ok ? grant.replace("USER", () => effectiveUser(context) ?? "USER") : STATUS_NEEDS_ROOT,
+    status.ok ? grantRemedy(context) : STATUS_NEEDS_ROOT,
   );
+}
+
+/** The user cannot grant the access. With `auth: true`, the operator can, and root may have no password. */
+function grantRemedy(context: CheckContext): string {
+  const { expectation, grantCommand } = context;
+  const args = `${quoteForShell(userLabel(context))} --prefix ${verificationPrefix} --read --write`;
+  return expectation?.auth === true
+    ? `Run ${advisedCommand(`grant ${args}`, expectation)}.`
+    : `With root's password in ETCDCTL_PASSWORD, run \`${grantCommand("root")} ${args}\`.`;
 }
 
 /** One finding for all members that report the same. */
@@ -229,10 +250,11 @@ function knownIssues(members: readonly AuthenticationState[]): Finding[] {
  * @throws EndpointProblem
  */
 export async function readAuthEnabled(
-  { keyPrefix, tls }: CheckContext,
+  context: CheckContext,
   { client, endpoint }: CheckedMember,
   { isLinearizable = false } = {},
 ): Promise<boolean> {
+  const { keyPrefix, tls } = context;
   // Reading this key only fails if authentication is enabled.
   const request = { key: Buffer.from(keyPrefix), keys_only: true, serializable: !isLinearizable };
   const read = await settle(
@@ -245,7 +267,30 @@ export async function readAuthEnabled(
   if (!read.ok) throw read.problem;
   if (tls?.cert === undefined || isPlainText(endpoint.url)) return false;
   // The common name of the client certificate may be a user with access to this key.
-  return isAuthEnabled(client);
+  if (!(await allSupportAuthStatus(context))) return isAuthEnabled(client);
+  // Unlike the login of `isAuthEnabled`, this does not count as a failed request in etcd's log and metrics.
+  const answer = await settle(
+    client.call(({ auth }, options) => auth.authStatus(options), { isAnonymous: true }),
+  );
+  if (answer.ok) return answer.value.enabled;
+  if (isAboutUser(answer.problem.kind)) return true;
+  throw answer.problem;
+}
+
+/** `AuthStatus` goes through the Raft log, where it makes members before 3.5 panic, even those that are down now. */
+async function allSupportAuthStatus({ facts, expectation }: CheckContext): Promise<boolean> {
+  // The member lists do not include these.
+  if ((expectation?.joining ?? []).length > 0) return false;
+  const all = await facts;
+  const supporting = respondingMembers(all).flatMap(({ status }) => {
+    const version = parseVersion(status.version);
+    return version?.isPreRelease === false && compareReleases(version.release, "3.5.0") >= 0
+      ? [status.memberId]
+      : [];
+  });
+  return all.every(
+    ({ memberList }) => memberList.ok && memberList.value.every(({ id }) => supporting.includes(id)),
+  );
 }
 
 /**

@@ -3,8 +3,8 @@ import {
   advisedCommand,
   allMetrics,
   failed,
+  notApplicable,
   passed,
-  skipped,
   warned,
   type Check,
   type CheckContext,
@@ -40,7 +40,7 @@ async function checkBackups(context: CheckContext): Promise<Finding[]> {
       ),
     ];
   }
-  if (report === undefined) return [skipped("no definition with backups")];
+  if (report === undefined) return [notApplicable("no definition with backups")];
   const uptimeMs = Math.max(0, ...(await allMetrics(context)).map((metrics) => processAgeMs(metrics) ?? 0));
   return [
     checkLatestBackup(report, uptimeMs, expectation),
@@ -60,7 +60,7 @@ export function checkLatestBackup(
   if (latest === undefined)
     return isHourly && uptimeMs > WARN_AFTER_MS
       ? failed(`no backup found in ${location}`, stopped)
-      : skipped("no backup yet");
+      : notApplicable("no backup yet");
   const { name, time, state } = latest;
   if (state === "broken" || state === "no-checksum")
     return failed(`the latest backup is damaged or incomplete (${name})`, `${take}, and check ${location}.`);

@@ -1,13 +1,14 @@
 import { endOf, endsSoon, isSignedByAny, issuerOf, keyOf, leftOf, subjectOf } from "../../certificates/facts";
 import { missingUsages, type Requirements } from "../../certificates/faults";
 import { certificatesIn } from "../../certificates/pem";
-import { trustOf, type Endpoint, type TlsOptions } from "../../client";
+import { trustOf, type Endpoint } from "../../client";
 import { isPlainText } from "../addresses";
 import {
   checkAll,
   checkPeerPorts,
   isSilent,
   noResponse,
+  notApplicable,
   passed,
   permanentFailure,
   skipped,
@@ -21,7 +22,7 @@ import type { CertificateRemedies } from "../options";
 import { serverCertificateFaults } from "../probes/certificate-faults";
 import { gatewayStatus } from "../probes/member-http";
 import type { PeerPort } from "../probes/ports";
-import type { TlsHandshake } from "../probes/tls-handshake";
+import { probeTls, type TlsHandshake } from "../probes/tls-handshake";
 
 export const serverCertificate: Check = {
   id: "server-certificate",
@@ -35,11 +36,12 @@ export const serverCertificate: Check = {
 };
 
 async function checkServerCertificate(
-  { tls, callTimeoutMs, expectation }: CheckContext,
+  context: CheckContext,
   { endpoint, status, handshake }: CheckedMember,
 ): Promise<Finding[]> {
-  if (isPlainText(endpoint.url)) return [skipped("plain text")];
+  if (isPlainText(endpoint.url)) return [notApplicable("plain text")];
   if (isSilent(await status)) return [noResponse];
+  const { tls, expectation } = context;
   const findings = checkCertificate(await handshake(), {
     subject: "",
     hosts: [endpoint.serverName],
@@ -48,7 +50,7 @@ async function checkServerCertificate(
     remedies: expectation?.certificateRemedies,
   });
   if (findings.some(({ outcome }) => outcome === "failed")) return findings;
-  const fault = await gatewayFault(await handshake(), endpoint, tls, callTimeoutMs);
+  const fault = await gatewayFault(await handshake(), endpoint, context);
   return fault === undefined ? findings : [fault];
 }
 
@@ -57,17 +59,18 @@ async function checkServerCertificate(
  * certificate: `grpcGatewayDial` in https://github.com/etcd-io/etcd/blob/main/server/embed/etcd.go
  */
 async function gatewayFault(
-  { answer, chain: [certificate] }: TlsHandshake,
+  { chain: [certificate] }: TlsHandshake,
   endpoint: Endpoint,
-  tls: TlsOptions = {},
-  timeoutMs: number,
+  { tls = {}, tlsContexts, callTimeoutMs }: CheckContext,
 ): Promise<Finding | undefined> {
-  if (certificate === undefined || answer !== "refused") return undefined;
+  if (certificate === undefined) return undefined;
   const missing = missingUsages(certificate, ["clientAuth"]);
   // The member accepts our client certificate. If the same CA has signed both, it also accepts its own.
   const hasCommonCa = tls.ca !== undefined && isSignedByAny(certificatesIn(tls.cert), certificatesIn(tls.ca));
   if (missing === undefined && hasCommonCa) return undefined;
-  const status = await gatewayStatus(endpoint, tls, timeoutMs);
+  // This is only tried now, because etcd logs the rejected connection.
+  if ((await probeTls(endpoint, tlsContexts.bare(), callTimeoutMs)).answer !== "refused") return undefined;
+  const status = await gatewayStatus(endpoint, tls, callTimeoutMs);
   const isOff = status === undefined || status === 404;
   if (isOff || (missing === undefined && status !== 503)) return undefined;
   return permanentFailure(
@@ -104,7 +107,7 @@ function checkPeerCertificate(
   { url, host, unreached, tls: handshake }: PeerPort,
   isOneOfSeveral: boolean,
 ): Finding[] {
-  if (isPlainText(url)) return [skipped("plain text")];
+  if (isPlainText(url)) return [notApplicable("plain text")];
   if (unreached !== undefined) return [skipped(unreached)];
   // A single member does not connect to itself.
   const mustBeClient = handshake.answer === "refused" && members.length > 1;

@@ -15,7 +15,7 @@ import {
   noMemberResponds,
   passed,
   respondingMembers,
-  skipped,
+  unfinished,
   warned,
   type Check,
   type Finding,
@@ -23,6 +23,7 @@ import {
 
 /** etcd writes each request for a user to its log. */
 const MAX_USERS = 200;
+const SKIP = "--skip full-access";
 
 /** Kubernetes needs the role root. Without a password, only a certificate with this name logs in as such a user. */
 const KUBERNETES_USERS = ["kube-apiserver", "k3s"];
@@ -31,26 +32,31 @@ const KUBERNETES_USERS = ["kube-apiserver", "k3s"];
 export const fullAccess: Check = {
   id: "full-access",
   title: "users with full access",
-  run: async ({ members, facts, userName, tls, expectation }) => {
-    const responding = respondingMembers(await facts).find(({ status }) => !status.isLearner);
-    const member = members.find(({ endpoint }) => endpoint === responding?.endpoint)?.client;
-    if (member === undefined) return [noMemberResponds];
+  run: async ({ members, facts, userName, tls, expectation, etcdctl, grantCommand }) => {
+    const responding = respondingMembers(await facts);
+    if (responding.length === 0) return [noMemberResponds];
+    const voter = responding.find(({ status }) => !status.isLearner);
+    const member = members.find(({ endpoint }) => endpoint === voter?.endpoint)?.client;
+    if (member === undefined)
+      return [unfinished("only learners respond", "Add the endpoint of a voting member.")];
     const names = await settle(member.call((etcd, options) => etcd.auth.userList(options)));
     if (names.ok && names.value.users.length > MAX_USERS)
-      return [skipped(`more than ${MAX_USERS} users; to list them, run \`cdktf-etcd grant\``)];
-    const found = names.ok ? await settle(usersWithFullAccess(member, names.value.users.toSorted())) : names;
-    if (!found.ok)
       return [
-        skipped(
-          isAboutUser(found.problem.kind) ? "requires a user with the role root" : found.problem.message,
+        unfinished(
+          `more than ${MAX_USERS} users`,
+          `Review them with \`${grantCommand()}\`, and use ${SKIP}.`,
         ),
       ];
+    const found = names.ok ? await settle(usersWithFullAccess(member, names.value.users.toSorted())) : names;
+    if (!found.ok && isAboutUser(found.problem.kind))
+      return [unfinished("requires a user with the role root", `Use such a user, or ${SKIP}.`)];
+    if (!found.ok) return [unfinished(found.problem.message)];
     const expected = [...new Set([ROOT, userName ?? commonNameOf(tls) ?? ROOT])];
     const memberUsers = expectation?.memberUsers ?? [];
     const kubernetes = KUBERNETES_USERS.filter((name) => found.value.some(({ user }) => user === name));
     const known = [...memberUsers, ...kubernetes];
     const invalid = await settle(invalidRootUsers(member, known, found.value));
-    if (!invalid.ok) return [skipped(invalid.problem.message)];
+    if (!invalid.ok) return [unfinished(invalid.problem.message)];
     const accepted = [...expected, ...known.filter((user) => !invalid.value.includes(user))];
     const others = found.value.filter(({ user }) => !accepted.includes(user));
     const lacking = memberUsers.filter((user) => invalid.value.includes(user));
@@ -58,13 +64,13 @@ export const fullAccess: Check = {
     const all = joinAnd(found.value.map(({ user }) => user));
     if (others.length === 0) return missing.length > 0 ? missing : [passed(all === "" ? "none" : all)];
     const revoke = others.flatMap(({ user, roles }) =>
-      roles.map((role) => `etcdctl user revoke-role ${quoteForShell(user)} ${quoteForShell(role)}`),
+      roles.map((role) => etcdctl(`user revoke-role -- ${quoteForShell(user)} ${quoteForShell(role)}`)),
     );
     return [
       ...missing,
       warned(
         `besides ${joinAnd(expected)}: ${joinAnd(others.map(({ user }) => user))}`,
-        `If this is intended, use \`--skip full-access\`. Otherwise, revoke it: \`${revoke.join("; ")}\`.`,
+        `If this is intended, use ${SKIP}. Otherwise, revoke it: ${joinAnd(revoke)}.`,
       ),
     ];
   },

@@ -4,8 +4,9 @@ import {
   advisedCommand,
   checkEach,
   failed,
+  notApplicable,
   passed,
-  skipped,
+  unfinished,
   warned,
   type Check,
   type CheckContext,
@@ -13,8 +14,9 @@ import {
   type Finding,
 } from "../check";
 import { gatewayHasUser, gatewayStatus } from "../probes/member-http";
-import { readAuthEnabled } from "./authentication";
+import { readAuthEnabled, unanswered } from "./authentication";
 
+const OR_SKIP = "To leave the gateway unchecked, use --skip gateway-access.";
 const RISK = "a client certificate without a common name gets the permissions of the member's user";
 
 /** Without `--client-cert-file`, which etcd has since 3.5, the gateway logs in with the server certificate. */
@@ -23,25 +25,16 @@ export const gatewayAccess: Check = {
   title: "HTTP gateway permissions",
   skip: ({ members }) =>
     members.every(({ endpoint }) => isPlainText(endpoint.url)) ? "plain text" : undefined,
-  async run(context) {
-    const findings = await checkEach(context, (member, { version }) =>
-      checkGateway(context, member, version),
-    );
-    // Without a member, the summary does not count it as skipped.
-    const cause = findings.find(({ kind }) => kind === "auth-not-enabled" || kind === "gateway-not-tested");
-    return cause !== undefined && findings.every(({ outcome }) => outcome === "skipped")
-      ? [{ ...cause, endpoint: undefined }]
-      : findings;
-  },
+  run: (context) => checkEach(context, (member, { version }) => checkGateway(context, member, version)),
 };
 
 async function checkGateway(context: CheckContext, member: CheckedMember, version: string): Promise<Finding> {
   const { expectation, tls, callTimeoutMs } = context;
   const isEnabled = await settle(readAuthEnabled(context, member));
-  if (!isEnabled.ok) return skipped(isEnabled.problem.message);
-  if (!isEnabled.value) return { ...skipped("authentication is not enabled"), kind: "auth-not-enabled" };
+  if (!isEnabled.ok) return unanswered(isEnabled.problem);
+  if (!isEnabled.value) return notApplicable("authentication is not enabled");
   const status = await gatewayStatus(member.endpoint, tls, callTimeoutMs);
-  if (status === undefined) return skipped("no response over HTTP");
+  if (status === undefined) return unfinished("no response over HTTP", `Check again. ${OR_SKIP}`);
   if (status === 404) return passed("the gateway is off");
   const up = advisedCommand("up", expectation);
   const turnOff =
@@ -52,9 +45,10 @@ async function checkGateway(context: CheckContext, member: CheckedMember, versio
   if (expectation?.hasManagedPki === false) return warned(`with your own certificates, ${RISK}`, turnOff);
   const client = { ...tls, ...expectation?.gatewayClient?.() };
   if (commonNameOf(client) !== undefined)
-    return { ...skipped("needs a certificate without a common name"), kind: "gateway-not-tested" };
+    return unfinished("requires a client certificate without a common name", `${turnOff} ${OR_SKIP}`);
   const hasUser = await gatewayHasUser(member.endpoint, client, callTimeoutMs);
-  if (hasUser === undefined) return skipped("the gateway did not serve the request");
+  if (hasUser === undefined)
+    return unfinished("the gateway did not serve the request", `Check again. ${OR_SKIP}`);
   if (!hasUser)
     return { ...passed("rejects requests without a password"), kind: "gateway-rejects-anonymous" };
   return failed(RISK, expectation?.hasManagedPki === true ? `Run ${up}.` : turnOff);

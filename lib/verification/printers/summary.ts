@@ -22,17 +22,17 @@ export function checksWith(checks: readonly CheckReport[], ...outcomes: readonly
 export function countsOf({ checks, tookMs }: VerificationReport): string {
   const count = (outcome: Outcome): number => checksWith(checks, outcome).length;
   const [failed, warned, passed] = [count("failed"), count("warned"), count("passed")];
-  // Not those without a member: they do not apply to this cluster. After a failure, they have the same cause.
-  const skipped = checksWith(checks, "skipped").filter(({ results }) =>
-    results.some((result) => subjectOf(result) !== undefined),
-  ).length;
+  const skipped = checksWith(checks, "skipped")
+    .filter(({ results }) => results.some(({ kind }) => kind !== "not-applicable"))
+    .map(({ id }) => id);
   const counts = [
     ...(failed > 0 ? [`${counted(failed, "check")} failed`] : []),
     ...(warned > 0 ? [counted(warned, "warning")] : []),
     ...(passed > 0 ? [`${counted(passed, "check")} passed`] : []),
-    ...(skipped > 0 && failed === 0 ? [`${counted(skipped, "check")} skipped`] : []),
   ].join(", ");
-  return `${counts} in ${(tookMs / 1000).toFixed(1)} s`;
+  const summary = `${counts} in ${(tookMs / 1000).toFixed(1)} s`;
+  // A failure is the usual cause of skipped checks.
+  return skipped.length === 0 || failed > 0 ? summary : `${summary}; skipped: ${skipped.join(", ")}`;
 }
 
 const worstFirst = ["failed", "warned", "passed"] as const;
@@ -74,13 +74,8 @@ export function groupSkipped(
   });
 }
 
-/** The member or endpoint of a result. */
-function subjectOf({ member, endpoint }: CheckResult): string | undefined {
-  return member ?? endpoint;
-}
-
 function namesOf(results: Group<CheckResult>): string | undefined {
-  const names = [...new Set(results.flatMap((result) => subjectOf(result) ?? []))];
+  const names = [...new Set(results.flatMap(({ member, endpoint }) => member ?? endpoint ?? []))];
   if (names.length > 1) return joinAnd(names);
   const { member, endpoint } = results[0];
   return member !== undefined && endpoint !== undefined ? `${member} (${endpoint})` : names[0];

@@ -59,18 +59,23 @@ export interface PeerPort {
   readonly unreached: string | undefined;
   /** The handshake without a client certificate. */
   readonly tls: TlsHandshake;
-  /** The answer to a self-signed client certificate; `undefined` without TLS. */
-  readonly toForeign: TlsHandshake["answer"] | undefined;
+}
+
+/** How a peer port responds to the other connections that it should reject. */
+interface PeerAnswers {
+  /** The answer to a self-signed client certificate. */
+  readonly toForeign: TlsHandshake["answer"];
   /** The answer to our client certificate; `undefined` if peers may use the same CA. */
   readonly toClient: TlsHandshake["answer"] | undefined;
   readonly inTheClear: VersionReply;
 }
 
-const unseen: Pick<PeerPort, "tls" | "toForeign" | "toClient" | "inTheClear"> = {
-  tls: { connected: false, chain: [], chainError: undefined, answer: "undecided", error: undefined },
-  toForeign: undefined,
-  toClient: undefined,
-  inTheClear: { server: "silent" },
+const unseen: TlsHandshake = {
+  connected: false,
+  chain: [],
+  chainError: undefined,
+  answer: "undecided",
+  error: undefined,
 };
 
 /** The peer URLs of a member, from the definition or its own member list. */
@@ -95,22 +100,29 @@ export async function probePeerPort(
   timeoutMs: number,
 ): Promise<PeerPort> {
   const why = whyUnreachable(endpoint, url);
-  if (why !== undefined) return { url, host: "", unreached: why, ...unseen };
+  if (why !== undefined) return { url, host: "", unreached: why, tls: unseen };
   const address = addressOf(url);
   const { host } = address;
-  const shakeHands = (context: SecureContext): Promise<TlsHandshake> =>
-    probeTls({ address, serverName: host }, context, timeoutMs);
+  const tls = await probeTls({ address, serverName: host }, contexts.peer(), timeoutMs);
+  const unreached = tls.connected ? undefined : `${url} is not reachable from this machine`;
+  return { url, host, unreached, tls };
+}
+
+/** For a reachable port with TLS. etcd logs each of these attempts. Never rejects. */
+export async function tryAsPeer(
+  { url, host }: PeerPort,
+  contexts: TlsContexts,
+  timeoutMs: number,
+): Promise<PeerAnswers> {
+  const address = addressOf(url);
   const answerTo = async (context: SecureContext): Promise<TlsHandshake["answer"]> =>
-    (await shakeHands(context)).answer;
-  const isTls = url.startsWith("https:");
-  const [tls, toForeign, toClient, inTheClear] = await Promise.all([
-    shakeHands(contexts.peer()),
-    isTls ? answerTo(contexts.foreign()) : undefined,
-    isTls && isForClientsOnly(contexts.options) ? answerTo(contexts.own()) : undefined,
+    (await probeTls({ address, serverName: host }, context, timeoutMs)).answer;
+  const [toForeign, toClient, inTheClear] = await Promise.all([
+    answerTo(contexts.foreign()),
+    isForClientsOnly(contexts.options) ? answerTo(contexts.own()) : undefined,
     getVersion(address, timeoutMs),
   ]);
-  const unreached = tls.connected ? undefined : `${url} is not reachable from this machine`;
-  return { url, host, unreached, tls, toForeign, toClient, inTheClear };
+  return { toForeign, toClient, inTheClear };
 }
 
 /** Whether peers should reject our client certificate. If the peer CA is not known, one CA may sign both. */

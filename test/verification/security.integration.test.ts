@@ -1,0 +1,133 @@
+import { readdirSync, readFileSync } from "node:fs";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { EndpointProblem, MemberClient, parseEndpoints } from "../../lib/client";
+import { verify } from "../../lib/verification";
+import type { ClusterEndpoints } from "../../lib/verification/options";
+import * as handshakes from "../../lib/verification/probes/tls-handshake";
+import { CliProject, type RunOptions } from "../support/cli";
+import { defaultEtcd, etcdBinaries, olderEtcd } from "../support/etcd";
+import { RawCluster, type RawClusterOptions } from "../support/raw-cluster";
+import { check, failedChecks } from "./support/reports";
+
+async function start(options: Partial<RawClusterOptions>): Promise<RawCluster> {
+  const cluster = await RawCluster.start({ binaries: await defaultEtcd(), tls: {}, ...options });
+  onTestFinished(() => cluster.stop());
+  return cluster;
+}
+
+/** Runs the commands that a failing `verify` prints, word for word, and returns their output. */
+async function followAdvice(project: CliProject, args: string[], options?: RunOptions): Promise<string> {
+  const { code, stdout } = await project.run(args);
+  expect(code, stdout).toBe(1);
+  const commands = [...stdout.matchAll(/`([^`]+)`/g)].map(([, command = ""]) => command);
+  expect(commands, stdout).not.toEqual([]);
+  const result = await project.shell(
+    commands.map((one) => one.replace(/^cdktf-etcd /, "$CLI ")).join(" && "),
+    options,
+  );
+  expect(result.code, stdout + result.output).toBe(0);
+  return result.output;
+}
+
+test("verify: sends no AuthStatus while a member runs 3.4, even if it is not checked or is down", async () => {
+  const [old, [binaries]] = [await olderEtcd(), await etcdBinaries()];
+  const cluster = await start({ binaryOf: (name) => (name === "etcd-3" ? old : binaries!).etcd });
+  const members = cluster.expectation.members.slice(0, 2);
+  const expectNoAuthStatus = async (endpoints: ClusterEndpoints): Promise<void> => {
+    const report = await verify({ ...endpoints, tls: cluster.tls, callTimeoutMs: 20_000 });
+    expect(check(report, "authentication").outcome).toBe("passed");
+    for (const { name } of members)
+      expect(await cluster.member(name).metrics()).toMatch(/^grpc_server_started_total.*"AuthStatus".* 0$/m);
+  };
+  await expectNoAuthStatus({ endpoints: cluster.endpoints });
+  await expectNoAuthStatus({ endpoints: cluster.endpoints.slice(0, 2) });
+  await expectNoAuthStatus({ expectation: { members, joining: cluster.expectation.members.slice(2) } });
+  await cluster.member("etcd-3").kill("SIGTERM");
+  await Promise.all(members.map(({ name }) => cluster.member(name).ready()));
+  await expectNoAuthStatus({ endpoints: cluster.endpoints });
+});
+
+test("AuthStatus: only one place sends it, which the test above covers", () => {
+  const senders = ["lib", "templates"]
+    .flatMap((folder) => readdirSync(folder, { recursive: true }).map((name) => `${folder}/${String(name)}`))
+    .filter((file) => /\.(ts|hbs)$/.test(file))
+    .flatMap(
+      (file) =>
+        readFileSync(file, "utf8")
+          .match(/\bauthStatus\b|\bauth[ /",]+status\b/g)
+          ?.map(() => file) ?? [],
+    );
+  expect(senders).toEqual(["lib/verification/checks/authentication.ts"]);
+});
+
+test("verify: every security check that cannot finish warns, and fails with `strict`", async () => {
+  const cluster = await start({ size: 1 });
+  const call = Reflect.get(MemberClient.prototype, "call");
+  vi.spyOn(MemberClient.prototype, "call").mockImplementation(function (this: MemberClient, ask, options) {
+    return ask.toString().includes("auth.")
+      ? Promise.reject(new EndpointProblem("timed-out", "no response", { detail: "" }))
+      : call.call(this, ask as never, options);
+  });
+  const { probeTls } = handshakes;
+  vi.spyOn(handshakes, "probeTls").mockImplementation(async (...args) => ({
+    ...(await probeTls(...args)),
+    answer: "undecided",
+  }));
+  onTestFinished(() => void vi.restoreAllMocks());
+  const checks = [
+    "authentication",
+    "auth-setting",
+    "full-access",
+    "gateway-access",
+    "client-access",
+    "peer-access",
+  ];
+  const options = {
+    expectation: { ...cluster.expectation, auth: false },
+    tls: cluster.tls,
+    checks,
+    callTimeoutMs: 20_000,
+  };
+  const report = await verify(options);
+  expect(report.checks.filter(({ outcome }) => outcome === "warned").map(({ id }) => id)).toEqual(checks);
+  expect(failedChecks(await verify({ ...options, strict: true }))).toEqual(checks);
+});
+
+test("full-access: fails --strict with more than 200 users, and its advice lists them", async () => {
+  const cluster = await start({ size: 1 });
+  const [endpoint] = parseEndpoints({ endpoints: cluster.endpoints });
+  const client = new MemberClient(endpoint!, { tls: cluster.tls, callTimeoutMs: () => 20_000 });
+  onTestFinished(() => client.close());
+  for (let index = 0; index <= 200; index += 1)
+    await client.call(({ auth }) => auth.userAdd({ name: `user-${index}`, options: { no_password: true } }));
+  await cluster.etcdctl(["user", "grant-role", "user-7", "root"]);
+  const args = ["verify", ...cluster.cliOptions, "--strict", "--checks", "full-access"];
+  expect(await followAdvice(await CliProject.create(), args)).toMatch(/^user-7 .*(root|all keys)/m);
+});
+
+test("verify: its advice revokes and grants access in a cluster with auth: true", async () => {
+  const project = await CliProject.create({ members: 1, auth: true });
+  await project.succeeds("up");
+  await project.succeeds("pki", "issue", "--client", "app");
+  for (const name of ["app", "--it's me"]) {
+    await project.succeeds("etcdctl", "user", "add", "--no-password", "--", name);
+    await project.succeeds("etcdctl", "user", "grant-role", "--", name, "root");
+  }
+  for (const line of [
+    "verify --strict --checks full-access",
+    "verify --cert pki/e2e/clients/app.crt --key pki/e2e/clients/app.key --checks write-read",
+  ]) {
+    await followAdvice(project, line.split(" "));
+    await project.succeeds(...line.split(" "));
+  }
+});
+
+test("verify: its advice grants access to a user with a password, with --endpoints and TLS", async () => {
+  const cluster = await start({ size: 1 });
+  for (const line of ["user add root:secret", "user add app:own", "user grant-role root root", "auth enable"])
+    await cluster.etcdctl(line.split(" "));
+  const project = await CliProject.create();
+  const args = ["verify", ...cluster.cliOptions, "--user", "app:own", "--checks", "write-read"];
+  await followAdvice(project, args, { env: { ETCDCTL_PASSWORD: "secret" } });
+  await project.succeeds(...args);
+});
