@@ -157,7 +157,7 @@ test("post-deploy check: advises commands for its own cluster, not for the one i
     /(verify --post-deploy[^"]*shop[^"]*)/.exec(readFileSync(`${FOLDER}/cdk.tf.json`, "utf8")) ?? [];
   vi.stubEnv(OUTPUTS_VARIABLE, JSON.stringify(OUTPUTS));
   const { stdout } = await cli(...words.split(" "), "--wait", "1s", "--output", "json");
-  expect(stdout).toContain(`npx cdktf-etcd roll --stack 'shop=${FOLDER}'`);
+  expect(stdout).toContain(`npx cdktf-etcd logs --stack 'shop=${FOLDER}'`);
 });
 
 test("--stack: selects one of several clusters by its name", async () => {

@@ -7,6 +7,7 @@ import {
 } from "../../lib/verification";
 import { allChecks } from "../../lib/verification/checks";
 import { renderProgress } from "../../lib/verification/printers/table";
+import { GrpcProxy } from "../discovery/support/grpc-proxy";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { blackHole } from "./support/listeners";
@@ -61,6 +62,18 @@ test("verify: reports a killed member, and checks the others", async () => {
   expect(check(report, "write-read").results.map(({ member, outcome }) => [member, outcome])).toEqual(
     cluster.members.map(({ name }) => [name, name === killed.name ? "skipped" : "passed"]),
   );
+});
+
+test("verify: reports a member that confirms a watch, but sends no event", async () => {
+  const proxy = await GrpcProxy.to(cluster.member(await cluster.leader()).endpoint);
+  proxy.held = "Put";
+  const verifying = verify({ endpoints: [proxy.endpoint], checks: ["write-read"] });
+  await expect.poll(() => proxy.waiting, { timeout: 20_000 }).toHaveLength(1);
+  proxy.muted = "Watch";
+  await proxy.release();
+  expect(failures(await verifying, "write-read")).toMatchObject([
+    { kind: "timed-out", reason: "watch failed: no response within 5000 ms" },
+  ]);
 });
 
 test("verify: works without a definition, and `strict` turns warnings into failures", async () => {

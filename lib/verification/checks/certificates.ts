@@ -23,6 +23,7 @@ import { serverCertificateFaults } from "../probes/certificate-faults";
 import { gatewayStatus } from "../probes/member-http";
 import type { PeerPort } from "../probes/ports";
 import { probeTls, type TlsHandshake } from "../probes/tls-handshake";
+import { turnOffGateway } from "./gateway";
 
 export const serverCertificate: Check = {
   id: "server-certificate",
@@ -61,7 +62,7 @@ async function checkServerCertificate(
 async function gatewayFault(
   { chain: [certificate] }: TlsHandshake,
   endpoint: Endpoint,
-  { tls = {}, tlsContexts, callTimeoutMs }: CheckContext,
+  { tls = {}, tlsContexts, callTimeoutMs, expectation }: CheckContext,
 ): Promise<Finding | undefined> {
   if (certificate === undefined) return undefined;
   const missing = missingUsages(certificate, ["clientAuth"]);
@@ -75,7 +76,7 @@ async function gatewayFault(
   if (isOff || (missing === undefined && status !== 503)) return undefined;
   return permanentFailure(
     `${missing ?? "is not accepted as a client certificate"}, so etcd's HTTP gateway cannot connect to the member`,
-    "Issue a new certificate for servers and clients, signed by a CA in --trusted-ca-file. If no client needs the gateway, set --enable-grpc-gateway=false.",
+    `Issue a new certificate for servers and clients, signed by the client CA. ${turnOffGateway(expectation)}`,
   );
 }
 

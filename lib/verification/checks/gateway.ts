@@ -28,6 +28,11 @@ export const gatewayAccess: Check = {
   run: (context) => checkEach(context, (member, { version }) => checkGateway(context, member, version)),
 };
 
+export const turnOffGateway = (expectation: CheckContext["expectation"]): string =>
+  expectation?.hasManagedPki === undefined
+    ? "If no client needs the gateway, set --enable-grpc-gateway=false."
+    : `If no client needs the gateway, set \`enableGrpcGateway: false\` in etcd.settings, and run ${advisedCommand("up", expectation)}.`;
+
 async function checkGateway(context: CheckContext, member: CheckedMember, version: string): Promise<Finding> {
   const { expectation, tls, callTimeoutMs } = context;
   const isEnabled = await settle(readAuthEnabled(context, member));
@@ -37,10 +42,7 @@ async function checkGateway(context: CheckContext, member: CheckedMember, versio
   if (status === undefined) return unfinished("no response over HTTP", `Check again. ${OR_SKIP}`);
   if (status === 404) return passed("the gateway is off");
   const up = advisedCommand("up", expectation);
-  const turnOff =
-    expectation?.hasManagedPki === undefined
-      ? "If no client needs the gateway, set --enable-grpc-gateway=false."
-      : `If no client needs the gateway, set \`enableGrpcGateway: false\` in etcd.settings, and run ${up}.`;
+  const turnOff = turnOffGateway(expectation);
   if (version.startsWith("3.4.")) return warned(`with etcd 3.4, ${RISK}`, turnOff);
   if (expectation?.hasManagedPki === false) return warned(`with your own certificates, ${RISK}`, turnOff);
   const client = { ...tls, ...expectation?.gatewayClient?.() };

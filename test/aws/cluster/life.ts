@@ -156,7 +156,7 @@ export class ClusterLife {
     return this.project.readBack();
   }
 
-  /** The settings with which a member's instance was created, as `verify` compares them. */
+  /** The settings with which a member's instance was created, as `up` compares them. */
   async deployedSettings(member: string): Promise<Readonly<Record<string, string>>> {
     const { stdout } = await this.project.terraform.run(this.project.stackFolder, ["output", "-json"]);
     const outputs = parseOutputs(

@@ -79,7 +79,9 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     await project.define({ etcd: { settings: { quotaBackendBytes: "8MiB" } } });
     expect((await run("up")).stderr).toContain("the database of etcd-0 is larger");
     const verified = (await run("verify")).stdout.replaceAll(/\s+/g, " ");
-    const commands = /Run `(etcdctl compact .*?)`, then `(cdktf-etcd defrag)`, then `(.*?)`/.exec(verified);
+    const commands = /Run `(cdktf-etcd etcdctl compact .*?)`, then `(cdktf-etcd defrag)`, then `(.*?)`/.exec(
+      verified,
+    );
     expect(commands, verified).toBeTruthy();
     for (const command of commands!.slice(1)) {
       const { code, output } = await run(...command.replace("cdktf-etcd ", "").split(" "));

@@ -5,11 +5,9 @@ import type { Address } from "../../../lib/client";
 export interface MemberProxyOptions {
   /** Delay in each direction. @default 0 */
   readonly delayMs?: number;
-  /** Changes the data that the member sends. @default - unchanged */
-  readonly transformResponse?: (chunk: Buffer) => Buffer;
 }
 
-/** A proxy in front of a member that delays or changes the data. */
+/** A proxy in front of a member that delays the data. */
 export class MemberProxy {
   private readonly sockets = new Set<Socket>();
 
@@ -18,10 +16,7 @@ export class MemberProxy {
     readonly address: Address,
   ) {}
 
-  static async to(
-    endpoint: string,
-    { delayMs = 0, transformResponse = (chunk) => chunk }: MemberProxyOptions,
-  ): Promise<MemberProxy> {
+  static async to(endpoint: string, { delayMs = 0 }: MemberProxyOptions): Promise<MemberProxy> {
     const server = createServer().listen(0, "127.0.0.1");
     await once(server, "listening");
     const proxy = new MemberProxy(server, {
@@ -33,7 +28,7 @@ export class MemberProxy {
       const member = connect(Number(port), hostname);
       const later = (write: () => void): unknown => (delayMs === 0 ? write() : setTimeout(write, delayMs));
       client.on("data", (chunk) => later(() => member.write(chunk)));
-      member.on("data", (chunk) => later(() => client.write(transformResponse(chunk))));
+      member.on("data", (chunk) => later(() => client.write(chunk)));
       for (const [socket, other] of [
         [client, member],
         [member, client],
