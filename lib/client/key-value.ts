@@ -1,5 +1,4 @@
 import type { IKeyValue } from "etcd3";
-import type { MemberClient } from "./member-client";
 
 /** A key with its value. */
 export interface KeyValue {
@@ -20,17 +19,6 @@ export function keyValueOf(raw: IKeyValue): KeyValue {
     modRevision: BigInt(raw.mod_revision),
     leaseId: raw.lease,
   };
-}
-
-/**
- * Returns the revision of the cluster by reading a single key. This is the cheapest request that needs a quorum, so
- * members that are frozen or partitioned do not respond.
- *
- * @throws EndpointProblem
- */
-export async function readRevision(member: MemberClient, key: Buffer): Promise<bigint> {
-  const { header } = await member.call((etcd, options) => etcd.kv.range({ key, keys_only: true }, options));
-  return BigInt(header.revision);
 }
 
 /** A range of keys in etcd's format, without the end key. */

@@ -177,6 +177,17 @@ export class MemberClient {
   }
 }
 
+/**
+ * Returns the revision of the cluster by reading a single key. This is the cheapest request that needs a quorum, so
+ * members that are frozen or partitioned do not respond.
+ *
+ * @throws EndpointProblem
+ */
+export async function readRevision(member: MemberClient, key: Buffer): Promise<bigint> {
+  const { header } = await member.call((etcd, options) => etcd.kv.range({ key, keys_only: true }, options));
+  return BigInt(header.revision);
+}
+
 /** Whether the member itself rejected the request, which means that the connection works. */
 const isFromMember = ({ kind, detail }: EndpointProblem): boolean =>
   kind === "invalid-token" || /etcdserver: |auth: |lease/.test(detail);

@@ -2,11 +2,11 @@ import { EventEmitter } from "node:events";
 import { Readable } from "node:stream";
 import type { EndpointProblem } from "../client";
 import { ExternalError } from "../common/errors";
+import type { RegistryContext } from "./context";
 import { CHECK_EVERY_MS, Feed } from "./feed";
 import { byRevision } from "./instances";
 import type { Change, Finding, InstanceTable, InvalidEntry, Listing } from "./instances";
 import { emitSafely, Loop, type ReadyOptions } from "./loop";
-import type { RegistryContext } from "./registry";
 
 /** The last known entries. Before the first list, it is empty and stale. */
 export interface Snapshot extends Listing {

@@ -2,9 +2,9 @@ import { EventEmitter } from "node:events";
 import { EndpointProblem, keyValueOf, pause } from "../client";
 import type { CallOptions, KeyValue, MemberClient, MemberRequest } from "../client";
 import { ExternalError } from "../common/errors";
+import type { RegistryContext } from "./context";
 import { emitSafely, Loop, type ReadyOptions } from "./loop";
 import { checkOptions, type RegisterOptions } from "./register-options";
-import type { RegistryContext } from "./registry";
 
 /**
  * - `registering`: not listed yet

@@ -1,5 +1,6 @@
 import { ClusterClient, keyValueOf, type ClusterClientOptions } from "../client";
 import { UsageError } from "../common/errors";
+import type { RegistryContext } from "./context";
 import { Discovery } from "./discovery";
 import { InstanceTable, type Listing, type Selection } from "./instances";
 import { microLayout, type Layout } from "./layouts";
@@ -12,15 +13,6 @@ export interface RegistryOptions extends Omit<ClusterClientOptions, "callTimeout
   readonly layout?: Layout | undefined;
   /** Timeout of one request to one member. A whole number. @default 2000 */
   readonly callTimeoutMs?: number | undefined;
-}
-
-/** What the registrations and discoveries of a registry share. */
-export interface RegistryContext {
-  readonly client: ClusterClient;
-  readonly layout: Layout;
-  readonly callTimeoutMs: number;
-  /** Each of them is in this set until it has ended. */
-  readonly open: Set<{ close(): unknown }>;
 }
 
 /** Services in one etcd cluster. Its registrations and discoveries keep the process alive until they are closed. */
