@@ -7,7 +7,7 @@ import type { ClusterOutputs } from "../cluster/outputs";
 import { pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
 import { clientFiles, readTlsFiles } from "../project/credentials";
-import { clusterOn, commandFor } from "../project/definition-file";
+import { clusterOn, commandFor, withVariables } from "../project/definition-file";
 import type { ClusterExpectation, ExpectedMember, TlsOptions } from "../verification";
 import { deployedOutputs } from "./deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
@@ -19,7 +19,7 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
   const tls = readClusterTls(options, name, outputs.tls);
   const cluster = await clusterOn(target, options);
   const defined = cluster?.name === name ? cluster : undefined;
-  const command = (words: string): string => commandFor(words, options, target);
+  const command = (words: string): string => commandFor(words, withVariables(options), target);
   return {
     cluster: {
       expectation: {

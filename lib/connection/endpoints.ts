@@ -5,7 +5,7 @@ import { UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { printNotice } from "../common/print";
 import { readTlsFiles, type GivenUser } from "../project/credentials";
-import { commandWith, definitionFile } from "../project/definition-file";
+import { commandWith, definitionFile, withVariables } from "../project/definition-file";
 import { oneOf } from "../project/options";
 import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
@@ -151,9 +151,16 @@ const IGNORED_VARIABLES = [
  */
 export const etcdctlCommand = (options: EndpointOptions): string => clientCommand("etcdctl", options);
 
-/** A command with the same endpoints and certificates, and as the user with this name. */
+/** A command with the same endpoints and certificates, even if they are from variables, and as this user. */
 export function clientCommand(name: string, options: EndpointOptions, user?: string): string {
-  const { endpoints, cluster, stack, target, outputsFile, via, client, cacert, cert, key } = options;
+  const { cluster, stack, target } = options.endpoints === undefined ? withVariables(options) : options;
+  const variables = etcdctlVariables(
+    options.endpoints === undefined && selectsCluster(options) ? {} : process.env,
+  );
+  const { endpoints = variables.endpoints, outputsFile, via, client } = options;
+  // A deployed cluster has its own certificates.
+  const files = endpoints === undefined ? options : variables;
+  const { cacert = files.cacert, cert = files.cert, key = files.key } = options;
   return commandWith(name, {
     endpoints: endpoints && splitEndpoints(endpoints).join(","),
     cluster,

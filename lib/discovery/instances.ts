@@ -135,8 +135,17 @@ export class InstanceTable {
     if (typeof endpoint !== "string" || endpoint === "") return invalid(`the value has no ${endpointField}`);
     // Go writes null for no metadata.
     const metadata = (fields?.[metadataField] ?? {}) as ServiceInstance["metadata"];
+    if (isDeeperThan(MAX_LEVELS, metadata)) return invalid(`the metadata has more than ${MAX_LEVELS} levels`);
     return { service, instance, endpoint, metadata, key, ...stored };
   }
+}
+
+/** JSON.parse accepts any depth, but JSON.stringify overflows the stack at a few thousand levels. */
+const MAX_LEVELS = 100;
+
+function isDeeperThan(levels: number, value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  return levels === 0 || Object.values(value).some((each) => isDeeperThan(levels - 1, each));
 }
 
 export function byRevision(one: { modRevision: bigint }, other: { modRevision: bigint }): number {

@@ -61,7 +61,8 @@ export class Loop {
       };
     });
     this.waiters.add(notify);
-    const timer = timeoutMs < Infinity && setTimeout(() => notify(this.timedOut(timeoutMs)), timeoutMs);
+    // Beyond this limit of 24 days, Node's timers fire at once.
+    const timer = timeoutMs < 2 ** 31 && setTimeout(() => notify(this.timedOut(timeoutMs)), timeoutMs);
     await untilAborted(done, signal).finally(() => {
       if (timer) clearTimeout(timer);
       this.waiters.delete(notify);

@@ -87,6 +87,8 @@ export async function runEtcdctl(
     return await runCommand([file, ...args], {
       env: {
         ...process.env,
+        // etcdctl rejects a flag whose variable is set.
+        ...Object.fromEntries(flags.map((flag) => [variableOf(flag), undefined])),
         ...etcdctlEnvironment(connection),
         // With this variable, etcdctl would use `name:password` as the name.
         ...(user?.text.includes(":") === true ? { ETCDCTL_PASSWORD: undefined } : {}),
@@ -105,6 +107,12 @@ export async function runEtcdctl(
     sockets?.close();
     await tunnels?.close();
   }
+}
+
+/** `ETCDCTL_COMMAND_TIMEOUT` for `--command-timeout=1m`. */
+function variableOf(flag: string): string {
+  const name = flag.startsWith("-w") ? "write-out" : flag.replace(/^-+|=.*/gs, "");
+  return `ETCDCTL_${name.replaceAll("-", "_").toUpperCase()}`;
 }
 
 const isDenied = (errors: string): boolean => errors.includes("etcdserver: permission denied");
@@ -158,10 +166,10 @@ function checkFlags(
   { allKeys = false }: EtcdctlOptions,
 ): void {
   for (const flag of flags) {
-    const [name, value = "true"] = flag.split("=");
+    const [name = "", value = "true"] = flag.split("=");
     if (name === "--insecure-skip-tls-verify") requireTlsVerification(name, value);
     // It would replace the endpoints of the selected cluster.
-    if (name === "--discovery-srv" || name === "-d")
+    if (/^(-d|--discovery-srv)/.test(name))
       throw new UsageError(`${name} is not supported`, { remedy: "use --endpoints" });
   }
   const [subcommand, key] = words;

@@ -26,6 +26,16 @@ export function definitionFile(options: DefinitionOptions): string {
   return options.stack ?? options.cluster ?? (process.env["CLUSTER"] || DEFAULT_DEFINITION_FILE);
 }
 
+/** Turns `$CLUSTER` and `$TARGET` into options. Advice needs them, because they may be set for only one command. */
+export function withVariables(options: DefinitionOptions): DefinitionOptions {
+  if (options.stack !== undefined) return options;
+  const file = definitionFile(options);
+  return {
+    cluster: file === DEFAULT_DEFINITION_FILE ? options.cluster : file,
+    target: options.target ?? (process.env["TARGET"] || undefined),
+  };
+}
+
 /**
  * A command for the same cluster, to be printed as advice.
  *
@@ -43,7 +53,7 @@ export function commandFor(
     return /^up\b/.test(command) ? `${deployCommand(stack)}; ${own}` : own;
   }
   const target = foundOn === DEFAULT_TARGET ? options.target : foundOn;
-  return commandWith(command, { cluster: options.cluster, target });
+  return commandWith(command, { cluster: withVariables(options).cluster, target });
 }
 
 const deployCommand = (stack: string): string => `npx cdktf deploy ${quoteForShell(basename(stack))}`;
@@ -63,7 +73,7 @@ export const adviceForStack = (advice: string, stack: string): string =>
 export const adviceForCluster = (advice: string, options: DefinitionOptions): string =>
   advice.replaceAll(
     /`cdktf-etcd (logs(?: [\w.-]+)?|etcdctl \w[^`]*)`/g,
-    (_, words: string) => `\`${commandFor(words, options)}\``,
+    (_, words: string) => `\`${commandFor(words, withVariables(options))}\``,
   );
 
 /** A command with those of the options that have a value. */

@@ -95,6 +95,13 @@ test.each(["endpoint status --cluster", "endpoint status --cluster -w json", "en
   },
 );
 
+test.each(["-d", "-dexample.invalid", "--discovery-srv-name"])("etcdctl: rejects %s", async (flag) => {
+  inEmptyFolder();
+  expect((await cli("etcdctl", flag, "x", "del", "", "--prefix")).stderr).toContain(
+    `${flag} is not supported`,
+  );
+});
+
 test("etcdctl --all-keys del: deletes all keys", async () => {
   expect(
     (await project.run(["etcdctl", ...etcd.cliOptions, ...ROOT, "put", "--", "-w", "-1"], { env })).output,

@@ -12,16 +12,18 @@ const LONG = { timeout: 300_000 };
 const MEMBER_CHANGE = { timeout: 60_000, interval: 500 };
 
 /** The commands in the text that `verify` prints. */
-async function advice(project: CliProject, options: readonly string[]): Promise<string[]> {
-  const { stdout } = await project.run(["verify", ...options, "--call-timeout", "30s"]);
+async function advice(project: CliProject, options: readonly string[], env = {}): Promise<string[]> {
+  const { stdout } = await project.run(["verify", ...options, "--call-timeout", "30s"], { env });
   const commands = [...stdout.matchAll(/`([^`]+)`/g)].map(([, command = ""]) => command);
   expect(commands, stdout).not.toEqual([]);
   return [...new Set(commands)];
 }
 
 async function follow(project: CliProject, commands: readonly string[]): Promise<void> {
+  // etcdctl rejects a flag whose variable is set.
+  const env = { ETCDCTL_COMMAND_TIMEOUT: "30s" };
   for (const command of commands) {
-    const { code, output } = await project.shell(command.replace(/^cdktf-etcd /, "$CLI "));
+    const { code, output } = await project.shell(command.replace(/^cdktf-etcd /, "$CLI "), { env });
     expect(code, `${command}\n${output}`).toBe(0);
   }
 }
@@ -44,7 +46,8 @@ test(
     const writeUntilFull = async (key: (round: number) => string): Promise<void> => {
       for (let round = 0; ; round += 1) {
         const { code, output } = await project.etcdctl(["put", key(round), "x".repeat(120_000)]);
-        if (code !== 0) return expect(output).toContain("database space exceeded");
+        if (output.includes("database space exceeded")) return;
+        expect(code, output).toBe(0);
       }
     };
     const isHealthy = async () =>
@@ -52,7 +55,10 @@ test(
       0;
 
     await writeUntilFull(() => "history");
-    await follow(project, await advice(project, options));
+    // The shell in which the advice runs may not have these variables.
+    const commands = await advice(project, [], { CLUSTER: options[1], TARGET: "local" });
+    for (const command of commands) expect(command).toContain("--target local");
+    await follow(project, commands);
     expect(await isHealthy()).toBe(true);
 
     // Compacting does not help if all keys are current. The advice then names the quota.
@@ -93,5 +99,8 @@ test.each([
   await repair("membership");
 
   await cluster.addLearner("learner");
+  const [, ETCDCTL_ENDPOINTS, , ETCDCTL_CACERT, , ETCDCTL_CERT, , ETCDCTL_KEY] = cluster.cliOptions;
+  const env = { ETCDCTL_ENDPOINTS, ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY };
+  expect(await advice(project, [], env)).toEqual(await advice(project, cluster.cliOptions));
   await repair("learners");
 });

@@ -113,6 +113,8 @@ test("verify: its advice revokes and grants access in a cluster with auth: true"
     await project.succeeds("etcdctl", "user", "add", "--no-password", "--", name);
     await project.succeeds("etcdctl", "user", "grant-role", "--", name, "root");
   }
+  const asApp = ["--cert", "pki/e2e/clients/app.crt", "--key", "pki/e2e/clients/app.key"];
+  expect(await project.succeeds("verify", ...asApp)).not.toContain("revoke-role -- operator");
   for (const line of [
     "verify --strict --checks full-access",
     "verify --cert pki/e2e/clients/app.crt --key pki/e2e/clients/app.key --checks write-read",

@@ -124,7 +124,7 @@ export function logRegistration(registration: Registration): void {
     log(`not registered: ${message}${isDenied ? ` for ${key}` : ""}; retrying`);
     const prefix = quoteForShell(key.slice(0, key.lastIndexOf("/") + 1));
     const advice = isDenied
-      ? `to allow it, run as a user with the role root: etcdctl role grant-permission ROLE readwrite ${prefix} --prefix`
+      ? `the user must be allowed to read and write below ${prefix}: see \`cdktf-etcd grant --help\``
       : remedy;
     if (advice !== undefined && !hasBeenRegistered) log(advice, "  ");
   });

@@ -51,10 +51,13 @@ export const fullAccess: Check = {
     if (!found.ok && isAboutUser(found.problem.kind))
       return [unfinished("requires a user with the role root", `Use such a user, or ${SKIP}.`)];
     if (!found.ok) return [unfinished(found.problem.message)];
-    const expected = [...new Set([ROOT, userName ?? commonNameOf(tls) ?? ROOT])];
+    const expected = [...new Set([ROOT, userName ?? ROOT, commonNameOf(tls) ?? ROOT])];
     const memberUsers = expectation?.memberUsers ?? [];
-    const kubernetes = KUBERNETES_USERS.filter((name) => found.value.some(({ user }) => user === name));
-    const known = [...memberUsers, ...kubernetes];
+    // Revoking the role of the operator would lock `up` out.
+    const trusted =
+      expectation?.hasManagedPki === true ? [...KUBERNETES_USERS, "operator"] : KUBERNETES_USERS;
+    const present = trusted.filter((name) => found.value.some(({ user }) => user === name));
+    const known = [...memberUsers, ...present.filter((name) => !expected.includes(name))];
     const invalid = await settle(invalidRootUsers(member, known, found.value));
     if (!invalid.ok) return [unfinished(invalid.problem.message)];
     const accepted = [...expected, ...known.filter((user) => !invalid.value.includes(user))];

@@ -20,7 +20,7 @@ import { groupBy } from "../group-by";
 import type { ExpectedMember } from "../options";
 import type { ListedMember, MemberFacts, MemberStatus } from "../probes/member-status";
 
-/** A teammate may have replaced a machine. Then the cluster is right, and must not be changed to match this checkout. */
+/** A teammate may have replaced a machine. Then the cluster is right, and must not be changed to match our file. */
 const UPDATE_DEFINITION = "The definition may be out of date: get the latest one, or correct it.";
 
 export const membership: Check = {

@@ -15,7 +15,7 @@ interface WrapOptions {
   readonly hanging: number;
 }
 
-/** A command in backticks is one word. So is `a ::b`: a line that starts with `::` can be a command of GitHub Actions. */
+/** A command in backticks is one word. So is `a ::b`: GitHub Actions runs lines that start with `::`. */
 const WORD = /(?:`[^`]*`| +(?=::)|[^ ])+/g;
 
 /** Wraps lines between words. Commands, URLs and paths are not split, so that they can be copied. */

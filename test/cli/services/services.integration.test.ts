@@ -171,6 +171,13 @@ test("services list: reports an entry that it cannot read", async () => {
   expect(JSON.parse(json.stdout)).toMatchObject({ instances: [], invalid: [{ key, reason }] });
 });
 
+test("services list: reports metadata that is too deeply nested to print", async () => {
+  const nested = `${"[".repeat(20_000)}${"]".repeat(20_000)}`;
+  await etcd.etcdctl(["put", "/micro/deep/a", `{"endpoint":"a:1","metadata":{"a":${nested}}}`]);
+  const stderr = "warning: invalid /micro/deep/a: the metadata has more than 100 levels\n";
+  expect(await run("list", "deep")).toMatchObject({ code: 0, stderr });
+});
+
 describe("services watch", { timeout: TEST_MS }, () => {
   test("prints every change exactly once while members fail", async () => {
     await etcd.etcdctl(["put", "/micro/w/before", '{"endpoint":"http://before"}']);
