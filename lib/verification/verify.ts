@@ -10,7 +10,7 @@ import {
   type Finding,
 } from "./check";
 import { allChecks } from "./checks";
-import { authentication } from "./checks/authentication";
+import { authentication, authSetting } from "./checks/authentication";
 import { latestBackup } from "./checks/backups";
 import { memberAnswers, noAlarms } from "./checks/member-answers";
 import { certificateExpiries } from "./expiries";
@@ -32,7 +32,7 @@ export type VerifyOptions = ClusterConnection & {
    */
   readonly checks?: "all" | readonly string[] | undefined;
   /**
-   * IDs of checks to skip, except those that always run.
+   * IDs of checks to skip, except `auth-setting` and those that always run.
    * @default - none
    */
   readonly skip?: readonly string[] | undefined;
@@ -103,10 +103,12 @@ export function selectChecks({ checks = "all", skip = [] }: VerifyOptions): Chec
       remedy: `Available checks: ${known.join(", ")}.`,
     });
   }
-  const required = REQUIRED_CHECKS.filter(({ id }) => skip.includes(id)).map(({ id }) => id);
+  const required = [...REQUIRED_CHECKS, authSetting]
+    .filter(({ id }) => skip.includes(id))
+    .map(({ id }) => id);
   if (required.length > 0) {
     throw new UsageError(`${joinAnd(required)} cannot be skipped`, {
-      remedy: "The other checks depend on them.",
+      remedy: "Skip only other checks.",
     });
   }
   return allChecks.filter(

@@ -64,7 +64,8 @@ test("verify: only warns about auth: true at the end of a deploy, and names roll
   const afterDeploy = await run("verify --post-deploy --checks auth-setting");
   expect(afterDeploy.code, afterDeploy.stdout + afterDeploy.stderr).toBe(EXIT.ok);
   expect(afterDeploy.stdout).toContain("Run `cdktf-etcd roll --target aws`");
-  expect((await run("verify --checks auth-setting")).code).toBe(EXIT.unhealthy);
+  expect((await run("verify --checks one-leader")).code).toBe(EXIT.unhealthy);
+  expect((await run("verify --skip auth-setting")).code).toBe(EXIT.usage);
 });
 
 test("verify: reports the missing users of members, once authentication is enabled", async () => {

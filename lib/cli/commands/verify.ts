@@ -7,6 +7,7 @@ import { durationMs, oneOf, splitList } from "../../project/options";
 import { TIMEOUT_VARIABLE } from "../../terraform/deploy-variables";
 import { isStep } from "../../terraform/step-error";
 import type { VerifyOptions } from "../../verification";
+import { authSetting } from "../../verification/checks/authentication";
 import { formats } from "../../verification/printers";
 import { repeated, type CliCommand } from "../common-options";
 import { EXIT, type ExitCode, type Run } from "../exit-codes";
@@ -31,7 +32,7 @@ export function declare(program: CliCommand, run: Run): void {
     .option("--strict", "treat warnings as failures")
     .option(
       "--checks <ids>",
-      "comma-separated IDs of the checks to run; member-answers, no-alarms and authentication always run",
+      "comma-separated IDs of the checks to run; member-answers, no-alarms, authentication and auth-setting always run",
     )
     .option("--skip <ids>", "comma-separated IDs of the checks to skip")
     .option("-o, --output <format>", "table, json or prometheus", "table")
@@ -103,5 +104,6 @@ function parseChecks({ checks }: VerifyCommandOptions): VerifyOptions["checks"] 
   if (checks === undefined) return "all";
   const ids = splitList(checks);
   if (ids.length === 0) throw new UsageError("--checks is empty", { remedy: "To run all checks, omit it." });
-  return ids;
+  // The library does not add it, because a change waits for healthy members before it applies `auth`.
+  return [...ids, authSetting.id];
 }

@@ -6,6 +6,7 @@ import {
   failed,
   notApplicable,
   passed,
+  skipIfFull,
   unfinished,
   warned,
   type Check,
@@ -25,7 +26,12 @@ export const gatewayAccess: Check = {
   title: "HTTP gateway permissions",
   skip: ({ members }) =>
     members.every(({ endpoint }) => isPlainText(endpoint.url)) ? "plain text" : undefined,
-  run: (context) => checkEach(context, (member, { version }) => checkGateway(context, member, version)),
+  // During the alarm NOSPACE, old releases serve the test request to any client. `authentication` warns about them.
+  run: (context) =>
+    checkEach(
+      context,
+      (member, status) => skipIfFull(status) ?? checkGateway(context, member, status.version),
+    ),
 };
 
 export const turnOffGateway = (expectation: CheckContext["expectation"]): string =>

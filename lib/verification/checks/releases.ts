@@ -171,10 +171,11 @@ const losesWrites = (subject: string): Finding =>
 
 /**
  * The releases of https://github.com/etcd-io/etcd/security/advisories/GHSA-xg4h-6gfc-h4m8. They include those of
- * CVE-2026-33343, CVE-2026-33413 and CVE-2026-44283.
+ * CVE-2026-33343, CVE-2026-33413 and CVE-2026-44283. Before 3.5.36, the alarm NOSPACE also turns off the permissions
+ * for deletes, users and roles: https://github.com/etcd-io/etcd/pull/22386
  */
 const PERMISSION_BYPASS = [
-  { from: "3.4.0", fixedIn: "3.5.33" },
+  { from: "3.4.0", fixedIn: "3.5.36" },
   { from: "3.6.0", fixedIn: "3.6.14" },
   { from: "3.7.0", fixedIn: "3.7.1" },
 ];
@@ -186,8 +187,8 @@ export function permissionBypass(text: string): Finding[] {
   return PERMISSION_BYPASS.filter(({ from, fixedIn }) => isWithin(version.release, from, fixedIn)).map(
     ({ fixedIn }) =>
       warned(
-        `etcd ${text} lets users access keys beyond their permissions (GHSA-xg4h-6gfc-h4m8)`,
-        `Upgrade to ${fixedIn} or later. Packages of Linux distributions may contain the fix under an older number: see their changelog.`,
+        `etcd ${text} lets users act beyond their permissions`,
+        `Upgrade to ${fixedIn} or later, and review the users: see "Old releases" in docs/security.md. Packages of Linux distributions may contain the fix under an older number: see their changelog.`,
       ),
   );
 }

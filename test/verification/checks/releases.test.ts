@@ -90,8 +90,8 @@ describe("known-releases", () => {
   });
 
   test("warns about releases that let users past their permissions", () => {
-    const affected = ["3.4.45", "3.5.32", "3.6.0", "3.6.13", "3.7.0"];
-    const all = [...affected, "3.5.33", "3.6.14", "3.7.1", "custom"];
+    const affected = ["3.4.45", "3.5.35", "3.6.0", "3.6.13", "3.7.0"];
+    const all = [...affected, "3.5.36", "3.6.14", "3.7.1", "custom"];
     expect(all.filter((text) => permissionBypass(text)[0]?.outcome === "warned")).toEqual(affected);
   });
 });

@@ -20,7 +20,6 @@ function json({ clusterName, endpoints, tls, user }: ClientConfiguration): strin
     caFile: tls.caFile,
     certFile: tls.certFile ?? null,
     keyFile: tls.keyFile ?? null,
-    serverName: null,
   };
   return JSON.stringify(
     { schemaVersion: 1, clusterName: clusterName ?? null, endpoints, tls: files ?? null, user: user ?? null },

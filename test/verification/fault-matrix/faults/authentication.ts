@@ -14,8 +14,6 @@ async function enabled(setup: FaultSetup, injected: Omit<InjectedFault, "undo">)
   await cluster.etcdctl(["auth", "enable"]);
   return {
     ...injected,
-    // The tested releases have known issues with authentication.
-    allowed: [{ check: "authentication", outcome: "warned", reason: /^etcd 3\..*(?:CVE|GHSA|inconsistent)/ }],
     undo: async () => {
       await cluster.etcdctl(["auth", "disable", ...asRoot]);
       await cluster.etcdctl(["user", "delete", "reader"]);
