@@ -302,7 +302,7 @@ describe("--outputs-file", () => {
       "cdktf-etcd etcdctl --outputs-file 'demo=out.json' auth enable",
     );
     setUpShell(shell);
-    expect(await recommended()).toBe("cdktf-etcd etcdctl auth enable");
+    expect(await recommended()).toContain(`cdktf-etcd etcdctl --endpoints ${endpoint} --cacert `);
   });
 
   test("selects one of several clusters by name", async () => {

@@ -15,7 +15,6 @@ function shell(configuration: ClientConfiguration): string {
 
 /** `schemaVersion` increases when a field is removed or changes its meaning. */
 function json({ clusterName, endpoints, tls, user }: ClientConfiguration): string {
-  // The members' certificates contain their host names, so clients do not need another server name.
   const files = tls && {
     caFile: tls.caFile,
     certFile: tls.certFile ?? null,
