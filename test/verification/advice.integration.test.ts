@@ -11,12 +11,16 @@ const LONG = { timeout: 300_000 };
 /** etcd rejects changes of the member list until all members have been connected for some seconds. */
 const MEMBER_CHANGE = { timeout: 60_000, interval: 500 };
 
-/** The commands in the text that `verify` prints. */
+function commandsIn(text: string): string[] {
+  const commands = [...text.matchAll(/`([^`]+)`/g)].map(([, command = ""]) => command);
+  expect(commands, text).not.toEqual([]);
+  return [...new Set(commands)];
+}
+
+/** The commands that `verify` prints. */
 async function advice(project: CliProject, options: readonly string[], env = {}): Promise<string[]> {
   const { stdout } = await project.run(["verify", ...options, "--call-timeout", "30s"], { env });
-  const commands = [...stdout.matchAll(/`([^`]+)`/g)].map(([, command = ""]) => command);
-  expect(commands, stdout).not.toEqual([]);
-  return [...new Set(commands)];
+  return commandsIn(stdout);
 }
 
 async function follow(project: CliProject, commands: readonly string[]): Promise<void> {
@@ -68,9 +72,11 @@ test(
     expect(stdout).toContain("etcd.settings.quotaBackendBytes");
     await project.define(withQuota("16MiB"));
     await moveDefinition();
-    await follow(project, await advice(project, options));
-    // If the alarm has come back, it still has to be disarmed.
-    if (!(await isHealthy())) await follow(project, await advice(project, options));
+    await writeUntilFull((round) => `more-${round}`);
+    // Waiting cannot clear the alarm, so `up` names the last step long before its timeout.
+    const up = await project.shell(`$CLI ${/`cdktf-etcd (up .*?)`/.exec(stdout)?.[1]} --timeout 1h`);
+    expect(up.stdout).toContain("There is room again");
+    await follow(project, commandsIn(up.stdout));
     expect(await isHealthy()).toBe(true);
   },
 );

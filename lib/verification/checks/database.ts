@@ -90,7 +90,7 @@ export function freeSpaceRemedy(database: FullDatabase, advice: AdviceContext): 
   if (compactRevision !== revision) return `Run ${compact(advice, revision)}, then ${defragment}`;
   return hasRoom(dbSizeInUseBytes)
     ? `Run ${defragment}`
-    : `The keys alone fill the database: ${raiseQuota(advice)}, or delete keys that you do not need. Then run this check again for the next step.`;
+    : `The keys alone fill the database: ${raiseQuota(advice)}, or delete keys that you do not need. This check then still fails, and names the next step.`;
 }
 
 /**

@@ -131,6 +131,8 @@ export const noAlarms: Check = {
       return {
         outcome: "failed",
         kind: ALARM_KINDS.get(type),
+        // It stays until it is disarmed, even after `up` has raised the quota.
+        lasting: isNoSpace({ type }),
         endpoint,
         reason: endpoint === undefined ? `${subject} ${reason}` : reason,
         remedy: isNoSpace({ type })
