@@ -53,7 +53,16 @@ async function follow(output: string, ...more: string[]): Promise<void> {
 const age = (validity: typeof DUE, leaves = plan.leaves) =>
   reissueFor(validity, leaves, plan, project.folder);
 
-/** Leaves 105 MiB of free space in each database. */
+/** The size of each member's database, as etcdctl reports it. */
+async function databaseBytes(field: "dbSize" | "dbSizeInUse"): Promise<number[]> {
+  const { code, stdout, output } = await project.etcdctl(["endpoint", "status", "-w", "json"]);
+  expect(code, output).toBe(0);
+  return (JSON.parse(stdout) as { Status: Record<typeof field, number> }[]).map(
+    ({ Status }) => Status[field],
+  );
+}
+
+/** Leaves at least 105 MiB of free space in each database. The exact size differs between runs and machines. */
 async function fragment(): Promise<void> {
   const { certFile, keyFile } = plan.layout.client("operator");
   const pem = (file: string): Buffer => Buffer.from(read(file));
@@ -71,8 +80,7 @@ async function fragment(): Promise<void> {
       // etcd frees the pages with later commits.
       const inUse = async (): Promise<number> => {
         await put(1);
-        const { stdout } = await project.etcdctl(["endpoint", "status", "-w", "json"]);
-        return Math.max(...[...stdout.matchAll(/"dbSizeInUse":(\d+)/g)].map(([, bytes]) => Number(bytes)));
+        return Math.max(...(await databaseBytes("dbSizeInUse")));
       };
       await expect.poll(inUse, { timeout: 120_000 }).toBeLessThan(2 ** 22);
     },
@@ -160,7 +168,16 @@ test("maintain: neither defragments nor starts anything while a member is stoppe
 });
 
 test("maintain: defragments all members if it is worth it", async () => {
-  expect(await maintain(0)).toMatch(/defragmentation ok freed 3\d\d MB on etcd-\d, etcd-\d and etcd-\d\n/);
+  const totalMb = async (): Promise<number> =>
+    (await databaseBytes("dbSize")).reduce((sum, bytes) => sum + bytes) / 1e6;
+  const beforeMb = await totalMb();
+  const output = await maintain(0);
+  const afterMb = await totalMb();
+  expect(afterMb, output).toBeLessThan(15);
+  const [, freedMb] =
+    /defragmentation ok freed (\d+) MB on etcd-\d, etcd-\d and etcd-\d\n/.exec(output) ?? [];
+  // The figure is rounded, and the verification writes a key.
+  expect(Math.abs(Number(freedMb) - (beforeMb - afterMb)), output).toBeLessThan(2);
 });
 
 test("maintain.sh: saves renewed files and reports the failure if a later task fails", async () => {
