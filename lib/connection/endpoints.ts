@@ -165,7 +165,7 @@ export function clientCommand(name: string, options: EndpointOptions, user?: str
     endpoints: endpoints && splitEndpoints(endpoints).join(","),
     cluster,
     stack,
-    target,
+    target: stack === undefined ? target : undefined,
     "outputs-file": outputsFile,
     via,
     client,

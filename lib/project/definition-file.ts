@@ -48,7 +48,7 @@ export function commandFor(
 ): string {
   const { stack } = options;
   if (stack !== undefined) {
-    const own = `npx ${commandWith(command.replace(/^up\b/, "roll"), { stack })}`;
+    const own = commandWith(command.replace(/^up\b/, "roll"), { stack });
     // In the user's own stack, these two do the work of `up`. The deploy can fail on what only `roll` repairs.
     return /^up\b/.test(command) ? `${deployCommand(stack)}; ${own}` : own;
   }
@@ -81,9 +81,11 @@ export function commandWith(command: string, options: Readonly<Record<string, st
   const words = Object.entries(options).flatMap(([name, value]) =>
     value === undefined ? [] : [`--${name}`, quoteForShell(value)],
   );
+  // A project with its own stack has the package in node_modules, which is not in PATH.
+  const program = options["stack"] === undefined ? "cdktf-etcd" : "npx cdktf-etcd";
   // Everything after etcdctl's subcommand is passed to etcdctl.
   const [name, ...rest] = command.split(" ");
-  return ["cdktf-etcd", name, ...(name === "etcdctl" ? [...words, ...rest] : [...rest, ...words])].join(" ");
+  return [program, name, ...(name === "etcdctl" ? [...words, ...rest] : [...rest, ...words])].join(" ");
 }
 
 /**

@@ -59,7 +59,7 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
 
   beforeAll(async () => {
     lab = await Lab.create();
-    terminal = new Terminal(lab);
+    terminal = new Terminal(lab, "package");
     account = await prepareAccount(lab.project.emulator);
     await useOwnStack(lab.project);
     await writeApp({ aws: { clientAccess: { cidrs: ["10.9.0.0/16", "10.8.0.0/16"] } } });
@@ -84,6 +84,17 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
     const roll = printed(/npx cdktf-etcd roll --stack [^`]+/, lastScreen(output));
     expect(await terminal.succeeds(`${roll} --yes`)).toContain("enabled authentication");
     await terminal.succeeds(printed(/npx cdktf-etcd verify --stack [\w./]+/, lastScreen(output)));
+  });
+
+  test("verify: advises etcdctl commands that run as printed in an own stack", async () => {
+    const stack = "--stack cdktf.out/stacks/platform";
+    const etcdctl = `npx cdktf-etcd etcdctl ${stack}`;
+    const verify = `npx cdktf-etcd verify ${stack} --strict --checks full-access`;
+    await terminal.succeeds(
+      `${etcdctl} user add planted --no-password && ${etcdctl} user grant-role planted root`,
+    );
+    await terminal.succeeds(printed(/[^`]* revoke-role [^`]*/, await terminal.fails(verify)));
+    await terminal.succeeds(verify);
   });
 
   test("cdktf deploy: creates only an S3 endpoint in the existing VPC", async () => {

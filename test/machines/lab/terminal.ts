@@ -19,7 +19,11 @@ export const printed = (command: RegExp, output: string): string =>
 
 /** A user's shell in the lab's project, set up as in the README. The machines follow what its commands do in AWS. */
 export class Terminal {
-  constructor(private readonly lab: Lab) {}
+  /** @param setup a clone has `cdktf-etcd` in `PATH`, but an installed package needs `npx` */
+  constructor(
+    private readonly lab: Lab,
+    private readonly setup: "clone" | "package" = "clone",
+  ) {}
 
   /** @returns the output */
   async succeeds(line: string): Promise<string> {
@@ -37,6 +41,7 @@ export class Terminal {
 
   private run(line: string): Promise<CliResult> {
     const env = { TARGET: undefined, BIN: resolve("bin"), [TIMEOUT_VARIABLE]: `${HANG_MS / 1000}s` };
-    return this.lab.syncDuring(this.lab.project.shell(`PATH="$BIN:$PATH"; ${line}`, env));
+    const script = this.setup === "clone" ? `PATH="$BIN:$PATH"; ${line}` : line;
+    return this.lab.syncDuring(this.lab.project.shell(script, env));
   }
 }
