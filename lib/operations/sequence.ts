@@ -11,7 +11,6 @@ import { untilAccepted } from "../changes/membership";
 import { isUpgrade, planReleaseChange, type ReleaseChange } from "../changes/releases";
 import { votersOf, type Situation } from "../changes/situation";
 import { mustWait, unreachableError } from "../changes/unreachable";
-import { checkV2Data } from "../changes/v2-data";
 import { settle, type ClusterClient } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
 import type { Traits } from "../cluster/traits";
@@ -166,9 +165,8 @@ async function planSteps(
   await withRestoreAdvice(deployment, survey, context, () =>
     checkGuards({ situation, steps, allowDowntime }),
   );
-  const v2Notes = await checkV2Data(situation, survey.checkV2Store);
   const preparation = await survey.prepare(steps, situation);
-  const notes = [...v2Notes, ...(preparation.notes ?? [])];
+  const notes = preparation.notes ?? [];
   const release = canChangeRelease && only === undefined ? planReleaseChange(situation) : undefined;
   const backupKind = release?.needsBackup === true ? "before-upgrade" : rescueKind(situation);
   const backsUpLater =

@@ -7,7 +7,6 @@ import type { Step, StepKind } from "../changes/compare";
 import type { Machines } from "../changes/machines";
 import type { MemberUsers } from "../changes/member-users";
 import type { Situation, UnreachableMember } from "../changes/situation";
-import type { V2StoreCheck } from "../changes/v2-data";
 import type { UserCredentials } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
 import type { DefinitionOptions } from "../project/definition-file";
@@ -145,8 +144,6 @@ export interface Survey {
   readonly accessAdvice?: string | undefined;
   /** The users that members need if authentication is enabled. @default - they need none */
   readonly users?: MemberUsers | undefined;
-  /** @default - the members' data cannot be read */
-  readonly checkV2Store?: V2StoreCheck | undefined;
   /** The only kind of step that this run carries out. @default - all */
   readonly only?: StepKind | undefined;
   /** Files on this machine from which `restore` can recover lost data, the latest first. @default - none */

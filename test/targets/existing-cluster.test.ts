@@ -91,12 +91,6 @@ describe("findEtcd without a pinned release", () => {
     );
   });
 
-  test("keeps 3.5 after 3.6 has exited because of v2 data", () => {
-    for (const { logFile } of all("3.6.17", "stopped"))
-      writeFileSync(logFile, "panic: detected disallowed v2 WAL for stage --v2-deprecation=write-only\n");
-    expect(current()).toMatchObject({ release: "3.5", dataRelease: "3.5" });
-  });
-
   test("can use any release for a new cluster", () => {
     expect(current()).toBeUndefined();
   });

@@ -1,6 +1,4 @@
 import { statSync } from "node:fs";
-import { lastErrors } from "../../changes/log-errors";
-import { isV2Refusal } from "../../changes/v2-data";
 import type { LocalCluster } from "../../cluster/cluster";
 import { compareReleases } from "../../cluster/etcd-release";
 import { readLocalRecord } from "../../project/local-record";
@@ -57,17 +55,7 @@ export function lastRunOf(folder: MemberFolder): LastRun | undefined {
   const state = readRecord(folder);
   if (state.kind === "running") return { ...state.record, isRunning: true };
   if (!hasData(folder)) return undefined;
-  // An upgrade failed before the data was changed.
-  if (exitedBecauseOfV2Data(folder)) return { release: "3.5", etcd: undefined, isRunning: false };
   // A run that was killed during the start has only recorded the process.
   const last = state.kind === "stale" ? state.record : dataReleaseOf(folder);
   return last && { release: last.release, etcd: last.etcd, isRunning: false };
-}
-
-/** More than the output of such a panic, and less than etcd logs when it starts. */
-const PANIC_BYTES = 8 * 1024;
-
-function exitedBecauseOfV2Data({ logFile }: MemberFolder): boolean {
-  const size = statSync(logFile, { throwIfNoEntry: false })?.size ?? 0;
-  return isV2Refusal(lastErrors(logFile, Math.max(0, size - PANIC_BYTES)));
 }

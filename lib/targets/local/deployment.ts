@@ -33,7 +33,6 @@ import { databasesOf, dataStateOf, memberFolder, writeDataRelease } from "./proc
 import { preflight } from "./process/preflight";
 import { runningMembers } from "./process/record";
 import { LocalRestoreMachines } from "./restore-machines";
-import { v2StoreCheck } from "./v2-store";
 
 /** A cluster whose members are processes on this machine. */
 export class LocalDeployment implements Deployment {
@@ -83,7 +82,6 @@ export class LocalDeployment implements Deployment {
     return {
       situation,
       machines,
-      checkV2Store: v2StoreCheck(stateDir, current?.etcd, signal),
       databases: () =>
         situation.actual
           .flatMap(({ name }) => databasesOf(memberFolder(stateDir, name)))

@@ -71,8 +71,6 @@ export class SshDeployment implements Deployment {
       situation,
       machines,
       users: machines.users,
-      checkV2Store: async (name) =>
-        (await fleet.own.find(({ label }) => label === name)?.run([["check_v2_store"]]))?.["output"],
       prepare: (steps, planned) => Promise.resolve(this.prepare(steps, planned, plannedCertificates)),
     };
   }

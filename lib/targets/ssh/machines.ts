@@ -12,7 +12,6 @@ import { memberUsers, type MemberUsers } from "../../changes/member-users";
 import { askMembers, CATCH_UP_TIMEOUT_MS } from "../../changes/membership";
 import { membershipOf, type Situation } from "../../changes/situation";
 import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
-import { isV2Refusal, v2RefusalRemedy } from "../../changes/v2-data";
 import { addressOf, pause } from "../../client";
 import { failureTolerance } from "../../cluster/cluster";
 import { tarballUrl, type Architecture } from "../../cluster/etcd-release";
@@ -242,8 +241,6 @@ export class SshMachines implements Machines {
     const what =
       status === TIMED_OUT ? `etcd has no leader after ${timeoutMs / 1000} s` : "etcd did not start";
     const message = `${host.label}: ${what}${errors.map((line) => `\n    ${line}`).join("")}`;
-    if (isV2Refusal(errors))
-      return new ExternalError(message, { remedy: v2RefusalRemedy(dataRelease ?? "3.5") });
     const logs = this.fleet.wanted.includes(host)
       ? `cdktf-etcd logs ${host.label}`
       : `${host.connection.command} sudo journalctl -u etcd`;

@@ -3,7 +3,6 @@ import { relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { exitCauseIn, lastErrors, type ExitCause } from "../../../changes/log-errors";
 import { DamagedDataError, RemovedMemberError } from "../../../changes/machines";
-import { isV2Refusal, v2RefusalRemedy } from "../../../changes/v2-data";
 import { compareReleases, minorVersion } from "../../../cluster/etcd-release";
 import { ExternalError } from "../../../common/errors";
 import { dataReleaseOf, memberFolder, OWNER_REMEDY, type MemberFolder } from "./member-folder";
@@ -76,8 +75,6 @@ export function exitError(
   const log = `see \`cdktf-etcd logs ${memberName}\``;
   const previous = upgradedFrom(folder, release);
   const message = `member "${memberName}": etcd exited ${how}${errors.map((line) => `\n    ${line}`).join("")}`;
-  if (isV2Refusal(errors))
-    return new ExternalError(message, { remedy: v2RefusalRemedy(dataReleaseOf(folder)?.release ?? "3.5") });
   const cause = exitCauseIn(errors);
   if (previous !== undefined && errors.length > 0 && (cause ?? "damage") === "damage")
     return new ExternalError(message, {
