@@ -153,6 +153,7 @@ export default tseslint.config(
                 "./client",
                 "./cluster/etcd-release.ts",
                 "./certificates",
+                "./common/advice.ts",
                 "./common/columns.ts",
                 "./common/etcd-version.ts",
                 "./common/errors.ts",

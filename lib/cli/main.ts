@@ -1,4 +1,5 @@
 import { CommanderError } from "commander";
+import { withSelection } from "../common/advice";
 import { CdktfEtcdError, ExternalError } from "../common/errors";
 import type { DefinitionOptions } from "../project/definition-file";
 import { writeStepError } from "../terraform/step-error";
@@ -30,7 +31,7 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
     checkNode(process.versions.node);
     const { program } = await import("./program.js");
     const commands = await program(argv, async (body) => {
-      const code = await body(signal);
+      const code = await withSelection(options, () => body(signal));
       if (typeof code === "number") result = code;
     });
     commands.hook("preAction", (_, command) => void (options = command.optsWithGlobals<DefinitionOptions>()));

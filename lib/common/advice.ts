@@ -1,0 +1,78 @@
+/**
+ * Commands in advice. Without the options of this run, they could act on a different cluster. Advice is written in all
+ * layers, so the options are kept in the asynchronous context, and not passed down.
+ */
+import { AsyncLocalStorage } from "node:async_hooks";
+import { basename } from "node:path";
+import { quoteForShell } from "./messages";
+
+export const DEFAULT_DEFINITION_FILE = "cluster.yaml";
+
+const CLUSTER_OPTIONS = ["cluster", "stack", "target"] as const;
+const LOGIN_OPTIONS = ["client", "cacert", "cert", "key", "user"] as const;
+const ALL_OPTIONS = ["endpoints", ...CLUSTER_OPTIONS, "outputsFile", "via", ...LOGIN_OPTIONS] as const;
+/** These commands also accept the options of a connection. Only `etcdctl` has `--client`. */
+const CLIENT_COMMANDS = ["etcdctl", "defrag", "grant", "status", "verify"];
+
+/** The options that select a cluster, and how to connect to it. */
+export type Selection = { readonly [Name in (typeof ALL_OPTIONS)[number]]?: string | undefined };
+
+/** For commands that must not log in as the user of this run. */
+export const AS_OPERATOR: Selection = { client: undefined, cert: undefined, key: undefined, user: undefined };
+
+const selections = new AsyncLocalStorage<Selection>();
+
+/** Runs a command of the CLI, or a public operation. */
+export const withSelection = <T>(options: Selection, run: () => T): T => selections.run({ ...options }, run);
+
+/** Records where this run has found its cluster. */
+export function addToSelection(found: Selection): void {
+  Object.assign(selections.getStore() ?? {}, found);
+}
+
+/**
+ * A command for the cluster of this run. Do not keep it in a module's constant.
+ *
+ * @param words quoted for a shell. For `up`, they must include all its options.
+ * @param instead replaces options of this run; `undefined` omits one
+ */
+export function commandFor(words: string, instead: Selection = {}): string {
+  const selection = { ...selections.getStore(), ...instead };
+  const [name = "", ...rest] = words.split(" ");
+  const { stack } = selection;
+  if (stack !== undefined && (name === "up" || name === "down")) {
+    const cdktf = `npx cdktf ${rest.includes("--dry-run") ? "diff" : "deploy"} ${quoteForShell(basename(stack))}`;
+    // `cdktf destroy` would also destroy the rest of the stack. A deploy can fail on what only `roll` repairs.
+    return name === "down" ? cdktf : `${cdktf}; ${commandFor(["roll", ...rest].join(" "), instead)}`;
+  }
+  const options = optionsOf(name, selection);
+  // A project with its own stack has the package in node_modules, which is not in PATH.
+  const program = stack === undefined ? "cdktf-etcd" : "npx cdktf-etcd";
+  // Everything after etcdctl's subcommand is passed to etcdctl.
+  return [program, name, ...(name === "etcdctl" ? [...options, ...rest] : [...rest, ...options])].join(" ");
+}
+
+/** {@link commandFor} in backquotes, for use in a sentence. */
+export function quotedCommand(words: string, instead: Selection = {}): string {
+  const { stack } = { ...selections.getStore(), ...instead };
+  const condition = stack !== undefined && words.startsWith("down") ? " without the EtcdCluster" : "";
+  return `\`${commandFor(words, instead)}\`${condition}`;
+}
+
+function optionsOf(command: string, selection: Selection): string[] {
+  const { endpoints, cluster, stack, target, client, user } = selection;
+  // The variables become options, because they may be set for only one command.
+  const { CLUSTER, TARGET } = (endpoints ?? stack) === undefined ? process.env : {};
+  const values: Selection = {
+    ...selection,
+    cluster: cluster ?? (CLUSTER === DEFAULT_DEFINITION_FILE ? undefined : CLUSTER),
+    target: stack === undefined ? (target ?? TARGET) : undefined,
+    client: command === "etcdctl" ? client : undefined,
+    // The password follows the colon.
+    user: user?.split(":")[0],
+  };
+  return (CLIENT_COMMANDS.includes(command) ? ALL_OPTIONS : CLUSTER_OPTIONS).flatMap((name) => {
+    const value = values[name];
+    return value ? [name === "outputsFile" ? "--outputs-file" : `--${name}`, quoteForShell(value)] : [];
+  });
+}
