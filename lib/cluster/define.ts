@@ -124,7 +124,7 @@ function isAtInvalidValue({ path }: PlacedMistake, mistakes: readonly PlacedMist
   return mistakes.some((known) => !known.atKey && known.path.every((key, index) => key === path[index]));
 }
 
-export function targetOf(value: unknown): Target | undefined {
+function targetOf(value: unknown): Target | undefined {
   return TARGETS.find((known) => known === valueAt(value, ["target"]));
 }
 

@@ -121,16 +121,6 @@ export function describeUnknownKey(
   };
 }
 
-/** The places that an unknown key may stand for, if it is misspelled or indented one level too little. */
-export function intendedPlaces(path: Path): string[] {
-  const [key, parent] = [String(path.at(-1)), path.slice(0, -1)];
-  const nearest = nearestKey(key, placeOf(parent));
-  const below = keysAt(placeOf(parent))
-    .filter((section) => keysAt(placeOf([...parent, section])).includes(key))
-    .map((section) => [section, key]);
-  return [...(nearest === undefined ? [] : [[nearest]]), ...below].map((end) => placeOf([...parent, ...end]));
-}
-
 function nearestKey(key: string, place: string, valid = VALID_KEYS): string | undefined {
   const [nearest] = keysAt(place, valid)
     .map((candidate) => ({ candidate, difference: distance(comparable(key), comparable(candidate)) }))

@@ -12,8 +12,6 @@ export interface Traits {
   readonly hasPrivateNetwork: boolean;
   /** The value of `--via` that forces the target's tunnels; undefined without tunnels. */
   readonly via: string | undefined;
-  /** Whether a deploy records its members and release. If not, commands take them from the definition. */
-  readonly recordsOutputs: boolean;
   /** Whether the members take backups by themselves. */
   readonly hasHourlyBackups: boolean;
   /** Whether the members send requests themselves, for which they need users if authentication is enabled. */
@@ -41,7 +39,6 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     definesArchitecture: false,
     hasPrivateNetwork: false,
     via: undefined,
-    recordsOutputs: true,
     // Nothing but etcd keeps running after `up`.
     hasHourlyBackups: false,
     hasMemberUsers: false,
@@ -61,8 +58,6 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     // Every machine that deploys has SSH access, and so it has tunnels.
     hasPrivateNetwork: false,
     via: "ssh",
-    // The definition has all addresses, so commands work in any checkout.
-    recordsOutputs: false,
     hasHourlyBackups: true,
     // Members take backups.
     hasMemberUsers: true,
@@ -82,7 +77,6 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     // A deploy needs only the AWS API, and Session Manager is optional.
     hasPrivateNetwork: true,
     via: "ssm",
-    recordsOutputs: true,
     hasHourlyBackups: true,
     // Members take backups, and new members add themselves.
     hasMemberUsers: true,

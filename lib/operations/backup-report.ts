@@ -3,7 +3,7 @@ import { untilAborted } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { TRAITS } from "../cluster/traits";
 import type { ConnectionOptions } from "../connection/connect";
-import { ignoreOwnError } from "../project/definition-file";
+import { clusterOn } from "../project/definition-file";
 import { deployedOn, targetOf } from "../targets";
 import type { VerifyOptions } from "../verification";
 
@@ -20,12 +20,11 @@ export function backupsToVerify(
   if (deployed === undefined || options.afterDeploy === true) return undefined;
   const { name, target } = deployed;
   const read: VerifyOptions["backups"] = async () => {
-    const folders = (await deployedOn(target)).folders?.(name);
-    if (folders !== undefined && !existsSync(folders.backups))
-      return { location: folders.backups, isHourly: false, problems: [] };
-    const { loadDeployedCluster } = await import("../connection/deployed.js");
+    const folder = (await deployedOn(target)).backupFolder?.(name);
+    if (folder !== undefined && !existsSync(folder))
+      return { location: folder, isHourly: false, problems: [] };
     const { reportBackups } = await import("../backups/report.js");
-    const cluster = await loadDeployedCluster({ ...options, target, isWarned: true }).catch(ignoreOwnError);
+    const cluster = await clusterOn(target, options);
     if (cluster?.name !== name || cluster.etcd.backup === undefined) return undefined;
     const signal = AbortSignal.any([interruption, AbortSignal.timeout(TIMEOUT_MS)]);
     const io = { signal, onLine: () => undefined, ask: () => Promise.resolve() };

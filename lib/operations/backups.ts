@@ -28,7 +28,6 @@ import { explainSystemError, joinAnd, quoteForShell } from "../common/messages";
 import { flushToDisk } from "../common/replace-file";
 import { clientUrls, withEndpoints, withMembers, type ConnectionOptions } from "../connection/connect";
 import { grantRootToOperator } from "../connection/denied";
-import { loadDeployedCluster } from "../connection/deployed";
 import { ensureCertificates } from "../project/certificates";
 import { commandFor, loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
@@ -96,7 +95,6 @@ const connectionTo = (
   cert,
   key,
   callTimeout,
-  isWarned: true,
 });
 
 function withContext<T>(
@@ -144,7 +142,7 @@ export async function listBackups(
   options: BackupOptions,
   io: Io,
 ): Promise<{ location: string; backups: Backup[] }> {
-  return withStore(await loadDeployedCluster(options), options, io, async (store) => ({
+  return withStore(await loadCluster(options), options, io, async (store) => ({
     location: store.location,
     backups: await oldestFirst(store),
   }));
@@ -162,7 +160,7 @@ export interface TakeOptions extends BackupOptions {
  * @throws {ExternalError} if no member responds, or none has a quorum
  */
 export async function backup(options: TakeOptions, io: Io): Promise<Backup[]> {
-  const cluster = await loadDeployedCluster(options);
+  const cluster = await loadCluster(options);
   return withStore(cluster, options, io, (store) =>
     withContext(cluster, store, options, io, (context) =>
       context.withClient(async (client) => takeFrom(await sourceMembers(client), options, context)),
@@ -203,7 +201,7 @@ async function takeFrom(
 export async function getBackup(options: BackupOptions & { readonly to: string }, io: Io): Promise<string> {
   const [{ to }, { signal }] = [options, io];
   const selection = selectionOf(options);
-  return withStore(await loadDeployedCluster(options), options, io, async (store) => {
+  return withStore(await loadCluster(options), options, io, async (store) => {
     const backup = await selectBackup(store, selection);
     const isFolder = to.endsWith("/") || (existsSync(to) && statSync(to).isDirectory());
     const file = isFolder ? join(to, backupName(backup)) : to;

@@ -1,7 +1,7 @@
 import { defragment, type DefragmentedMember } from "../changes/defragment";
 import { TRAITS } from "../cluster/traits";
 import { withMembers, type ConnectionOptions } from "../connection/connect";
-import { loadDeployedCluster } from "../connection/deployed";
+import { loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { deployedOn, targetOf } from "../targets";
 import { timeoutOf, type ClusterOptions } from "./options";
@@ -34,11 +34,7 @@ export function defrag(options: DefragOptions, io: Io): Promise<DefragmentedMemb
     const { withLock } = deployed === undefined ? {} : await deployedOn(deployed.target);
     if (deployed !== undefined && withLock !== undefined) return withLock(deployed, open, () => run());
     if (options.outputsFile !== undefined) return run();
-    const cluster = await loadDeployedCluster({
-      ...options,
-      target: deployed?.target ?? options.target,
-      isWarned: true,
-    });
+    const cluster = await loadCluster({ ...options, target: deployed?.target ?? options.target });
     return (await targetOf(cluster)).open("change", open, () => run(cluster.target));
   });
 }

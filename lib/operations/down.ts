@@ -2,9 +2,10 @@ import { existsSync } from "node:fs";
 import type { Backup } from "../backups/backup";
 import { backUpFirst } from "../backups/take";
 import { ClusterClient } from "../client";
-import { TARGETS, type Cluster } from "../cluster/cluster";
+import type { Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
-import { alsoDeployedOn, loadDeployedCluster } from "../connection/deployed";
+import { alsoDeployedOn } from "../connection/deployed";
+import { loadCluster } from "../project/definition-file";
 import { APPLY_QUESTION, type Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { DeploymentTarget } from "../targets/target";
@@ -36,11 +37,7 @@ export interface DownResult {
 export async function down(options: DownOptions, io: Io): Promise<DownResult> {
   const { deleteData = false, deleteBackups = false } = options;
   const { onLine, signal } = io;
-  // Where `down` asks, it may delete what the invalid part of the definition protects.
-  const cluster = await loadDeployedCluster(
-    options,
-    TARGETS.filter((one) => !TRAITS[one].asks),
-  );
+  const cluster = await loadCluster(options);
   const [target, traits] = [await targetOf(cluster), TRAITS[cluster.target]];
   const result = await target.open(
     "change",

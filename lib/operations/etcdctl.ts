@@ -9,7 +9,7 @@ import { quoteForShell } from "../common/messages";
 import { printNotice } from "../common/print";
 import { parseCallTimeout, tunnelsIfNeeded } from "../connection/connect";
 import { explainDenied } from "../connection/denied";
-import { loadDeployedCluster, type DeployedOptions } from "../connection/deployed";
+import type { DeployedOptions } from "../connection/deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "../connection/endpoint-options";
 import { overTls, resolveEndpoints, splitEndpoints } from "../connection/endpoints";
 import {
@@ -18,7 +18,7 @@ import {
   requireTlsVerification,
 } from "../connection/etcdctl-environment";
 import { openSockets, type TunnelSockets } from "../connection/tunnel-sockets";
-import { definitionFile } from "../project/definition-file";
+import { definitionFile, loadCluster } from "../project/definition-file";
 import { deployedOn } from "../targets";
 import { status, type ClusterConnection } from "../verification";
 import { runCommand } from "./run-command";
@@ -135,11 +135,7 @@ async function releaseOf(
 ): Promise<ResolveEtcdOptions> {
   const isMissing = (options.cluster ?? options.stack) === undefined && !existsSync(definitionFile(options));
   if (options.outputsFile !== undefined || isMissing) return { release: outputs?.release };
-  const cluster = await loadDeployedCluster({
-    ...options,
-    target: outputs?.target ?? options.target,
-    isWarned: outputs !== undefined,
-  });
+  const cluster = await loadCluster({ ...options, target: outputs?.target ?? options.target });
   const { release, sha256, downloadBaseUrl } = cluster.etcd;
   const { installedEtcd } = await deployedOn(cluster.target);
   return { release, sha256, downloadBaseUrl, hasDefinition: true, ...installedEtcd(cluster) };

@@ -3,8 +3,7 @@ import { parseTime } from "../backups/select";
 import { parseDays } from "../cluster/units";
 import { ExternalError, UsageError } from "../common/errors";
 import { oneLine, quote } from "../common/messages";
-import { loadDeployedCluster } from "../connection/deployed";
-import type { DefinitionOptions } from "../project/definition-file";
+import { loadCluster, type DefinitionOptions } from "../project/definition-file";
 import { targetOf } from "../targets";
 
 export interface LogsOptions extends DefinitionOptions {
@@ -42,7 +41,7 @@ const MERGE_WINDOW_MS = 1000;
 export async function* logs(options: LogsOptions, { signal, onWarning }: LogsIo): AsyncGenerator<string> {
   const { member, follow = false } = options;
   const since = options.since === undefined ? undefined : parseSince(options.since);
-  const target = await targetOf(await loadDeployedCluster(options));
+  const target = await targetOf(await loadCluster(options));
   const found = await target.logs({ member, follow, since, lastLines: LAST_LINES, signal });
   if ("commands" in found) return yield* found.commands;
   const width = Math.max(...found.map(({ name }) => name.length));

@@ -64,7 +64,7 @@ const HEALTH_TIMEOUT_MS = 60_000;
  * @throws {ExternalError} before any task, if the cluster is not deployed, is locked, or has an unfinished restore
  */
 export async function maintain(given: MaintainOptions, io: MaintainIo): Promise<MaintenanceTask[]> {
-  const deployed = await deployedOutputs({ ...given, isWarned: true });
+  const deployed = await deployedOutputs(given);
   // With a target, the connections ignore ETCDCTL_ENDPOINTS.
   const options = { ...given, deployed, target: deployed.target };
   const cluster = await loadCluster(options, deployed.target);

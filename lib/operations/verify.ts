@@ -5,7 +5,7 @@ import { ExternalError } from "../common/errors";
 import type { Progress } from "../common/print";
 import { clientOptions, withEndpoints, type ConnectionOptions } from "../connection/connect";
 import { MissingCredentials } from "../project/credentials";
-import { clusterOn, commandFor, ignoreOwnError } from "../project/definition-file";
+import { clusterOn, commandFor, ignoreOwnError, loadCluster } from "../project/definition-file";
 import { authReminder } from "../project/deploy-warnings";
 import { deployedOn } from "../targets";
 import {
@@ -119,8 +119,7 @@ async function withPkiCertificates(
   options: ConnectionOptions,
 ): Promise<VerificationReport> {
   if (report.clusterName === undefined || options.afterDeploy === true) return report;
-  const { loadDeployedCluster } = await import("../connection/deployed.js");
-  const cluster = await loadDeployedCluster({ ...options, isWarned: true }).catch(ignoreOwnError);
+  const cluster = await loadCluster(options).catch(ignoreOwnError);
   if (cluster?.name !== report.clusterName || cluster.tls?.pkiFolder === undefined) return report;
   const { listCertificates } = await import("../pki/inventory.js");
   const listed = listCertificates(cluster).flatMap(({ purpose, owner, certificate }) =>

@@ -3,7 +3,7 @@ import { basename, dirname, isAbsolute, join } from "node:path";
 import { DEFAULT_TARGET, TARGETS, type Cluster, type Target } from "../cluster/cluster";
 import { CdktfEtcdError, UsageError } from "../common/errors";
 import { quoteForShell, reasonOf } from "../common/messages";
-import { sshRecordFile, stateDirOf } from "./folders";
+import { stateDirOf } from "./folders";
 import { readLocalRecord } from "./local-record";
 import { oneOf } from "./options";
 
@@ -109,7 +109,7 @@ export function selectedTarget(options: DefinitionOptions): Target | undefined {
  */
 export async function loadCluster(
   options: DefinitionOptions,
-  defaultTarget: Target,
+  defaultTarget: Target = DEFAULT_TARGET,
   alternative?: string,
 ): Promise<Cluster> {
   const file = definitionFile(options);
@@ -140,35 +140,6 @@ export function clusterOn(target: Target, options: DefinitionOptions): Promise<C
 export function ignoreOwnError(error: unknown): undefined {
   if (error instanceof CdktfEtcdError) return undefined;
   throw error;
-}
-
-/** What an invalid definition says about its deployed cluster; undefined if that is not enough to identify it. */
-export async function loadValidPart(options: DefinitionOptions): Promise<Cluster | undefined> {
-  if (options.stack !== undefined) return undefined;
-  const file = definitionFile(options);
-  const { readMembers } = await import("./outputs-file.js");
-  const { parseValidPart } = await import("../cluster/valid-part.js");
-  return parseValidPart(readDefinition(file, undefined), {
-    target: selectedTarget(options),
-    readMembers: (path) => readMembers(besideDefinition(file, path)),
-    recordedMembers: (name, target) => RECORDED_MEMBERS[target](name),
-  });
-}
-
-const RECORDED_MEMBERS: Readonly<Record<Target, (clusterName: string) => unknown>> = {
-  local: (name) => readLocalRecord(stateDirOf(name))?.indexes.map((member) => ({ name: member.name })),
-  ssh: recordedMachines,
-  // They are in the Terraform state.
-  aws: () => undefined,
-};
-
-/** The machines in this computer's copy of the record, not validated; undefined if it cannot be read. */
-function recordedMachines(clusterName: string): unknown {
-  try {
-    return (JSON.parse(readFileSync(sshRecordFile(clusterName), "utf8")) as { machines: unknown }).machines;
-  } catch {
-    return undefined;
-  }
 }
 
 const besideDefinition = (file: string, path: string): string =>

@@ -33,7 +33,6 @@ export interface DeployedTarget {
   readonly consoleCommand: ((outputs: ClusterOutputs, memberName: string) => string) | undefined;
   /** Where the members' own etcd is on this machine, so that its etcdctl and etcdutl are used. */
   readonly installedEtcd: (cluster: Cluster) => Pick<ResolveEtcdOptions, "path" | "members">;
-  /** Where the cluster and its backups are. Undefined if they are not on this machine. */
-  readonly folders:
-    ((clusterName: string) => { readonly state: string; readonly backups: string }) | undefined;
+  /** Where the backups are, if they are on this machine. */
+  readonly backupFolder: ((clusterName: string) => string) | undefined;
 }

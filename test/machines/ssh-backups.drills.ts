@@ -112,14 +112,6 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
     expect(await up(lab)).toContain("no changes");
   });
 
-  test("backup take and verify: use the deployed cluster if the definition is invalid", async () => {
-    await lab.define({ members: [] });
-    const output = await succeeds(lab, "backup", "take", "--call-timeout", "60s");
-    expect(output).toMatch(/warning: cluster.yaml is invalid[^]*saved /);
-    expect(await succeeds(lab, "verify", "--wait", TIMEOUT)).toContain("etcd03");
-    await lab.define({ members: THREE });
-  });
-
   test("restore: uses new machines after two of three are lost for good", async () => {
     await lab.add("etcd04", "etcd05");
     const members = ["etcd01", "etcd04", "etcd05"];

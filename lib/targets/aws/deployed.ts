@@ -24,7 +24,7 @@ export const deployed: DeployedTarget = {
   watchForExit: undefined,
   consoleCommand,
   installedEtcd: () => ({}),
-  folders: undefined,
+  backupFolder: undefined,
 };
 
 interface TunnelOptions {

@@ -20,5 +20,5 @@ export const deployed: DeployedTarget = {
       members: current && { release: minorVersion(current.release), etcd: current.etcd },
     };
   },
-  folders: (name) => ({ state: stateDirOf(name), backups: backupsDirOf(stateDirOf(name)) }),
+  backupFolder: (name) => backupsDirOf(stateDirOf(name)),
 };

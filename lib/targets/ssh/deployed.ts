@@ -24,5 +24,5 @@ export const deployed: DeployedTarget = {
   watchForExit: undefined,
   consoleCommand: undefined,
   installedEtcd: () => ({}),
-  folders: undefined,
+  backupFolder: undefined,
 };

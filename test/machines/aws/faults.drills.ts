@@ -84,21 +84,6 @@ describe("faults on AWS", IN_LAB, () => {
     await shell(lab, "etcd-0", `ls ${MACHINE.dataDir}.removed-*/member/snap/db`);
   });
 
-  test("backup take: uses the deployed cluster if the definition is invalid", async () => {
-    const valid = await readFile(join(lab.project.folder, "cluster.yaml"), "utf8");
-    await lab.project.write("invalid.yaml", `${valid}\nunknown: 1\n`);
-    const { code, output } = await lab.project.run([
-      "backup",
-      "take",
-      "--cluster",
-      "invalid.yaml",
-      "--call-timeout",
-      "60s",
-    ]);
-    expect(code, output).toBe(0);
-    expect(output).toMatch(/warning: invalid.yaml is invalid[^]*saved /);
-  });
-
   test("restore: brings back a deleted prefix; the undo has every acknowledged write", async () => {
     const load = await startLoad(lab);
     await hourlyBackup(lab);
