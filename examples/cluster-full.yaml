@@ -98,7 +98,7 @@ etcd:
     initialElectionTickAdvance: true
 
     # Run a pre-vote before an election, so that a member that rejoins does not disrupt the leader.
-    # Default: true; false before 3.5
+    # Default: true
     preVote: true
 
     # Reject membership changes that would cause quorum loss.
@@ -154,7 +154,7 @@ etcd:
     backendBatchLimit: 10000
 
     # How bbolt keeps track of free pages.
-    # Default: "map"; array before 3.5
+    # Default: map
     backendBboltFreelistType: map
 
     # Defragment at startup if this frees at least this many MiB; 0 disables it.

@@ -101,7 +101,7 @@ export async function readRelease(
   if (formatProblem !== undefined) return { problem: formatProblem };
   const result = await runProgram(file, [program === "etcd" ? "--version" : "version"], {
     // Without the caller's ETCD_* variables: etcd fails if one is invalid.
-    // On arm64, etcd 3.4 requires ETCD_UNSUPPORTED_ARCH. Others ignore it.
+    // On arm64, etcd 3.4 needs ETCD_UNSUPPORTED_ARCH even to report that it is too old.
     env: { PATH: process.env["PATH"], HOME: process.env["HOME"], ETCD_UNSUPPORTED_ARCH: "arm64" },
     timeoutMs: VERSION_TIMEOUT_MS,
     signal,

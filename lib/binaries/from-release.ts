@@ -9,7 +9,6 @@ import { cachedTarball } from "../downloads/tarball";
 import { foundEtcd, readRelease, type EtcdSearch, type FoundEtcd, type SourceAnswer } from "./etcd-source";
 import { cacheEntry, expectedSha256 } from "./from-cache";
 
-/** Release 3.4 does not have etcdutl. */
 const PROGRAMS: readonly string[] = ["etcd", "etcdctl", "etcdutl"];
 
 /** A file of a release: a tarball for Linux, a zip file for macOS. */

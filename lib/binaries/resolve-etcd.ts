@@ -1,10 +1,8 @@
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import {
-  compareReleases,
   DEFAULT_DOWNLOAD_BASE_URL,
   minorVersion,
-  OLDEST_MAINTAINED_RELEASE,
   OLDEST_SUPPORTED_RELEASE,
   PINNED_RELEASES,
   pinningAdvice,
@@ -44,12 +42,6 @@ export interface ResolveEtcdOptions {
   readonly path?: string | undefined;
   /** Do not download anything. @default false */
   readonly offline?: boolean | undefined;
-  /**
-   * Use an unsupported minor version only if there is no other. Has no effect on existing clusters, which keep their
-   * release.
-   * @default false
-   */
-  readonly preferMaintained?: boolean;
   /** Whether the user can change the definition, for advice. @default true */
   readonly hasDefinition?: boolean;
   readonly onProgress?: (line: string) => void;
@@ -130,19 +122,13 @@ export async function resolveProgram(
 
 async function searchSources(search: EtcdSearch, options: ResolveEtcdOptions): Promise<FoundEtcd> {
   const tried: string[] = [];
-  let unmaintained: FoundEtcd | undefined;
   for (const source of options.offline ? LOCAL_SOURCES : SOURCES[search.program]) {
     if (search.signal?.aborted) throw new ExternalError("interrupted while searching for etcd");
     const { found, misses } = await source(search);
     tried.push(...misses);
     if (search.program === "etcd") misses.forEach(search.onProgress);
-    if (found === undefined) continue;
-    if (!options.preferMaintained || search.release !== undefined || isMaintained(found.release))
-      return found;
-    search.onProgress(`${found.detail}: no longer supported, searching for a newer release`);
-    unmaintained ??= found;
+    if (found !== undefined) return found;
   }
-  if (unmaintained !== undefined) return unmaintained;
   const wanted = search.release ?? `${OLDEST_SUPPORTED_RELEASE} or newer`;
   const isKept = options.release === undefined && options.members !== undefined;
   throw new ExternalError(
@@ -157,10 +143,6 @@ async function searchSources(search: EtcdSearch, options: ResolveEtcdOptions): P
 /** The newest release of a minor version that has a pinned checksum. */
 function downloadableRelease(wanted: string | undefined): string | undefined {
   return PINNED_RELEASES.find((release) => minorVersion(release) === wanted) ?? wanted;
-}
-
-function isMaintained(release: string): boolean {
-  return compareReleases(release, OLDEST_MAINTAINED_RELEASE) >= 0;
 }
 
 async function remedyFor(search: EtcdSearch, options: ResolveEtcdOptions): Promise<string> {

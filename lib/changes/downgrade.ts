@@ -60,6 +60,5 @@ export async function prepareDowngrade(
 export const CANCEL_DOWNGRADE: EtcdRequest = {
   purpose: "cancel the downgrade",
   call: downgrade({ action: CANCEL }),
-  // etcd 3.4 does not know the request.
-  done: /no inflight downgrade job|unknown method/,
+  done: /no inflight downgrade job/,
 };

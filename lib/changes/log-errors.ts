@@ -59,7 +59,7 @@ function readTail(file: string, offset: number): string {
 /** @internal exported for tests */
 export function reasonIn(line: string): string | undefined {
   const entry = parseEntry(line);
-  if (entry === undefined) return reasonInPlainText(line);
+  if (entry === undefined) return /^(panic|fatal error|error|\S*etcd):/i.test(line) ? line : undefined;
   const { level, msg, error } = entry;
   // Wrong settings are logged as a warning that carries an error ("failed to verify flags"). So are connections that
   // were closed early, like those that check whether the member responds.
@@ -75,13 +75,6 @@ function messageIn(entry: Record<string, unknown> | undefined): string | undefin
   return error === undefined
     ? String(msg)
     : `${String(msg)}: ${typeof error === "string" ? error : JSON.stringify(error)}`;
-}
-
-function reasonInPlainText(line: string): string | undefined {
-  // etcd 3.4's default format: "2026-11-22 07:17:14.331872 E | etcdmain: error verifying flags, ...".
-  const classic = /^\d{4}-\d\d-\d\d [\d:.]+ ([A-Z]) \| (.*)$/.exec(line);
-  if (classic !== null) return "EC".includes(classic[1]!) ? classic[2] : undefined;
-  return /^(panic|fatal error|error|\S*etcd):/i.test(line) ? line : undefined;
 }
 
 /** Parses a line in one of the formats of `etcd.settings.logFormat`. */

@@ -14,15 +14,13 @@ export interface Release {
  * The keys of `lines` in etcd-releases.json. They are repeated here because types of the npm package must not import
  * JSON: that needs the compiler option `resolveJsonModule` in the user's project.
  */
-export type ReleaseLine = "3.4" | "3.5" | "3.6" | "3.7";
+export type ReleaseLine = "3.5" | "3.6" | "3.7";
 
 /** One minor version of etcd. */
 export interface LineSupport {
-  /** Date of its last release; undefined while it is maintained: https://etcd.io/docs/v3.6/op-guide/versioning/ */
-  readonly endedOn?: string;
   /** Oldest release that can be upgraded to the next line. */
   readonly leaveFrom?: string;
-  /** URL with the reason for `leaveFrom` or `endedOn`. */
+  /** URL with the reason for `leaveFrom`. */
   readonly source: string;
 }
 
@@ -34,11 +32,8 @@ export const RELEASE_LINES: ReleaseLine[] = (
   Object.keys(table.lines) as (keyof typeof table.lines)[]
 ).toReversed();
 
-/** Older releases have no zap logger, lack many settings, and are not maintained. */
-export const OLDEST_SUPPORTED_RELEASE = "3.4.0";
-
-/** First release of the oldest maintained minor version. */
-export const OLDEST_MAINTAINED_RELEASE = `${RELEASE_LINES.find((line) => LINE_SUPPORT[line].endedOn === undefined)}.0`;
+/** Older releases are not maintained: https://etcd.io/blog/2026/june-patch-release/ */
+export const OLDEST_SUPPORTED_RELEASE = "3.5.0";
 
 /** Official download URL. */
 export const DEFAULT_DOWNLOAD_BASE_URL = "https://github.com/etcd-io/etcd/releases/download";
@@ -97,7 +92,7 @@ export function compareReleases(a: string, b: string): number {
   return left.patch < right.patch ? -1 : 1;
 }
 
-/** The line of a release, the newest known one for a newer release; undefined when it is older than 3.4. */
+/** The line of a release, the newest known one for a newer release; undefined when it is older than 3.5. */
 export function releaseLine(release: string): ReleaseLine | undefined {
   const exact = RELEASE_LINES.find((line) => line === minorVersion(release));
   if (exact !== undefined) return exact;
@@ -192,7 +187,7 @@ function canLeaveLine(release: string): boolean {
 }
 
 /** Empty for a minor version that this package does not know. */
-export function lineSupport(release: string): Partial<LineSupport> {
+function lineSupport(release: string): Partial<LineSupport> {
   const line = minorVersion(release);
   return Object.hasOwn(LINE_SUPPORT, line) ? LINE_SUPPORT[line as ReleaseLine] : {};
 }

@@ -166,7 +166,7 @@ async function planSteps(
     checkGuards({ situation, steps, allowDowntime }),
   );
   const preparation = await survey.prepare(steps, situation);
-  const notes = preparation.notes ?? [];
+  const notes = [...(preparation.notes ?? [])];
   const release = canChangeRelease && only === undefined ? planReleaseChange(situation) : undefined;
   const backupKind = release?.needsBackup === true ? "before-upgrade" : rescueKind(situation);
   const backsUpLater =

@@ -1,7 +1,6 @@
 import { dirname } from "node:path";
 import { urlOf } from "../cluster/addresses";
 import { hasManagedPki, initialCluster, tlsFilesOf, type Cluster, type Member } from "../cluster/cluster";
-import { compareReleases } from "../cluster/etcd-release";
 import { plainHttpSettings } from "../cluster/plain-http";
 import { settingVariables } from "../cluster/settings";
 import { TRAITS } from "../cluster/traits";
@@ -13,11 +12,6 @@ export interface EnvFileOptions {
   readonly release: string;
   /** `ETCD_DATA_DIR`, absolute. */
   readonly dataDir: string;
-  /**
-   * Architecture of the member's machine, e.g. `arm64`.
-   * @default - that of this machine
-   */
-  readonly architecture?: string;
   /**
    * `ETCD_INITIAL_CLUSTER` for a member that joins an existing cluster, after `member add`.
    * @default - the member is part of a new cluster
@@ -74,7 +68,6 @@ function groupsOf(cluster: Cluster, member: Member, options: EnvFileOptions): Gr
   const settings = { ...plainHttpSettings(cluster, member), ...cluster.etcd.settings };
   return [
     { title: "Identity", variables: { ETCD_NAME: member.name, ETCD_DATA_DIR: dataDir } },
-    ...platform(options),
     {
       title: "URLs",
       variables: {
@@ -93,21 +86,12 @@ function groupsOf(cluster: Cluster, member: Member, options: EnvFileOptions): Gr
         ETCD_INITIAL_CLUSTER_TOKEN: cluster.etcd.initialClusterToken,
       },
     },
-    ...tls(cluster, member, release),
+    ...tls(cluster, member),
     {
       title: `Settings for etcd ${release}`,
       variables: Object.fromEntries(settingVariables(settings, release, cluster.target)),
     },
   ];
-}
-
-/**
- * Before 3.5, etcd does not start on arm64 without this variable.
- * @see https://github.com/etcd-io/etcd/blob/release-3.4/etcdmain/etcd.go
- */
-function platform({ release, architecture = process.arch }: EnvFileOptions): Group[] {
-  if (architecture !== "arm64" || compareReleases(release, "3.5.0") >= 0) return [];
-  return [{ title: "Lets etcd 3.4 start on arm64", variables: { ETCD_UNSUPPORTED_ARCH: "arm64" } }];
 }
 
 /** On their own machines, members also listen on loopback, where etcdctl connects by default. */
@@ -119,13 +103,12 @@ function clientListeners(cluster: Cluster, member: Member): string[] {
   return [member.clientUrl, `${protocol}//127.0.0.1:${port}`];
 }
 
-function tls(cluster: Cluster, member: Member, release: string): Group[] {
+function tls(cluster: Cluster, member: Member): Group[] {
   if (cluster.tls === undefined) return [];
   const client = tlsFilesOf(cluster.tls.client, member.name);
   const peer = tlsFilesOf(cluster.tls.peer, member.name);
   // By default, the HTTP gateway connects with the server certificate, and so runs requests as the member's user.
   const gateway = `${dirname(client.certFile)}/gateway`;
-  const hasGatewayCertificate = hasManagedPki(cluster) && compareReleases(release, "3.5.0") >= 0;
   return [
     {
       title: "Mutual TLS",
@@ -133,7 +116,7 @@ function tls(cluster: Cluster, member: Member, release: string): Group[] {
         ETCD_TRUSTED_CA_FILE: client.caFile,
         ETCD_CERT_FILE: client.certFile,
         ETCD_KEY_FILE: client.keyFile,
-        ...(hasGatewayCertificate && {
+        ...(hasManagedPki(cluster) && {
           ETCD_CLIENT_CERT_FILE: `${gateway}.crt`,
           ETCD_CLIENT_KEY_FILE: `${gateway}.key`,
         }),

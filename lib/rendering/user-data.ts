@@ -91,7 +91,6 @@ export function renderUserDataFiles(cluster: AwsCluster, member: Member): Machin
       renderEnvFile(cluster, member, {
         release: etcd.release,
         dataDir: MACHINE.dataDir,
-        architecture: aws.architecture,
       }),
     ),
     unitFile("etcd.service", { clusterName: escapeUnitValue(name), isAws: true, clientUrls }),
@@ -120,7 +119,7 @@ export function renderAdditions({ write_files: files, packages, runcmd }: CloudI
 export function renderSshFiles(
   cluster: SshCluster,
   member: Member,
-  options: Pick<EnvFileOptions, "architecture" | "existingCluster" | "resolved"> = { architecture: "amd64" },
+  options: Pick<EnvFileOptions, "existingCluster" | "resolved"> = {},
 ): MachineFile[] {
   const { name, etcd } = cluster;
   const paths = dataPaths(cluster.dataDir);

@@ -81,7 +81,7 @@ test("PATH: uses the first suitable etcd, and reports why others are skipped", a
     `PATH: ${at("not-etcd/etcd")} is not etcd: "--version" does not print "etcd Version: ..."`,
     `PATH: ${at("not-executable/etcd")} does not run on this machine: not executable (permission denied)`,
     `PATH: ${at("wrong-processor/etcd")} is not built for ${process.arch}`,
-    `PATH: ${at("old/etcd")} is etcd 3.3.25, older than 3.4.0`,
+    `PATH: ${at("old/etcd")} is etcd 3.3.25, older than 3.5.0`,
     `PATH: ${at("candidate/etcd")} is etcd "3.6.0-rc.1", which is not a final release`,
   ]);
 });
@@ -213,18 +213,17 @@ test.each([
   expect(existsSync("EXECUTED")).toBe(false);
 });
 
-test("cache: the newest release is preferred, and unsupported ones are used last", async () => {
+test("cache: the newest release is preferred, and etcd 3.4 in PATH is passed over", async () => {
   const cached = (release: string): string => join(cacheDir, "package", release, ARCHITECTURE);
   for (const release of ["3.5.36", "3.7.4", "3.6.17"]) fakeEtcd(cached(release), release);
   expect((await resolve()).release).toBe("3.7.4");
 
   fakeEtcd(join(folder, "bin"), "3.4.23");
   onPath(join(folder, "bin"));
-  expect((await resolve()).release).toBe("3.4.23");
-  expect((await resolve({ preferMaintained: true })).release).toBe("3.7.4");
+  expect((await resolve()).release).toBe("3.7.4");
   await rm(cacheDir, { recursive: true });
   server.answerWith((_, response) => response.writeHead(404).end());
-  expect((await resolve({ preferMaintained: true })).release).toBe("3.4.23");
+  expect((await failureOf(resolve())).message).toContain("is etcd 3.4.23, older than 3.5.0");
 });
 
 test("cache: fails if the path is a file", async () => {

@@ -299,13 +299,10 @@ test("compare: names the new release of a stopped member", () => {
   expect(steps.map(describeStep)).toEqual(["a: start, not running, etcd.release 3.5.36 → 3.6.17"]);
 });
 
-test.each([true, false])(
-  "guards: allow the undo of an unfinished upgrade from 3.4 (quorum: %s)",
-  (hasQuorum) => {
-    const actual = ["3.5.36", "3.4.37", "3.4.37"].map((dataRelease, index) =>
-      member("abc"[index]!, { dataRelease }),
-    );
-    const situation = { ...HEALTHY, wanted: wanted("abc", { "etcd.release": "3.4.37" }), actual, hasQuorum };
-    expect(() => checkGuards({ situation, steps: compare(situation), allowDowntime: false })).not.toThrow();
-  },
-);
+test.each([true, false])("guards: allow the undo of an unfinished upgrade (quorum: %s)", (hasQuorum) => {
+  const actual = ["3.6.17", "3.5.36", "3.5.36"].map((dataRelease, index) =>
+    member("abc"[index]!, { dataRelease }),
+  );
+  const situation = { ...HEALTHY, wanted: wanted("abc", { "etcd.release": "3.5.36" }), actual, hasQuorum };
+  expect(() => checkGuards({ situation, steps: compare(situation), allowDowntime: false })).not.toThrow();
+});

@@ -20,7 +20,6 @@ describe("releaseChangeProblem", () => {
   test.each([
     ["3.5.16", "3.5.36"],
     ["3.6.17", "3.6.14"],
-    ["3.4.23", "3.5.36"],
     ["3.5.32", "3.6.0"],
     ["3.9.1", "3.10.0"],
   ])("is supported from %s to %s", (from, to) => {
@@ -31,7 +30,6 @@ describe("releaseChangeProblem", () => {
     ["3.7.4", "3.6.17", /^set etcd\.release to 3\.7\.4$/],
     ["3.10.0", "3.9.1", /^set etcd\.release to 3\.10\.0$/],
     ["3.5.36", "3.7.4", /set etcd\.release to 3\.6\.\d+ and deploy, then to 3\.7\.4$/],
-    ["3.4.23", "3.7.4", /to 3\.5\.\d+ and deploy, then to 3\.6\.\d+ and deploy, then to 3\.7\.4$/],
     ["3.5.19", "3.6.17", /set etcd\.release to 3\.5\.\d+ and deploy, then to 3\.6\.17$/],
     ["3.5.31", "3.7.4", /to 3\.5\.\d+ and deploy, then to 3\.6\.\d+ and deploy, then to 3\.7\.4$/],
     ["3.6.10", "3.7.0", /set etcd\.release to 3\.6\.\d+ and deploy, then to 3\.7\.0$/],

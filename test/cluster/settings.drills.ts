@@ -14,7 +14,7 @@ import { comparable, leftOutSetting } from "../../lib/cluster/settings/left-out"
 import { runProgram } from "../../lib/common/run-program";
 import { renderEnvFile } from "../../lib/rendering/env-file";
 import { onLocal, PkiProject } from "../pki/pki-project";
-import { etcdBinaries, olderEtcd } from "../support/etcd";
+import { etcdBinaries } from "../support/etcd";
 import { freePorts } from "../support/free-ports";
 import { SETTING_SAMPLES, settingSamples } from "./settings-samples";
 
@@ -66,7 +66,7 @@ test.each([
 
 test("every flag of etcd is a setting, or the definition says why not", async () => {
   const settings = SETTING_KEYS.flatMap(etcdNames).map(comparable);
-  for (const { etcd, release } of [await olderEtcd(), ...(await etcdBinaries())]) {
+  for (const { etcd, release } of await etcdBinaries()) {
     const { stdout, stderr } = await runProgram(etcd, ["--help"]);
     const flags = [...(stdout + stderr).matchAll(/^ +--([a-z][a-z0-9-]+)/gm)].map(([, flag = ""]) => flag);
     expect(flags.length).toBeGreaterThan(50);
@@ -89,7 +89,7 @@ async function logOfStart(index: number, settings: SettingsInput, more = ""): Pr
   const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
   const cluster = onLocal({ members: 1, local: { clientPort, peerPort }, etcd: { settings } });
   const project = await PkiProject.withCertificates(cluster);
-  const options = { release, dataDir: DATA_DIR, architecture: process.arch };
+  const options = { release, dataDir: DATA_DIR };
   const env = renderEnvFile(cluster, cluster.members[0]!, options);
   writeFileSync(project.path("etcd.env"), env + more);
   const member = spawn("sh", ["-c", 'set -aeu; . ./etcd.env; exec "$1"', "sh", etcd], {

@@ -5,7 +5,7 @@ import type { EtcdSettings } from "../../lib/cluster/settings/table";
 import { settingSamples } from "./settings-samples";
 
 /** Releases that added or renamed settings, and one that is newer than this package. */
-const RELEASES = ["3.4.0", "3.4.20", "3.5.0", "3.5.5", "3.5.16", "3.6.0", "3.7.0", "3.8.0"];
+const RELEASES = ["3.5.0", "3.5.5", "3.5.16", "3.6.0", "3.7.0", "3.8.0"];
 
 /** Each variable with the releases whose members get it. */
 function variablesByRelease(settings: Partial<EtcdSettings>): string {
@@ -32,7 +32,7 @@ describe("settingVariables", () => {
       ETCD_AUTO_COMPACTION_RETENTION=1h
       ETCD_ELECTION_TIMEOUT=1000
       ETCD_EXPERIMENTAL_COMPACT_HASH_CHECK_ENABLED=true    # 3.5.5 3.5.16
-      ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=true    # 3.4.0 3.4.20 3.5.0 3.5.5 3.5.16
+      ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=true    # 3.5.0 3.5.5 3.5.16
       ETCD_FEATURE_GATES=InitialCorruptCheck=true,CompactHashCheck=true    # 3.6.0 3.7.0 3.8.0
       ETCD_HEARTBEAT_INTERVAL=100
       ETCD_LOGGER=zap

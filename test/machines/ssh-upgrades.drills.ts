@@ -4,17 +4,7 @@ import { etcdBinaries, type TestEtcd } from "../support/etcd";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS } from "./hypervisor/machine";
 import { labProblem } from "./image/requirements";
-import {
-  etcdctl,
-  expectRolled,
-  interrupt,
-  STEP_MS,
-  succeeds,
-  TIMEOUT,
-  underLoad,
-  up,
-  UP,
-} from "./ssh/expectations";
+import { etcdctl, expectRolled, interrupt, STEP_MS, succeeds, underLoad, up, UP } from "./ssh/expectations";
 import { SshLab, THREE } from "./ssh/ssh-lab";
 
 describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_MS }, () => {

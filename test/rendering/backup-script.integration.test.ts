@@ -11,7 +11,7 @@ import { MACHINE } from "../../lib/rendering/machine-layout";
 import { BackupProject, LONG_TIMEOUT } from "../backups/backup-project";
 import { fill } from "../backups/fill";
 import { raiseCorruptAlarm, replaceInDatabase } from "../support/corruption";
-import { defaultEtcd, etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
+import { defaultEtcd, etcdBinaries, type TestEtcd } from "../support/etcd";
 import { RawCluster, type RawClusterOptions } from "../support/raw-cluster";
 import { backupMachine } from "./support/backup-machine";
 import { isRoot, OPEN_ACL, PrivateMachine } from "./support/private-machine";
@@ -48,8 +48,8 @@ async function setUp(options: Partial<RawClusterOptions> = {}) {
 }
 
 describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
-  test("stores a private backup that etcd 3.4 to 3.6 can restore, even with a default ACL", async () => {
-    for (const binaries of [await olderEtcd(), ...(await etcdBinaries())]) {
+  test("stores a private backup that etcd 3.5 and 3.6 can restore, even with a default ACL", async () => {
+    for (const binaries of await etcdBinaries()) {
       const { cluster, folder, run } = await setUp({ binaries });
       await cluster.etcdctl(["put", "a", "1", "--command-timeout=60s"]);
       expect(await run(`${OPEN_ACL} "$BACKUPS" /var/cache`)).toBe("");
@@ -59,7 +59,7 @@ describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
         { time: "2026-12-25T14:05:00Z", member: "etcd-1", revision: 2, release: binaries.release },
       ]);
       expect((await stat(join(folder, names[0]!))).mode & 0o777).toBe(0o600);
-      const restore = `${binaries.etcdutl ?? binaries.etcdctl} snapshot restore db --data-dir=new`;
+      const restore = `${binaries.etcdutl} snapshot restore db --data-dir=new`;
       expect(await run(`cd /run; gzip -dc "$BACKUPS"/* >db; ${restore}; echo ok`)).toMatch(/\nok$/);
     }
   });

@@ -31,9 +31,7 @@ export default async function setup(project: TestProject): Promise<() => Promise
 async function etcdOfUp(): Promise<TestEtcd> {
   try {
     const onProgress = (line: string): void => console.error(line);
-    const { etcd, release } = await resolveEtcd({ preferMaintained: true, hasDefinition: false, onProgress });
-    if (compareReleases(release, "3.5.0") < 0)
-      throw new ExternalError(`${etcd} is etcd ${release}`, { remedy: "install etcd 3.5 or newer in PATH" });
+    const { etcd, release } = await resolveEtcd({ hasDefinition: false, onProgress });
     const members = { release: minorVersion(release), etcd };
     const etcdctl = await resolveProgram("etcdctl", { members, hasDefinition: false, onProgress });
     const etcdutl = join(dirname(etcd), "etcdutl");

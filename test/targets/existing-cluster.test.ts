@@ -114,9 +114,6 @@ describe("an existing cluster rejects", () => {
       "only a running cluster can return from etcd 3.6.17 to 3.5.36",
     );
     all("3.6.17", "running");
-    expect(await problem({ etcd: { release: "3.4.47" } })).toMatch(
-      /runs etcd 3\.6\.17; the older etcd 3\.4\.47 cannot read its data\nset etcd\.release to 3\.6\.17/,
-    );
     expect(await problem({ local: { etcdPath: installed("3.5.36") } })).toBeUndefined();
     expect(await problem({ etcd: { release: "3.6.99" } })).toContain("etcd 3.6.99 not found");
     all("3.7.4", "running");

@@ -1,6 +1,5 @@
 import type * as z from "zod";
 import type { Target } from "../cluster";
-import { minorVersion, parseReleaseOrLine, RELEASE_LINES, type ReleaseLine } from "../etcd-release";
 import { TRAITS } from "../traits";
 import { keys, optional } from "../value-types";
 import { knows, type EtcdName, type SettingRow } from "./row";
@@ -98,32 +97,11 @@ export function isKnownTo(key: SettingKey, release: string): boolean {
 
 /** For messages, e.g. `3.5.5 and later`. */
 export function releasesThatKnow(key: SettingKey): string {
-  const firsts = RELEASE_LINES.map((line) => firstIn(line, SETTINGS[key].names)).filter(
-    (first) => first !== undefined,
-  );
-  // All lines after the last one with a backport support the setting from their first release.
-  const tail = firsts.findLastIndex((first) => !first.endsWith(".0"));
-  const start = Math.max(tail, 0);
-  const last = RELEASE_LINES.at(-1);
-  const open = isKnownTo(key, newerThanAllKnown());
-  return [
-    ...firsts.slice(0, start).map((first) => `${first} and later ${minorVersion(first)} releases`),
-    `${firsts[start]} ${open ? "and later" : `to ${last}`}`,
-  ].join(", ");
+  const { names } = SETTINGS[key];
+  const until = names.at(-1)?.until;
+  return `${names[0]?.since} ${until === undefined ? "and later" : `to ${until}`}`;
 }
 
 function nameFor(key: SettingKey, release: string): EtcdName | undefined {
   return SETTINGS[key].names.find((name) => knows(name, release));
-}
-
-/** The first release of a line that has one of the names. */
-function firstIn(line: ReleaseLine, names: readonly EtcdName[]): string | undefined {
-  const named = names.flatMap((name) => name.since).find((first) => minorVersion(first) === line);
-  if (named !== undefined) return named;
-  return names.some((name) => knows(name, `${line}.0`)) ? `${line}.0` : undefined;
-}
-
-function newerThanAllKnown(): string {
-  const { major, minor } = parseReleaseOrLine(RELEASE_LINES[RELEASE_LINES.length - 1] ?? "");
-  return `${major}.${minor + 1}.0`;
 }

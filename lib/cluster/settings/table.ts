@@ -78,13 +78,13 @@ export const SETTINGS = {
   initialElectionTickAdvance: setting("ETCD_INITIAL_ELECTION_TICK_ADVANCE", boolean()),
   /**
    * Run a pre-vote before an election, so that a member that rejoins does not disrupt the leader.
-   * @default true - false before 3.5
+   * @default true
    */
   preVote: setting("ETCD_PRE_VOTE", boolean()),
   /** Reject membership changes that would cause quorum loss. @default true */
   strictReconfigCheck: setting("ETCD_STRICT_RECONFIG_CHECK", boolean()),
   /** Maximum number of learners. @default 1 */
-  maxLearners: setting(variable("ETCD_MAX_LEARNERS", ["3.6.0"]), integer({ min: 1 })),
+  maxLearners: setting(variable("ETCD_MAX_LEARNERS", "3.6.0"), integer({ min: 1 })),
   /**
    * Committed transactions between two raft snapshots.
    * @default 10000 - 100000 before 3.6
@@ -97,11 +97,11 @@ export const SETTINGS = {
    * @see https://github.com/etcd-io/etcd/pull/21160
    * @see https://github.com/etcd-io/etcd/pull/22306
    */
-  maxSnapshots: setting(variable("ETCD_MAX_SNAPSHOTS", ["3.4.0"], "3.7"), integer()),
+  maxSnapshots: setting(variable("ETCD_MAX_SNAPSHOTS", "3.5.0", "3.7"), integer()),
   /** WAL files to keep; 0 keeps all. @default 5 */
   maxWals: setting("ETCD_MAX_WALS", integer()),
   /** Time between two checks of the downgrade status; 0 turns them off. @default "5s" */
-  downgradeCheckTime: setting(promotedVariable("DOWNGRADE_CHECK_TIME", ["3.5.0"]), duration()),
+  downgradeCheckTime: setting(promotedVariable("DOWNGRADE_CHECK_TIME"), duration()),
 
   // Storage: size, history and corruption checks
 
@@ -126,7 +126,7 @@ export const SETTINGS = {
   /** Number of revisions that a compaction deletes in one batch. @default 1000 */
   compactionBatchLimit: setting(promotedVariable("COMPACTION_BATCH_LIMIT"), integer({ min: 1 })),
   /** Pause of a compaction between two batches. @default "10ms" */
-  compactionSleepInterval: setting(promotedVariable("COMPACTION_SLEEP_INTERVAL", ["3.5.16"]), duration()),
+  compactionSleepInterval: setting(promotedVariable("COMPACTION_SLEEP_INTERVAL", "3.5.16"), duration()),
   /**
    * Longest time before the backend commits pending operations.
    * @default "100ms"
@@ -139,23 +139,14 @@ export const SETTINGS = {
    * @see https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/backend/backend.go
    */
   backendBatchLimit: setting("ETCD_BACKEND_BATCH_LIMIT", integer({ min: 1 })),
-  /** How bbolt keeps track of free pages. @default "map" - array before 3.5 */
-  backendBboltFreelistType: setting(
-    [
-      variable("ETCD_EXPERIMENTAL_BACKEND_BBOLT_FREELIST_TYPE", ["3.4.0"], "3.4"),
-      variable("ETCD_BACKEND_BBOLT_FREELIST_TYPE", ["3.5.0"]),
-    ],
-    oneOf(["map", "array"]),
-  ),
+  /** How bbolt keeps track of free pages. @default "map" */
+  backendBboltFreelistType: setting("ETCD_BACKEND_BBOLT_FREELIST_TYPE", oneOf(["map", "array"])),
   /**
    * Defragment at startup if this frees at least this many MiB; 0 disables it.
    * @default 0
    * @see https://github.com/etcd-io/etcd/blob/release-3.6/server/etcdserver/bootstrap.go
    */
-  bootstrapDefragThresholdMiB: setting(
-    promotedVariable("BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES", ["3.5.0"]),
-    integer(),
-  ),
+  bootstrapDefragThresholdMiB: setting(promotedVariable("BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES"), integer()),
   /**
    * Compare the data with the other members before serving clients.
    * @default true - false for local members, which then restart faster
@@ -172,13 +163,13 @@ export const SETTINGS = {
    * @default true - needs 3.5.5 or newer
    */
   compactHashCheck: setting(
-    variableThenGate("ETCD_EXPERIMENTAL_COMPACT_HASH_CHECK_ENABLED", "CompactHashCheck", ["3.5.5"]),
+    variableThenGate("ETCD_EXPERIMENTAL_COMPACT_HASH_CHECK_ENABLED", "CompactHashCheck", "3.5.5"),
     boolean(),
     { ownDefault: true },
   ),
   /** Interval of `compactHashCheck`. @default "1m" */
   // etcd does not start with zero: Validate in embed/config.go.
-  compactHashCheckTime: setting(promotedVariable("COMPACT_HASH_CHECK_TIME", ["3.5.5"]), duration({ min: 1 })),
+  compactHashCheckTime: setting(promotedVariable("COMPACT_HASH_CHECK_TIME", "3.5.5"), duration({ min: 1 })),
 
   // Requests, connections, watches and leases
 
@@ -192,7 +183,7 @@ export const SETTINGS = {
   maxTxnOps: setting("ETCD_MAX_TXN_OPS", integer({ min: 1 })),
   /** Maximum number of concurrent streams of a client connection. @default 4294967295 */
   maxConcurrentStreams: setting(
-    variable("ETCD_MAX_CONCURRENT_STREAMS", ["3.4.20", "3.5.5"]),
+    variable("ETCD_MAX_CONCURRENT_STREAMS", "3.5.5"),
     integer({ min: 1, max: 2 ** 32 - 1 }),
   ),
   /** Minimum interval of a client's keepalive pings. @default "5s" */
@@ -208,7 +199,7 @@ export const SETTINGS = {
    */
   // etcd raises lower values to minWatchProgressInterval.
   watchProgressNotifyInterval: setting(
-    promotedVariable("WATCH_PROGRESS_NOTIFY_INTERVAL", ["3.4.11", "3.5.0"]),
+    promotedVariable("WATCH_PROGRESS_NOTIFY_INTERVAL"),
     duration({ min: 100 }),
   ),
   /** Keep the remaining TTL of leases when the leader changes. @default false */
@@ -218,10 +209,7 @@ export const SETTINGS = {
   ),
   /** Keep the remaining TTL of leases across restarts; needs `leaseCheckpoint`. @default false */
   leaseCheckpointPersist: setting(
-    variableThenGate("ETCD_EXPERIMENTAL_ENABLE_LEASE_CHECKPOINT_PERSIST", "LeaseCheckpointPersist", [
-      "3.4.20",
-      "3.5.2",
-    ]),
+    variableThenGate("ETCD_EXPERIMENTAL_ENABLE_LEASE_CHECKPOINT_PERSIST", "LeaseCheckpointPersist", "3.5.2"),
     boolean(),
   ),
   /**
@@ -232,13 +220,13 @@ export const SETTINGS = {
   enableGrpcGateway: setting("ETCD_ENABLE_GRPC_GATEWAY", boolean()),
   /** Report the member as not serving during a defragmentation, so that clients use other members. @default false */
   stopGrpcServiceOnDefrag: setting(
-    variableThenGate("ETCD_EXPERIMENTAL_STOP_GRPC_SERVICE_ON_DEFRAG", "StopGRPCServiceOnDefrag", ["3.5.14"]),
+    variableThenGate("ETCD_EXPERIMENTAL_STOP_GRPC_SERVICE_ON_DEFRAG", "StopGRPCServiceOnDefrag", "3.5.14"),
     boolean(),
   ),
   /** Set SO_REUSEPORT on listeners, so that a port in use can be bound again. @default false */
-  socketReusePort: setting(variable("ETCD_SOCKET_REUSE_PORT", ["3.5.0"]), boolean()),
+  socketReusePort: setting("ETCD_SOCKET_REUSE_PORT", boolean()),
   /** Set SO_REUSEADDR on listeners, so that an address in TIME_WAIT can be bound. @default false */
-  socketReuseAddress: setting(variable("ETCD_SOCKET_REUSE_ADDRESS", ["3.5.0"]), boolean()),
+  socketReuseAddress: setting("ETCD_SOCKET_REUSE_ADDRESS", boolean()),
 
   // TLS and authentication
 
@@ -253,14 +241,13 @@ export const SETTINGS = {
    * @default "TLS1.2"
    * @see https://github.com/etcd-io/etcd/issues/15437
    */
-  // 3.4: the backport was merged after 3.4.24 and before 3.4.25.
-  tlsMinVersion: setting(variable("ETCD_TLS_MIN_VERSION", ["3.4.25", "3.5.8"]), oneOf(TLS_VERSIONS)),
+  tlsMinVersion: setting(variable("ETCD_TLS_MIN_VERSION", "3.5.8"), oneOf(TLS_VERSIONS)),
   /**
    * Maximum TLS version, for clients and members.
    * @default - the newest version that Go supports
    * @see https://github.com/etcd-io/etcd/issues/15437
    */
-  tlsMaxVersion: setting(variable("ETCD_TLS_MAX_VERSION", ["3.4.25", "3.5.8"]), oneOf(TLS_VERSIONS)),
+  tlsMaxVersion: setting(variable("ETCD_TLS_MAX_VERSION", "3.5.8"), oneOf(TLS_VERSIONS)),
   /** Authentication tokens: `simple`, or `jwt,pub-key=…,priv-key=…,sign-method=…,ttl=…`. @default "simple" */
   authToken: setting(
     "ETCD_AUTH_TOKEN",
@@ -270,10 +257,7 @@ export const SETTINGS = {
     ),
   ),
   /** TTL of simple tokens, rounded up to seconds. @default "5m" */
-  authTokenTtl: setting(
-    variable("ETCD_AUTH_TOKEN_TTL", ["3.4.10", "3.5.0"]),
-    duration({ min: 1000 }, "seconds"),
-  ),
+  authTokenTtl: setting("ETCD_AUTH_TOKEN_TTL", duration({ min: 1000 }, "seconds")),
   /** bcrypt cost of password hashes, 4 to 31. @default 10 */
   bcryptCost: setting("ETCD_BCRYPT_COST", integer({ min: 4, max: 31 })),
   /**
@@ -298,34 +282,30 @@ export const SETTINGS = {
   // Logs, metrics, profiles and traces
 
   /** Logger. Only the structured one is supported. @default "zap" */
-  // Written for 3.4, whose default logger (capnslog) writes to journald directly.
   logger: setting("ETCD_LOGGER", oneOf(["zap"]), { ownDefault: "zap" }),
   /** Minimum log level. @default "info" */
   logLevel: setting("ETCD_LOG_LEVEL", oneOf(LOG_LEVELS), { ownDefault: "info" }),
   /** Log format: JSON or plain text. @default "json" */
-  logFormat: setting(variable("ETCD_LOG_FORMAT", ["3.6.0"]), oneOf(["json", "console"])),
+  logFormat: setting(variable("ETCD_LOG_FORMAT", "3.6.0"), oneOf(["json", "console"])),
   /** `extensive` adds latency histograms of gRPC calls. @default "basic" */
   metrics: setting("ETCD_METRICS", oneOf(["basic", "extensive"]), { ownDefault: "basic" }),
   /** Serve profiles at `/debug/pprof/` on the client URL. @default false */
   enablePprof: setting("ETCD_ENABLE_PPROF", boolean()),
   /** Time after which applying a request is logged as slow. @default "100ms" */
-  warningApplyDuration: setting(promotedVariable("WARNING_APPLY_DURATION", ["3.4.16", "3.5.0"]), duration()),
+  warningApplyDuration: setting(promotedVariable("WARNING_APPLY_DURATION"), duration()),
   /** Time after which a unary request is logged as slow. @default "300ms" */
   // The upgrade guide lists an experimental name for 3.5, but no 3.5 release has it.
-  warningUnaryRequestDuration: setting(
-    variable("ETCD_WARNING_UNARY_REQUEST_DURATION", ["3.6.0"]),
-    duration(),
-  ),
+  warningUnaryRequestDuration: setting(variable("ETCD_WARNING_UNARY_REQUEST_DURATION", "3.6.0"), duration()),
   /** Send OpenTelemetry traces. @default false */
-  enableDistributedTracing: setting(promotedVariable("ENABLE_DISTRIBUTED_TRACING", ["3.5.0"]), boolean()),
+  enableDistributedTracing: setting(promotedVariable("ENABLE_DISTRIBUTED_TRACING"), boolean()),
   /** Host and port of the OpenTelemetry collector. @default "localhost:4317" */
   distributedTracingAddress: setting(
-    promotedVariable("DISTRIBUTED_TRACING_ADDRESS", ["3.5.0"]),
+    promotedVariable("DISTRIBUTED_TRACING_ADDRESS"),
     text(/^[A-Za-z0-9][A-Za-z0-9.-]*:\d{1,5}$/, 'a host and a port like "localhost:4317"'),
   ),
   /** Service name in traces, the same for all members. @default "etcd" */
   distributedTracingServiceName: setting(
-    promotedVariable("DISTRIBUTED_TRACING_SERVICE_NAME", ["3.5.0"]),
+    promotedVariable("DISTRIBUTED_TRACING_SERVICE_NAME"),
     text(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'letters, digits, ".", "_" and "-", at most 63 characters'),
   ),
   /**
@@ -335,7 +315,7 @@ export const SETTINGS = {
    */
   // maxSamplingRatePerMillion in embed/config_tracing.go
   distributedTracingSamplesPerMillion: setting(
-    promotedVariable("DISTRIBUTED_TRACING_SAMPLING_RATE", ["3.5.11"]),
+    promotedVariable("DISTRIBUTED_TRACING_SAMPLING_RATE", "3.5.11"),
     integer({ max: 1_000_000 }),
   ),
 };

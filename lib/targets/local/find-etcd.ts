@@ -39,7 +39,6 @@ export async function findEtcd(cluster: LocalCluster, options: FindEtcdOptions):
       etcd: release === undefined || release === current.release ? current.etcd : undefined,
       knownRelease: current.isUnchanged ? current.release : undefined,
     },
-    preferMaintained: true,
     ...search,
   });
   checkReleaseChange(current, found.release);

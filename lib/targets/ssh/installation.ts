@@ -274,7 +274,6 @@ export class Installation {
   }
 
   private files(existingCluster?: string): MachineFile[] {
-    const { architecture, resolved } = this;
-    return renderSshFiles(this.cluster, this.member, { architecture, resolved, existingCluster });
+    return renderSshFiles(this.cluster, this.member, { resolved: this.resolved, existingCluster });
   }
 }

@@ -1,7 +1,5 @@
 import {
   compareReleases,
-  LINE_SUPPORT,
-  lineSupport,
   minorVersion,
   newestPinned,
   OLDEST_SUPPORTED_RELEASE,
@@ -200,20 +198,16 @@ const UPGRADE_RULES = "Save a snapshot first, and upgrade one minor version and 
 export function endOfSupport(
   version: string,
 ): { readonly what: string; readonly remedy: string } | undefined {
-  const { endedOn, source = "https://etcd.io/docs/v3.6/op-guide/versioning/" } = lineSupport(version);
-  if (endedOn === undefined && compareReleases(version, OLDEST_SUPPORTED_RELEASE) >= 0) return undefined;
-  const since = endedOn === undefined ? "" : `since ${endedOn}, `;
+  if (compareReleases(version, OLDEST_SUPPORTED_RELEASE) >= 0) return undefined;
   return {
-    what: `etcd ${minorVersion(version)} is no longer supported (${since}${source})`,
+    what: `etcd ${minorVersion(version)} is no longer supported (https://etcd.io/docs/v3.6/op-guide/versioning/)`,
     remedy: `${upgradePath(version)}.`,
   };
 }
 
 /** How to upgrade to the next supported minor version. */
 export function upgradePath(version: string): string {
-  const target = RELEASE_LINES.find(
-    (line) => LINE_SUPPORT[line].endedOn === undefined && compareReleases(minorVersion(version), line) < 0,
-  );
+  const target = RELEASE_LINES.find((line) => compareReleases(minorVersion(version), line) < 0);
   if (target === undefined) return UPGRADE_RULES;
   const release = newestPinned(target) ?? target;
   return `Upgrade to ${[...releasesBetween(version, release), release].join(", then to ")}. ${UPGRADE_RULES}`;

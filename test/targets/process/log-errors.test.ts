@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { reasonIn } from "../../../lib/changes/log-errors";
 
-// Lines from the logs of etcd 3.4.23 and 3.5.16.
+// Lines from the logs of etcd 3.5.16.
 test.each([
   [
     '{"level":"warn","ts":"t","msg":"failed to verify flags","error":"parse error"}',
@@ -14,9 +14,6 @@ test.each([
   ['{"level":"panic","ts":"t","msg":"failed to recover v3 backend"}', "failed to recover v3 backend"],
   ['{"level":"warn","ts":"t","msg":"slow fdatasync"}', undefined],
   ['{"level":"info","ts":"t","msg":"ready"}', undefined],
-  ["2026-11-22 07:17:14.347560 E | etcdmain: error verifying flags", "etcdmain: error verifying flags"],
-  ["2026-11-22 07:17:14.347560 C | etcdmain: listen failed", "etcdmain: listen failed"],
-  ["2026-11-22 07:17:14.347560 I | etcdmain: Go Version", undefined],
   [
     '2026-12-19T17:53:54Z\terror\tauth/jwt.go:135\tproblem loading JWT options\t{"error": "open /a.pub: no such file"}',
     "problem loading JWT options: open /a.pub: no such file",

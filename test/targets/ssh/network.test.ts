@@ -16,7 +16,7 @@ const definition: ClusterDefinition = {
 function filesOf(changed: ClusterDefinition): string {
   const cluster = defineCluster(changed) as SshCluster;
   const resolved = new Map([["a.example.com", ["192.0.2.11", "fd01::11"]]]);
-  return renderSshFiles(cluster, cluster.members[0]!, { architecture: "amd64", resolved })
+  return renderSshFiles(cluster, cluster.members[0]!, { resolved })
     .map(({ content }) => content)
     .join("\n");
 }
