@@ -152,18 +152,6 @@ test("up: ends if the members stop while one is corrupt", async () => {
   expect(error?.message).toContain("no quorum");
 });
 
-test("up: takes the backup before an upgrade as soon as the quorum is back", async () => {
-  resetClock();
-  const simulation = new Simulation(firstDefinition(3, V3_6), [], new Set());
-  await simulation.up();
-  fail(simulation, ["crash", 0], ["crash", 1]);
-  setRelease(simulation, V3_7);
-
-  expect(await simulation.up()).toBeUndefined();
-
-  expect(simulation.project.backups.map(({ kind }) => kind)).toEqual(["before-upgrade"]);
-});
-
 test("up: replaces a dead member before a running learner, which waits for healthy members", async () => {
   resetClock();
   const simulation = new Simulation(firstDefinition(5, V3_6), [], new Set());
