@@ -70,9 +70,7 @@ export function parseCluster(
   localMembers?: KnownMembers,
   readMembers?: (file: string) => unknown,
 ): Cluster {
-  const read = readYaml(text, file);
-  if ("mistakes" in read) throw new DefinitionError(read.mistakes);
-  const { source } = read;
+  const source = readYaml(text, file);
   const from = valueAt(source.value, ["ssh", "membersFrom"]);
   const isImported = typeof from === "string" && from !== "" && readMembers !== undefined;
   if (isImported && valueAt(source.value, ["members"]) !== undefined)

@@ -4,7 +4,7 @@ import type { z } from "zod";
 import { joinAnd, quote } from "../common/messages";
 import { definitionSchema } from "./definition";
 import { etcdNames, SETTING_KEYS } from "./settings";
-import { comparable, leftOutSetting } from "./settings/left-out";
+import { comparable, DERIVED_FLAG, isDerivedFlag, UNSUPPORTED_FLAG } from "./settings/left-out";
 
 export type Path = readonly PropertyKey[];
 type Issue = z.core.$ZodIssue;
@@ -107,11 +107,10 @@ export function describeUnknownKey(
   place: string,
   valid = VALID_KEYS,
 ): Pick<PlacedMistake, "message" | "remedy"> {
-  const leftOut = leftOutSetting(key);
-  if (leftOut !== undefined && place === "etcd.settings") return leftOut;
+  if (place === "etcd.settings" && isDerivedFlag(key)) return DERIVED_FLAG;
   const similar = similarKey(key, place, valid);
   if (similar !== undefined) return { message: "unknown key", remedy: similar };
-  if (leftOut !== undefined) return leftOut;
+  if (place === "etcd.settings") return UNSUPPORTED_FLAG;
   if (place === "tls")
     return { message: "unknown key", remedy: "for plain HTTP, write `tls: false`; for mutual TLS, omit tls" };
   const known = keysAt(place, valid);

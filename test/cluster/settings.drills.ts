@@ -3,15 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import {
-  etcdNames,
-  SETTING_KEYS,
-  SETTINGS,
-  settingVariables,
-  type SettingsInput,
-} from "../../lib/cluster/settings";
-import { comparable, leftOutSetting } from "../../lib/cluster/settings/left-out";
-import { runProgram } from "../../lib/common/run-program";
+import { SETTING_KEYS, SETTINGS, settingVariables, type SettingsInput } from "../../lib/cluster/settings";
 import { renderEnvFile } from "../../lib/rendering/env-file";
 import { onLocal, PkiProject } from "../pki/pki-project";
 import { etcdBinaries } from "../support/etcd";
@@ -62,19 +54,6 @@ test.each([
   expect(others.length).toBeGreaterThan(0);
   const lines = others.map((name) => `${name}=1\n`).join("");
   expect(unrecognized(await logOfStart(index, SETTING_SAMPLES, lines))).toEqual(others.toSorted());
-});
-
-test("every flag of etcd is a setting, or the definition says why not", async () => {
-  const settings = SETTING_KEYS.flatMap(etcdNames).map(comparable);
-  for (const { etcd, release } of await etcdBinaries()) {
-    const { stdout, stderr } = await runProgram(etcd, ["--help"]);
-    const flags = [...(stdout + stderr).matchAll(/^ +--([a-z][a-z0-9-]+)/gm)].map(([, flag = ""]) => flag);
-    expect(flags.length).toBeGreaterThan(50);
-    const missing = flags.filter(
-      (flag) => flag !== "version" && !settings.includes(comparable(flag)) && !leftOutSetting(flag),
-    );
-    expect(missing, release).toEqual([]);
-  }
 });
 
 /** Names of the variables that etcd warned about. */

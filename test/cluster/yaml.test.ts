@@ -36,7 +36,7 @@ describe("parseCluster: rejects a file that is not a definition", () => {
     );
   });
 
-  // Deep nesting can end the process; see nestingMistake.
+  // Deep nesting can end the process; see offsetOfDeepNesting.
   test.each(["[", "{a: ", "- ", "? ", "&a ", "a:\n", "'", "|\n", "!!x ", "*", "%", "\0", "\x9b", "\ud800"])(
     "with a short message: many %j",
     (piece) => {
@@ -61,4 +61,9 @@ test("parseCluster: shortens long values and lists in messages", () => {
   const message = mistakesOf(`name: demo\nmembers:\n${"  - name: a\n".repeat(2000)}`);
   expect(message).toContain("must have 1 to 7 members, got 2000");
   expect(message.split("\n").length).toBeLessThan(500);
+});
+
+test.each(["*", "|", "!"])("parseCluster: escapes and shortens what the parser quotes after %s", (start) => {
+  const message = mistakesOf(`name: demo\nmembers: ${start}\x1b\x9b${"a".repeat(5000)}\n`);
+  expect(message).toMatch(/^cluster\.yaml:2:\d+: not valid YAML: [ -~]{1,200}$/);
 });

@@ -55,8 +55,6 @@ const LOG_LEVELS = ["debug", "info", "warn", "error", "panic", "fatal"] as const
  * All etcd settings for tuning. Settings of a single member or of the whole cluster (names, URLs,
  * directories, TLS files, the metrics port) are other keys of the definition. Names, defaults and limits are from
  * etcd's documentation (https://etcd.io/docs/v3.6/op-guide/configuration/), its changelogs and `embed/config.go`.
- *
- * `left-out.ts` lists the others.
  */
 export const SETTINGS = {
   // Raft: elections, membership and the log
