@@ -159,17 +159,10 @@ export class DeployedMembers extends Construct {
     );
     const wanted = cluster.members.map(({ address }) => address);
     const defined = addLocal(this, "defined_addresses", wanted);
-    const unused = cluster.members.map(({ subnet }) => {
-      const range = `compact([for host in range(8) : try(cidrhost("${memberAddresses(cluster, subnet).range}", host), "")])`;
-      return `[for address in ${range} : address if !contains(concat(values(${used}), ${defined}), address)]`;
-    });
-    const free = namedList(this, "free_addresses", unused);
-    const possible = cluster.members.map(({ name, address, subnet }, index) => {
-      const place = cluster.members
-        .slice(0, index)
-        .filter((other) => other.subnet.cidr === subnet.cidr).length;
-      return `lookup(${used}, "${name}", contains(values(${used}), "${address}") ? try(${free}[${index}][${place}], "A FREE ADDRESS") : "${address}")`;
-    });
+    const possible = cluster.members.map(
+      ({ name, address, subnet }) =>
+        `lookup(${used}, "${name}", contains(values(${used}), "${address}") ? "A FREE ADDRESS IN ${memberAddresses(cluster, subnet).range}" : "${address}")`,
+    );
     const addresses = namedList(this, "possible_addresses", possible);
     const lines = named(
       this,

@@ -71,9 +71,9 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     ).toEqual([]);
   });
 
-  test("up: names a free address for a renamed member", async () => {
+  test("up: asks for a free address for a renamed member", async () => {
     const members = ["etcd-0", "other", "etcd-2"].map((name) => ({ name }));
     const { output } = await life.with({ members, aws: { preventDestroy: false } }, () => life.deploy());
-    expect(output).toContain("- { name: other, address: 10.40.1.8 }");
+    expect(output).toContain("- { name: other, address: A FREE ADDRESS IN 10.40.1.8/29 }");
   });
 });
