@@ -409,16 +409,13 @@ aws:
   # AWS region, e.g. `eu-central-1`.
   region: eu-central-1
 
-  # Nitro-based EC2 instance type. Its architecture determines the AMI and the etcd tarball.
+  # Nitro-based EC2 instance type. Its architecture determines the AMI and the etcd tarball. The plan fails if it
+  # has less memory than `etcd.settings.quotaBackendBytes`.
   # Default: m7g.large
   instanceType: m7g.large
 
-  # Memory of the instance type, e.g. `8GiB`.
-  # Default: looked up for the m, c, r, t, x, z, i and d families; required for others
-  memory: 8GiB
-
   # CPU architecture of the instance type.
-  # Default: looked up for the m, c, r, t, x, z, i and d families; required for others
+  # Default: from the name of the instance type
   architecture: arm64
 
   # Operating system of the members. The newest matching AMI is looked up in a public SSM parameter.

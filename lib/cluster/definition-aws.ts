@@ -161,20 +161,16 @@ const awsKeys = keys({
   /** AWS region, e.g. `eu-central-1`. */
   region: required(region),
   /**
-   * Nitro-based EC2 instance type. Its architecture determines the AMI and the etcd tarball.
+   * Nitro-based EC2 instance type. Its architecture determines the AMI and the etcd tarball. The plan fails if it has
+   * less memory than `etcd.settings.quotaBackendBytes`.
    * @default "m7g.large"
    */
   instanceType: optional(
     text(/^[a-z0-9-]+\.[a-z0-9-]+$/, `an EC2 instance type like "${DEFAULT_INSTANCE_TYPE}"`),
   ),
   /**
-   * Memory of the instance type, e.g. `8GiB`.
-   * @default - looked up for the m, c, r, t, x, z, i and d families; required for others
-   */
-  memory: optional(size({ min: 1 })),
-  /**
    * CPU architecture of the instance type.
-   * @default - looked up for the m, c, r, t, x, z, i and d families; required for others
+   * @default - from the name of the instance type
    */
   architecture: optional(oneOf(["amd64", "arm64"])),
   /**

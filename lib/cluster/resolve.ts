@@ -18,7 +18,7 @@ import type { ParsedAws, ParsedDefinition } from "./definition";
 import { BYTES_PER_GIB, DATA_VOLUME, ROOT_VOLUME_SIZE_BYTES } from "./definition-aws";
 import type { CloudInitDefinition } from "./definition-cloud-init";
 import { DEFAULT_DOWNLOAD_BASE_URL, DEFAULT_RELEASE, pinnedSha256 } from "./etcd-release";
-import { DEFAULT_INSTANCE_TYPE, instanceTypeProperties } from "./instance-types";
+import { DEFAULT_INSTANCE_TYPE, defaultArchitecture } from "./instance-types";
 import {
   awsSubnets,
   CLIENT_PORT,
@@ -146,9 +146,7 @@ function resolveEtcdConfig({ name, etcd = {} }: ParsedDefinition, release: strin
 
 function resolveAws(clusterName: string, aws: ParsedAws): Aws {
   const instanceType = aws.instanceType ?? DEFAULT_INSTANCE_TYPE;
-  const architecture = aws.architecture ?? instanceTypeProperties(instanceType)?.architecture;
-  if (architecture === undefined)
-    throw new TypeError("the rule instance-type-known should have rejected an unknown type");
+  const architecture = aws.architecture ?? defaultArchitecture(instanceType);
   const cidr = newVpcCidr(aws);
   const isDefault = (aws.clientAccess?.cidrs ?? aws.clientAccess?.securityGroupIds) === undefined;
   const cidrs = aws.clientAccess?.cidrs ?? (isDefault && cidr !== undefined ? [cidr] : []);

@@ -25,6 +25,7 @@ import { DeployedMembers } from "./deployed-members";
 import { addDnsRecords } from "./dns-records";
 import { addOutputs, stackOption } from "./etcd-stack";
 import { fixedSettings } from "./fixed-settings";
+import { instanceTypeCheck } from "./instance-type-check";
 import { interfaceEndpoints } from "./interface-endpoints";
 import { amiId, MemberInstance, placementGroup, type MemberInstanceProps } from "./member-instance";
 import { instancesOnly } from "./member-role";
@@ -125,6 +126,7 @@ export class EtcdCluster extends Construct {
       latest: () => this.cluster,
       placementGroupName: cluster.aws.placement === "spread" ? placement.name : undefined,
       dependsOn: [
+        instanceTypeCheck(this, cluster),
         ...programs,
         fixedSettings(this, cluster, programs),
         tarballObjects(this, cluster, { storage, deployedKeys: deployed.tarballKeys() }),

@@ -37,6 +37,9 @@ async function plan(...options: readonly string[]): Promise<Plan> {
   return planOf(project.terraform, await project.synth(), options);
 }
 
+const define = (aws: object, more: object = {}): Promise<void> =>
+  project.write("cluster.yaml", JSON.stringify({ name: "demo", tls: false, aws, ...more }));
+
 describe("plan", { timeout: STEP_MS }, () => {
   const { server, peer, clientCa } = pkiLayout("demo");
   const file = (path: string): string => join(project.folder, path);
@@ -117,12 +120,10 @@ describe("plan", { timeout: STEP_MS }, () => {
   });
 
   test("fails if the account lacks an availability zone, or a zone lacks the instance type", async () => {
-    const define = (aws: object): Promise<void> =>
-      project.write("cluster.yaml", JSON.stringify({ name: "demo", tls: false, aws }));
     const region = "us-west-1";
-    await define({ region, instanceType: "a1.large", memory: "4GiB", architecture: "arm64" });
+    await define({ region, instanceType: "p5en.48xlarge" });
     const errors = (await plan()).errors.join("\n");
-    expect(errors).toContain("EC2 does not offer a1.large in us-west-1a. Set another aws.instanceType.");
+    expect(errors).toContain("EC2 does not offer p5en.48xlarge in us-west-1a. Set another aws.instanceType.");
     expect(errors).toContain("This account has no availability zone us-west-1c. Set aws.network.subnets,");
     const zones = /The zones are (.*)\./.exec(errors)?.[1]?.split(", ") ?? [];
     const subnets = zones.map((availabilityZone, index) => ({
@@ -130,6 +131,24 @@ describe("plan", { timeout: STEP_MS }, () => {
       cidr: `10.40.${index}.0/24`,
     }));
     await define({ region, network: { subnets } });
+    expect((await plan()).errors).toEqual([]);
+  });
+
+  test("instance type: needs memory, Nitro and the architecture, even in a plan for one instance", async () => {
+    await define({ region: REGION, instanceType: "t2.nano", architecture: "arm64" }, { members: 1 });
+    const errors = (await plan("-target=aws_instance.etcd-0_instance", "-refresh=false")).errors.join("\n");
+    expect(errors).toContain("t2.nano has 0.5GiB of memory, less than the quota of 2GiB.");
+    expect(errors).toContain("t2.nano is not Nitro-based");
+    expect(errors).toContain("t2.nano does not support arm64.");
+  });
+
+  test("instance type: must exist in the region", async () => {
+    await define({ region: "us-west-1", instanceType: "a1.large" }, { members: 1 });
+    expect((await plan()).errors.join()).toContain("instance types do not exist: [a1.large]");
+  });
+
+  test("instance type: can be bare metal", async () => {
+    await define({ region: REGION, instanceType: "m7g.metal" }, { members: 1 });
     expect((await plan()).errors).toEqual([]);
   });
 

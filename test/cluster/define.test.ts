@@ -89,7 +89,7 @@ describe("defineCluster: props of the wrong type", () => {
   });
 
   test("are rejected with a list of all errors", () => {
-    const props = { name: "A", members: 8, onReady: () => 1, aws: { region: Symbol("x"), memory: 8n } };
+    const props = { name: "A", members: 8, onReady: () => 1, aws: { region: Symbol("x"), architecture: 8n } };
     let error: unknown;
     try {
       defineCluster(props as unknown as ClusterDefinition);
@@ -104,7 +104,7 @@ describe("defineCluster: props of the wrong type", () => {
           message: expect.stringMatching(/^must be a name of at most 32 lowercase letters/) as string,
         },
         { path: "aws.region", message: 'must be an AWS region like "eu-central-1", got Symbol(x)' },
-        { path: "aws.memory" },
+        { path: "aws.architecture" },
         { path: "onReady", message: "unknown key" },
       ],
     });

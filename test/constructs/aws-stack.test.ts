@@ -113,6 +113,8 @@ describe("AwsStack: changes compared to the defaults without Session Manager", (
 test.each([
   ["m7i.large", "amazon-linux-2023", "ami-amazon-linux-latest/al2023-ami-kernel-default-x86_64"],
   ["m7g.large", "debian-12", "debian/release/12/latest/arm64"],
+  ["a1.large", "debian-12", "debian/release/12/latest/arm64"],
+  ["g5.xlarge", "debian-12", "debian/release/12/latest/amd64"],
   ["m7i.large", "debian-13", "debian/release/13/latest/amd64"],
   ["m7i.large", "ubuntu-22.04", "canonical/ubuntu/server/22.04/stable/current/amd64/hvm/ebs-gp2/ami-id"],
   ["m7g.large", "ubuntu-24.04", "canonical/ubuntu/server/24.04/stable/current/arm64/hvm/ebs-gp3/ami-id"],

@@ -77,7 +77,6 @@ export const ALL_KEYS: ClusterDefinition = {
   aws: {
     region: REGION,
     instanceType: "r6i.xlarge",
-    memory: "32GiB",
     architecture: "amd64",
     amiId: "ami-0123456789abcdef0",
     rootVolume: { size: "12GiB" },

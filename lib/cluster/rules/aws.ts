@@ -1,7 +1,6 @@
 import { ACCOUNT_ID_LENGTH, MAX_BUCKET_NAME_LENGTH, ownBucketName } from "../bucket";
 import type { ParsedDefinition } from "../definition";
 import { BYTES_PER_GIB, GP3, ROOT_VOLUME_SIZE_BYTES } from "../definition-aws";
-import { DEFAULT_INSTANCE_TYPE, runsOnXen } from "../instance-types";
 import { namedMembers, usesSessionManager } from "../members";
 import { formatSize } from "../units";
 import { duplicatesAt, mistakeAt, type Rule } from "./rule";
@@ -158,17 +157,6 @@ export const awsRules: readonly Rule[] = [
     id: "unique-policies",
     *check({ aws }) {
       yield* duplicatesAt("aws.rolePolicyArns", aws?.rolePolicyArns, "list each policy once");
-    },
-  },
-  {
-    id: "nitro-instance-type",
-    *check({ aws }) {
-      if (aws?.instanceType !== undefined && runsOnXen(aws.instanceType))
-        yield mistakeAt(
-          "aws.instanceType",
-          `must be a Nitro-based instance type, got "${aws.instanceType}"`,
-          `use e.g. ${DEFAULT_INSTANCE_TYPE} or t3.medium: on Xen-based instances, etcd's data volume cannot be identified reliably`,
-        );
     },
   },
   {

@@ -8,7 +8,7 @@ import {
   releaseLine,
   type Architecture,
 } from "../etcd-release";
-import { DEFAULT_INSTANCE_TYPE, instanceTypeProperties } from "../instance-types";
+import { DEFAULT_INSTANCE_TYPE, defaultArchitecture } from "../instance-types";
 import { CLIENT_PORT, PEER_PORT } from "../members";
 import { effectiveSettings, isKnownTo, releasesThatKnow, SETTING_KEYS } from "../settings";
 import { formatDuration } from "../units";
@@ -274,5 +274,5 @@ function formatMs(ms: number): string {
 function architectureOf({ aws }: ParsedDefinition): Architecture | undefined {
   return aws === undefined
     ? undefined
-    : (aws.architecture ?? instanceTypeProperties(aws.instanceType ?? DEFAULT_INSTANCE_TYPE)?.architecture);
+    : (aws.architecture ?? defaultArchitecture(aws.instanceType ?? DEFAULT_INSTANCE_TYPE));
 }

@@ -1,74 +1,14 @@
 import type { ParsedDefinition } from "../definition";
 import { BYTES_PER_GIB, DATA_VOLUME, GP3 } from "../definition-aws";
 import { DEFAULT_RELEASE } from "../etcd-release";
-import { DEFAULT_INSTANCE_TYPE, instanceTypeProperties, runsOnXen, sizesOfFamily } from "../instance-types";
 import { effectiveSettings } from "../settings";
 import { formatSize } from "../units";
 import { mistakeAt, type Rule } from "./rule";
 
 const QUOTA = "etcd.settings.quotaBackendBytes";
 
-/** Memory and disk size on AWS. */
+/** Disk size on AWS. */
 export const sizingRules: readonly Rule[] = [
-  {
-    id: "instance-type-known",
-    needs: ["aws.instanceType", "aws.memory", "aws.architecture"],
-    *check({ aws }) {
-      if (aws === undefined) return;
-      const instanceType = aws.instanceType ?? DEFAULT_INSTANCE_TYPE;
-      const known = instanceTypeProperties(instanceType);
-      if (known === undefined) {
-        const missing = (["memory", "architecture"] as const).filter((key) => aws[key] === undefined);
-        if (missing.length === 0 || runsOnXen(instanceType)) return;
-        const sizes = sizesOfFamily(instanceType);
-        const [family] = instanceType.split(".");
-        yield mistakeAt(
-          "aws.instanceType",
-          `is not a known instance type, got "${instanceType}"`,
-          sizes === undefined
-            ? `set aws.${missing.join(" and aws.")}, or use e.g. ${DEFAULT_INSTANCE_TYPE}`
-            : `known sizes of ${family}: ${sizes.join(", ")}; for others, set aws.${missing.join(" and aws.")}`,
-        );
-        return;
-      }
-      if (aws.memory !== undefined && aws.memory > known.memoryBytes)
-        yield mistakeAt(
-          "aws.memory",
-          `${instanceType} has only ${formatSize(known.memoryBytes)} of memory, got ${formatSize(aws.memory)}`,
-          "remove it",
-        );
-      if (aws.architecture !== undefined && aws.architecture !== known.architecture)
-        yield mistakeAt(
-          "aws.architecture",
-          `must be ${known.architecture} for ${instanceType}, got "${aws.architecture}"`,
-          "remove it",
-        );
-    },
-  },
-  {
-    id: "quota-within-memory",
-    needs: [QUOTA, "aws.instanceType", "aws.memory"],
-    *check(definition) {
-      const { aws } = definition;
-      if (aws === undefined) return;
-      const instanceType = aws.instanceType ?? DEFAULT_INSTANCE_TYPE;
-      const memory = aws.memory ?? instanceTypeProperties(instanceType)?.memoryBytes;
-      const { quota, isGiven } = quotaOf(definition);
-      // etcd maps the whole database into memory. If it does not fit, reads wait for the disk.
-      if (memory === undefined || quota <= memory) return;
-      yield isGiven
-        ? mistakeAt(
-            QUOTA,
-            `must fit in memory (${formatSize(memory)}, ${instanceType}), got ${formatSize(quota)}`,
-            "lower it, or use a larger aws.instanceType",
-          )
-        : mistakeAt(
-            aws.memory === undefined ? "aws.instanceType" : "aws.memory",
-            `must have at least ${formatSize(quota)} of memory for the default quota, got ${formatSize(memory)} (${instanceType})`,
-            "use a larger instance type, or lower etcd.settings.quotaBackendBytes",
-          );
-    },
-  },
   {
     id: "quota-within-data-volume",
     needs: [QUOTA, "aws.dataVolume.size"],

@@ -1,13 +1,14 @@
 """What an account can start.
 
 AWS: rejects instance types that the zone does not have, or has no capacity for, and instances above the account's quota of vCPUs.
-moto: starts everything.
+It describes only the instance types of the region.
+moto: starts and describes everything.
 """
 
 from typing import Any
 
-from moto.ec2.exceptions import EC2ClientError
-from moto.ec2.models.instance_types import INSTANCE_TYPE_OFFERINGS, INSTANCE_TYPES
+from moto.ec2.exceptions import EC2ClientError, InvalidInstanceTypeError
+from moto.ec2.models.instance_types import INSTANCE_TYPE_OFFERINGS, INSTANCE_TYPES, InstanceTypeBackend
 from moto.ec2.models.instances import InstanceBackend
 from refusals import Refusal
 
@@ -31,6 +32,16 @@ def install() -> None:
         return run_instances(self, image_id, count, *args, **kwargs)
 
     InstanceBackend.run_instances = run
+
+    describe_instance_types = InstanceTypeBackend.describe_instance_types
+
+    def describe(self: Any, instance_types: Any = None, filters: Any = None) -> Any:
+        offered = {one["InstanceType"] for one in INSTANCE_TYPE_OFFERINGS["availability-zone"][self.region_name]}
+        if missing := set(instance_types or ()) - offered:
+            raise InvalidInstanceTypeError(missing, error_type="InvalidInstanceType")
+        return [one for one in describe_instance_types(self, instance_types, filters) if one.get("InstanceType") in offered]
+
+    InstanceTypeBackend.describe_instance_types = describe
 
 
 class InsufficientCapacity(Refusal):
