@@ -4,6 +4,7 @@ import { basename, join } from "node:path";
 import { EndpointProblem, isAboutUser, readRevision, settle } from "../client";
 import { initialCluster, quorum } from "../cluster/cluster";
 import { compareReleases, minorVersion, PINNED_RELEASES } from "../cluster/etcd-release";
+import { commandFor, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { explainSystemError, reasonOf } from "../common/messages";
 import { pollUntil } from "../common/poll";
@@ -53,7 +54,7 @@ export function refuseDuringRestore(record: Restore | undefined): void {
 
 export const unfinishedRestoreError = (record: Restore): ExternalError =>
   new ExternalError("a restore of this cluster is not finished", {
-    remedy: `${hasMixedData(record) ? "" : "to cancel it, run `cdktf-etcd up`; "}to finish it, run \`cdktf-etcd restore --from ${backupName(record.backup)}\` with the same --target, --cluster or --stack`,
+    remedy: `${hasMixedData(record) ? "" : `to cancel it, run ${quotedCommand("up")}; `}to finish it, run \`${commandFor("restore")} --from ${backupName(record.backup)}\``,
   });
 
 /**
@@ -84,7 +85,7 @@ export async function restore(
   // During a takeover, `up` would create an empty cluster.
   const mayBeNew = presentRevision === 0 && source.facts.kind === "imported";
   const cancel =
-    hasMixedData(prepared) || mayBeNew ? "" : `, or \`${context.command("up")}\` to keep the present data`;
+    hasMixedData(prepared) || mayBeNew ? "" : `, or ${quotedCommand("up")} to keep the present data`;
   const stopped = await withAdvice(
     `members may be stopped; run the same command again to continue${cancel}`,
     context,
@@ -254,7 +255,7 @@ async function stop(record: Restore, corrupt: readonly string[], context: Contex
 }
 
 async function finish(record: Restore, context: Context): Promise<Restore> {
-  const { cluster, machines, io, onLine, command } = context;
+  const { cluster, machines, io, onLine } = context;
   const advice =
     "the restore is not finished; run the same command again to continue it, or add --start-over if a member has lost its new data";
   const { oldData, users } = await withAdvice(advice, context, async () => {
@@ -285,7 +286,7 @@ async function finish(record: Restore, context: Context): Promise<Restore> {
     })
     .catch((error: unknown) =>
       onLine(
-        `warning: cannot back up the restored cluster: ${reasonOf(error)}; run \`${command("backup take")}\``,
+        `warning: cannot back up the restored cluster: ${reasonOf(error)}; run ${quotedCommand("backup take")}`,
       ),
     );
   context.users?.advise();
@@ -293,8 +294,8 @@ async function finish(record: Restore, context: Context): Promise<Restore> {
   return { ...record, phase: "done" };
 }
 
-function howToRestore(name: string, { cluster, tools, command }: RestoreContext): string {
-  const run = `run: ${command("restore")} --from ${name}`;
+function howToRestore(name: string, { cluster, tools }: RestoreContext): string {
+  const run = `run: ${commandFor("restore")} --from ${name}`;
   const { release = tools.release } = parseBackupName(name) ?? {};
   if (!isNewerThanTools(release, tools)) return run;
   // The version of a file format is not that of a patch release.

@@ -1,10 +1,11 @@
 /** What `restore` checks and prints before it asks. */
 import { managedUsers } from "../changes/member-users";
-import { NEEDS_ROOT } from "../changes/membership";
+import { needsRoot } from "../changes/membership";
 import { EndpointProblem, isAboutUser } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { effectiveSettings } from "../cluster/settings";
 import { formatSize } from "../cluster/units";
+import { commandFor, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { alarmsIn } from "./alarms";
@@ -32,8 +33,6 @@ export interface RestoreContext extends BackupContext {
   readonly timeoutMs: number;
   /** Throws unless the user agrees. */
   readonly confirm: () => Promise<void>;
-  /** Formats a command with the options that select this cluster. */
-  readonly command: (words: string) => string;
 }
 
 export interface RestoredUsers {
@@ -73,11 +72,11 @@ export async function review(
     `this stops cluster ${cluster.name} (target ${cluster.target}), and replaces the data of ${restored}`,
   );
   if (defined !== restored)
-    onLine(`to change the members to ${defined}, run \`${context.command("up")}\` afterwards`);
+    onLine(`to change the members to ${defined}, run ${quotedCommand("up")} afterwards`);
   onLine(`will be lost: ${describeLoss({ ...facts, revision: snapshot.revision }, member, last)}`);
   if (member?.hasQuorum === false && member.revision > snapshot.revision)
     onLine(
-      `${member.name} has newer data; to keep it, first run \`${context.command("backup take")} --without-quorum\``,
+      `${member.name} has newer data; to keep it, first run \`${commandFor("backup take")} --without-quorum\``,
     );
   for (const type of await alarmsIn(snapshot)) {
     const risk = type === "CORRUPT" ? "its data may be wrong" : "writes were rejected at that time";
@@ -130,9 +129,9 @@ async function readPresentState(
     if (!(error instanceof CdktfEtcdError) || error instanceof UsageError) throw error;
     // The restore that is undone may have locked the user out. The stopped members still give their final state.
     if (error instanceof AccessDeniedError && kind !== "before-restore") {
-      const undo = `\nto undo the last restore, which needs no user, run: ${context.command("restore")} --from ${last?.undo}`;
+      const undo = `\nto undo the last restore, which needs no user, run: ${commandFor("restore")} --from ${last?.undo}`;
       throw new AccessDeniedError(error.message, {
-        remedy: `${NEEDS_ROOT}${last?.undo === undefined ? "" : undo}`,
+        remedy: `${needsRoot()}${last?.undo === undefined ? "" : undo}`,
       });
     }
     context.onLine(`cannot read the present state: ${error.message}`);

@@ -1,4 +1,5 @@
 import { DAY_MS } from "../certificates/facts";
+import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { quote } from "../common/messages";
 import { printWarning } from "../common/print";
@@ -50,8 +51,8 @@ export async function selectBackup(store: BackupStore, { name, at }: Selection):
     {
       remedy:
         all.length === 0
-          ? "check --target, --cluster and --stack; `cdktf-etcd backup take` creates a backup"
-          : "`cdktf-etcd backup` lists the backups",
+          ? `check --target, --cluster and --stack; ${quotedCommand("backup take")} creates a backup`
+          : `${quotedCommand("backup")} lists the backups`,
     },
   );
 }

@@ -11,6 +11,7 @@ import type { EtcdTools } from "../binaries/tools";
 import type { NewMember } from "../changes/membership";
 import { initialCluster } from "../cluster/cluster";
 import { compareReleases, minorVersion, parseRelease } from "../cluster/etcd-release";
+import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { explainSystemError, reasonOf } from "../common/messages";
 import type { Progress } from "../common/print";
@@ -50,7 +51,7 @@ export const isNewerThanTools = (version: string | undefined, { release }: EtcdT
 export class DamagedSnapshotError extends ExternalError {
   constructor(label: string, reason: string) {
     super(`${label} is damaged or incomplete: ${reason}`, {
-      remedy: "use a different backup; `cdktf-etcd backup` lists them",
+      remedy: `use a different backup; ${quotedCommand("backup")} lists them`,
     });
   }
 }

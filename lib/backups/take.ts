@@ -1,7 +1,7 @@
 import { createWriteStream, rmSync } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { compareData } from "../changes/corruption";
-import { NEEDS_ROOT } from "../changes/membership";
+import { needsRoot } from "../changes/membership";
 import {
   isAboutUser,
   openSnapshot,
@@ -11,6 +11,7 @@ import {
   type MemberClient,
 } from "../client";
 import { MAX_INSPECTED_KEYS } from "../cluster/bucket";
+import { quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError } from "../common/errors";
 import type { ClusterConnection } from "../verification";
 import { humanizeBytes } from "../verification/printers/text";
@@ -86,7 +87,7 @@ export async function sourceMembers({ all }: ClusterClient): Promise<[SourceMemb
   const denied = problems.find(({ kind }) => isAboutUser(kind));
   throw denied === undefined
     ? (problems[0] as Error)
-    : new AccessDeniedError(denied.message, { remedy: NEEDS_ROOT });
+    : new AccessDeniedError(denied.message, { remedy: needsRoot() });
 }
 
 async function describeMember(client: MemberClient): Promise<SourceMember> {
@@ -147,7 +148,7 @@ export async function backUpFirst(
   } catch (cause) {
     if (!(cause instanceof CdktfEtcdError)) throw cause;
     throw new ExternalError(`cannot take a backup, so no member was stopped: ${cause.message}`, {
-      remedy: cause.remedy ?? "see `cdktf-etcd verify`",
+      remedy: cause.remedy ?? `see ${quotedCommand("verify")}`,
       cause,
     });
   }

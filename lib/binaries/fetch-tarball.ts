@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import { TARBALL_VARIABLE, type TarballRequest } from "../cluster/bucket";
+import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import type { Progress } from "../common/print";
 import { defaultCacheDir, placeFile } from "../downloads/cache";
@@ -10,7 +11,7 @@ export async function fetchRequestedTarball(options: Progress): Promise<void> {
   const text = process.env[TARBALL_VARIABLE];
   if (text === undefined)
     throw new UsageError("this command is a step of a deploy on AWS, and is run by Terraform", {
-      remedy: "run cdktf-etcd up --target aws",
+      remedy: `run ${quotedCommand("up", { target: "aws" })}`,
     });
   const request = JSON.parse(text) as TarballRequest;
   await fetchTarball({ ...request, sha256: request.sha256.toLowerCase() }, options);

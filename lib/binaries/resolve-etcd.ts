@@ -7,6 +7,7 @@ import {
   PINNED_RELEASES,
   pinningAdvice,
 } from "../cluster/etcd-release";
+import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { explainSystemError, joinOr } from "../common/messages";
 import { findOnPath } from "../common/run-program";
@@ -148,7 +149,7 @@ function downloadableRelease(wanted: string | undefined): string | undefined {
 async function remedyFor(search: EtcdSearch, options: ResolveEtcdOptions): Promise<string> {
   const { release, members, offline } = options;
   if (offline)
-    return "run `cdktf-etcd up`, which downloads it before it stops a member, or install it in PATH";
+    return `run ${quotedCommand("up")}, which downloads it before it stops a member, or install it in PATH`;
   const install = `install ${[search.program, search.release].filter(Boolean).join(" ")} in PATH`;
   if (options.hasDefinition === false) return install;
   const isEtcd = search.program === "etcd";

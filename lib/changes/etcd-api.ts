@@ -67,13 +67,7 @@ export function etcdApi(credentials: () => Credentials, { signal, onLine }: Prog
         purpose: `change the peer URL of ${name}`,
         call: ({ cluster }, call) => cluster.memberUpdate({ ID: decimal(id), peerURLs: [peerUrl] }, call),
       }),
-    untilHealthy: (members, options) =>
-      untilHealthy(connect(members), {
-        ...options,
-        signal,
-        onLine,
-        command: (words) => `cdktf-etcd ${words}`,
-      }),
+    untilHealthy: (members, options) => untilHealthy(connect(members), { ...options, signal, onLine }),
     compareData: (members) => withClient(members, ({ all }) => compareData(all)),
     disarm: (via, memberIds) => sendVia(via, ...memberIds.map(disarmRequest)),
     prepareDowngrade: (members, version, timeoutMs) =>

@@ -2,6 +2,7 @@
 import { quorum } from "../cluster/cluster";
 import { canDowngrade, compareReleases, minorVersion } from "../cluster/etcd-release";
 import { formatSize, parseSize } from "../cluster/units";
+import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { describe, isWanted, needsPortOfOther, restartCostsQuorum, type Step } from "./compare";
@@ -52,7 +53,7 @@ function otherScheme({ situation: { wanted, listed } }: GuardContext): UsageErro
   return new UsageError(
     `the cluster was created ${hasTls ? "with" : "without"} TLS, which cannot be changed`,
     {
-      remedy: `${hasTls ? "remove tls: false" : "set tls: false"}, or stop the clients and run \`cdktf-etcd backup take\`, then \`cdktf-etcd restore\``,
+      remedy: `${hasTls ? "remove tls: false" : "set tls: false"}, or stop the clients and run ${quotedCommand("backup take")}, then ${quotedCommand("restore")}`,
     },
   );
 }
@@ -85,7 +86,7 @@ function joinDuringDowngrade({ situation, steps }: GuardContext): UsageError | u
   if (joining === undefined || from === undefined || to === undefined || !canDowngrade(from, to))
     return undefined;
   return new UsageError(`${joining.member} cannot join during a downgrade from etcd ${from} to ${to}`, {
-    remedy: `set etcd.release to ${from}, run \`cdktf-etcd up\`, and then change the release`,
+    remedy: `set etcd.release to ${from}, run ${quotedCommand("up")}, and then change the release`,
   });
 }
 
@@ -104,7 +105,7 @@ function removalOfOldRelease({ situation, steps }: GuardContext): UsageError | u
   return new UsageError(
     `the cluster cannot return to etcd ${to} while the last member with that version leaves`,
     {
-      remedy: `set etcd.release to ${from}, run \`cdktf-etcd up\`, and then change the release`,
+      remedy: `set etcd.release to ${from}, run ${quotedCommand("up")}, and then change the release`,
     },
   );
 }
@@ -121,7 +122,7 @@ function unannouncedPorts({ situation }: GuardContext): UsageError | undefined {
     return undefined;
   return new UsageError(
     "the members' address and peer ports can only be changed while the cluster is running, and not together with its CAs",
-    { remedy: "undo this change, run `cdktf-etcd up`, and then change them" },
+    { remedy: `undo this change, run ${quotedCommand("up")}, and then change them` },
   );
 }
 
@@ -135,7 +136,7 @@ function startOnUsedPort({ situation, steps }: GuardContext): UsageError | undef
   );
   if (blocked === undefined) return undefined;
   return new UsageError(`${blocked.name} is stopped, and a different member still has its new ports`, {
-    remedy: "undo this change, run `cdktf-etcd up`, and then change the ports",
+    remedy: `undo this change, run ${quotedCommand("up")}, and then change the ports`,
   });
 }
 
@@ -173,7 +174,7 @@ function smallQuota({
   if (tooLarge === undefined) return undefined;
   return new UsageError(
     `${QUOTA} is ${formatSize(quotaBytes)}${text === undefined ? " by default" : ""}, but the database of ${tooLarge.name} is larger: etcd would reject all writes`,
-    { remedy: "set a higher quota, or delete keys, compact the history, and run `cdktf-etcd defrag`" },
+    { remedy: `set a higher quota, or delete keys, compact the history, and run ${quotedCommand("defrag")}` },
   );
 }
 
@@ -213,7 +214,7 @@ function lostData({ situation }: GuardContext): ExternalError | undefined {
     {
       remedy:
         running.length > 0
-          ? `${names(running)} still ${running.length === 1 ? "runs" : "run"} with the deleted files: before you stop anything, save the data with \`cdktf-etcd backup take\``
+          ? `${names(running)} still ${running.length === 1 ? "runs" : "run"} with the deleted files: before you stop anything, save the data with ${quotedCommand("backup take")}`
           : `check that the machines are running, and that the disk for ${lost[0]?.dataDir ?? "the data"} is mounted`,
     },
   );

@@ -1,16 +1,15 @@
 import { pause } from "../client";
+import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import type { Progress } from "../common/print";
 import { verify, type ClusterConnection } from "../verification";
-import { withLogsCommand } from "../verification/check";
-import { NEEDS_ROOT } from "./membership";
+import { needsRoot } from "./membership";
 
 /** Checks that matter for the quorum. `member-answers`, `no-alarms` and `authentication` always run. */
 const CHECKS = ["one-leader", "raft-term", "raft-lag", "same-data"];
 /** The repair of corrupt data depends on all members, and only some are checked here. */
-export const SEE_VERIFY =
-  "run `cdktf-etcd verify` with the same --target, --cluster or --stack, and follow its advice";
+export const seeVerify = (): string => `run ${quotedCommand("verify")}, and follow its advice`;
 const POLL_MS = 100;
 /** Members often need this long after a restart. */
 const REPORT_AFTER_MS = 5000;
@@ -26,8 +25,6 @@ export interface HealthOptions {
   readonly problem: string;
   /** Whether the change repairs the cause of the alarm CORRUPT. @default false */
   readonly isRepair?: boolean;
-  /** Formats a command for the cluster, in advice. @default - only that of the connection's expectation */
-  readonly command?: (words: string) => string;
   /** Is called while members are unhealthy. Can throw to stop waiting. */
   readonly onUnhealthy?: () => Promise<void>;
 }
@@ -40,7 +37,7 @@ export interface HealthOptions {
  */
 export async function untilHealthy(
   connection: ClusterConnection,
-  { signal, onLine, timeoutMs, problem, isRepair = false, onUnhealthy, command }: HealthOptions & Progress,
+  { signal, onLine, timeoutMs, problem, isRepair = false, onUnhealthy }: HealthOptions & Progress,
   check = verify,
 ): Promise<void> {
   const began = performance.now();
@@ -59,8 +56,8 @@ export async function untilHealthy(
     // Waiting does not help, for example, if the user has no access.
     if (waitedMs > timeoutMs || failures.some(({ lasting }) => lasting)) {
       const remedies = failures.flatMap(({ id, kind, lasting, remedy }) => {
-        if (kind === "different-data" || kind === "corrupt") return SEE_VERIFY;
-        return id === "authentication" && lasting ? NEEDS_ROOT : (withLogsCommand(remedy, command) ?? []);
+        if (kind === "different-data" || kind === "corrupt") return seeVerify();
+        return id === "authentication" && lasting ? needsRoot() : (remedy ?? []);
       });
       throw new ExternalError(`${problem}: ${reasons}`, {
         remedy: [...new Set(remedies)].join("\n") || "run the same command again when the cause is fixed",

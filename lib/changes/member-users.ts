@@ -14,6 +14,7 @@ import {
 import type { Cluster, TlsFiles } from "../cluster/cluster";
 import { OPERATOR, pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
+import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import type { Progress } from "../common/print";
 import { untilAccepted } from "./membership";
@@ -90,7 +91,7 @@ async function ensureMemberUsers(
     const [conflict] = conflictOf(name, roles, exists && (await hasPassword(member, name)));
     if (conflict !== undefined)
       throw new ExternalError(`an application may have created the user of a member: ${conflict}`, {
-        remedy: `rename the member, or delete the user with \`cdktf-etcd etcdctl user delete ${name}\``,
+        remedy: `rename the member, or delete the user with ${quotedCommand(`etcdctl user delete ${name}`)}`,
       });
     if (roles.includes(ROOT)) continue;
     await grantRoot(member, name, !exists);

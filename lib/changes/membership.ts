@@ -1,5 +1,6 @@
 /** Changes of etcd's member list. Each request can be repeated. */
 import { ClusterClient, EndpointProblem, isAboutUser, pause, settle } from "../client";
+import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
 import { getStatus, listMembers } from "../verification/probes/member-status";
@@ -14,8 +15,8 @@ const ACCEPT_TIMEOUT_MS = 60_000;
 export const CATCH_UP_TIMEOUT_MS = 600_000;
 const RETRY_MS = 200;
 
-export const NEEDS_ROOT =
-  "the cluster has authentication: use --user with a user who has the role root, and set ETCDCTL_PASSWORD\nif the user operator has lost this role, `cdktf-etcd grant` prints how to get it back";
+export const needsRoot = (): string =>
+  `the cluster has authentication: use --user with a user who has the role root, and set ETCDCTL_PASSWORD\nif the user operator has lost this role, ${quotedCommand("grant")} prints how to get it back`;
 
 /** Makes a call with the client of one member. */
 type Call<T> = (etcd: EtcdClient, options: { deadline: number }) => Promise<T>;
@@ -49,7 +50,7 @@ export async function askMembers(
   return ClusterClient.with(options, async (client) => {
     const answers = await Promise.all(client.all.map((member) => settle(getStatus(member))));
     const denied = answers.find((answer) => !answer.ok && isAboutUser(answer.problem.kind));
-    if (denied?.ok === false) throw new ExternalError(denied.problem.message, { remedy: NEEDS_ROOT });
+    if (denied?.ok === false) throw new ExternalError(denied.problem.message, { remedy: needsRoot() });
     const statuses = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
     // Followers may not have applied the last change yet.
     const best =
@@ -127,7 +128,7 @@ export async function untilAccepted<T>(
       signal.throwIfAborted();
       throw new ExternalError(`cannot ${purpose}: ${error.message}`, {
         remedy: isAboutUser(error.kind)
-          ? NEEDS_ROOT
+          ? needsRoot()
           : "run the same command again when the other members are healthy",
         cause: error,
       });

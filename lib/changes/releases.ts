@@ -6,6 +6,7 @@ import {
   PINNED_RELEASES,
   releaseChangeProblem,
 } from "../cluster/etcd-release";
+import { quotedCommand } from "../common/advice";
 import { UsageError } from "../common/errors";
 import type { EtcdApi } from "./etcd-api";
 import type { WaitOptions } from "./health";
@@ -36,12 +37,12 @@ export function releaseRefusal(
     return isRunning
       ? undefined
       : new UsageError(`only a running cluster can return from etcd ${dataRelease} to ${release}`, {
-          remedy: `set etcd.release to ${dataRelease}, run \`cdktf-etcd up\`, and then change the release`,
+          remedy: `set etcd.release to ${dataRelease}, run ${quotedCommand("up")}, and then change the release`,
         });
   const previous = PINNED_RELEASES.find((one) => canDowngrade(dataRelease, one));
   if (previous !== undefined && canDowngrade(previous, release))
     return new UsageError(`the cluster cannot return from etcd ${dataRelease} to ${release} directly`, {
-      remedy: `return in steps: set etcd.release to ${previous}, run \`cdktf-etcd up\`, and then set it to ${release}`,
+      remedy: `return in steps: set etcd.release to ${previous}, run ${quotedCommand("up")}, and then set it to ${release}`,
     });
   const problem = releaseChangeProblem(dataRelease, release);
   return problem && new UsageError(problem.message, { remedy: problem.remedy });

@@ -1,10 +1,11 @@
 /** How each kind of step is carried out. A run can be killed between any two calls. */
 import { failureTolerance, initialCluster, quorum } from "../cluster/cluster";
+import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { pollUntil } from "../common/poll";
 import type { ListedMember } from "../verification/probes/member-status";
 import { isCorrupt, isWanted, type Step } from "./compare";
-import { SEE_VERIFY, type WaitOptions } from "./health";
+import { seeVerify, type WaitOptions } from "./health";
 import {
   LostDataError,
   RemovedMemberError,
@@ -24,8 +25,7 @@ const POLL_MS = 100;
 
 export const noQuorum = (): ExternalError =>
   new ExternalError("the members have no quorum, so they cannot be changed", {
-    remedy:
-      "see `cdktf-etcd verify`; members that still run must be in the definition until the quorum is back\nif most members are lost, remove them from the definition, and run `cdktf-etcd restore`",
+    remedy: `see ${quotedCommand("verify")}; members that still run must be in the definition until the quorum is back\nif most members are lost, remove them from the definition, and run ${quotedCommand("restore")}`,
   });
 
 /** @returns false if it timed out */
@@ -98,7 +98,7 @@ export async function setDamagedDataAside(
   );
   if (differ && majority.length === 0)
     throw new ExternalError(`${name} cannot start, and the others have different data`, {
-      remedy: SEE_VERIFY,
+      remedy: seeVerify(),
     });
   onLine(error.message);
   await machines.setDataAside?.(name);
@@ -194,7 +194,7 @@ async function refuseUnstartedVoter(memberName: string, context: StepContext): P
   throw new ExternalError(
     `${memberName} is not restarted, because the cluster would lose its quorum: the member at ${first.peerUrls.join()} has never joined`,
     {
-      remedy: `start that member and let it reach its peers, or remove it with \`cdktf-etcd etcdctl member remove ${first.id}\``,
+      remedy: `start that member and let it reach its peers, or remove it with ${quotedCommand(`etcdctl member remove ${first.id}`)}`,
     },
   );
 }

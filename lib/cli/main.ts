@@ -1,6 +1,6 @@
 import { CommanderError } from "commander";
 import { withSelection } from "../common/advice";
-import { CdktfEtcdError, ExternalError } from "../common/errors";
+import { ExternalError } from "../common/errors";
 import type { DefinitionOptions } from "../project/definition-file";
 import { writeStepError } from "../terraform/step-error";
 import { EXIT } from "./exit-codes";
@@ -39,13 +39,6 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
     return result;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
-    if (error instanceof CdktfEtcdError && error.remedy?.includes("`cdktf-etcd ") === true) {
-      const { adviceForCluster, adviceForStack } = await import("../project/definition-file.js");
-      const { stack } = options;
-      const remedy =
-        stack === undefined ? adviceForCluster(error.remedy, options) : adviceForStack(error.remedy, stack);
-      Object.assign(error, { remedy });
-    }
     const code = reportError(await withMissingChecksums(error, signal));
     const [message = ""] = (error instanceof Error ? error.message : String(error)).split("\n");
     writeStepError(message);

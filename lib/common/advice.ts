@@ -25,6 +25,16 @@ const selections = new AsyncLocalStorage<Selection>();
 /** Runs a command of the CLI, or a public operation. */
 export const withSelection = <T>(options: Selection, run: () => T): T => selections.run({ ...options }, run);
 
+/** For a library that applications also call outside of a run. */
+export const withDefaultSelection = <T>(options: Selection, run: () => T): T =>
+  selections.run(selections.getStore() ?? options, run);
+
+/** False for a list of endpoints. Then, commands like `up` and `logs` would act on a different cluster. */
+export function hasDefinition(): boolean {
+  const selection = selections.getStore();
+  return selection !== undefined && selection.endpoints === undefined;
+}
+
 /** Records where this run has found its cluster. */
 export function addToSelection(found: Selection): void {
   Object.assign(selections.getStore() ?? {}, found);
@@ -34,7 +44,7 @@ export function addToSelection(found: Selection): void {
  * A command for the cluster of this run. Do not keep it in a module's constant.
  *
  * @param words quoted for a shell. For `up`, they must include all its options.
- * @param instead replaces options of this run; `undefined` omits one
+ * @param instead replaces options of this run; an empty value omits one
  */
 export function commandFor(words: string, instead: Selection = {}): string {
   const selection = { ...selections.getStore(), ...instead };

@@ -6,8 +6,9 @@ import type { Cluster, TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
+import { quotedCommand } from "../common/advice";
 import { clientFiles, readTlsFiles } from "../project/credentials";
-import { clusterOn, commandFor, withVariables } from "../project/definition-file";
+import { clusterOn } from "../project/definition-file";
 import type { ClusterExpectation, ExpectedMember, TlsOptions } from "../verification";
 import { deployedOutputs } from "./deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
@@ -19,7 +20,6 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
   const tls = readClusterTls(options, name, outputs.tls);
   const cluster = await clusterOn(target, options);
   const defined = cluster?.name === name ? cluster : undefined;
-  const command = (words: string): string => commandFor(words, withVariables(options), target);
   return {
     cluster: {
       expectation: {
@@ -30,13 +30,12 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
         })),
         release,
         learners,
-        command,
         certificateRemedies: defined && certificateRemedies(options, defined, tls),
         memberUsers: memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]),
         auth: defined?.auth,
         ...pkiFacts(outputs, outputs.tls),
         ...(TRAITS[target].startsWithoutAsking && {
-          startMembers: `Run \`${command("up")}\`, which starts stopped members.`,
+          startMembers: `Run ${quotedCommand("up")}, which starts stopped members.`,
         }),
       },
     },
@@ -67,8 +66,8 @@ function certificateRemedies(
   client: TlsOptions | undefined,
 ): ClusterExpectation["certificateRemedies"] {
   if (tls?.pkiFolder === undefined) return undefined;
-  const onTarget = (words: string): string => `\`${commandFor(words, { cluster, stack, target })}\``;
-  const renew = (words: string): string => `\`${commandFor(words, { cluster, stack })}\``;
+  const onTarget = (words: string): string => quotedCommand(words, { cluster, stack, target });
+  const renew = (words: string): string => quotedCommand(words, { cluster, stack, target: "" });
   const install = {
     local: ". Members use the new certificates without a restart.",
     ssh: `, then ${onTarget("up")}.`,

@@ -1,5 +1,5 @@
 import { ClusterClient, EndpointProblem, type ClusterClientOptions, type ProblemKind } from "../client";
-import { DEFAULT_TARGET, TARGETS } from "../cluster/cluster";
+import { TARGETS } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { TRAITS } from "../cluster/traits";
 import { UsageError } from "../common/errors";
@@ -10,10 +10,9 @@ import { deployedOn } from "../targets";
 import type { Tunnels } from "../targets/deployed";
 import { status } from "../verification";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
-import { withLogsCommand } from "../verification/check";
 import { explainDenied } from "./denied";
 import type { EndpointOptions } from "./endpoint-options";
-import { clientCommand, resolveEndpoints } from "./endpoints";
+import { resolveEndpoints } from "./endpoints";
 import { etcdctlVariables } from "./etcdctl-environment";
 
 /** Options of all commands that connect to a cluster. */
@@ -52,18 +51,7 @@ export async function withEndpoints<T>(
   if (resolved.notice !== undefined) printNotice(resolved.notice);
   const { cluster, tls, privateNetwork, outputs } = resolved;
   const user = resolved.user && parseUser(resolved.user, variables.password);
-  // After `cdktf deploy`, only the outputs name the target.
-  const target = outputs === undefined || outputs.target === DEFAULT_TARGET ? options.target : outputs.target;
-  const connection: ClusterConnection = {
-    ...cluster,
-    tls,
-    user,
-    privateNetwork,
-    callTimeoutMs,
-    signal,
-    clientCommand: (name, asUser = options.user && user?.name) =>
-      clientCommand(name, { ...options, target }, asUser),
-  };
+  const connection: ClusterConnection = { ...cluster, tls, user, privateNetwork, callTimeoutMs, signal };
   const tunnels = await tunnelsIfNeeded(options.via, outputs, connection, signal);
   const route = tunnels && { connectTo: tunnels.connectTo, tunnelFailure: tunnels.tunnelFailure };
   try {
@@ -129,11 +117,7 @@ export async function explainFailure(
   if (!(error instanceof EndpointProblem)) return error;
   const { tls, user, expectation } = connection;
   const explained = (kind: ProblemKind, message: string, remedy: string): EndpointProblem =>
-    new EndpointProblem(kind, message, {
-      remedy: withLogsCommand(remedy, expectation?.command),
-      detail: error.detail,
-      cause: error,
-    });
+    new EndpointProblem(kind, message, { remedy, detail: error.detail, cause: error });
   // A tunnel that leads nowhere closes connections, like a member with the other scheme.
   if (error.kind === "speaks-plain-text" || error.kind === "speaks-tls") {
     const [tunnel] = clientUrls(connection).flatMap((url) => connection.tunnelFailure?.(url) ?? []);

@@ -1,15 +1,10 @@
 import { DEFAULT_TARGET, TARGETS, type Cluster, type Target } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
+import { addToSelection, quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { joinOr } from "../common/messages";
 import { parseJson } from "../common/parse-json";
-import {
-  clusterOn,
-  commandFor,
-  loadCluster,
-  selectedTarget,
-  type DefinitionOptions,
-} from "../project/definition-file";
+import { clusterOn, loadCluster, selectedTarget, type DefinitionOptions } from "../project/definition-file";
 import { outputsFrom, readOutputsFile } from "../project/outputs-file";
 import { targetOf } from "../targets";
 import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
@@ -31,6 +26,13 @@ export interface DeployedOptions extends DefinitionOptions {
  */
 export async function deployedOutputs(options: DeployedOptions): Promise<ClusterOutputs> {
   if (options.deployed !== undefined) return options.deployed;
+  const outputs = await findOutputs(options);
+  // After `cdktf deploy`, only the outputs name the target.
+  if (outputs.target !== DEFAULT_TARGET) addToSelection({ target: outputs.target });
+  return outputs;
+}
+
+async function findOutputs(options: DeployedOptions): Promise<ClusterOutputs> {
   if (options.outputsFile !== undefined) return readOutputsFile(options.outputsFile);
   const passed = process.env[OUTPUTS_VARIABLE];
   if (passed !== undefined && passed !== "")
@@ -53,7 +55,7 @@ export async function deployedOutputs(options: DeployedOptions): Promise<Cluster
   throw new ExternalError(
     `cluster ${cluster.name} is not deployed (no ${joinOr(deployments.map(({ state }) => state.name))})`,
     {
-      remedy: `run \`${commandFor("up", { ...options, target })}\`, or go to the folder where you ran it; for other endpoints, \`verify\` and \`status\` have --endpoints URL,URL`,
+      remedy: `run ${quotedCommand("up")}, or go to the folder where you ran it; for other endpoints, \`verify\` and \`status\` have --endpoints URL,URL`,
     },
   );
 }

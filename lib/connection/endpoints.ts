@@ -1,11 +1,12 @@
 import { isIPv6 } from "node:net";
 import { TARGETS } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
+import { addToSelection } from "../common/advice";
 import { UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { printNotice } from "../common/print";
 import { readTlsFiles, type GivenUser } from "../project/credentials";
-import { commandWith, definitionFile, withVariables } from "../project/definition-file";
+import { definitionFile } from "../project/definition-file";
 import { oneOf } from "../project/options";
 import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
@@ -145,43 +146,14 @@ const IGNORED_VARIABLES = [
   ["token", "ETCDCTL_AUTH_JWT_TOKEN"],
 ] as const;
 
-/**
- * The command that runs etcdctl for the same cluster, for advice in messages. Without the options, it can reach another
- * cluster.
- */
-export const etcdctlCommand = (options: EndpointOptions): string => clientCommand("etcdctl", options);
-
-/** A command with the same endpoints and certificates, even if they are from variables, and as this user. */
-export function clientCommand(name: string, options: EndpointOptions, user?: string): string {
-  const { cluster, stack, target } = options.endpoints === undefined ? withVariables(options) : options;
-  const variables = etcdctlVariables(
-    options.endpoints === undefined && selectsCluster(options) ? {} : process.env,
-  );
-  const { endpoints = variables.endpoints, outputsFile, via, client } = options;
-  // A deployed cluster has its own certificates.
-  const files = endpoints === undefined ? options : variables;
-  const { cacert = files.cacert, cert = files.cert, key = files.key } = options;
-  return commandWith(name, {
-    endpoints: endpoints && splitEndpoints(endpoints).join(","),
-    cluster,
-    stack,
-    target: stack === undefined ? target : undefined,
-    "outputs-file": outputsFile,
-    via,
-    client,
-    cacert,
-    cert,
-    key,
-    user,
-  });
-}
-
 function fromList(
   endpoints: readonly string[],
   notice: string | undefined,
   options: EndpointOptions,
   variables: EtcdctlVariables,
 ): ResolvedEndpoints {
+  const { cacert = variables.cacert, cert = variables.cert, key = variables.key } = options;
+  addToSelection({ endpoints: endpoints.join(","), cacert, cert, key });
   const tls = readTlsFiles(options, {
     files: variables,
     originOf: (kind) => `ETCDCTL_${kind.toUpperCase()}`,

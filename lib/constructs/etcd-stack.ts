@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { stackId, stateFileName, type Cluster } from "../cluster/cluster";
 import { CLUSTER_OUTPUT, type ClusterOutputs } from "../cluster/outputs";
-import { commandFor } from "../project/definition-file";
+import { commandFor } from "../common/advice";
 import { authReminder, uncheckedWarning } from "../project/deploy-warnings";
 import { unescapedProjectFolder } from "./cli-command";
 
@@ -58,7 +58,7 @@ export function stackOption(scope: Construct): string | undefined {
 
 /** The command that changes the members of a cluster in this scope. */
 export const rollCommand = (scope: Construct): string =>
-  commandFor("roll", { stack: stackOption(scope) }, "aws");
+  commandFor("roll", { stack: stackOption(scope), target: "aws" });
 
 /** @param write gets the stack's folder */
 export function afterSynthesis(stack: TerraformStack, write: (folder: string) => void): void {

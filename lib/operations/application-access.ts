@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { ROOT } from "../client";
 import { checkClientNames, OPERATOR, pkiLayout } from "../cluster/pki-layout";
+import { AS_OPERATOR, commandFor, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
 import { printWarning } from "../common/print";
@@ -11,7 +12,7 @@ import { deployedOutputs } from "../connection/deployed";
 import type { EndpointOptions } from "../connection/endpoint-options";
 import { clientLeaf } from "../pki/inventory";
 import type { LeafPlan } from "../pki/plan";
-import { clusterOn, commandFor } from "../project/definition-file";
+import { clusterOn } from "../project/definition-file";
 import { listMembers } from "../verification/probes/member-status";
 import { usersWithPassword } from "./authentication";
 import { listPermissions, passwordCommands, prefixOf } from "./grant";
@@ -38,12 +39,11 @@ export async function applicationConfiguration(
   const deployed = await deployedOutputs(given);
   const options = { ...given, deployed };
   const { target, tls } = deployed;
-  const command = (words: string): string => commandFor(words, given, target);
   const cluster = await clusterOn(target, given);
   if (isPatroni && !(cluster?.etcd.settings.enableGrpcGateway ?? tls !== undefined))
     printWarning({
       message: "Patroni needs etcd's HTTP gateway, which is off",
-      remedy: `set etcd.settings.enableGrpcGateway: true, and run \`${command("up")}\``,
+      remedy: `set etcd.settings.enableGrpcGateway: true, and run ${quotedCommand("up")}`,
     });
   if (tls === undefined || given.cert !== undefined) return clientConfiguration(options);
   const layout = pkiLayout(deployed.name);
@@ -71,14 +71,13 @@ export async function applicationConfiguration(
   const hasAuth = found?.isAuthEnabled === true || cluster?.auth === true;
   const needsPassword = isPatroni && (hasAuth || !leaf.hasCommonName);
   const isIssued = existsSync(leaf.certFile) && existsSync(leaf.keyFile);
-  const missing =
-    found && (hasAuth || needsPassword) ? missingAccess(found, leaf, needsPassword, command) : [];
+  const missing = found && (hasAuth || needsPassword) ? missingAccess(found, leaf, needsPassword) : [];
   const mustIssue = !isIssued || (needsPassword && leaf.hasCommonName);
   if (mustIssue)
     missing.unshift({
       what: needsPassword ? "a certificate without a common name" : "a certificate",
       commands: [
-        `${commandFor("pki issue", { ...given, target: undefined })} --client ${client}${needsPassword ? " --no-common-name" : ""}`,
+        `${commandFor("pki issue", { target: "" })} --client ${client}${needsPassword ? " --no-common-name" : ""}`,
       ],
     });
   const message = `${client} needs ${joinAnd(missing.map(({ what }) => what))}`;
@@ -132,9 +131,8 @@ function missingAccess(
   { name, exists, isRoot, lacksPassword, prefixes }: FoundUser,
   leaf: LeafPlan,
   needsPassword: boolean,
-  command: (words: string) => string,
 ): { what: string; commands: string[] }[] {
-  const grant = `${command("grant")} ${quoteForShell(name)}`;
+  const grant = `${commandFor("grant", AS_OPERATOR)} ${quoteForShell(name)}`;
   if (!needsPassword)
     return isRoot ? [] : [{ what: "a user with the role root", commands: [`${grant} --root`] }];
   const access = `--prefix ${quoteForShell(prefixes[0] || "/service/SCOPE/")} --read --write`;
@@ -147,6 +145,6 @@ function missingAccess(
     throw new UsageError(`${name} has the role root and no password, so it is not Patroni's user`, {
       remedy: "use a different name",
     });
-  const commands = passwordCommands({ name, exists, access }, leaf.keyFile, command);
+  const commands = passwordCommands({ name, exists, access }, leaf.keyFile);
   return [{ what: "a user with a password", commands }, ...keys];
 }

@@ -14,16 +14,12 @@ import {
 } from "../client";
 import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
+import { commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import type { Progress } from "../common/print";
 import { applicationLeaves } from "../pki/inventory";
 import { planPki, type LeafPlan } from "../pki/plan";
-
-export interface AuthContext extends Progress {
-  /** Formats a command with the options that select this cluster. */
-  readonly command: (words: string) => string;
-}
 
 export interface AuthPlan {
   /** Whether authentication is turned on or off, which needs the user's consent on every target. */
@@ -51,8 +47,8 @@ export const lockoutWarning = (leaves: readonly LeafPlan[]): string =>
  * @throws {UsageError} if a user that would get the role root may belong to an application
  * @throws EndpointProblem
  */
-export async function planAuth(client: ClusterClient, cluster: Cluster, context: AuthContext) {
-  const { signal, command } = context;
+export async function planAuth(client: ClusterClient, cluster: Cluster, context: Progress) {
+  const { signal } = context;
   // The list goes through the Raft log, so the member is up to date afterwards.
   const { member, value } = await client.hedged((one) => one.call(({ auth }, call) => auth.userList(call)), {
     signal,
@@ -70,7 +66,7 @@ export async function planAuth(client: ClusterClient, cluster: Cluster, context:
   const conflicts = existing.flatMap((name, index) =>
     conflictOf(name, roles[index]!, withPassword.includes(name)).map((reason) => ({ name, reason })),
   );
-  if (conflicts.length > 0) throw conflictError(conflicts, isEnabled, context);
+  if (conflicts.length > 0) throw conflictError(conflicts, isEnabled);
   const missing = managed.filter((name) => roles[existing.indexOf(name)]?.includes(ROOT) !== true);
   const switches = isEnabled !== cluster.auth;
   const summary = missing.length === 0 ? [] : [`grant the role root to ${joinAnd(missing)}`];
@@ -79,11 +75,11 @@ export async function planAuth(client: ClusterClient, cluster: Cluster, context:
     summary.push(
       "enable authentication",
       "  Patroni and APISIX then need a password, and a certificate without a common name",
-      `  open watches keep their access until the members restart: \`${command("roll")} --all\``,
+      `  open watches keep their access until the members restart: \`${commandFor("roll")} --all\``,
     );
     const leaves = lockedOut(cluster, users, withPassword);
     if (leaves.length > 0)
-      summary.push(`${lockoutWarning(leaves)}; first create their users with \`${command("grant")}\``);
+      summary.push(`${lockoutWarning(leaves)}; first create their users with ${quotedCommand("grant")}`);
   }
   return { member, users, missing, switches, summary };
 }
@@ -103,14 +99,13 @@ export async function usersWithPassword(
   );
   if (saved !== undefined) return names.filter((name) => Boolean(saved.users.get(name)?.passwordHash));
   throw new ExternalError(`cannot read the users in the database of ${member.endpoint.label}`, {
-    remedy: "run `cdktf-etcd verify`; if `up` has to repair the member, remove auth: true for that run",
+    remedy: `run ${quotedCommand("verify")}; if \`up\` has to repair the member, remove auth: true for that run`,
   });
 }
 
 function conflictError(
   conflicts: readonly { name: string; reason: string }[],
   isEnabled: boolean,
-  { command }: AuthContext,
 ): UsageError {
   const names = conflicts.map(({ name }) => name);
   // etcd does not delete root while authentication is enabled, and without its user, the operator is locked out.
@@ -122,8 +117,8 @@ function conflictError(
       remedy: [
         "to keep these users, remove auth: true; authentication then stays as it is",
         `to replace them${disable.length > 0 ? " (meanwhile, every client has full access)" : ""}, run:`,
-        ...commands.map((words) => `  ${command("etcdctl")} ${words}`),
-        `  ${command("up")}`,
+        ...commands.map((words) => `  ${commandFor("etcdctl")} ${words}`),
+        `  ${commandFor("up")}`,
       ].join("\n"),
     },
   );
@@ -135,7 +130,7 @@ function conflictError(
  * @throws {UsageError} as {@link planAuth} does
  * @throws {ExternalError} if the members reject a request
  */
-export function applyAuth(client: ClusterClient, cluster: Cluster, context: AuthContext): Promise<void> {
+export function applyAuth(client: ClusterClient, cluster: Cluster, context: Progress): Promise<void> {
   const verb = cluster.auth === true ? "enable" : "disable";
   return untilAccepted({ purpose: `${verb} authentication` }, context.signal, async () => {
     const { member, users, missing, switches } = await planAuth(client, cluster, context);

@@ -23,13 +23,14 @@ import { commonNameOf } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
+import { commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { explainSystemError, joinAnd, quoteForShell } from "../common/messages";
 import { flushToDisk } from "../common/replace-file";
 import { clientUrls, withEndpoints, withMembers, type ConnectionOptions } from "../connection/connect";
 import { grantRootToOperator } from "../connection/denied";
 import { ensureCertificates } from "../project/certificates";
-import { commandFor, loadCluster } from "../project/definition-file";
+import { loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { Deployment, OpenOptions } from "../targets/target";
@@ -117,17 +118,14 @@ function withContext<T>(
 }
 
 function operatorOf({ tls }: Cluster, options: BackupOptions): Operator {
-  const { user, cert, cluster, stack, target } = options;
+  const { user, cert } = options;
   const login = user ?? (tls === undefined ? process.env["ETCDCTL_USER"] || undefined : undefined);
   const file = cert ?? tls?.operator.certFile ?? "";
   const commonName = existsSync(file) ? commonNameOf({ cert: readFileSync(file) }) : tls && OPERATOR;
   return {
     name: login?.split(":")[0] ?? commonName,
     hasPassword: login !== undefined,
-    grantRoot: (users) =>
-      tls?.pkiFolder === undefined
-        ? []
-        : grantRootToOperator({ cluster, stack, target }, users.includes(OPERATOR)),
+    grantRoot: (users) => (tls?.pkiFolder === undefined ? [] : grantRootToOperator(users.includes(OPERATOR))),
   };
 }
 
@@ -182,7 +180,7 @@ async function takeFrom(
   const suspects = members.filter(({ isSuspect }) => isSuspect);
   if (suspects.length > 0)
     onLine(
-      `warning: the data of ${joinAnd(suspects.map(({ name }) => name).toSorted())} may be corrupt${member.isSuspect ? ", so this is not a regular backup" : ""}; for the repair, run \`${commandFor("verify", options)}\``,
+      `warning: the data of ${joinAnd(suspects.map(({ name }) => name).toSorted())} may be corrupt${member.isSuspect ? ", so this is not a regular backup" : ""}; for the repair, run ${quotedCommand("verify")}`,
     );
   // Without a majority, only the user can decide which version of the data is correct.
   const versions = suspects.filter((one) => one === suspects.find(({ hash }) => hash === one.hash));
@@ -191,7 +189,7 @@ async function takeFrom(
     const saved = await takeBackup(source, source.hasQuorum ? "regular" : "no-quorum", context);
     onLine(savedMessage(saved, context.store));
     if (saved.kind !== "regular")
-      onLine(`to restore it, run: ${commandFor("restore", options)} --from ${backupName(saved)}`);
+      onLine(`to restore it, run: ${commandFor("restore")} --from ${backupName(saved)}`);
     taken.push(saved);
   }
   return taken;
@@ -297,8 +295,7 @@ async function withRestore<T>(
         machines: deployment.restoreMachines(leader),
         timeoutMs: open.timeoutMs,
         operator: () => operatorOf(cluster, options),
-        users: restoredUsers(cluster, options, context),
-        command: (words) => commandFor(words, options),
+        users: restoredUsers(cluster, context),
         confirm: () => io.ask("To continue, type the cluster's name:", cluster.name),
       }),
     );
@@ -316,6 +313,6 @@ function sourceOf(files: readonly [string, ...string[]]): RestoreRequest {
     });
   if (parseBackupName(from) !== undefined) return { name: from };
   throw new UsageError(`--from ${quoteForShell(from)} is neither a file nor the name of a backup`, {
-    remedy: "`cdktf-etcd backup` lists the names; in a data directory, the database is member/snap/db",
+    remedy: `${quotedCommand("backup")} lists the names; in a data directory, the database is member/snap/db`,
   });
 }

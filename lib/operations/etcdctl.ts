@@ -4,6 +4,7 @@ import { resolveProgram, type ResolveEtcdOptions } from "../binaries/resolve-etc
 import { addressOf, isAboutUser, parseEndpoints } from "../client";
 import { compareReleases } from "../cluster/etcd-release";
 import type { ClusterOutputs } from "../cluster/outputs";
+import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { quoteForShell } from "../common/messages";
 import { printNotice } from "../common/print";
@@ -220,6 +221,6 @@ async function healthyEndpoint(connection: ClusterConnection): Promise<string> {
   if (chosen !== undefined) return chosen.endpoint;
   const [first] = rows;
   throw new ExternalError(`no member responds: ${first?.endpoint}: ${first?.problem?.message}`, {
-    remedy: "to see the cause for each member, run `cdktf-etcd verify`",
+    remedy: `to see the cause for each member, run ${quotedCommand("verify")}`,
   });
 }

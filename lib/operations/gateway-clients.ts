@@ -4,12 +4,13 @@ import type { Cluster } from "../cluster/cluster";
 import { checkClientNames, OPERATOR } from "../cluster/pki-layout";
 import { GATEWAY_CERTIFICATE } from "../cluster/settings/named";
 import { TRAITS } from "../cluster/traits";
+import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { withEndpoints } from "../connection/connect";
 import { issueLeaves, type PkiWriteOptions } from "../pki/issue";
 import { clientPlan, planPki } from "../pki/plan";
-import { commandFor, type DefinitionOptions } from "../project/definition-file";
+import type { DefinitionOptions } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { targetOf } from "../targets";
 import { verify } from "../verification";
@@ -44,7 +45,7 @@ export async function issueWithoutCommonName(
     if (unsafe.length > 0)
       throw refusal(`gateway certificate not confirmed for ${joinAnd(unsafe)}`, selected);
   }
-  if (!isDeployed) throw refusal(`cluster ${pki.clusterName} is not deployed`, options);
+  if (!isDeployed) throw refusal(`cluster ${pki.clusterName} is not deployed`);
   await issueLeaves(
     pki,
     [...new Set(names)].map((name) => clientPlan(pki.layout, name, false)),
@@ -52,10 +53,10 @@ export async function issueWithoutCommonName(
   );
 }
 
-const refusal = (reason: string, options: DefinitionOptions): ExternalError =>
+const refusal = (reason: string, selected?: DefinitionOptions): ExternalError =>
   new ExternalError(
     `${reason}; --no-common-name is safe only if each member's HTTP gateway has its own certificate`,
-    { remedy: `run \`${commandFor("up", options)}\` with etcd 3.5 or newer, then this command again` },
+    { remedy: `run ${quotedCommand("up", selected)} with etcd 3.5 or newer, then this command again` },
   );
 
 async function unconfirmedMembers(cluster: Cluster, options: DefinitionOptions, io: Io): Promise<string[]> {

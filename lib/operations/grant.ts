@@ -11,6 +11,7 @@ import {
   type KeyRange,
   type MemberClient,
 } from "../client";
+import { AS_OPERATOR, commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { quoteForShell } from "../common/messages";
 
@@ -62,7 +63,6 @@ export interface GrantReport {
 /**
  * Grants or revokes permissions. Creates the role and the user if they are missing. A second run changes nothing.
  *
- * @param etcdctl the command that runs etcdctl for the cluster, for advice
  * @throws {UsageError} for a new user without a password or TLS, or the role root for an existing one with a password
  * @throws {ExternalError} if the user does not exist
  * @throws EndpointProblem
@@ -71,13 +71,12 @@ export async function changePermissions(
   client: ClusterClient,
   request: GrantRequest,
   signal: AbortSignal,
-  etcdctl: string,
 ): Promise<GrantReport> {
   const { name, kind, password } = request;
   const { member, value: before } = await client.hedged((each) => readUser(each, name), { signal });
   if (kind === "revoke" && !before.isUser && !before.isRole)
     throw new ExternalError(`user ${name} not found`, {
-      remedy: "to list all users, run `cdktf-etcd grant`",
+      remedy: `to list all users, run ${quotedCommand("grant")}`,
     });
   const isTls = member.endpoint.url.startsWith("https:");
   if (kind === "grant" && !before.isUser && password === undefined && !isTls)
@@ -88,7 +87,7 @@ export async function changePermissions(
     const { usersWithPassword } = await import("./authentication.js");
     if ((await usersWithPassword(member, [name], signal)).length > 0)
       throw new UsageError(`the user ${name} already has a password, which an application may have set`, {
-        remedy: `to replace the user, run \`${etcdctl} user delete ${quoteForShell(name)}\`, then this command again`,
+        remedy: `to replace the user, run \`${commandFor("etcdctl")} user delete ${quoteForShell(name)}\`, then this command again`,
       });
   }
   const steps = planSteps(before, request);
@@ -114,7 +113,7 @@ export async function listPermissions(
     const names = await readNames(member);
     if (name !== undefined && !names.users.includes(name))
       throw new ExternalError(`user ${name} not found`, {
-        remedy: `to create it, run: cdktf-etcd grant ${quoteForShell(name)} --prefix PREFIX --read --write`,
+        remedy: `to create it, run: ${commandFor("grant")} ${quoteForShell(name)} --prefix PREFIX --read --write`,
       });
     return readReport(member, names, name);
   };
@@ -160,14 +159,13 @@ export function grantOptionsFor(roles: readonly Role[]): string[] {
 export function passwordCommands(
   { name, exists, access }: { name: string; exists: boolean; access: string },
   keyFile: string,
-  command: (words: string) => string,
 ): string[] {
   const file = keyFile.replace(/\.key$/, ".password");
   return [
     ...(existsSync(file) ? [] : [`(umask 077; openssl rand -hex 24 > ${file})`]),
     // etcd cannot add a password to a user that was created without one.
-    ...(exists ? [`${command("etcdctl")} user delete ${quoteForShell(name)}`] : []),
-    `${command("grant")} ${quoteForShell(name)} ${access} --password-file ${file}`,
+    ...(exists ? [`${commandFor("etcdctl", AS_OPERATOR)} user delete ${quoteForShell(name)}`] : []),
+    `${commandFor("grant", AS_OPERATOR)} ${quoteForShell(name)} ${access} --password-file ${file}`,
   ];
 }
 

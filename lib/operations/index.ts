@@ -3,18 +3,31 @@
  * The commands that change a cluster, as functions with typed results. They read the definition and the project's
  * files from the current folder, and load CDKTF only for AWS. See docs/commands.md for an example.
  */
-export { roll, up, type RollOptions, type UpIo, type UpOptions, type UpResult } from "./up";
-export { down, type DownOptions, type DownResult } from "./down";
-export { defrag, type DefragOptions } from "./defrag";
-export { maintain, type MaintainIo, type MaintainOptions, type MaintenanceTask } from "./maintain";
-export {
-  backup,
-  listBackups,
-  restore,
-  type BackupOptions,
-  type RestoreOptions,
-  type TakeOptions,
-} from "./backups";
+import { withSelection } from "../common/advice";
+import * as backups from "./backups";
+import * as defragmenting from "./defrag";
+import * as stopping from "./down";
+import * as maintenance from "./maintain";
+import * as deploying from "./up";
+
+/** Makes the advice of an operation select the same cluster as its options. */
+const operation = <Run extends (options: never, io: never) => unknown>(run: Run): Run =>
+  ((options, io) => withSelection(options, () => run(options, io))) as Run;
+
+export const up = operation(deploying.up);
+export const roll = operation(deploying.roll);
+export const down = operation(stopping.down);
+export const defrag = operation(defragmenting.defrag);
+export const maintain = operation(maintenance.maintain);
+export const backup = operation(backups.backup);
+export const listBackups = operation(backups.listBackups);
+export const restore = operation(backups.restore);
+
+export type { RollOptions, UpIo, UpOptions, UpResult } from "./up";
+export type { DownOptions, DownResult } from "./down";
+export type { DefragOptions } from "./defrag";
+export type { MaintainIo, MaintainOptions, MaintenanceTask } from "./maintain";
+export type { BackupOptions, RestoreOptions, TakeOptions } from "./backups";
 export type { Verification } from "./verify";
 
 export { backupName, type Backup, type BackupKind, type Restore } from "../backups/backup";

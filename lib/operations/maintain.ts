@@ -7,6 +7,7 @@ import { defragment } from "../changes/defragment";
 import { votersOf } from "../changes/situation";
 import { failureTolerance, hasManagedPki, type Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
+import { commandFor, quotedCommand } from "../common/advice";
 import { CdktfEtcdError } from "../common/errors";
 import { counted, explainSystemError, joinAnd, oneLine } from "../common/messages";
 import { withMembers, type ConnectionOptions } from "../connection/connect";
@@ -16,7 +17,7 @@ import { authoritiesOf, listCertificates } from "../pki/inventory";
 import { reissue } from "../pki/issue";
 import { planPki } from "../pki/plan";
 import { rotationOf } from "../pki/rotation-state";
-import { adviceForStack, commandFor, loadCluster } from "../project/definition-file";
+import { loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { Deployment } from "../targets/target";
@@ -70,7 +71,7 @@ export async function maintain(given: MaintainOptions, io: MaintainIo): Promise<
   const cluster = await loadCluster(options, deployed.target);
   const tasks: MaintenanceTask[] = [];
   const run = async (task: MaintenanceTask["task"], work: () => Promise<Result>): Promise<void> => {
-    const result = await work().catch((error: unknown) => failure(error, options, io));
+    const result = await work().catch((error: unknown) => failure(error, io));
     const { summary, isSkipped = false, problems = [] } = result;
     const outcome = problems.length > 0 ? "failed" : isSkipped ? "skipped" : "ok";
     tasks.push({ task, outcome, summary, problems });
@@ -93,13 +94,12 @@ export async function maintain(given: MaintainOptions, io: MaintainIo): Promise<
   return tasks;
 }
 
-function failure(cause: unknown, { stack }: Options, { signal }: Io): Result {
+function failure(cause: unknown, { signal }: Io): Result {
   signal.throwIfAborted();
   const error = explainSystemError("cannot use a file", cause);
   if (!(error instanceof CdktfEtcdError)) throw error;
   const { message, remedy = "" } = error;
-  const problem = { message, remedy: stack === undefined ? remedy : adviceForStack(remedy, stack) };
-  return { summary: "not finished", problems: [problem] };
+  return { summary: "not finished", problems: [{ message, remedy }] };
 }
 
 async function renewCertificates(
@@ -122,11 +122,11 @@ async function renewCertificates(
       : copies
         ? "without the CA keys"
         : TRAITS[cluster.target].location;
-    const renew = commandFor("pki renew", { cluster: options.cluster, stack: options.stack });
+    const renew = commandFor("pki renew", { target: "" });
     const deploy = isRotating ? "pki rotate-ca" : "up";
     problems.push({
       message: `the certificates of ${joinAnd([...new Set(due.map(({ owner }) => owner))])} are due, and are not renewed ${why}`,
-      remedy: `on a machine with the CA keys, run \`${renew}\`, then \`${commandFor(deploy, options)}\``,
+      remedy: `on a machine with the CA keys, run \`${renew}\`, then ${quotedCommand(deploy)}`,
     });
   }
   const renewed = await reissue(pki, canRenew ? due : [], { signal });
@@ -185,7 +185,7 @@ async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
  */
 async function verify(dueBy: Date | undefined, options: Options, io: Io): Promise<Result> {
   const { report, isHealthy } = await verifyCluster(options, io);
-  const seeVerify = `run \`${commandFor("verify", options)}\`, and follow its advice`;
+  const seeVerify = `run ${quotedCommand("verify")}, and follow its advice`;
   const problems = report.checks.flatMap(({ id, title, results }) =>
     groupResults(
       // A warning about the quota ends in an outage if it is ignored.

@@ -4,11 +4,12 @@ import { pathToFileURL } from "node:url";
 import { parseEndpoints } from "../client/endpoint";
 import { DEFAULT_TARGET, failureTolerance } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
+import { AS_OPERATOR, commandFor } from "../common/advice";
 import { allOf, UsageError } from "../common/errors";
 import { counted, explainSystemError, joinAnd, quote } from "../common/messages";
 import { replaceFile } from "../common/replace-file";
 import { splitEndpoints } from "../connection/endpoints";
-import { commandFor, commandWith, loadCluster, type DefinitionOptions } from "../project/definition-file";
+import { loadCluster, type DefinitionOptions } from "../project/definition-file";
 import { splitList } from "../project/options";
 import {
   MONITORED_NAME,
@@ -81,7 +82,7 @@ async function fromDefinition(options: MonitoringOptions): Promise<Monitoring> {
   const members = cluster.members.map((member) => {
     if (member.metricsUrl !== undefined)
       return { name: member.name, address: member.metricsUrl.replace("http://", "") };
-    const up = commandFor("up", options, target);
+    const up = commandFor("up", target === DEFAULT_TARGET ? {} : { target });
     throw new UsageError(`cluster ${name} has no port for metrics`, {
       remedy: `set etcd.metricsPort to 2381 in the definition, run \`${up}\`, then this command again`,
     });
@@ -94,7 +95,7 @@ async function fromDefinition(options: MonitoringOptions): Promise<Monitoring> {
       hasHourlyBackups: hasHourlyBackups && etcd.backup !== undefined,
       plannedOutageMs: failureTolerance(members.length) === 0 ? stepTimeoutMs : 0,
     },
-    verifyCommand: commandFor("verify", options, target),
+    verifyCommand: commandFor("verify", target === DEFAULT_TARGET ? {} : { target }),
   };
 }
 
@@ -123,7 +124,7 @@ function fromEndpoints(text: string, options: MonitoringOptions): Monitoring {
     });
   return {
     cluster: { name, members, hasHourlyBackups: false, plannedOutageMs: 0 },
-    verifyCommand: commandWith("verify", { endpoints: urls.join(","), name }),
+    verifyCommand: `${commandFor("verify", { ...AS_OPERATOR, cacert: undefined, endpoints: urls.join(",") })} --name ${name}`,
   };
 }
 

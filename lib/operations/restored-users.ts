@@ -5,9 +5,10 @@ import type { RestoredUsers } from "../backups/review";
 import { sourceMembers, type BackupContext } from "../backups/take";
 import { conflictOf, managedUsers } from "../changes/member-users";
 import type { Cluster } from "../cluster/cluster";
+import { AS_OPERATOR, commandFor, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
-import { commandFor, ignoreOwnError, type DefinitionOptions } from "../project/definition-file";
+import { ignoreOwnError } from "../project/definition-file";
 import { applyAuth, lockedOut, lockoutWarning } from "./authentication";
 import { grantOptionsFor, listPermissions, passwordCommands } from "./grant";
 
@@ -30,14 +31,10 @@ const changedSince = (backup: Authentication, now: Authentication, managed: read
   ),
 ];
 
-export function restoredUsers(
-  cluster: Cluster,
-  options: DefinitionOptions,
-  context: BackupContext,
-): RestoredUsers {
+export function restoredUsers(cluster: Cluster, context: BackupContext): RestoredUsers {
   const { withClient, onLine, signal } = context;
-  const command = (words: string): string => commandFor(words, options);
   let commands: string[] = [];
+  let hasPasswords = false;
   let inBackup: Authentication | undefined;
   return {
     async review({ file }) {
@@ -48,16 +45,16 @@ export function restoredUsers(
       if (conflicts.length > 0)
         throw new UsageError(
           `auth: true does not accept users in this backup that an application may have created: ${joinAnd(conflicts)}`,
-          { remedy: `remove auth: true for the restore; then set it again, and run \`${command("up")}\`` },
+          { remedy: `remove auth: true for the restore; then set it again, and run ${quotedCommand("up")}` },
         );
       if (!isEnabled && cluster.auth !== true) return;
       if (!isEnabled)
         onLine("this backup has no authentication; it is enabled when the members have started");
       const withPassword = [...users].flatMap(([name, { passwordHash }]) => (passwordHash ? name : []));
       const leaves = lockedOut(cluster, [...users.keys()], withPassword);
-      if (withPassword.length > 0 || leaves.some(({ hasCommonName }) => !hasCommonName))
-        onLine(RESTART_WARNING);
-      if (cluster.auth === false) onLine(`to apply auth: false, run \`${command("up")}\` afterwards`);
+      hasPasswords = leaves.some(({ hasCommonName }) => !hasCommonName);
+      if (withPassword.length > 0 || hasPasswords) onLine(RESTART_WARNING);
+      if (cluster.auth === false) onLine(`to apply auth: false, run ${quotedCommand("up")} afterwards`);
       if (leaves.length === 0) return;
       onLine(lockoutWarning(leaves));
       // Without a quorum, the commands have placeholders for the present permissions.
@@ -68,27 +65,27 @@ export function restoredUsers(
         grantOptionsFor(present?.users.find(({ user }) => user === name)?.roles ?? []).flatMap(
           (access, index) =>
             hasCommonName || index > 0
-              ? `${command("grant")} ${name} ${access}`
-              : passwordCommands({ name, exists: users.has(name), access }, keyFile, command),
+              ? `${commandFor("grant", AS_OPERATOR)} ${name} ${access}`
+              : passwordCommands({ name, exists: users.has(name), access }, keyFile),
         ),
       );
     },
     async apply() {
       if (cluster.auth !== true) return;
       await withClient(async (client) => {
-        await applyAuth(client, cluster, { ...context, command });
+        await applyAuth(client, cluster, context);
         if (inBackup?.isEnabled !== false) return;
         const now = await presentAuthentication((await sourceMembers(client))[0], context);
         const changed = changedSince(inBackup, now ?? inBackup, managedUsers(cluster));
         if (changed.length > 0)
           onLine(
-            `warning: a client changed ${joinAnd(changed)} before authentication was enabled; review them with \`${command("grant")}\``,
+            `warning: a client changed ${joinAnd(changed)} before authentication was enabled; review them with ${quotedCommand("grant", AS_OPERATOR)}`,
           );
       }).catch((cause: unknown) => {
         if (!(cause instanceof CdktfEtcdError)) throw cause;
         // The advice of the cause may be to repeat the command, which would restore again.
         throw new ExternalError(`the data is restored, but auth: true may not be applied: ${cause.message}`, {
-          remedy: `run \`${command("up")}\``,
+          remedy: `run ${quotedCommand("up")}`,
           cause,
         });
       });
@@ -96,8 +93,7 @@ export function restoredUsers(
     advise() {
       if (commands.length > 0) onLine("to give the applications their access back, run:");
       commands.forEach((line) => onLine(`  ${line}`));
-      if (commands.some((line) => line.includes("--password-file")))
-        onLine("the password in each file must match the configuration of its application");
+      if (hasPasswords) onLine("the password in each file must match the configuration of its application");
     },
   };
 }

@@ -4,13 +4,14 @@ import { downtimeError } from "../changes/guards";
 import { requireAllMembers } from "../changes/unreachable";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
+import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { alsoDeployedOn } from "../connection/deployed";
 import { planPki, type Pki } from "../pki/plan";
 import { endRotation, hasExpiredCa, nextStep, rotateCas } from "../pki/rotate";
 import { rotationOf, type Rotation } from "../pki/rotation-state";
 import { loadForAllTargets } from "../project/certificates";
-import { commandFor, loadCluster } from "../project/definition-file";
+import { loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { Deployment } from "../targets/target";
@@ -35,7 +36,7 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
   await checkTarget(cluster, options, isExpired ? pki.layout.folder : undefined);
   if (isExpired && options.allowDowntime !== true)
     throw new UsageError("a CA has expired, so all members have to restart at once; nothing was changed", {
-      remedy: `to accept this, run \`${commandFor(rotateCommand(true), options)}\``,
+      remedy: `to accept this, run ${quotedCommand(rotateCommand(true))}`,
     });
   const traits = TRAITS[cluster.target];
   let isQuiet = false;
@@ -87,7 +88,7 @@ async function rotate(
   const isPending = !canPlan || (await hasPendingMembers());
   const isUnfinished = !isExpired && rotation !== undefined && (isPending || rotation.step !== done);
   const step = isUnfinished ? rotation.step : isExpired ? 3 : nextStep(rotation);
-  const again = `run \`${commandFor(rotateCommand(options.allowDowntime), options)}\` again`;
+  const again = `run ${quotedCommand(rotateCommand(options.allowDowntime))} again`;
   const isAtOnce = isExpired || (isUnfinished && hasSkippedSteps(rotation, pki));
   const { title, question, next } = stepTexts(pki, again)[isAtOnce ? "expired" : step];
   onLine(`${isUnfinished ? "continuing " : ""}step ${step} of 3: ${title}`);
@@ -151,13 +152,13 @@ async function checkTarget(cluster: Cluster, options: UpOptions, expiredFolder?:
   for (const { target, state } of others) {
     if ((await state.readOutput()) === undefined) continue;
     throw new UsageError(`cluster ${cluster.name} uses these CAs on the target ${target} (${state.name})`, {
-      remedy: `run \`${commandFor(rotateCommand(options.allowDowntime), { ...options, target })}\``,
+      remedy: `run ${quotedCommand(rotateCommand(options.allowDowntime), { target })}`,
     });
   }
   const { state } = await targetOf(cluster);
   const moveFirst = expiredFolder === undefined ? "" : `, after you have moved ${expiredFolder} away`;
   if ((await state.readOutput()) === undefined)
     throw new UsageError(`cluster ${cluster.name} is not deployed (no ${state.name})`, {
-      remedy: `select its target with --target, or run \`${commandFor("up", options)}\` first${moveFirst}`,
+      remedy: `select its target with --target, or run ${quotedCommand("up")} first${moveFirst}`,
     });
 }

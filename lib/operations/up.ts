@@ -2,11 +2,12 @@
 import { votersOf } from "../changes/situation";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
 import { TRAITS, type Traits } from "../cluster/traits";
+import { commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { counted } from "../common/messages";
 import { withMembers } from "../connection/connect";
 import { ensureCertificates } from "../project/certificates";
-import { commandFor, loadCluster } from "../project/definition-file";
+import { loadCluster } from "../project/definition-file";
 import { authReminder, uncheckedWarning } from "../project/deploy-warnings";
 import type { Io } from "../project/io";
 import { selectMembers } from "../project/options";
@@ -56,7 +57,7 @@ const VERIFY_TIMEOUT_MS = 60_000;
 export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
   if (options.stack !== undefined)
     throw new UsageError("`up` does not deploy your own stack", {
-      remedy: `run \`${commandFor("up", options)}\``,
+      remedy: `run ${quotedCommand("up")}`,
     });
   return deploy(await loadCluster(options, "local"), {}, options, io);
 }
@@ -99,7 +100,7 @@ async function deploy(
   io.onLine(uncheckedWarning(cluster.name));
   if (cluster.auth === undefined || result.isAuthPending !== true) return result;
   throw new ExternalError("the resources exist, but auth was not applied: cannot connect to a quorum", {
-    remedy: authReminder(cluster.auth, commandFor("roll", options, cluster.target)),
+    remedy: authReminder(cluster.auth, commandFor("roll", { target: cluster.target })),
   });
 }
 
@@ -113,7 +114,7 @@ export function changeContext(
   return {
     ...options,
     traits,
-    command: (words) => commandFor(words, options),
+    command: commandFor,
     ensureCertificates: (dryRun) => ensureCertificates(cluster, { ...options, dryRun }, options),
     auth: authChange(cluster, options),
     backUp: async (kind, etcd, situation) => {
@@ -131,12 +132,11 @@ const isRunByTerraform = (): boolean => process.env[TRIGGER_VARIABLE] !== undefi
 
 function authChange(cluster: Cluster, options: OpenOptions): AuthChange | undefined {
   if (cluster.auth === undefined) return undefined;
-  const context = { ...options, command: (words: string) => commandFor(words, options) };
-  const apply: AuthChange["apply"] = (client) => applyAuth(client, cluster, context);
+  const apply: AuthChange["apply"] = (client) => applyAuth(client, cluster, options);
   return {
     isWanted: cluster.auth,
     onlyIfNew: isRunByTerraform(),
-    plan: (client) => planAuth(client, cluster, context),
+    plan: (client) => planAuth(client, cluster, options),
     apply,
     async applyAfterBoot(deployed) {
       const connection = { cluster: options.cluster, target: cluster.target, deployed, afterDeploy: true };

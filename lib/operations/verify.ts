@@ -1,11 +1,12 @@
 /** Checks a cluster, for `verify` and at the end of a deploy. */
 import { ClusterClient, isOutOfReach, settle } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
+import { commandFor } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import type { Progress } from "../common/print";
 import { clientOptions, withEndpoints, type ConnectionOptions } from "../connection/connect";
 import { MissingCredentials } from "../project/credentials";
-import { clusterOn, commandFor, ignoreOwnError, loadCluster } from "../project/definition-file";
+import { clusterOn, ignoreOwnError, loadCluster } from "../project/definition-file";
 import { authReminder } from "../project/deploy-warnings";
 import { deployedOn } from "../targets";
 import {
@@ -105,7 +106,7 @@ async function notVerified(reason: string, wayOut: string, options: ConnectionOp
     "the resources exist, and only the check is missing",
     `${wayOut}; then run the same command again`,
     // A machine that cannot verify the cluster cannot have applied `auth` either.
-    auth === undefined ? [] : authReminder(auth, commandFor("roll", options, target)),
+    auth === undefined ? [] : authReminder(auth, commandFor("roll")),
     postDeployCheck ? "to deploy without the check, set postDeployCheck: false" : [],
   ];
   return new ExternalError(`cluster ${name} is not verified: ${reason}`, {

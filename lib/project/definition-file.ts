@@ -1,13 +1,12 @@
 import { readFileSync } from "node:fs";
-import { basename, dirname, isAbsolute, join } from "node:path";
+import { dirname, isAbsolute, join } from "node:path";
 import { DEFAULT_TARGET, TARGETS, type Cluster, type Target } from "../cluster/cluster";
+import { DEFAULT_DEFINITION_FILE } from "../common/advice";
 import { CdktfEtcdError, UsageError } from "../common/errors";
-import { quoteForShell, reasonOf } from "../common/messages";
+import { reasonOf } from "../common/messages";
 import { stateDirOf } from "./folders";
 import { readLocalRecord } from "./local-record";
 import { oneOf } from "./options";
-
-const DEFAULT_DEFINITION_FILE = "cluster.yaml";
 
 /**
  * Options that select the definition. The first two also have environment variables, because `cdktf` does not accept
@@ -24,68 +23,6 @@ export interface DefinitionOptions {
 
 export function definitionFile(options: DefinitionOptions): string {
   return options.stack ?? options.cluster ?? (process.env["CLUSTER"] || DEFAULT_DEFINITION_FILE);
-}
-
-/** Turns `$CLUSTER` and `$TARGET` into options. Advice needs them, because they may be set for only one command. */
-export function withVariables(options: DefinitionOptions): DefinitionOptions {
-  if (options.stack !== undefined) return options;
-  const file = definitionFile(options);
-  return {
-    cluster: file === DEFAULT_DEFINITION_FILE ? options.cluster : file,
-    target: options.target ?? (process.env["TARGET"] || undefined),
-  };
-}
-
-/**
- * A command for the same cluster, to be printed as advice.
- *
- * @param foundOn the target on which the cluster is deployed. The command selects it, unless it is the default.
- */
-export function commandFor(
-  command: string,
-  options: DefinitionOptions,
-  foundOn: Target = DEFAULT_TARGET,
-): string {
-  const { stack } = options;
-  if (stack !== undefined) {
-    const own = commandWith(command.replace(/^up\b/, "roll"), { stack });
-    // In the user's own stack, these two do the work of `up`. The deploy can fail on what only `roll` repairs.
-    return /^up\b/.test(command) ? `${deployCommand(stack)}; ${own}` : own;
-  }
-  const target = foundOn === DEFAULT_TARGET ? options.target : foundOn;
-  return commandWith(command, { cluster: withVariables(options).cluster, target });
-}
-
-const deployCommand = (stack: string): string => `npx cdktf deploy ${quoteForShell(basename(stack))}`;
-
-/** Rewrites the commands in advice that assumes a `cluster.yaml`, for a cluster in the user's own stack. */
-export const adviceForStack = (advice: string, stack: string): string =>
-  advice.replaceAll(
-    /`cdktf-etcd (?!services|[^`]*--stack)([^`]+?)(?: --target aws)?`/g,
-    (_, command: string) =>
-      // `cdktf destroy` would also destroy the rest of the stack.
-      /^down\b/.test(command)
-        ? `\`${deployCommand(stack)}\` without the EtcdCluster`
-        : `\`${commandFor(command, { stack })}\``,
-  );
-
-/** Adds the options that select the cluster to `logs` and `etcdctl` in advice. The targets do not know them. */
-export const adviceForCluster = (advice: string, options: DefinitionOptions): string =>
-  advice.replaceAll(
-    /`cdktf-etcd (logs(?: [\w.-]+)?|etcdctl \w[^`]*)`/g,
-    (_, words: string) => `\`${commandFor(words, withVariables(options))}\``,
-  );
-
-/** A command with those of the options that have a value. */
-export function commandWith(command: string, options: Readonly<Record<string, string | undefined>>): string {
-  const words = Object.entries(options).flatMap(([name, value]) =>
-    value === undefined ? [] : [`--${name}`, quoteForShell(value)],
-  );
-  // A project with its own stack has the package in node_modules, which is not in PATH.
-  const program = options["stack"] === undefined ? "cdktf-etcd" : "npx cdktf-etcd";
-  // Everything after etcdctl's subcommand is passed to etcdctl.
-  const [name, ...rest] = command.split(" ");
-  return [program, name, ...(name === "etcdctl" ? [...words, ...rest] : [...rest, ...words])].join(" ");
 }
 
 /**

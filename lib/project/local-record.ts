@@ -3,6 +3,7 @@ import { join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { MemberIndex } from "../cluster/members";
 import type { ClusterOutputs } from "../cluster/outputs";
+import { quotedCommand } from "../common/advice";
 import { parseJson } from "../common/parse-json";
 import { makePrivateFolder } from "../common/private-folder";
 import { replaceFile } from "../common/replace-file";
@@ -49,6 +50,6 @@ export function writeOutputs(stateDir: string, outputs: ClusterOutputs): void {
 export function readOutputs(stateDir: string): unknown {
   const file = outputsFile(stateDir);
   return existsSync(file)
-    ? parseJson(readFileSync(file, "utf8"), file, "run `cdktf-etcd up`, which writes it again")
+    ? parseJson(readFileSync(file, "utf8"), file, `run ${quotedCommand("up")}, which writes it again`)
     : undefined;
 }

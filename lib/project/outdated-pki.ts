@@ -3,13 +3,14 @@ import type { X509Certificate } from "node:crypto";
 import { beginOf, endOf, formatTime, isSignedBy } from "../certificates/facts";
 import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import type { MemberPurpose } from "../cluster/pki-layout";
+import { commandFor } from "../common/advice";
 import { UsageError } from "../common/errors";
 import { examineLeaf } from "../pki/examine";
 import { authoritiesOf } from "../pki/inventory";
 import { planPki, type PkiOptions } from "../pki/plan";
 import { BACKDATED_MS } from "../pki/profile";
 import { rotationOf } from "../pki/rotation-state";
-import { commandFor, type DefinitionOptions } from "./definition-file";
+import type { DefinitionOptions } from "./definition-file";
 
 /** A certificate that a member has. It is untrusted input. */
 export interface DeployedCertificate {
@@ -65,7 +66,7 @@ export function refuseOutdatedFolder(
   if (outdated.length === 0) return;
   const { folder } = pki.layout;
   const members = [...new Set(outdated.map(({ member }) => member))].join(" ");
-  const renew = commandFor(`pki renew ${members}`, { cluster: options.cluster, stack: options.stack });
+  const renew = commandFor(`pki renew ${members}`, { target: "" });
   const lines = [`${folder} is out of date; nothing was changed`, ...outdated.map(({ line }) => line)];
   throw new UsageError(lines.join("\n    "), {
     remedy: [

@@ -1,4 +1,5 @@
 /** Advice for errors of Terraform and AWS. */
+import { quotedCommand } from "../common/advice";
 
 interface Advice {
   /** Matched against the error text, in which line breaks are replaced with spaces. */
@@ -100,25 +101,22 @@ const CONFLICT_ADVICE: readonly Advice[] = [
 ];
 
 /** The first match applies, so specific patterns come first. */
-const ADVICE: readonly Advice[] = [
+const allAdvice = (): readonly Advice[] => [
   {
     // prevent_destroy is only set on instances, or AWS rejected the request.
     // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/Using_ChangingDisableAPITermination.html
     pattern:
       /^(?!.*Resource aws_(?!instance\.)\w+\.).*Resource aws_instance\.\S+ (?:\(\S+\) )?has lifecycle\.prevent_destroy|disableApiTermination/,
-    remedy:
-      "the instances have termination protection: set aws.terminationProtection: false, run `cdktf-etcd up --target aws`, then run the same command again",
+    remedy: `the instances have termination protection: set aws.terminationProtection: false, run ${quotedCommand("up", { target: "aws" })}, then run the same command again`,
   },
   {
     // https://developer.hashicorp.com/terraform/language/meta-arguments/lifecycle#prevent_destroy
     pattern: /Instance cannot be destroyed|lifecycle\.prevent_destroy/,
-    remedy:
-      "nothing was destroyed, because aws.preventDestroy protects the data volumes, the bucket and its key. If this was a deploy, undo the change in the definition. To delete the data, set aws.preventDestroy: false, run `cdktf-etcd up --target aws`, then `cdktf-etcd down --target aws`",
+    remedy: `nothing was destroyed, because aws.preventDestroy protects the data volumes, the bucket and its key. If this was a deploy, undo the change in the definition. To delete the data, set aws.preventDestroy: false, run ${quotedCommand("up", { target: "aws" })}, then ${quotedCommand("down", { target: "aws" })}`,
   },
   {
     pattern: /BucketNotEmpty/,
-    remedy:
-      "the bucket is still protected: run `cdktf-etcd up --target aws` once with aws.preventDestroy: false, then `cdktf-etcd down --target aws`",
+    remedy: `the bucket is still protected: run ${quotedCommand("up", { target: "aws" })} once with aws.preventDestroy: false, then ${quotedCommand("down", { target: "aws" })}`,
   },
   {
     pattern:
@@ -191,5 +189,5 @@ const ADVICE: readonly Advice[] = [
 /** Returns advice for an error of Terraform, the AWS provider or AWS; undefined if there is none. */
 export function failureAdvice(errorText: string): string | undefined {
   const text = errorText.replaceAll(/\s+/g, " ");
-  return ADVICE.find(({ pattern }) => pattern.test(text))?.remedy;
+  return allAdvice().find(({ pattern }) => pattern.test(text))?.remedy;
 }

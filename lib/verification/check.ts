@@ -7,6 +7,7 @@ import {
   type ProblemKind,
   type TlsOptions,
 } from "../client";
+import { hasDefinition, quotedCommand } from "../common/advice";
 import { joinAnd } from "../common/messages";
 import { groupBy } from "./group-by";
 import type { BackupReport, ClusterExpectation } from "./options";
@@ -102,21 +103,11 @@ export interface CheckedMember {
   readonly metrics: () => Promise<Answer<Metrics>>;
 }
 
-/** What advice needs to print commands that work for the checked cluster. */
-export interface AdviceContext {
+export interface CheckContext {
   readonly expectation: ClusterExpectation | undefined;
-  /** The command that runs etcdctl with these arguments, in backticks. They must be quoted for a shell. */
-  readonly etcdctl: (args: string) => string;
-  /** The command that defragments the members, in backticks. */
-  readonly defrag: string;
-}
-
-export interface CheckContext extends AdviceContext {
   readonly members: readonly CheckedMember[];
   /** The responses of all endpoints: settles with the slowest one. */
   readonly facts: Promise<readonly MemberFacts[]>;
-  /** The command `grant` for this cluster, without backticks. By default, it runs as the current user. */
-  readonly grantCommand: (user?: string) => string;
   readonly keys: TemporaryKeys;
   /** The prefix of all keys that the checks write; ends with a slash. */
   readonly keyPrefix: string;
@@ -249,18 +240,6 @@ export function skipIfFull({ alarms }: MemberStatus): Finding | undefined {
   return alarms.some(({ type }) => type === "NOSPACE") ? skipped("the alarm NOSPACE is active") : undefined;
 }
 
-/** Adds the command `logs` to a remedy that refers to a log. There is no such command for a list of endpoints. */
-export function withLogsCommand<T extends string | undefined>(
-  remedy: T,
-  command: ClusterExpectation["command"],
-): T | string {
-  // This does not match "log in", or the command itself.
-  if (remedy === undefined || command === undefined || !/(?<!-etcd )\blogs?\b(?! in\b)/.test(remedy))
-    return remedy;
-  const hint = `To see the logs, run \`${command("logs")}\`.`;
-  return remedy.endsWith(hint) ? remedy : `${remedy.replace(/\.$/, "")}. ${hint}`;
-}
-
-/** A command of `cdktf-etcd` for the checked cluster, in backticks. */
-export const advisedCommand = (words: string, expectation: CheckContext["expectation"]): string =>
-  `\`${expectation?.command?.(words) ?? `cdktf-etcd ${words}`}\``;
+/** The last sentence of a remedy that refers to a log. There is no such command for a list of endpoints. */
+export const seeLogs = (): string =>
+  hasDefinition() ? ` To see the logs, run ${quotedCommand("logs")}.` : "";

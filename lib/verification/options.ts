@@ -47,11 +47,6 @@ export type ClusterConnection = ClusterEndpoints & {
    */
   readonly user?: UserCredentials | undefined;
   /**
-   * Formats a command of `cdktf-etcd` with the options of this connection, for advice. `user` replaces its user.
-   * @default - with `--endpoints`; the credentials are left to etcdctl's environment variables
-   */
-  readonly clientCommand?: ((name: "etcdctl" | "defrag" | "grant", user?: string) => string) | undefined;
-  /**
    * Cancels all requests. The promise rejects with the signal's reason, after the keys that were written are removed.
    */
   readonly signal?: AbortSignal | undefined;
@@ -150,11 +145,6 @@ export interface ClusterExpectation {
    * @default - replace their files
    */
   readonly certificateRemedies?: CertificateRemedies | undefined;
-  /**
-   * Formats a command of `cdktf-etcd` with the options that select this cluster.
-   * @default - advice has no such options
-   */
-  readonly command?: ((words: string) => string) | undefined;
   /**
    * Additional members that are still joining. They are not checked, and may be in the member list.
    * @default - none

@@ -1,6 +1,8 @@
 import { setMaxListeners } from "node:events";
 import { MemberClient, parseEndpoints, restate, type Endpoint, type EndpointProblem } from "../client";
+import { withDefaultSelection } from "../common/advice";
 import { haveSameAddress } from "./addresses";
+import { seeLogs } from "./check";
 import { callTimeoutOf, type ClusterConnection } from "./options";
 import { askStatus } from "./probes/diagnose";
 import { listMembers, type ListedMember, type StatusAnswer } from "./probes/member-status";
@@ -38,7 +40,7 @@ export async function withSession<T>(
   const members = endpoints.map((endpoint) => new MemberClient(endpoint, connection));
   try {
     for (const member of members) member.prepare();
-    return await use({
+    const session: Session = {
       members,
       callTimeoutMs,
       tls,
@@ -57,7 +59,9 @@ export async function withSession<T>(
         if (!answer.ok) return { ok: false, problem: withKnownCause(answer.problem, url, options), tookMs };
         return { ...answer, tookMs };
       },
-    });
+    };
+    const urls = members.map(({ endpoint }) => endpoint.url);
+    return await withDefaultSelection({ endpoints: urls.join(",") }, () => use(session));
   } finally {
     for (const member of members) member.close();
   }
@@ -67,7 +71,9 @@ export async function withSession<T>(
 function withKnownCause(problem: EndpointProblem, url: string, options: ClusterConnection): EndpointProblem {
   const failure = options.tunnelFailure?.(url);
   const known = failure ? restate(problem, failure.kind ?? "unreachable", failure.message, failure) : problem;
-  const remedy = options.expectation?.startMembers;
-  if (known.kind !== "refused" || remedy === undefined) return known;
+  if (known.kind !== "refused" && known.kind !== "disconnected") return known;
+  const start = known.kind === "refused" ? options.expectation?.startMembers : undefined;
+  // The client knows no commands.
+  const remedy = start ?? failure?.remedy ?? `${problem.remedy}${seeLogs()}`;
   return restate(known, known.kind, known.message, { remedy });
 }

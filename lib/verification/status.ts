@@ -1,5 +1,4 @@
 import { untilAborted, type Endpoint } from "../client";
-import { withLogsCommand } from "./check";
 import type { ClusterConnection, ClusterExpectation } from "./options";
 import type { StatusAnswer } from "./probes/member-status";
 import type { EndpointStatus } from "./report";
@@ -36,7 +35,7 @@ export function statusRow(
       : {
           kind: answer.problem.kind,
           message: answer.problem.message,
-          remedy: withLogsCommand(answer.problem.remedy, expectation?.command),
+          remedy: answer.problem.remedy,
           detail: answer.problem.detail,
         },
     tookMs: answer.tookMs,

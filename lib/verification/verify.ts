@@ -1,14 +1,7 @@
 import { isAboutUser, isOutOfReach, settle, untilAborted } from "../client";
 import { UsageError } from "../common/errors";
-import { joinAnd, quoteForShell } from "../common/messages";
-import {
-  notApplicable,
-  withLogsCommand,
-  type Check,
-  type CheckContext,
-  type CheckedMember,
-  type Finding,
-} from "./check";
+import { joinAnd } from "../common/messages";
+import { notApplicable, type Check, type CheckContext, type CheckedMember, type Finding } from "./check";
 import { allChecks } from "./checks";
 import { authentication, authSetting } from "./checks/authentication";
 import { latestBackup } from "./checks/backups";
@@ -151,17 +144,10 @@ function startRequests(session: Session, options: VerifyOptions): CheckContext {
       memberList: await memberList,
     })),
   );
-  const urls = quoteForShell(members.map(({ endpoint }) => endpoint.url).join(","));
-  const withEndpoints = (name: string, user?: string): string =>
-    `cdktf-etcd ${name} --endpoints ${urls}${user === undefined ? "" : ` --user ${user}`}`;
-  const { clientCommand = withEndpoints } = options;
   return {
     members,
     expectation: options.expectation,
     facts,
-    etcdctl: (args) => `\`${clientCommand("etcdctl")} ${args}\``,
-    defrag: `\`${clientCommand("defrag")}\``,
-    grantCommand: (user) => clientCommand("grant", user),
     keys: new TemporaryKeys(callTimeoutMs),
     keyPrefix: randomKeyPrefix(),
     callTimeoutMs,
@@ -189,7 +175,7 @@ async function runCheck(check: Check, context: CheckContext): Promise<Omit<Check
       member: context.expectation === undefined ? undefined : endpoint?.label,
       endpoint: endpoint?.url,
       reason,
-      remedy: withLogsCommand(remedy, context.expectation?.command),
+      remedy,
       lasting: lasting ?? false,
     })),
     tookMs: performance.now() - began,

@@ -6,8 +6,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { EtcdCluster, type EtcdClusterProps } from "../../lib";
+import { quotedCommand, withSelection } from "../../lib/common/advice";
 import { down, up } from "../../lib/operations";
-import { adviceForStack } from "../../lib/project/definition-file";
 import { OUTPUTS_VARIABLE } from "../../lib/terraform/deploy-variables";
 import { failureAdvice } from "../../lib/terraform/failure-advice";
 import { cli, inEmptyFolder } from "./in-process";
@@ -130,10 +130,10 @@ test("--stack: is part of the commands that an error advises", async () => {
   copyStack();
   const { stderr } = await cli("restore", "--from", "nothing", ...STACK);
   expect(stderr).toContain(`\`npx cdktf-etcd backup --stack ${FOLDER}\` lists the names`);
-  const advice = adviceForStack(failureAdvice("BucketNotEmpty") ?? "", `shop=${FOLDER}`);
+  const advice = withSelection({ stack: `shop=${FOLDER}` }, () => failureAdvice("BucketNotEmpty"));
   expect(advice).toContain(`\`npx cdktf deploy platform; npx cdktf-etcd roll --stack 'shop=${FOLDER}'\``);
   expect(advice).toContain("then `npx cdktf deploy platform` without the EtcdCluster");
-  expect(adviceForStack("`cdktf-etcd etcdctl alarm disarm`", FOLDER)).toBe(
+  expect(quotedCommand("etcdctl alarm disarm", { stack: FOLDER })).toBe(
     `\`npx cdktf-etcd etcdctl --stack ${FOLDER} alarm disarm\``,
   );
 });

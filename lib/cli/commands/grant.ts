@@ -1,11 +1,11 @@
 import { Option } from "commander";
 import { prefixRange, ROOT, type KeyRange } from "../../client";
+import { commandFor } from "../../common/advice";
 import { renderColumns } from "../../common/columns";
 import { allOf, UsageError } from "../../common/errors";
 import { joinAnd, oneLine, quoteForShell } from "../../common/messages";
 import { printLine, printWarning } from "../../common/print";
 import { withMembers, type ConnectionOptions } from "../../connection/connect";
-import { etcdctlCommand } from "../../connection/endpoints";
 import {
   changePermissions,
   listPermissions,
@@ -90,9 +90,9 @@ async function grant(name: string | undefined, options: GrantOptions, signal: Ab
   await withMembers(options, signal, async (client, connection) => {
     const report = await (request === undefined
       ? listPermissions(client, name, signal)
-      : changePermissions(client, request, signal, etcdctlCommand(options)));
+      : changePermissions(client, request, signal));
     printLine(format === "json" ? renderJson(report, name) : renderText(report, name));
-    if (request?.kind === "grant") warnAboutRequest(request, report, etcdctlCommand(options));
+    if (request?.kind === "grant") warnAboutRequest(request, report);
     if (!report.isAuthEnabled) warnAboutDisabledAuth(connection, options);
   });
 }
@@ -123,7 +123,7 @@ function parseGrantRequest(name: string | undefined, options: GrantOptions): Gra
   const messages = rules.flatMap(([isViolated, message]) => (isViolated ? [message] : []));
   if (messages.length > 0)
     throw new UsageError(messages.join("; "), {
-      remedy: "For example: cdktf-etcd grant my-app --prefix /micro/user-srv/ --read --write",
+      remedy: `For example: ${commandFor("grant")} my-app --prefix /micro/user-srv/ --read --write`,
     });
   if (isList || name === undefined) return undefined;
   const access: Access =
@@ -140,11 +140,7 @@ function parseGrantRequest(name: string | undefined, options: GrantOptions): Gra
   };
 }
 
-function warnAboutRequest(
-  { name, permissions, password }: GrantRequest,
-  { steps }: GrantReport,
-  etcdctl: string,
-): void {
+function warnAboutRequest({ name, permissions, password }: GrantRequest, { steps }: GrantReport): void {
   for (const permission of permissions) {
     const prefix = prefixOf(permission)?.toString() ?? "";
     if (prefix !== "" && !prefix.endsWith("/"))
@@ -156,7 +152,7 @@ function warnAboutRequest(
   if (password !== undefined && steps.some(({ kind, isNeeded }) => kind === "user" && !isNeeded))
     printWarning({
       message: `the user ${name} already exists; its password was not changed`,
-      remedy: `to change it, run: ${etcdctl} user passwd ${quoteForShell(name)}\n  if it was created without one, run \`${etcdctl} user delete ${quoteForShell(name)}\`, then this command again`,
+      remedy: `to change it, run: ${commandFor("etcdctl")} user passwd ${quoteForShell(name)}\n  if it was created without one, run \`${commandFor("etcdctl")} user delete ${quoteForShell(name)}\`, then this command again`,
     });
 }
 

@@ -1,6 +1,7 @@
 import { ENDS_SOON_MS, formatDay } from "../../certificates/facts";
 import { isAuthEnabled, ROOT } from "../../client";
 import { parseDays } from "../../cluster/units";
+import { quotedCommand } from "../../common/advice";
 import { renderColumns } from "../../common/columns";
 import { CdktfEtcdError, ExternalError, UsageError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
@@ -13,7 +14,7 @@ import { listCertificates, type ListedCertificate } from "../../pki/inventory";
 import { ensurePki, issueCertificates, renewCertificates, type PkiStep } from "../../pki/issue";
 import { pkiWarnings } from "../../pki/mistakes";
 import { loadForAllTargets } from "../../project/certificates";
-import { commandFor, type DefinitionOptions } from "../../project/definition-file";
+import type { DefinitionOptions } from "../../project/definition-file";
 import { oneOf } from "../../project/options";
 import { repeated, type CliCommand } from "../common-options";
 import { EXIT, type ExitCode, type Run } from "../exit-codes";
@@ -199,8 +200,8 @@ async function renew(names: readonly string[], options: RenewOptions, signal: Ab
     );
     throw new ExternalError(`${joinAnd(ends)}; a certificate cannot outlast its CA`, {
       remedy: isExpired
-        ? `run \`${commandFor("pki rotate-ca --allow-downtime", options)}\`: it replaces both CAs and all certificates, and keeps the data`
-        : `replace the CAs before then: run \`${commandFor("pki rotate-ca", options)}\``,
+        ? `run ${quotedCommand("pki rotate-ca --allow-downtime")}: it replaces both CAs and all certificates, and keeps the data`
+        : `replace the CAs before then: run ${quotedCommand("pki rotate-ca")}`,
     });
   }
   if (steps.length === 0)

@@ -1,8 +1,8 @@
 import { commonNameOf, ROOT, type TlsOptions } from "../../client";
+import { commandFor } from "../../common/advice";
 import { quoteForShell } from "../../common/messages";
 import { printWarning } from "../../common/print";
 import type { EndpointOptions } from "../../connection/endpoint-options";
-import { etcdctlCommand } from "../../connection/endpoints";
 import type { ClusterConnection } from "../../verification";
 
 export function warnAboutDisabledAuth(
@@ -11,29 +11,25 @@ export function warnAboutDisabledAuth(
 ): void {
   // The outputs may be those of a different project.
   const up =
-    expectation?.hasManagedPki === true && options.outputsFile === undefined
-      ? expectation.command?.("up")
-      : undefined;
+    expectation?.hasManagedPki === true && options.outputsFile === undefined ? commandFor("up") : undefined;
   const edit = up === undefined || expectation?.auth === true ? "" : "set auth: true in the definition, and ";
   printWarning({
     message:
       "authentication is not enabled: every client can read and write all keys, and create users that keep this access",
     remedy: [
       `to enable it, grant the clients that already use the cluster their permissions, then ${edit}run:`,
-      ...(up === undefined ? enableAuth(tls, etcdctlCommand(options)) : [up]).map(
-        (command) => `  ${command}`,
-      ),
+      ...(up === undefined ? enableAuth(tls) : [up]).map((command) => `  ${command}`),
     ].join("\n  "),
   });
 }
 
 /** Returns the commands that enable authentication and give the current user the role root. */
-function enableAuth(tls: TlsOptions | undefined, etcdctl: string): string[] {
+function enableAuth(tls: TlsOptions | undefined): string[] {
   const operator = commonNameOf(tls) || undefined;
   const users = operator === undefined ? [ROOT] : [...new Set([ROOT, quoteForShell(operator)])];
   const noPassword = operator === undefined ? "" : " --no-password";
   return [
     ...users.flatMap((user) => [`user add ${user}${noPassword}`, `user grant-role ${user} root`]),
     "auth enable",
-  ].map((command) => `${etcdctl} ${command}`);
+  ].map((command) => commandFor(`etcdctl ${command}`));
 }

@@ -1,3 +1,4 @@
+import { quotedCommand } from "../../common/advice";
 import { joinAnd } from "../../common/messages";
 import { printLine, printStyled } from "../../common/print";
 import type { Verification } from "../../operations/verify";
@@ -28,7 +29,7 @@ export function printVerification(
   if (joining.length > 0)
     printLine(
       `\nstill joining, and not verified: ${joinAnd(joining.map(({ name }) => name))}\n` +
-        "  To finish, run `cdktf-etcd roll --target aws`; for your own stack, with --stack FOLDER instead.",
+        `  To finish, run ${quotedCommand("roll", { target: "aws" })}.`,
     );
   if (advice !== undefined && verdictFirst !== true) printLine(`\n${advice}`);
   if (isHealthy) return EXIT.ok;

@@ -5,10 +5,10 @@ import { tarballKey, tarballRequest } from "../../cluster/bucket";
 import type { AwsCluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { pkiLayout } from "../../cluster/pki-layout";
+import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
 import { CLUSTER_TAG } from "../../constructs/tags";
-import { commandFor } from "../../project/definition-file";
 import { APPLY_QUESTION } from "../../project/io";
 import type { PlanJson, PlannedChange } from "../../terraform/json-output";
 import { terraformBinary } from "../../terraform/terraform-binary";
@@ -34,7 +34,7 @@ export class AwsDeployment implements Deployment {
     const { cluster, session } = this;
     if (session.output !== undefined) return session.backups();
     throw new ExternalError(`cluster ${cluster.name} is not deployed (no ${stateOf(cluster).name})`, {
-      remedy: `run \`${this.command("up")}\`, or go to the folder where you ran it`,
+      remedy: `run ${quotedCommand("up", { target: "aws" })}, or go to the folder where you ran it`,
     });
   }
 
@@ -120,10 +120,6 @@ export class AwsDeployment implements Deployment {
     };
   }
 
-  private command(words: string): string {
-    return commandFor(words, this.options, "aws");
-  }
-
   /** Downloads etcd before anything is changed, if the plan uploads it to the cluster's bucket. */
   private async fetchUploads(changes: readonly PlannedChange[]): Promise<void> {
     const key = tarballKey(this.cluster);
@@ -168,8 +164,7 @@ export class AwsDeployment implements Deployment {
     const { name, aws } = this.cluster;
     if (!aws.preventDestroy) return;
     throw new UsageError(`aws.preventDestroy protects the data volumes and the bucket of ${name}`, {
-      remedy:
-        "to delete the data, set aws.preventDestroy: false, run `cdktf-etcd up --target aws`, then `cdktf-etcd down --target aws`",
+      remedy: `to delete the data, set aws.preventDestroy: false, run ${quotedCommand("up", { target: "aws" })}, then ${quotedCommand("down", { target: "aws" })}`,
     });
   }
 
@@ -184,7 +179,7 @@ export class AwsDeployment implements Deployment {
     throw new UsageError(
       `this would delete ${counted(length, "backup")} in ${store.location}; nothing was changed`,
       {
-        remedy: `to keep the latest one, run \`${this.command("backup get")}\`; then run the same command with --delete-backups`,
+        remedy: `to keep the latest one, run ${quotedCommand("backup get", { target: "aws" })}; then run the same command with --delete-backups`,
       },
     );
   }

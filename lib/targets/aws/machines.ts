@@ -2,13 +2,14 @@ import { isDeepStrictEqual } from "node:util";
 import { compare, describe, isCorrupt, type Step } from "../../changes/compare";
 import { etcdApi, type EtcdApi } from "../../changes/etcd-api";
 import { LostDataError, SituationChangedError, type Machines } from "../../changes/machines";
-import { askMembers, NEEDS_ROOT } from "../../changes/membership";
+import { askMembers, needsRoot } from "../../changes/membership";
 import { membershipOf, unaskedMember, type Situation } from "../../changes/situation";
 import { isAboutUser, pause } from "../../client";
 import type { ClusterOutputs } from "../../cluster/outputs";
+import { commandFor } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
-import { commandFor, type DefinitionOptions } from "../../project/definition-file";
+import type { DefinitionOptions } from "../../project/definition-file";
 import { status, type EndpointStatus } from "../../verification";
 import type { ListedMember } from "../../verification/probes/member-status";
 import { humanizeDuration } from "../../verification/printers/text";
@@ -71,7 +72,7 @@ export class AwsMachines implements Machines {
     const rows = (this.rows = await status(this.options.access.connection));
     const denied = rows.find(({ problem }) => isAboutUser(problem?.kind))?.problem;
     if (denied !== undefined && rows.every((row) => row.status === undefined))
-      throw new ExternalError(denied.message, { remedy: NEEDS_ROOT });
+      throw new ExternalError(denied.message, { remedy: needsRoot() });
     const endpoints = rows.flatMap((row) => (row.status === undefined ? [] : row.endpoint));
     const answer = await askMembers(endpoints, this.options.access.connection);
     const situation = this.assume((name) => this.responds(name));
@@ -245,7 +246,7 @@ export class AwsMachines implements Machines {
         .filter((one) => one.name === name && listed.length > 2)
         .map(
           ({ id }) =>
-            `if its data is damaged, remove the member: ${commandFor("etcdctl", this.options, "aws")} member remove ${id}`,
+            `if its data is damaged, remove the member: ${commandFor("etcdctl", { target: "aws" })} member remove ${id}`,
         ),
       `if the machine is broken or the member was removed, replace the instance: ${rollCommand} ${name}${wanted.length < 3 ? " --allow-downtime" : ""}`,
       ...(hasQuorum ? [] : ["only if the data is damaged, and the cluster has no quorum without it:"]),

@@ -3,9 +3,10 @@ import { homedir, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { stateFileName, type AwsCluster } from "../../cluster/cluster";
 import { CLUSTER_OUTPUT, parseOutputs } from "../../cluster/outputs";
+import { commandFor } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
-import { commandFor, definitionFile } from "../../project/definition-file";
+import { definitionFile } from "../../project/definition-file";
 import { splitClusterName } from "../../project/outputs-file";
 import {
   stateInBucket,
@@ -63,7 +64,7 @@ export async function initStack(
   plannedFiles: readonly string[] = [],
 ): Promise<Stack & { warnings: readonly string[] }> {
   const { options, defer } = session;
-  const rollCommand = commandFor("roll", options, "aws");
+  const rollCommand = commandFor("roll", { target: "aws" });
   if (cluster.stack !== undefined) {
     const terraform = await initOwnStack(cluster, session);
     return {

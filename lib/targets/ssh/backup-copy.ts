@@ -1,6 +1,7 @@
 /** What `verify` reports about `etcd.backup.copyCommand`. */
 import { backupName, type Backup, type BackupProblem } from "../../backups/backup";
 import { isInFuture } from "../../backups/select";
+import { quotedCommand } from "../../common/advice";
 import type { Facts } from "./host";
 
 /** A member's machine, with the facts of `list_backups`. */
@@ -10,30 +11,28 @@ interface Machine {
   readonly facts: Facts;
 }
 
-/** Formats a command of `cdktf-etcd` for this cluster. */
-type Command = (words: string) => string;
-
 const KEY = "etcd.backup.copyCommand";
 const RETRY = "`sudo systemctl start etcd-backup-copy`";
 /** The command is started every hour, so it has missed two starts by then. */
 const MAX_WAIT_MS = 2 * 3_600_000;
 
 /** The command's output may contain secrets, so only its exit code is reported. */
-export function copyProblems(machines: readonly Machine[], command: Command): BackupProblem[] {
-  const problems = machines.flatMap((machine) => problemOf(machine, command) ?? []);
+export function copyProblems(machines: readonly Machine[]): BackupProblem[] {
+  const problems = machines.flatMap((machine) => problemOf(machine) ?? []);
   if (problems.length > 0 || machines.some(({ facts }) => facts["copy"] !== undefined)) return problems;
   return [
     {
       message: `${KEY} has not run yet: losing the machines may lose the backups`,
-      remedy: `Run \`${command("up")}\` if you have changed the key, then \`${command("backup take")}\`.`,
+      remedy: `Run ${quotedCommand("up")} if you have changed the key, then ${quotedCommand("backup take")}.`,
     },
   ];
 }
 
-function problemOf(
-  { name, backups, facts: { copy = "", copyUnit = "" } }: Machine,
-  command: Command,
-): BackupProblem | undefined {
+function problemOf({
+  name,
+  backups,
+  facts: { copy = "", copyUnit = "" },
+}: Machine): BackupProblem | undefined {
   const [, copied = "", result = "0"] = /^(\S+) (\d{1,3}|started|retried)$/.exec(copy) ?? [];
   const isRunning = copyUnit.includes("activating");
   const failure = (what: string): BackupProblem => ({
@@ -51,6 +50,6 @@ function problemOf(
   return {
     isFailure: waiting.some(({ time }) => Date.now() - Date.parse(time) > MAX_WAIT_MS),
     message: `${KEY} has not run for the latest backup of ${name}`,
-    remedy: `Run \`${command("up")}\` if you have changed the key, or else ${RETRY} on ${name}.`,
+    remedy: `Run ${quotedCommand("up")} if you have changed the key, or else ${RETRY} on ${name}.`,
   };
 }

@@ -8,12 +8,12 @@ import {
   type BackupStore,
 } from "../../backups/backup";
 import { quorum } from "../../cluster/cluster";
+import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { joinAnd, joinOr } from "../../common/messages";
 import { printNotice } from "../../common/print";
 import { sha256OfFile } from "../../downloads/tarball";
 import { backupFolderOf } from "../../rendering/backup-files";
-import { commandFor } from "../../project/definition-file";
 import type { OpenOptions } from "../target";
 import { copyProblems } from "./backup-copy";
 import type { Fleet } from "./fleet";
@@ -134,7 +134,7 @@ export class SshBackupStore implements BackupStore {
         ({ host }) => `--machine ${this.fleet.wanted.includes(host) ? host.label : host.machine.address}`,
       );
       throw new ExternalError(`the copies of ${id} on ${names(complete)} differ, and none has a majority`, {
-        remedy: `one may be forged; to choose the machine that you trust, run \`cdktf-etcd restore\`, \`backup get\` or \`backup drill\` with ${joinOr(options)}`,
+        remedy: `one may be forged; to choose the machine that you trust, run ${quotedCommand("restore")}, \`backup get\` or \`backup drill\` with ${joinOr(options)}`,
       });
     }
     for (const copy of all.filter((one) => !majority.includes(one))) {
@@ -183,7 +183,6 @@ export class SshBackupStore implements BackupStore {
         listings.flatMap(({ host, backups, facts }) =>
           wanted.includes(host) ? { name: host.label, backups, facts } : [],
         ),
-        (words) => commandFor(words, this.options),
       );
     const names = listings.flatMap(({ host, isShare }) => (isShare ? [] : host.label));
     if (names.length === 0) return [];

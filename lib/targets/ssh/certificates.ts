@@ -5,10 +5,10 @@ import { beginOf, endOf, endsSoon, namesOf } from "../../certificates/facts";
 import { isPemFile, readPemFile, tlsProblems, type Advice } from "../../certificates/files";
 import { certificatesIn } from "../../certificates/pem";
 import { MEMBER_CERTIFICATES, pkiLayout } from "../../cluster/pki-layout";
+import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import { PLANES } from "../../pki/plan";
 import { lifetimeOf } from "../../pki/profile";
-import { commandFor } from "../../project/definition-file";
 import { refuseOutdatedFolder, type DeployedCertificate } from "../../project/outdated-pki";
 import { hashOf, isAcceptedBy, keepsTrust } from "../../project/trust";
 import type { MemberCertificates, OpenOptions } from "../target";
@@ -38,7 +38,7 @@ function checkCas(fleet: Fleet, { allowDowntime = false, onLine }: OpenOptions, 
     return;
   }
   throw new UsageError(`${message}; nothing was changed`, {
-    remedy: `copy ${tls.pkiFolder} from the computer that last ran \`cdktf-etcd up\`, or from your backup\nif it is lost, run \`cdktf-etcd pki init\`, then ${command}${allowDowntime ? "" : " with --allow-downtime"}: all members restart at once, and all clients need new certificates`,
+    remedy: `copy ${tls.pkiFolder} from the computer that last ran ${quotedCommand("up")}, or from your backup\nif it is lost, run \`cdktf-etcd pki init\`, then ${command}${allowDowntime ? "" : " with --allow-downtime"}: all members restart at once, and all clients need new certificates`,
   });
 }
 
@@ -61,7 +61,7 @@ function installedCertificates(fleet: Fleet): DeployedCertificate[] {
 
 /** The members are those in the record, under the names that they have there: the definition may have been edited. */
 export function memberCertificates(fleet: Fleet, options: OpenOptions): MemberCertificates {
-  checkPki(fleet, options, `\`${commandFor("up", options)}\``);
+  checkPki(fleet, options, quotedCommand("up"));
   const members = fleet.record.machines.flatMap(({ name, address }) => {
     const host = fleet.hosts.find(({ machine }) => machine.address === address);
     return host !== undefined && fleet.isRecordedMember(host) ? { name, host } : [];
@@ -72,7 +72,7 @@ export function memberCertificates(fleet: Fleet, options: OpenOptions): MemberCe
       const [installed, problems]: [string[], Advice[]] = [[], []];
       for (const { name, host } of members) {
         try {
-          const files = renewedFiles(fleet, host, name, options);
+          const files = renewedFiles(fleet, host, name);
           if (files.length === 0) continue;
           await host.change(["put_tls", ...files]);
           installed.push(name);
@@ -90,7 +90,7 @@ export function memberCertificates(fleet: Fleet, options: OpenOptions): MemberCe
  * @returns the arguments of `put_tls` for the certificates that are newer in `pki/`, and differ in nothing else
  * @throws {ExternalError} if the machine cannot be used, or only `up` can replace a certificate that is due
  */
-function renewedFiles(fleet: Fleet, host: Host, name: string, options: OpenOptions): string[] {
+function renewedFiles(fleet: Fleet, host: Host, name: string): string[] {
   const { failure } = host;
   if (failure !== undefined) throw new ExternalError(`${name}: ${failure.message}`, failure);
   const layout = pkiLayout(fleet.cluster.name);
@@ -115,7 +115,7 @@ function renewedFiles(fleet: Fleet, host: Host, name: string, options: OpenOptio
     if (!endsSoon(theirs, new Date())) return [];
     throw new ExternalError(
       `${name}: its ${purpose} certificate is due, but ${certFile} has different names or a different lifetime, or cannot be used`,
-      { remedy: `run \`${commandFor("up", options)}\`, which also applies any edits of the definition` },
+      { remedy: `run ${quotedCommand("up")}, which also applies any edits of the definition` },
     );
   });
 }

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { urlHost } from "../../cluster/addresses";
 import type { SshLogin, SshMachine } from "../../cluster/cluster";
+import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { findOnPath } from "../../common/run-program";
 import type { Address } from "../../client";
@@ -178,7 +179,7 @@ export class SshConnection {
         remedy: "open the port for this computer, or set AllowTcpForwarding local in sshd_config",
       };
     if (!reason.includes("refused")) return undefined;
-    const remedy = "run `cdktf-etcd up`, or check the member's log";
+    const remedy = `run ${quotedCommand("up")}, or check the member's log with ${quotedCommand("logs")}`;
     return { kind: "refused", message: "connection refused", remedy };
   }
 

@@ -5,6 +5,7 @@ import { urlHost } from "../../cluster/addresses";
 import { outputsOf } from "../../cluster/outputs";
 import { evenCountWarning } from "../../cluster/members";
 import { plainHttpWarning } from "../../cluster/plain-http";
+import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
 import { dataPaths } from "../../rendering/machine-layout";
@@ -177,8 +178,8 @@ function refuseUnconfirmedMembers({ unconfirmed }: Fleet, { listed }: Situation)
       `cannot remove ${joinAnd(names)}, which only one machine names; nothing was changed`,
       {
         remedy: [
-          "if you know these machines, put them back in the definition and run `cdktf-etcd up`; then remove them",
-          "if they are lost, run this on the computer that last ran `cdktf-etcd up`, or run `cdktf-etcd restore`",
+          `if you know these machines, put them back in the definition and run ${quotedCommand("up")}; then remove them`,
+          `if they are lost, run this on the computer that last ran ${quotedCommand("up")}, or run ${quotedCommand("restore")}`,
         ].join("\n"),
       },
     );

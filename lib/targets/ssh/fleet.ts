@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { UnreachableMember } from "../../changes/situation";
 import { urlHost } from "../../cluster/addresses";
 import type { SshCluster, SshMachine } from "../../cluster/cluster";
+import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
 import { makePrivateFolder } from "../../common/private-folder";
@@ -231,8 +232,7 @@ export class Fleet {
       if (holder === undefined) throw error;
       if (holder === RUN_NAME && waitSeconds > HOLD_SECONDS)
         throw new ExternalError(`${host.label}: another address of the cluster leads to the same machine`, {
-          remedy:
-            "give each member a machine of its own\nto change an address, remove the member, run `cdktf-etcd up`, and add it with the new one; the only member needs a second machine meanwhile",
+          remedy: `give each member a machine of its own\nto change an address, remove the member, run ${quotedCommand("up")}, and add it with the new one; the only member needs a second machine meanwhile`,
         });
       if (waitSeconds > HOLD_SECONDS) throw lockedBy(holder);
       if (holder !== RUN_NAME) this.options.onLine(`${error.message}; checking whether that run has ended`);

@@ -15,6 +15,7 @@ import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
 import { addressOf, pause } from "../../client";
 import { failureTolerance } from "../../cluster/cluster";
 import { tarballUrl, type Architecture } from "../../cluster/etcd-release";
+import { commandFor, quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { keepsTrust, operatorTls } from "../../project/trust";
 import type { ListedMember } from "../../verification/probes/member-status";
@@ -242,7 +243,7 @@ export class SshMachines implements Machines {
       status === TIMED_OUT ? `etcd has no leader after ${timeoutMs / 1000} s` : "etcd did not start";
     const message = `${host.label}: ${what}${errors.map((line) => `\n    ${line}`).join("")}`;
     const logs = this.fleet.wanted.includes(host)
-      ? `cdktf-etcd logs ${host.label}`
+      ? commandFor(`logs ${host.label}`)
       : `${host.connection.command} sudo journalctl -u etcd`;
     const remedy = `see \`${logs}\`; fix the cause or undo the change in the definition, then run the same command again`;
     if (exitCauseIn(errors) === "removed") return new RemovedMemberError(message, { remedy });
@@ -350,7 +351,7 @@ export class SshMachines implements Machines {
     const flag = failureTolerance(members.length) === 0 ? " --allow-downtime" : "";
     const remedy =
       tls.pkiFolder === undefined
-        ? `replace your CAs and all certificates, and run \`cdktf-etcd roll --all${flag}\``
+        ? `replace your CAs and all certificates, and run ${quotedCommand(`roll --all${flag}`)}`
         : `run \`cdktf-etcd pki rotate-ca --target ssh${flag}\` three times`;
     onLine(`  if a machine or its disk may be in the wrong hands, ${remedy}`);
   }

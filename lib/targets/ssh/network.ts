@@ -4,6 +4,7 @@ import { votersOf, type Situation } from "../../changes/situation";
 import { addressOf } from "../../client";
 import { parseAddress, urlHost, urlOf } from "../../cluster/addresses";
 import { quorum, type SshCluster } from "../../cluster/cluster";
+import { quotedCommand } from "../../common/advice";
 import { UsageError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
 import { isLoopback } from "../../verification/addresses";
@@ -107,8 +108,8 @@ export function refuseOtherAddress(fleet: Fleet): void {
         `${host.label} has the data of the member at ${addressOf(url).host}, whose address cannot be changed; nothing was changed`,
         {
           remedy: [
-            "undo the change; or remove the member, run `cdktf-etcd up`, and add it with the new address",
-            "if the others have no quorum, run `cdktf-etcd restore`, and then the undo that it prints, which has the present data",
+            `undo the change; or remove the member, run ${quotedCommand("up")}, and add it with the new address`,
+            `if the others have no quorum, run ${quotedCommand("restore")}, and then the undo that it prints, which has the present data`,
           ].join("\n"),
         },
       );
@@ -140,7 +141,7 @@ export function refuseMovedClients(fleet: Fleet): void {
       remedy:
         running.length - moved.length >= quorum(votersOf(fleet.record.members).length)
           ? `the others are a quorum: run ${joinAnd(stops)}, then the same command again`
-          : "undo the change, or accept an outage: run `cdktf-etcd down`, then `cdktf-etcd up`",
+          : `undo the change, or accept an outage: run ${quotedCommand("down")}, then ${quotedCommand("up")}`,
     },
   );
 }
@@ -156,7 +157,7 @@ export function refuseMovedPeers(fleet: Fleet, { listed }: Situation): void {
     throw new UsageError(
       `etcd.peerPort cannot be changed: the members know each other at port ${old}; nothing was changed`,
       {
-        remedy: `set etcd.peerPort: ${old}, or stop the clients and run \`cdktf-etcd backup take\`, then \`cdktf-etcd restore\``,
+        remedy: `set etcd.peerPort: ${old}, or stop the clients and run ${quotedCommand("backup take")}, then ${quotedCommand("restore")}`,
       },
     );
 }

@@ -3,6 +3,7 @@ import { urlHost } from "../../cluster/addresses";
 import { tlsFilesOf, type SshCluster } from "../../cluster/cluster";
 import { checksumsUrl, type Architecture } from "../../cluster/etcd-release";
 import { effectiveSettings } from "../../cluster/settings";
+import { quotedCommand } from "../../common/advice";
 import { renderColumns } from "../../common/columns";
 import { ExternalError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
@@ -211,7 +212,7 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
   if (hasOwnTls)
     yield {
       message: `${MACHINE.tlsFolder} has your own certificates`,
-      remedy: "set tls again; to replace them, run `cdktf-etcd down` and move that folder away",
+      remedy: `set tls again; to replace them, run ${quotedCommand("down")} and move that folder away`,
     };
   const { isRunning, variables, restoreToken } = fleet.installedOn(host);
   const { restore, serial } = fleet.record;
@@ -230,8 +231,7 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
   )
     yield {
       message: "has the data of a restore that the other machines do not know",
-      remedy:
-        "if they missed it, run `cdktf-etcd up` without them in the definition, then add them again; otherwise, replace this machine",
+      remedy: `if they missed it, run ${quotedCommand("up")} without them in the definition, then add them again; otherwise, replace this machine`,
     };
   const urls = [...variables].flatMap(([name, value]) => (name.startsWith("ETCD_LISTEN") ? [value] : []));
   for (const port of portsOf(cluster)) {

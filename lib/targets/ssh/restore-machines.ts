@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { stopStateOf, type Restore, type RestoreMachines, type StopState } from "../../backups/backup";
 import { restoreFlags, type Snapshot } from "../../backups/snapshot-file";
 import { unaskedMember } from "../../changes/situation";
+import { quotedCommand } from "../../common/advice";
 import { CdktfEtcdError } from "../../common/errors";
 import type { Progress } from "../../common/print";
 import { dataPaths, MACHINE } from "../../rendering/machine-layout";
@@ -28,7 +29,7 @@ export class SshRestore implements RestoreMachines {
     } catch (error) {
       // The backup may have different users.
       if (!(error instanceof CdktfEtcdError)) throw error;
-      this.options.onLine(`warning: ${error.message}; run \`cdktf-etcd up\` after the restore`);
+      this.options.onLine(`warning: ${error.message}; run ${quotedCommand("up")} after the restore`);
     }
   }
 

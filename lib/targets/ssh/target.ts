@@ -2,6 +2,7 @@ import type { BackupStore } from "../../backups/backup";
 import { findTools, type EtcdTools } from "../../binaries/tools";
 import type { SshCluster } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
+import { quotedCommand } from "../../common/advice";
 import { UsageError } from "../../common/errors";
 import { printNotice } from "../../common/print";
 import { selectMembers } from "../../project/options";
@@ -76,7 +77,7 @@ export class SshTarget implements DeploymentTarget {
 
   addStack(): never {
     throw new UsageError("the target ssh does not use Terraform", {
-      remedy: "run `cdktf-etcd up --target ssh`",
+      remedy: `run ${quotedCommand("up", { target: "ssh" })}`,
     });
   }
 

@@ -1,4 +1,5 @@
 import { settle } from "../../client";
+import { hasDefinition } from "../../common/advice";
 import { getVersion } from "../../common/etcd-version";
 import { isLoopback, isPlainText } from "../addresses";
 import {
@@ -30,7 +31,7 @@ export const clientAccess: Check = {
 async function tryClientPort(context: CheckContext, member: CheckedMember): Promise<Finding[]> {
   const { endpoint, status } = member;
   if (isSilent(await status)) return [noResponse];
-  if (isPlainText(endpoint.url)) return [checkPlainTextClients(context, member)];
+  if (isPlainText(endpoint.url)) return [checkPlainTextClients(member)];
 
   const { callTimeoutMs } = context;
   const [bare, foreign, inTheClear] = await Promise.all([
@@ -63,21 +64,21 @@ async function tryClientPort(context: CheckContext, member: CheckedMember): Prom
     : [unfinished("no result in time")];
 }
 
-function checkPlainTextClients(context: CheckContext, { endpoint }: CheckedMember): Finding {
+function checkPlainTextClients({ endpoint }: CheckedMember): Finding {
   // Only root can read loopback traffic, and root can also read etcd's memory.
   return isLoopback(endpoint.serverName)
     ? passed("plain text on a loopback address")
     : warned(
         "plain text: traffic is not encrypted, and clients are not identified",
-        enableTls(context, "--cert-file, --key-file, --client-cert-auth and --trusted-ca-file"),
+        enableTls("--cert-file, --key-file, --client-cert-auth and --trusted-ca-file"),
       );
 }
 
 /** A cluster with a definition does not take etcd's flags. */
-const enableTls = ({ expectation }: CheckContext, flags: string): string =>
-  expectation?.command === undefined
-    ? `Enable TLS: set ${flags}.`
-    : "Enable TLS: remove tls: false from the definition. In a running cluster, this takes a backup and a restore.";
+const enableTls = (flags: string): string =>
+  hasDefinition()
+    ? "Enable TLS: remove tls: false from the definition. In a running cluster, this takes a backup and a restore."
+    : `Enable TLS: set ${flags}.`;
 
 /** A client that can connect as a peer can write any data: users and roles do not apply to Raft. */
 export const peerAccess: Check = {
@@ -101,10 +102,7 @@ async function checkPeerPort(context: CheckContext, port: PeerPort): Promise<Fin
       ? passed("plain text on a loopback address")
       : warned(
           `${url} is plain text: anyone who can connect can write any data`,
-          enableTls(
-            context,
-            "--peer-cert-file, --peer-key-file, --peer-client-cert-auth and --peer-trusted-ca-file",
-          ),
+          enableTls("--peer-cert-file, --peer-key-file, --peer-client-cert-auth and --peer-trusted-ca-file"),
         );
   }
   const { toForeign, toClient, inTheClear } = await tryAsPeer(

@@ -8,10 +8,10 @@ import {
   type EndpointProblem,
 } from "../../client";
 import { compareReleases, parseVersion } from "../../cluster/etcd-release";
+import { AS_OPERATOR, commandFor, quotedCommand } from "../../common/advice";
 import { joinAnd, quoteForShell } from "../../common/messages";
 import { isPlainText } from "../addresses";
 import {
-  advisedCommand,
   checkEach,
   describeGroups,
   failed,
@@ -91,7 +91,7 @@ export const authSetting: Check = {
       if (isEnabled.value === auth) return passed(state);
       return (auth === true && !isRollPending ? permanentFailure : warned)(
         `the definition has auth: ${auth}, but authentication is ${state}`,
-        `Run ${advisedCommand(isRollPending ? "roll" : "up", context.expectation)}.`,
+        `Run ${quotedCommand(isRollPending ? "roll" : "up")}.`,
       );
     }),
 };
@@ -185,11 +185,11 @@ function accessFailure(
 
 /** The user cannot grant the access. With `auth: true`, the operator can, and root may have no password. */
 function grantRemedy(context: CheckContext): string {
-  const { expectation, grantCommand } = context;
+  const { expectation } = context;
   const args = `${quoteForShell(userLabel(context))} --prefix ${verificationPrefix} --read --write`;
   return expectation?.auth === true
-    ? `Run ${advisedCommand(`grant ${args}`, expectation)}.`
-    : `With root's password in ETCDCTL_PASSWORD, run \`${grantCommand("root")} ${args}\`.`;
+    ? `Run ${quotedCommand(`grant ${args}`, AS_OPERATOR)}.`
+    : `With root's password in ETCDCTL_PASSWORD, run \`${commandFor("grant", { user: "root" })} ${args}\`.`;
 }
 
 /** One finding for all members that report the same. */

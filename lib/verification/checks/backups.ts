@@ -1,6 +1,6 @@
+import { quotedCommand } from "../../common/advice";
 import { reasonOf } from "../../common/messages";
 import {
-  advisedCommand,
   allMetrics,
   failed,
   notApplicable,
@@ -28,7 +28,7 @@ export const latestBackup: Check = {
 };
 
 async function checkBackups(context: CheckContext): Promise<Finding[]> {
-  const { backups, expectation } = context;
+  const { backups } = context;
   let report: BackupReport | undefined;
   try {
     report = await backups?.();
@@ -36,26 +36,22 @@ async function checkBackups(context: CheckContext): Promise<Finding[]> {
     return [
       warned(
         `cannot read the backups: ${reasonOf(error)}`,
-        `Run ${advisedCommand("backup", expectation)} for details. Without access to them, use --skip snapshot-age.`,
+        `Run ${quotedCommand("backup")} for details. Without access to them, use --skip snapshot-age.`,
       ),
     ];
   }
   if (report === undefined) return [notApplicable("no definition with backups")];
   const uptimeMs = Math.max(0, ...(await allMetrics(context)).map((metrics) => processAgeMs(metrics) ?? 0));
   return [
-    checkLatestBackup(report, uptimeMs, expectation),
+    checkLatestBackup(report, uptimeMs),
     ...report.problems.map(({ message, remedy, isFailure }) =>
       (isFailure ? failed : warned)(message, remedy),
     ),
   ];
 }
 
-export function checkLatestBackup(
-  { latest, location, isHourly }: BackupReport,
-  uptimeMs: number,
-  expectation?: CheckContext["expectation"],
-): Finding {
-  const take = `Run ${advisedCommand("backup take", expectation)}`;
+export function checkLatestBackup({ latest, location, isHourly }: BackupReport, uptimeMs: number): Finding {
+  const take = `Run ${quotedCommand("backup take")}`;
   const stopped = `${take}. To see why backups stopped, run \`sudo journalctl -u etcd-backup\` on a member.`;
   if (latest === undefined)
     return isHourly && uptimeMs > WARN_AFTER_MS
@@ -70,6 +66,6 @@ export function checkLatestBackup(
   return passed(
     state === "whole"
       ? reason
-      : `${reason}; checked only for truncation because of its size; for a full check, run ${advisedCommand("backup drill", expectation)}`,
+      : `${reason}; checked only for truncation because of its size; for a full check, run ${quotedCommand("backup drill")}`,
   );
 }

@@ -1,5 +1,5 @@
+import { hasDefinition, quotedCommand } from "../../common/advice";
 import {
-  advisedCommand,
   checkEach,
   checkEachByMetrics,
   failed,
@@ -8,7 +8,6 @@ import {
   skipIfFull,
   skipped,
   warned,
-  type AdviceContext,
   type Check,
   type Finding,
 } from "../check";
@@ -27,14 +26,14 @@ const warnAt = 0.75;
 const failAbove = 0.95;
 
 /** "8GiB is a suggested maximum size": https://etcd.io/docs/v3.5/dev-guide/limit/#storage-size-limit */
-const raiseQuota = ({ expectation }: AdviceContext): string =>
-  expectation?.command === undefined
-    ? "raise etcd's --quota-backend-bytes (recommended maximum: 8 GiB)"
-    : `raise etcd.settings.quotaBackendBytes (recommended maximum: 8GiB) and run ${advisedCommand("up", expectation)}`;
+const raiseQuota = (): string =>
+  hasDefinition()
+    ? `raise etcd.settings.quotaBackendBytes (recommended maximum: 8GiB) and run ${quotedCommand("up")}`
+    : "raise etcd's --quota-backend-bytes (recommended maximum: 8 GiB)";
 
 /** A long history takes more than etcdctl's default timeout of 5 s. */
-const compact = ({ etcdctl }: AdviceContext, revision: bigint): string =>
-  etcdctl(`compact ${revision} --physical --command-timeout=10m`);
+const compact = (revision: bigint): string =>
+  quotedCommand(`etcdctl compact ${revision} --physical --command-timeout=10m`);
 
 export const databaseSize: Check = {
   id: "database-size",
@@ -42,7 +41,7 @@ export const databaseSize: Check = {
   run: async (context) => {
     // All members get the same advice, because the history is compacted once for the cluster.
     const revision = latestRevision(respondingMembers(await context.facts));
-    const remedy = `Run ${compact(context, revision)}, then ${context.defrag}. If that is not enough, ${raiseQuota(context)}. At the quota, etcd refuses writes.`;
+    const remedy = `Run ${compact(revision)}, then ${quotedCommand("defrag")}. If that is not enough, ${raiseQuota()}. At the quota, etcd refuses writes.`;
     return checkEachByMetrics(context, (metrics, status) => {
       const quotaBytes = metrics.value("etcd_server_quota_backend_bytes");
       return skipIfFull(status) ?? checkSize(status.dbSizeBytes, quotaBytes, remedy);
@@ -80,17 +79,17 @@ export interface FullDatabase {
  * What is left to do after the alarm NOSPACE: https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota. The quota
  * applies to the allocated size, which only shrinks when a member is defragmented.
  */
-export function freeSpaceRemedy(database: FullDatabase, advice: AdviceContext): string {
+export function freeSpaceRemedy(database: FullDatabase): string {
   const { dbSizeBytes, dbSizeInUseBytes, quotaBytes, revision, compactRevision } = database;
   const hasRoom = (sizeBytes: number): boolean =>
     quotaBytes !== undefined && (quotaBytes <= 0 || sizeBytes <= failAbove * quotaBytes);
-  const disarm = `${advice.etcdctl("alarm disarm")}. Until then, etcd refuses writes.`;
-  const defragment = `${advice.defrag}, then ${disarm}`;
+  const disarm = `${quotedCommand("etcdctl alarm disarm")}. Until then, etcd refuses writes.`;
+  const defragment = `${quotedCommand("defrag")}, then ${disarm}`;
   if (hasRoom(dbSizeBytes)) return `There is room again. Run ${disarm}`;
-  if (compactRevision !== revision) return `Run ${compact(advice, revision)}, then ${defragment}`;
+  if (compactRevision !== revision) return `Run ${compact(revision)}, then ${defragment}`;
   return hasRoom(dbSizeInUseBytes)
     ? `Run ${defragment}`
-    : `The keys alone fill the database: ${raiseQuota(advice)}, or delete keys that you do not need. This check then still fails, and names the next step.`;
+    : `The keys alone fill the database: ${raiseQuota()}, or delete keys that you do not need. This check then still fails, and names the next step.`;
 }
 
 /**
@@ -106,20 +105,21 @@ export const fragmentation: Check = {
   run: (context) =>
     checkEach(context, (_, status) =>
       // https://etcd.io/docs/v3.5/learning/design-learner/
-      status.isLearner
-        ? skipped("a learner cannot be defragmented")
-        : checkFragmentation(status, context.defrag),
+      status.isLearner ? skipped("a learner cannot be defragmented") : checkFragmentation(status),
     ),
 };
 
-export function checkFragmentation(
-  { dbSizeBytes, dbSizeInUseBytes }: Pick<MemberStatus, "dbSizeBytes" | "dbSizeInUseBytes">,
-  defrag?: string,
-): Finding {
+export function checkFragmentation({
+  dbSizeBytes,
+  dbSizeInUseBytes,
+}: Pick<MemberStatus, "dbSizeBytes" | "dbSizeInUseBytes">): Finding {
   if (dbSizeInUseBytes === undefined) return skipped("etcd reports the size in use only since 3.4");
   const freePercent =
     dbSizeBytes === 0 ? 0 : Math.floor((100 * (dbSizeBytes - dbSizeInUseBytes)) / dbSizeBytes);
   const reason = `${freePercent}% of ${humanizeBytes(dbSizeBytes)} is free`;
   if (freePercent < warnAtFreePercent || dbSizeBytes < smallestDbSizeBytes) return passed(reason);
-  return warned(reason, defrag && `Run ${defrag}. A member does not respond while it is being defragmented.`);
+  return warned(
+    reason,
+    `Run ${quotedCommand("defrag")}. A member does not respond while it is being defragmented.`,
+  );
 }

@@ -9,9 +9,9 @@ import {
   type FullAccess,
   type MemberClient,
 } from "../../client";
+import { quotedCommand } from "../../common/advice";
 import { joinAnd, quoteForShell } from "../../common/messages";
 import {
-  advisedCommand,
   noMemberResponds,
   passed,
   respondingMembers,
@@ -32,7 +32,7 @@ const KUBERNETES_USERS = ["kube-apiserver", "k3s"];
 export const fullAccess: Check = {
   id: "full-access",
   title: "users with full access",
-  run: async ({ members, facts, userName, tls, expectation, etcdctl, grantCommand }) => {
+  run: async ({ members, facts, userName, tls, expectation }) => {
     const responding = respondingMembers(await facts);
     if (responding.length === 0) return [noMemberResponds];
     const voter = responding.find(({ status }) => !status.isLearner);
@@ -44,7 +44,7 @@ export const fullAccess: Check = {
       return [
         unfinished(
           `more than ${MAX_USERS} users`,
-          `Review them with \`${grantCommand()}\`, and use ${SKIP}.`,
+          `Review them with ${quotedCommand("grant")}, and use ${SKIP}.`,
         ),
       ];
     const found = names.ok ? await settle(usersWithFullAccess(member, names.value.users.toSorted())) : names;
@@ -63,11 +63,13 @@ export const fullAccess: Check = {
     const accepted = [...expected, ...known.filter((user) => !invalid.value.includes(user))];
     const others = found.value.filter(({ user }) => !accepted.includes(user));
     const lacking = memberUsers.filter((user) => invalid.value.includes(user));
-    const missing = lacking.length === 0 ? [] : [missingUsers(lacking, advisedCommand("up", expectation))];
+    const missing = lacking.length === 0 ? [] : [missingUsers(lacking, quotedCommand("up"))];
     const all = joinAnd(found.value.map(({ user }) => user));
     if (others.length === 0) return missing.length > 0 ? missing : [passed(all === "" ? "none" : all)];
     const revoke = others.flatMap(({ user, roles }) =>
-      roles.map((role) => etcdctl(`user revoke-role -- ${quoteForShell(user)} ${quoteForShell(role)}`)),
+      roles.map((role) =>
+        quotedCommand(`etcdctl user revoke-role -- ${quoteForShell(user)} ${quoteForShell(role)}`),
+      ),
     );
     return [
       ...missing,

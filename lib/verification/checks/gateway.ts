@@ -1,7 +1,7 @@
 import { commonNameOf, settle } from "../../client";
+import { quotedCommand } from "../../common/advice";
 import { isPlainText } from "../addresses";
 import {
-  advisedCommand,
   checkEach,
   failed,
   notApplicable,
@@ -37,7 +37,7 @@ export const gatewayAccess: Check = {
 export const turnOffGateway = (expectation: CheckContext["expectation"]): string =>
   expectation?.hasManagedPki === undefined
     ? "If no client needs the gateway, set --enable-grpc-gateway=false."
-    : `If no client needs the gateway, set \`enableGrpcGateway: false\` in etcd.settings, and run ${advisedCommand("up", expectation)}.`;
+    : `If no client needs the gateway, set \`enableGrpcGateway: false\` in etcd.settings, and run ${quotedCommand("up")}.`;
 
 async function checkGateway(context: CheckContext, member: CheckedMember, version: string): Promise<Finding> {
   const { expectation, tls, callTimeoutMs } = context;
@@ -47,7 +47,7 @@ async function checkGateway(context: CheckContext, member: CheckedMember, versio
   const status = await gatewayStatus(member.endpoint, tls, callTimeoutMs);
   if (status === undefined) return unfinished("no response over HTTP", `Check again. ${OR_SKIP}`);
   if (status === 404) return passed("the gateway is off");
-  const up = advisedCommand("up", expectation);
+  const up = quotedCommand("up");
   const turnOff = turnOffGateway(expectation);
   if (version.startsWith("3.4.")) return warned(`with etcd 3.4, ${RISK}`, turnOff);
   if (expectation?.hasManagedPki === false) return warned(`with your own certificates, ${RISK}`, turnOff);

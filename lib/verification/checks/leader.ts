@@ -7,6 +7,7 @@ import {
   noMemberResponds,
   passed,
   respondingMembers,
+  seeLogs,
   type Check,
   type Finding,
 } from "../check";
@@ -41,8 +42,7 @@ export function checkLeaders(facts: readonly MemberFacts[]): Finding[] {
   if (views.size > 1) {
     const details = describeGroups([...views].map(([id, labels]) => [nameOf(id), labels]));
     const reason = `the members report ${views.size} different leaders (${details})`;
-    const remedy =
-      "This is normal during an election. If it persists, a member is partitioned: check the members' logs.";
+    const remedy = `This is normal during an election. If it persists, a member is partitioned: check the members' logs.${seeLogs()}`;
     return [...leaderless, failed(reason, remedy)];
   }
   const [leaderId] = views.keys();

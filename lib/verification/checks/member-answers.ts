@@ -1,4 +1,5 @@
 import { isAboutUser, settle } from "../../client";
+import { hasDefinition, quotedCommand } from "../../common/advice";
 import {
   allMetrics,
   describeGroups,
@@ -52,7 +53,7 @@ export const sameCluster: Check = {
 export const learners: Check = {
   id: "learners",
   title: "learners",
-  run: async ({ facts, expectation, etcdctl }) => {
+  run: async ({ facts, expectation }) => {
     const declared = new Set(expectation?.learners ?? []);
     const members = respondingMembers(await facts);
     if (members.length === 0) return [noMemberResponds];
@@ -70,9 +71,9 @@ export const learners: Check = {
       endpoint: members.find(({ status }) => status.memberId === id)?.endpoint,
       reason: `${name} is a learner: it does not vote`,
       remedy:
-        expectation?.command !== undefined && expectation.members.some((member) => member.name === name)
-          ? `Run \`${expectation.command("up")}\`, which promotes it.`
-          : `If it should vote, run ${etcdctl(`member promote ${id}`)} once it has caught up.`,
+        hasDefinition() && expectation?.members.some((member) => member.name === name)
+          ? `Run ${quotedCommand("up")}, which promotes it.`
+          : `If it should vote, run ${quotedCommand(`etcdctl member promote ${id}`)} once it has caught up.`,
     }));
     for (const { endpoint, status } of members) {
       if (declared.has(endpoint.label) && !status.isLearner) {
@@ -121,7 +122,7 @@ export const noAlarms: Check = {
     );
     if (distinct.size === 0 && others.length === 0) return [passed("none")];
     const noSpaceRemedy = alarms.every(isNoSpace)
-      ? freeSpaceRemedy(await fullestDatabase(context), context)
+      ? freeSpaceRemedy(await fullestDatabase(context))
       : "Fix the alarm CORRUPT first: etcdctl can only disarm all alarms together.";
     const raised = [...distinct.values()].map(({ memberId, type }): Finding => {
       const endpoint = members.find(({ status }) => status.memberId === memberId)?.endpoint;
@@ -135,9 +136,7 @@ export const noAlarms: Check = {
         lasting: isNoSpace({ type }),
         endpoint,
         reason: endpoint === undefined ? `${subject} ${reason}` : reason,
-        remedy: isNoSpace({ type })
-          ? noSpaceRemedy
-          : corruptionRemedy(context, isOnlyMember ? false : undefined),
+        remedy: isNoSpace({ type }) ? noSpaceRemedy : corruptionRemedy(isOnlyMember ? false : undefined),
       };
     });
     return [...raised, ...others];

@@ -1,4 +1,5 @@
 import type { Endpoint } from "../../client";
+import { hasDefinition, quotedCommand } from "../../common/advice";
 import { counted, joinAnd } from "../../common/messages";
 import { areSameUrls, haveSameAddress } from "../addresses";
 import {
@@ -10,9 +11,9 @@ import {
   passed,
   permanentFailure,
   respondingMembers,
+  seeLogs,
   skipped,
   warned,
-  type AdviceContext,
   type Check,
   type Finding,
 } from "../check";
@@ -26,16 +27,18 @@ const UPDATE_DEFINITION = "The definition may be out of date: get the latest one
 export const membership: Check = {
   id: "membership",
   title: "member list",
-  run: async (context) => compareMembership(await context.facts, context),
+  run: async (context) => compareMembership(await context.facts, context.expectation?.members),
 };
 
 /** Compares the definition, if there is one, the member lists and the members' own status. */
-export function compareMembership(facts: readonly MemberFacts[], advice: AdviceContext): Finding[] {
-  const expected = advice.expectation?.members;
+export function compareMembership(
+  facts: readonly MemberFacts[],
+  expected?: readonly ExpectedMember[],
+): Finding[] {
   const views = memberViews(facts);
   if (views.length === 0) return [skipped("no member returned its member list")];
   if (areInDifferentClusters(respondingMembers(facts))) return [differentClusters];
-  if (expected === undefined) return compareViews(views, facts, advice);
+  if (expected === undefined) return compareViews(views, facts);
 
   const foreign = foreignCluster(expected, views);
   if (foreign !== undefined) return [foreign];
@@ -48,7 +51,7 @@ export function compareMembership(facts: readonly MemberFacts[], advice: AdviceC
     ...mergeViews(
       views.map(({ endpoint, list }) => ({
         endpoint,
-        findings: differences(expected, list, facts, advice),
+        findings: differences(expected, list, facts),
       })),
     ).filter((finding) => !isRemoved(finding)),
     ...facts.filter((fact) => !isRemoved(fact)).flatMap((fact) => compareOwnEntry(fact, expected)),
@@ -78,7 +81,6 @@ function differences(
   expected: readonly ExpectedMember[],
   list: readonly ListedMember[],
   facts: readonly MemberFacts[],
-  advice: AdviceContext,
 ): Finding[] {
   const findings: Finding[] = [];
   const recognized = new Set<string>();
@@ -90,7 +92,7 @@ function differences(
       list.find((candidate) => candidate.name === name) ??
       list.find((candidate) => candidate.name === "" && areSameUrls(candidate.peerUrls, peerUrls));
     if (member !== undefined) recognized.add(member.id);
-    const finding = compareMember(defined, member, advice);
+    const finding = compareMember(defined, member);
     const endpoint = facts.find((fact) => fact.endpoint.label === name)?.endpoint;
     if (finding !== undefined) findings.push({ ...finding, endpoint });
   }
@@ -98,7 +100,7 @@ function differences(
     findings.push(
       failed(
         `${nameOf(member)} (${member.id}, ${member.peerUrls.join(",")}) is not in the definition`,
-        `${UPDATE_DEFINITION} If the member must leave the cluster, run ${advice.etcdctl(`member remove ${member.id}`)}.`,
+        `${UPDATE_DEFINITION} If the member must leave the cluster, run ${quotedCommand(`etcdctl member remove ${member.id}`)}.`,
       ),
     );
   }
@@ -109,20 +111,19 @@ function differences(
 function compareMember(
   { name, peerUrls }: ExpectedMember,
   member: ListedMember | undefined,
-  advice: AdviceContext,
 ): Finding | undefined {
   const urls = peerUrls.join(",");
   if (member === undefined)
     return failed(
       `${name} is not in the member list`,
-      advice.expectation?.command === undefined
-        ? `${UPDATE_DEFINITION} Otherwise, add it as a new member.`
-        : `${UPDATE_DEFINITION} Otherwise, run \`${advice.expectation.command("up")}\`, which adds it.`,
+      hasDefinition()
+        ? `${UPDATE_DEFINITION} Otherwise, run ${quotedCommand("up")}, which adds it.`
+        : `${UPDATE_DEFINITION} Otherwise, add it as a new member.`,
     );
   if (member.name === "")
     return failed(
       `${name} is in the member list but has never started`,
-      "Start it. If it does not join, check its log.",
+      `Start it. If it does not join, check its log.${seeLogs()}`,
     );
   if (areSameUrls(member.peerUrls, peerUrls)) return undefined;
   return permanentFailure(
@@ -162,18 +163,14 @@ function mergeViews(views: readonly { endpoint: Endpoint; findings: readonly Fin
 }
 
 /** Without a definition, compares the member lists with each other and with the endpoints. */
-function compareViews(
-  views: readonly MemberView[],
-  facts: readonly MemberFacts[],
-  advice: AdviceContext,
-): Finding[] {
+function compareViews(views: readonly MemberView[], facts: readonly MemberFacts[]): Finding[] {
   const removed = removedMembers(views);
   const others = views.filter(({ endpoint }) => !removed.some((finding) => finding.endpoint === endpoint));
   const members = listedMembers(others);
   const findings = [
     ...removed,
     ...compareLists(others),
-    ...members.filter(({ name }) => name === "").map((member) => neverStarted(member, advice)),
+    ...members.filter(({ name }) => name === "").map((member) => neverStarted(member)),
     ...uncheckedMembers(
       members.filter(({ name }) => name !== ""),
       facts,
@@ -189,7 +186,7 @@ function compareLists(views: readonly MemberView[]): Finding[] {
   return [
     failed(
       `the member lists differ (${details})`,
-      "This is normal just after a change. If it persists, a member is partitioned or was started with --force-new-cluster: check the members' logs.",
+      `This is normal just after a change. If it persists, a member is partitioned or was started with --force-new-cluster: check the members' logs.${seeLogs()}`,
     ),
   ];
 }
@@ -200,13 +197,13 @@ const asInInitialCluster = ({ id, name, peerUrls }: ListedMember): string =>
     .map((url) => `${name === "" ? id : name}=${url}`)
     .join(",");
 
-function neverStarted({ id, peerUrls, isLearner }: ListedMember, { etcdctl }: AdviceContext): Finding {
+function neverStarted({ id, peerUrls, isLearner }: ListedMember): Finding {
   const subject = `${isLearner ? "a learner" : "a member"} that has never started`;
   return {
     // A voting member that does not run reduces the failure tolerance, a learner does not.
     outcome: isLearner ? "warned" : "failed",
     reason: `${subject} is in the member list (${id}, ${peerUrls.join(",")})`,
-    remedy: `Start it, or run ${etcdctl(`member remove ${id}`)}.`,
+    remedy: `Start it, or run ${quotedCommand(`etcdctl member remove ${id}`)}.`,
   };
 }
 

@@ -10,9 +10,9 @@ import {
   releasesBetween,
   type ReportedVersion,
 } from "../../cluster/etcd-release";
+import { hasDefinition, quotedCommand } from "../../common/advice";
 import { joinAnd } from "../../common/messages";
 import {
-  advisedCommand,
   areInDifferentClusters,
   differentClusters,
   failed,
@@ -24,7 +24,6 @@ import {
   skipped,
   warned,
   type Check,
-  type CheckContext,
   type Finding,
 } from "../check";
 import type { MemberStatus } from "../probes/member-status";
@@ -42,7 +41,7 @@ export const release: Check = {
     const [oldest] = members
       .flatMap(({ status }) => parseVersion(status.version)?.release ?? [])
       .sort(compareReleases);
-    const roll = expectation?.isRollPending === true && `Run ${advisedCommand("roll", expectation)}.`;
+    const roll = expectation?.isRollPending === true && `Run ${quotedCommand("roll")}.`;
     return wrong.map(({ endpoint, status: { version } }) =>
       (roll ? warned : permanentFailure)(
         `runs ${version}, expected ${pinned}`,
@@ -86,28 +85,24 @@ export const knownReleases: Check = {
       .map((text): Finding => skipped(`${text} is not a release number`));
     if (running.length === 0) return unknown;
     const findings = checkReleases(running, context.expectation?.release !== undefined);
-    const downgrade = unfinishedDowngrade(members, context);
+    const downgrade = unfinishedDowngrade(members);
     if (downgrade === undefined) return [...findings, ...unknown];
     return [downgrade, ...findings.filter(({ outcome }) => outcome !== "passed"), ...unknown];
   },
 };
 
 /** etcd ends a downgrade by itself only when all members run the older version. */
-function unfinishedDowngrade(
-  members: readonly { readonly status: MemberStatus }[],
-  { expectation, etcdctl }: CheckContext,
-): Finding | undefined {
+function unfinishedDowngrade(members: readonly { readonly status: MemberStatus }[]): Finding | undefined {
   const [target] = members.flatMap(({ status: { version, downgradeTarget = "" } }) => {
     const line = parseRelease(downgradeTarget) && minorVersion(downgradeTarget);
     return line === undefined || version.startsWith(`${line}.`) ? [] : line;
   });
   if (target === undefined) return undefined;
-  const up = expectation?.command?.("up");
   return failed(
     `a downgrade to etcd ${target} is not finished, so no member with a later version can join`,
-    up === undefined
-      ? `Restart the members with etcd ${target}, one at a time, or run ${etcdctl("downgrade cancel")}.`
-      : `Run \`${up}\`. It finishes the downgrade if etcd.release is a ${target} release, and otherwise cancels it.`,
+    hasDefinition()
+      ? `Run ${quotedCommand("up")}. It finishes the downgrade if etcd.release is a ${target} release, and otherwise cancels it.`
+      : `Restart the members with etcd ${target}, one at a time, or run ${quotedCommand("etcdctl downgrade cancel")}.`,
   );
 }
 

@@ -1,14 +1,13 @@
 import type { ICallable } from "etcd3";
 import { settle, type CallOptions, type Endpoint } from "../../client";
+import { hasDefinition, quotedCommand } from "../../common/advice";
 import { joinAnd } from "../../common/messages";
 import {
-  advisedCommand,
   describeGroups,
   groupLabels,
   noResponse,
   passed,
   skipped,
-  type AdviceContext,
   type Check,
   type CheckedMember,
   type Finding,
@@ -58,33 +57,34 @@ export const sameData: Check = {
     const notAsked: Finding[] = [];
     for (const { endpoint, client, status } of context.members) {
       const answer = await status;
-      const finding = answer.ok ? skipIfNotHashed(answer.value, context) : noResponse;
+      const finding = answer.ok ? skipIfNotHashed(answer.value) : noResponse;
       if (finding !== undefined) notAsked.push({ ...finding, endpoint });
       else if (answer.ok) members.push({ endpoint, client, status: answer.value });
     }
     const clusters = groupBy(members, ({ status }) => status.clusterId);
-    const compared = [...clusters.values()].map((cluster) => compare(cluster, context));
+    const compared = [...clusters.values()].map(compare);
     return [...(await Promise.all(compared)).flat(), ...notAsked];
   },
 };
 
-function skipIfNotHashed(
-  { isLearner, dbSizeBytes, dbSizeInUseBytes = dbSizeBytes }: MemberStatus,
-  { etcdctl }: AdviceContext,
-): Finding | undefined {
+function skipIfNotHashed({
+  isLearner,
+  dbSizeBytes,
+  dbSizeInUseBytes = dbSizeBytes,
+}: MemberStatus): Finding | undefined {
   // `isRPCSupportedForLearner` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/api/v3rpc/util.go
   if (isLearner) return skipped("learners do not support hashes");
   if (dbSizeInUseBytes <= largestHashedBytes) return undefined;
-  const command = etcdctl("endpoint hashkv --command-timeout=10m");
+  const command = quotedCommand("etcdctl endpoint hashkv --command-timeout=10m");
   return skipped(
     `database too large to hash online (${humanizeBytes(dbSizeInUseBytes)}); run ${command} off-peak`,
   );
 }
 
 /** Repeats the comparison if the hashes differ, because they also differ during a compaction. */
-async function compare(members: readonly ComparedMember[], advice: AdviceContext): Promise<Finding[]> {
+async function compare(members: readonly ComparedMember[]): Promise<Finding[]> {
   const first = await hashAll(members);
-  return checkHashes(needsRepeat(first) ? await hashAgain(members) : first, advice);
+  return checkHashes(needsRepeat(first) ? await hashAgain(members) : first);
 }
 
 async function hashAgain(members: readonly ComparedMember[]): Promise<Round> {
@@ -120,7 +120,7 @@ const needsRepeat = ({ hashed, notHashed }: Round): boolean =>
   new Set(hashed.map(({ hash, compactRevision }) => `${hash} ${compactRevision}`)).size > 1 ||
   notHashed.some(({ kind }) => kind === "compacted");
 
-export function checkHashes({ revision, hashed, notHashed }: Round, advice: AdviceContext): Finding[] {
+export function checkHashes({ revision, hashed, notHashed }: Round): Finding[] {
   const compactions = groupLabels(hashed, ({ compactRevision }) => String(compactRevision));
   const [compactRevision] = bySize(compactions)[0] ?? [];
   const isComparable = (member: Hashed): boolean => String(member.compactRevision) === compactRevision;
@@ -130,17 +130,12 @@ export function checkHashes({ revision, hashed, notHashed }: Round, advice: Advi
     ...compacted.map(({ endpoint }) => skipped("compacted during the check", endpoint)),
   ];
   return [
-    ...checkComparable(revision, hashed.filter(isComparable), notCompared.length === 0, advice),
+    ...checkComparable(revision, hashed.filter(isComparable), notCompared.length === 0),
     ...notCompared,
   ];
 }
 
-function checkComparable(
-  revision: bigint,
-  hashed: readonly Hashed[],
-  isAll: boolean,
-  advice: AdviceContext,
-): Finding[] {
+function checkComparable(revision: bigint, hashed: readonly Hashed[], isAll: boolean): Finding[] {
   const groups = bySize(groupLabels(hashed, ({ hash }) => hex(hash)));
   const [largest, second] = groups;
   if (largest === undefined) return [];
@@ -151,7 +146,7 @@ function checkComparable(
       : [passed(`hash ${hash} at revision ${revision}`)];
   }
   const hasMajority = labels.length * 2 > hashed.length;
-  const { outcome, remedy } = severityOf(hashed, corruptionRemedy(advice, hasMajority));
+  const { outcome, remedy } = severityOf(hashed, corruptionRemedy(hasMajority));
   if (!hasMajority) {
     const reason = `the members have different data at revision ${revision} (${describeGroups(groups)})`;
     return [{ outcome, kind: "different-data", reason, remedy, lasting: true }];
@@ -169,13 +164,11 @@ function checkComparable(
 }
 
 /** @param hasMajority whether most members have the same data; `undefined` if that is unknown */
-export function corruptionRemedy({ expectation, etcdctl }: AdviceContext, hasMajority?: boolean): string {
+export function corruptionRemedy(hasMajority?: boolean): string {
   // Without a definition, `up` and `restore` would change a different cluster.
-  if (expectation === undefined)
-    return `If cdktf-etcd deployed this cluster, run \`cdktf-etcd verify\` with its definition. Otherwise, remove the member whose data differs (${etcdctl("endpoint hashkv")}), run ${etcdctl("alarm disarm")}, and add the member again with an empty data directory: ${docs}.`;
-  const [up, take, restore] = ["up", "backup take", "restore"].map((words) =>
-    advisedCommand(words, expectation),
-  );
+  if (!hasDefinition())
+    return `If cdktf-etcd deployed this cluster, run \`verify\` with its definition. Otherwise, remove the member whose data differs (${quotedCommand("etcdctl endpoint hashkv")}), run ${quotedCommand("etcdctl alarm disarm")}, and add the member again with an empty data directory: ${docs}.`;
+  const [up, take, restore] = ["up", "backup take", "restore"].map((words) => quotedCommand(words));
   const repair = `Run ${up}. It replaces data that differs from the majority's, keeps the old copy, and disarms the alarm CORRUPT.`;
   const goBack = `${take}, which saves each version of the data. Then run ${restore} for the latest regular backup, or add --from NAME for one of these versions.`;
   if (hasMajority === undefined) return `${repair} If no majority has the same data, run ${goBack}`;

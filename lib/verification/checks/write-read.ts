@@ -7,6 +7,7 @@ import {
   failed,
   passed,
   requestFailure,
+  seeLogs,
   skipIfFull,
   skipped,
   type Check,
@@ -94,6 +95,6 @@ async function read(reader: MemberClient, prefix: string, written: readonly Writ
   if (missing.length === 0) return passed("read every key that was written");
   return failed(
     `did not return the keys written through ${joinAnd(missing.map(({ client }) => client.endpoint.label))}`,
-    "These members do not share one Raft log. Compare their member lists, and check the logs.",
+    `These members do not share one Raft log. Compare their member lists, and check the logs.${seeLogs()}`,
   );
 }

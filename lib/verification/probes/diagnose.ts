@@ -11,6 +11,7 @@ import {
   type ProblemKind,
   type TlsOptions,
 } from "../../client";
+import { seeLogs } from "../check";
 import type { CertificateRemedies } from "../options";
 import { clientCertificateFault, serverCertificateFaults } from "./certificate-faults";
 import { httpGet } from "./member-http";
@@ -194,7 +195,7 @@ function diagnoseSilence({ problem, probe, tls, remedies, callTimeoutMs }: Evide
   const trust = tls?.peerCa && trustOf({ ca: tls.peerCa });
   const [fault] = serverCertificateFaults({ chain, chainError: undefined }, { trust, remedies });
   if (fault === undefined || fault.kind === "server-certificate-invalid")
-    return restate(problem, "timed-out", silent, { remedy: CHECK_SILENT_MEMBER });
+    return restate(problem, "timed-out", silent, { remedy: CHECK_SILENT_MEMBER + seeLogs() });
   const subject = `${silent}: its peer certificate`;
   if (fault.kind !== "server-certificate-unknown-ca")
     return restate(problem, "outdated-peer-certificate", `${subject} ${fault.message}`, fault);

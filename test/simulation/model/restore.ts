@@ -205,7 +205,6 @@ export function runRestore(restores: Restores, run: Run, request: RestoreRequest
     onLine: run.onLine,
     timeoutMs: TIMEOUT_MS,
     confirm: () => Promise.resolve(),
-    command: (words) => words,
     operator: notModelled,
     withClient: (use) => use(undefined as never, undefined as never),
   });

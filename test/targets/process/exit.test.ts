@@ -35,6 +35,6 @@ test.each([
   writeFileSync(join(folder.dataDir, "member"), "");
   writeFileSync(folder.dataReleaseFile, "3.5.33\n/usr/bin/etcd\n");
   expect(exitError("a", folder, { how: "with code 2", release: "3.6.17", logOffset: 0 }).remedy).toContain(
-    advice.includes("damaged") ? "set etcd.release to 3.5.33 and run cdktf-etcd up" : advice,
+    advice.includes("damaged") ? "set etcd.release to 3.5.33 and run `cdktf-etcd up`" : advice,
   );
 });

@@ -25,26 +25,21 @@ test.each<[string | undefined, string, RegExp]>([
   [undefined, "inactive inactive", /^failure: .* has not run for the latest backup of a$/],
   ["a secret", "inactive inactive", /^failure: .* has not run for the latest backup of a$/],
 ])("copyProblems: judges the state %j of a service that is %j", (copy, copyUnit, expected) => {
-  const problems = copyProblems(
-    [
-      { name: "a", backups, facts: { copy, copyUnit } },
-      { name: "b", backups, facts: { copyUnit: "inactive inactive" } },
-    ],
-    String,
-  );
+  const problems = copyProblems([
+    { name: "a", backups, facts: { copy, copyUnit } },
+    { name: "b", backups, facts: { copyUnit: "inactive inactive" } },
+  ]);
   const lines = problems.map(({ isFailure, message }) => `${isFailure ? "failure" : "warning"}: ${message}`);
   expect(lines.join("\n")).toMatch(expected);
 });
 
 test("copyProblems: warns if no member has a backup to copy", () => {
-  expect(copyProblems([{ name: "b", backups, facts: {} }], String)).toMatchObject([
+  expect(copyProblems([{ name: "b", backups, facts: {} }])).toMatchObject([
     { message: expect.stringContaining("has not run yet") as string },
   ]);
 });
 
 test("copyProblems: only warns about a backup that has waited for less than two hours", () => {
   const recent = { ...backups[0]!, time: new Date(Date.now() - 3_600_000).toISOString() };
-  expect(copyProblems([{ name: "a", backups: [recent], facts: {} }], String)).toMatchObject([
-    { isFailure: false },
-  ]);
+  expect(copyProblems([{ name: "a", backups: [recent], facts: {} }])).toMatchObject([{ isFailure: false }]);
 });

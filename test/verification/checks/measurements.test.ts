@@ -4,7 +4,7 @@ import { checkFragmentation, checkSize, freeSpaceRemedy } from "../../../lib/ver
 import { checkDisk } from "../../../lib/verification/checks/disk-latency";
 import { checkLag } from "../../../lib/verification/checks/raft-lag";
 import { Metrics } from "../../../lib/verification/probes/metrics";
-import { advice, describeFindings } from "../support/facts";
+import { describeFindings } from "../support/facts";
 
 test.each([
   [0, 2 ** 31, "passed", "0 B, 0% of the 2.1 GB quota"],
@@ -39,15 +39,15 @@ test.each([
   [
     "many old revisions",
     {},
-    "Run `etcdctl compact 900 --physical --command-timeout=10m`, then `cdktf-etcd defrag`, then",
+    "Run `cdktf-etcd etcdctl compact 900 --physical --command-timeout=10m`, then `cdktf-etcd defrag`, then",
   ],
   ["compacted", { dbSizeInUseBytes: GIB, compactRevision: 900n }, "Run `cdktf-etcd defrag`, then"],
-  ["defragmented", { dbSizeBytes: GIB }, "There is room again. Run `etcdctl alarm disarm`"],
-  ["no quota", { quotaBytes: -1 }, "There is room again. Run `etcdctl alarm disarm`"],
-  ["higher quota", { quotaBytes: 4 * GIB }, "There is room again. Run `etcdctl alarm disarm`"],
+  ["defragmented", { dbSizeBytes: GIB }, "There is room again. Run `cdktf-etcd etcdctl alarm disarm`"],
+  ["no quota", { quotaBytes: -1 }, "There is room again. Run `cdktf-etcd etcdctl alarm disarm`"],
+  ["higher quota", { quotaBytes: 4 * GIB }, "There is room again. Run `cdktf-etcd etcdctl alarm disarm`"],
   ["only current keys", { compactRevision: 900n }, "The keys alone fill the database: raise"],
 ])("no-alarms: says what is left to do after NOSPACE: %s", (_, change, remedy) => {
-  expect(freeSpaceRemedy({ ...FULL, ...change }, advice)).toContain(remedy);
+  expect(freeSpaceRemedy({ ...FULL, ...change })).toContain(remedy);
 });
 
 describe("disk-latency", () => {

@@ -5,7 +5,6 @@ import { learners, noAlarms } from "../../../lib/verification/checks/member-answ
 import { compareMembership } from "../../../lib/verification/checks/membership";
 import type { MemberFacts, ListedMember } from "../../../lib/verification/probes/member-status";
 import {
-  advice,
   factsOf,
   describeFindings,
   withMemberList,
@@ -31,7 +30,7 @@ function withThirdRemoved(thirdKnows: boolean): MemberFacts[] {
 
 describe("membership, with a definition", () => {
   const findingsFor = (facts: readonly MemberFacts[]): string[] =>
-    describeFindings(compareMembership(facts, { ...advice, expectation: { members: threeMembers } }));
+    describeFindings(compareMembership(facts, threeMembers));
   const lagging = withMemberList(
     withStatus(second, { raftAppliedIndex: 5n }),
     listOf(threeMembers).slice(0, 2),
@@ -73,7 +72,7 @@ describe("membership, with a definition", () => {
 
 test("membership: does not advise changing a member's peer URLs, because the definition may be outdated", () => {
   const members = threeMembers.with(2, { ...threeMembers[2]!, peerUrls: ["https://10.0.0.9:2380"] });
-  expect(compareMembership(all, { ...advice, expectation: { members } })).toMatchObject([
+  expect(compareMembership(all, members)).toMatchObject([
     { outcome: "failed", remedy: "The definition may be out of date: get the latest one, or correct it." },
   ]);
 });
@@ -134,11 +133,11 @@ describe("membership, without a definition", () => {
       "failed: the member lists differ (etcd-1: etcd-1=https://10.0.0.1:2380,etcd-2=https://10.0.0.2:2380; etcd-2: etcd-1=p0,etcd-2=p1)",
     ],
   ])("%s", (_what, facts, expected) => {
-    expect(describeFindings(compareMembership(facts, advice))).toEqual([expected]);
+    expect(describeFindings(compareMembership(facts))).toEqual([expected]);
   });
 
   test("the remedy for members that were not checked has the endpoints of all members", () => {
-    expect(compareMembership(checked(1), advice)[0]?.remedy).toBe(
+    expect(compareMembership(checked(1))[0]?.remedy).toBe(
       "Check all members: --endpoints https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379.",
     );
   });

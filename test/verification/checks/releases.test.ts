@@ -12,7 +12,7 @@ import {
   upgradePath,
 } from "../../../lib/verification/checks/releases";
 import { checkHashes, type Hashed } from "../../../lib/verification/checks/same-data";
-import { advice, factsOf, describeFindings, run, withStatus } from "../support/facts";
+import { factsOf, describeFindings, run, withStatus } from "../support/facts";
 
 const findingsFor = (
   versions: Readonly<Record<string, readonly string[]>>,
@@ -144,8 +144,8 @@ describe("same-data", () => {
       ["skipped: no other member to compare etcd-1 with", "skipped etcd-2: no hash: timed out"],
     ],
   ])("hashes: %s", (_what, members, missing, expected) => {
-    expect(
-      describeFindings(checkHashes({ revision: 7n, hashed: members, notHashed: missing }, advice)),
-    ).toEqual(expected);
+    expect(describeFindings(checkHashes({ revision: 7n, hashed: members, notHashed: missing }))).toEqual(
+      expected,
+    );
   });
 });

@@ -1,7 +1,7 @@
 /** Responses of a simulated cluster, as plain data. */
 import { EndpointProblem, parseEndpoints } from "../../../lib/client";
 import type { ExpectedMember } from "../../../lib/verification";
-import type { AdviceContext, Check, CheckContext, Finding } from "../../../lib/verification/check";
+import type { Check, CheckContext, Finding } from "../../../lib/verification/check";
 import type { MemberFacts, ListedMember, MemberStatus } from "../../../lib/verification/probes/member-status";
 
 export interface TestMember extends ExpectedMember {
@@ -86,14 +86,9 @@ export const describeFindings = (findings: readonly Finding[]): string[] =>
   );
 
 /** For a cluster without a definition. */
-export const advice: AdviceContext = {
-  expectation: undefined,
-  etcdctl: (args) => `\`etcdctl ${args}\``,
-  defrag: "`cdktf-etcd defrag`",
-};
 
 /** Runs a check that only needs the responses. */
 export async function run(check: Check, facts: readonly MemberFacts[]): Promise<string[]> {
-  const context = { ...advice, facts: Promise.resolve(facts), members: [] } as unknown as CheckContext;
+  const context = { facts: Promise.resolve(facts), members: [] } as unknown as CheckContext;
   return describeFindings(await check.run(context));
 }

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { exitCauseIn, lastErrors, type ExitCause } from "../../../changes/log-errors";
 import { DamagedDataError, RemovedMemberError } from "../../../changes/machines";
 import { compareReleases, minorVersion } from "../../../cluster/etcd-release";
+import { quotedCommand } from "../../../common/advice";
 import { ExternalError } from "../../../common/errors";
 import { dataReleaseOf, memberFolder, OWNER_REMEDY, type MemberFolder } from "./member-folder";
 import { readRecord, type ProcessRecord } from "./record";
@@ -72,13 +73,13 @@ export function exitError(
   { how, release, logOffset }: Exit,
 ): ExternalError {
   const errors = lastErrors(folder.logFile, logOffset);
-  const log = `see \`cdktf-etcd logs ${memberName}\``;
+  const log = `see ${quotedCommand(`logs ${memberName}`)}`;
   const previous = upgradedFrom(folder, release);
   const message = `member "${memberName}": etcd exited ${how}${errors.map((line) => `\n    ${line}`).join("")}`;
   const cause = exitCauseIn(errors);
   if (previous !== undefined && errors.length > 0 && (cause ?? "damage") === "damage")
     return new ExternalError(message, {
-      remedy: `etcd ${release} cannot start with the data of etcd ${previous}. The data is kept: to return to the old release, set etcd.release to ${previous} and run cdktf-etcd up\n${log}`,
+      remedy: `etcd ${release} cannot start with the data of etcd ${previous}. The data is kept: to return to the old release, set etcd.release to ${previous} and run ${quotedCommand("up")}\n${log}`,
     });
   const remedy = cause === undefined ? log : `${ADVICE[cause](folder)}\n${log}`;
   if (cause === "removed") return new RemovedMemberError(message, { remedy });

@@ -17,6 +17,7 @@ import { relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { lastErrors } from "../../../changes/log-errors";
 import { secureContextOf } from "../../../client";
+import { quotedCommand } from "../../../common/advice";
 import { ExternalError } from "../../../common/errors";
 import { getVersion, type VersionOptions } from "../../../common/etcd-version";
 import { explainSystemError } from "../../../common/messages";
@@ -190,7 +191,7 @@ async function waitUntilServing(
   const reasons = lastErrors(folder.logFile, record.logOffset).map((line) => `\n    ${line}`);
   throw new ExternalError(
     `member "${memberName}": etcd does not respond on ${record.peerUrl} after ${timeoutMs / 1000} s${reasons.join("")}`,
-    { remedy: `see \`cdktf-etcd logs ${memberName}\`` },
+    { remedy: `see ${quotedCommand(`logs ${memberName}`)}` },
   );
 }
 
