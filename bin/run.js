@@ -16,11 +16,6 @@ const root = path.dirname(__dirname);
 const cache = path.join(root, "node_modules", ".cache", "cdktf-etcd");
 const entry = path.resolve(process.argv[2] ?? "");
 const record = path.join(cache, `${createHash("sha256").update(entry).digest("hex").slice(0, 16)}.json`);
-/** The files that define how the bundle is built. */
-const BUILD_FILES = [
-  __filename,
-  ...["etcd3.js", "messages.js"].map((file) => path.join(root, ".config", "build", file)),
-];
 /** CDKTF would be half of this program's bundle, and only `up` and `down` need it. */
 const COMMAND_LINE = path.join(root, "bin", "cdktf-etcd.ts");
 const MAX_UNUSED_AGE_MS = 60 * 60 * 1000;
@@ -49,13 +44,12 @@ async function createBundle() {
   checkPackages();
   const began = Date.now();
   const { metafile, outputFiles } = await build();
-  const sources = Object.keys(metafile.inputs).filter((input) => !/^[\w-]+:/.test(input));
-  const own = sources
+  const own = Object.keys(metafile.inputs)
     .map((input) => path.resolve(root, input))
     .filter((input) => !input.includes(`${path.sep}node_modules${path.sep}`));
   // INSTALLED stands for the files of all packages, which would take too long to check.
   const inputs = Object.fromEntries(
-    [...own, INSTALLED, ...BUILD_FILES].map((input) => [input, versionOf(input, began)]),
+    [...own, INSTALLED, __filename].map((input) => [input, versionOf(input, began)]),
   );
   const [{ contents, hash }] = outputFiles;
   const file = path.join(cache, `${path.basename(entry, ".ts")}-${hash.replace(/\W/g, "")}.js`);
@@ -75,7 +69,6 @@ function checkPackages() {
 
 async function build() {
   const esbuild = require("esbuild");
-  const etcd3 = require("../.config/build/etcd3.js");
   try {
     return await esbuild.build({
       entryPoints: [entry],
@@ -90,7 +83,6 @@ async function build() {
       outdir: cache,
       logLevel: "error",
       plugins: [
-        etcd3.plugin(),
         { name: "source-paths", setup: ({ onLoad }) => onLoad({ filter: /\.ts$/ }, defineSourcePaths) },
       ],
     });

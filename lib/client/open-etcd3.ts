@@ -17,7 +17,7 @@ interface Etcd3Options {
  * @throws UsageError for an invalid certificate or key
  */
 export function openEtcd3({ url, address, serverName }: Endpoint, { tls, leftMs }: Etcd3Options): Etcd3 {
-  // Loaded on first use, because it is slow. The build replaces this call by a faster one (.config/build/etcd3.js).
+  // Loaded on first use, because it is slow.
   const { Etcd3 } = lazyRequire("etcd3") as typeof import("etcd3");
   const { noop } = lazyRequire("cockatiel") as typeof import("cockatiel");
   const secureContext = url.startsWith("https:") ? secureContextOf(tls) : undefined;

@@ -1,6 +1,6 @@
 /** Installs the npm package in another project. */
 import clusterSchema from "../../lib/cluster/cluster.schema.json";
-import { cp, mkdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
+import { cp, mkdir, rm, symlink, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { expect, test } from "vitest";
 import type { Backup } from "../../lib/backups/backup";
@@ -25,7 +25,7 @@ test("package: the CLI can verify a cluster", async () => {
   expect(JSON.parse(stdout)).toMatchObject({ verdict: "healthy" });
 });
 
-test("package: verify --endpoints does not load code for definitions, and does not parse .proto files", async () => {
+test("package: verify --endpoints does not load code for definitions or downloads", async () => {
   const list = join(project, "list.cjs");
   await writeFile(
     list,
@@ -37,7 +37,7 @@ test("package: verify --endpoints does not load code for definitions, and does n
     .map(packageOf)
     .filter((name) => name !== undefined);
   expect(loaded).toContain("@grpc/grpc-js");
-  for (const name of ["zod", "yaml", "cdktf", "handlebars", "execa", "@grpc/proto-loader"])
+  for (const name of ["zod", "yaml", "cdktf", "handlebars", "execa", "undici"])
     expect(loaded).not.toContain(name);
 });
 
@@ -133,31 +133,6 @@ test("package: an application can run the operations on a local cluster without 
 test("package: the types contain the comments on all keys of a definition", () => {
   const declarations = "node_modules/cdktf-etcd/dist/lib/cluster/definition.d.ts";
   expect(definitionJsonSchema(join(project, declarations))).toEqual(clusterSchema);
-});
-
-test("package: contains the licenses of bundled code", async () => {
-  const folder = join(project, "node_modules", "cdktf-etcd", "dist", "lib", "client");
-  const licences = await readFile(join(folder, "LICENSES.txt"), "utf8");
-  expect(licences).toMatch(/etcd3 \d+\.\d+\.\d+ \(MIT\)/);
-  expect(licences).toContain("Permission is hereby granted");
-});
-
-test("package: uses the installed etcd3 if its version differs from the bundled one", async () => {
-  const place = join(project, "node_modules", "etcd3");
-  await rm(place);
-  try {
-    await mkdir(place);
-    await writeFile(
-      join(place, "package.json"),
-      '{ "name": "etcd3", "version": "99.0.0", "main": "index.js" }',
-    );
-    await writeFile(join(place, "index.js"), 'throw new Error("the etcd3 installed");\n');
-    const { stderr } = await runProgram(process.execPath, [CLI, ...verifyArgs()], { cwd: project });
-    expect(stderr).toContain("the etcd3 installed");
-  } finally {
-    await rm(place, { recursive: true });
-    await symlink(resolve("node_modules", "etcd3"), place);
-  }
 });
 
 test("package: import and require of discovery share the same classes", async () => {
