@@ -1,4 +1,6 @@
 /** The command `logs`. */
+import { PassThrough } from "node:stream";
+import { pipeline } from "node:stream/promises";
 import { parseTime } from "../backups/select";
 import { parseDays } from "../cluster/units";
 import { ExternalError, UsageError } from "../common/errors";
@@ -29,11 +31,10 @@ interface Line {
 const LAST_LINES = 100;
 /** Longer lines are cut, so that a log without line feeds cannot fill the memory. */
 const MAX_LINE_LENGTH = 16 * 1024;
-/** With `follow`, how long a line waits for earlier lines of other members. */
-const MERGE_WINDOW_MS = 1000;
 
 /**
- * The members' logs as readable lines, merged by time. They are untrusted: print them with `printLine`.
+ * The members' logs as readable lines: one member after another, or with `follow` as they arrive. They are untrusted:
+ * print them with `printLine`.
  *
  * @throws {UsageError} if the member or the time is invalid
  * @throws {ExternalError} if no log can be read. If only some cannot, these are warnings.
@@ -46,22 +47,24 @@ export async function* logs(options: LogsOptions, { signal, onWarning }: LogsIo)
   if ("commands" in found) return yield* found.commands;
   const width = Math.max(...found.map(({ name }) => name.length));
   let failures = 0;
-  const sources = found.map(async function* ({ name, chunks }): AsyncGenerator<Line> {
+  const sources = found.map(async function* ({ name, chunks }): AsyncGenerator<string> {
     const prefix = member === undefined ? `${name.padEnd(width)}  ` : "";
-    // A line without a time, such as one of a panic, stays after the line before it.
+    // A line without a time, such as one of a panic, has the time of the line before it.
     let timeMs = 0;
     try {
       for await (const raw of linesOf(chunks)) {
+        signal.throwIfAborted();
         const line = formatLine(raw);
         timeMs = line.timeMs || timeMs;
-        if (since === undefined || timeMs >= since.getTime()) yield { timeMs, text: prefix + line.text };
+        if (since === undefined || timeMs >= since.getTime()) yield prefix + line.text;
       }
     } catch (error) {
       if (!(error instanceof ExternalError) || ++failures === found.length) throw error;
       if (!signal.aborted) onWarning(error);
     }
   });
-  yield* mergeByTime(sources, follow, signal);
+  if (follow) yield* interleave(sources, signal);
+  else for (const source of sources) yield* source;
 }
 
 function parseSince(text: string): Date {
@@ -111,47 +114,11 @@ function formatLine(raw: string): Line {
   return { timeMs: Date.parse(/^\d{4}-\S+(?=\t)/.exec(text)?.[0] ?? ""), text };
 }
 
-/** Holds one line of each source. With `follow`, it does not wait for sources that are idle. */
-async function* mergeByTime(
-  sources: readonly AsyncIterator<Line>[],
-  follow: boolean,
-  signal: AbortSignal,
-): AsyncGenerator<string> {
-  const next = new Map<AsyncIterator<Line>, Line>();
-  const readingSince = new Map<AsyncIterator<Line>, number>();
-  const errors: unknown[] = [];
-  let wake = (): void => undefined;
-  const read = (source: AsyncIterator<Line>): void => {
-    next.delete(source);
-    readingSince.set(source, performance.now());
-    void source
-      .next()
-      .then(
-        (result) => result.done === true || next.set(source, result.value),
-        (error: unknown) => errors.push(error),
-      )
-      .then(() => {
-        readingSince.delete(source);
-        wake();
-      });
-  };
-  sources.forEach(read);
-  const timer = setInterval(() => wake(), 100);
-  try {
-    while (next.size + readingSince.size > 0) {
-      signal.throwIfAborted();
-      const [first] = [...next].sort(([, a], [, b]) => a.timeMs - b.timeMs);
-      const isAwaited = (sinceMs: number): boolean =>
-        !follow || performance.now() - sinceMs < MERGE_WINDOW_MS;
-      if (first === undefined || [...readingSince.values()].some(isAwaited))
-        await new Promise<void>((resolve) => (wake = resolve));
-      else {
-        yield first[1].text;
-        read(first[0]);
-      }
-    }
-    if (errors.length > 0) throw errors[0];
-  } finally {
-    clearInterval(timer);
-  }
+function interleave(sources: readonly AsyncIterable<string>[], signal: AbortSignal): AsyncIterable<string> {
+  const lines = new PassThrough({ objectMode: true, signal }).setMaxListeners(0);
+  Promise.all(sources.map((source) => pipeline(source, lines, { end: false }))).then(
+    () => lines.end(),
+    (error: unknown) => lines.destroy(error as Error),
+  );
+  return lines;
 }

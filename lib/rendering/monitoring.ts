@@ -5,7 +5,7 @@ import { parseDocument, stringify, type YAMLMap, type YAMLSeq } from "yaml";
 import { packageRoot } from "../common/package-root";
 
 export interface MonitoredCluster {
-  /** Must match {@link MONITORED_NAME}. */
+  /** Valid names need no escaping in a file name, YAML, PromQL, a regular expression or a template of Prometheus. */
   readonly name: string;
   /** Each address is the HOST:PORT that serves `/metrics` over plain HTTP. */
   readonly members: readonly { readonly name: string; readonly address: string }[];
@@ -20,8 +20,6 @@ export interface MonitoringFile {
   readonly content: string;
 }
 
-/** Names that need no escaping in a file name, YAML, PromQL, a regular expression or a template of Prometheus. */
-export const MONITORED_NAME = /^\w[\w-]*$/;
 export const RUNBOOK_FILE = "etcd-runbook.md";
 /** The limit of etcd's mixin. */
 const NO_QUORUM_MS = 180_000;

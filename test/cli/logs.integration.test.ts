@@ -29,7 +29,7 @@ function withLogs(...logs: readonly (readonly string[])[]): string {
   return files[0] ?? "";
 }
 
-test("logs: merges the members by time, keeps other lines, and warns about a missing log", async () => {
+test("logs: names the member in each line, keeps other lines, and warns about a missing log", async () => {
   withLogs(
     [entry(1, "first", { id: "8e9e", error: "not found", urls: ["a"] }), "panic: boom", entry(4, "last")],
     [entry(2, "second"), "2026-01-02T03:00:03.000Z\twarn\tconsole format"],
@@ -38,9 +38,9 @@ test("logs: merges the members by time, keeps other lines, and warns about a mis
   expect(stdout.split("\n")).toEqual([
     'etcd-0  2026-01-02T03:00:01.000Z  info   first  id=8e9e error="not found" urls=["a"]',
     "etcd-0  panic: boom",
+    "etcd-0  2026-01-02T03:00:04.000Z  info   last",
     "etcd-1  2026-01-02T03:00:02.000Z  info   second",
     "etcd-1  2026-01-02T03:00:03.000Z\twarn\tconsole format",
-    "etcd-0  2026-01-02T03:00:04.000Z  info   last",
     "",
   ]);
   expect(stderr).toMatch(/^warning: \S+etcd-2\/etcd.log not found/);

@@ -74,7 +74,9 @@ describe("one of three is off", OPTIONS, () => {
       TWO,
     );
     await hourlyBackup(lab, TWO);
-    expect(await succeeds(lab, "logs")).toMatch(/^warning: etcd03: not reachable[^]*Z {2}info /m);
+    const logs = await succeeds(lab, "logs");
+    expect(logs).toMatch(/^warning: etcd03: not reachable/m);
+    expect(logs).toMatch(/Z {2}info /);
   });
 
   test("up: installs renewed certificates, and names the restarts and the new member that have to wait", async () => {

@@ -156,7 +156,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     for (const name of THREE) await lab.firewall(name);
   });
 
-  test("logs: merges the journals, follows them, and leaves no journalctl behind after Ctrl-C", async () => {
+  test("logs: prints the journals, follows them, and leaves no journalctl behind after Ctrl-C", async () => {
     const output = await succeeds(lab, "logs", "--since", "1h");
     for (const name of THREE)
       expect(output).toMatch(new RegExp(`^${name}  \\S+Z  info   ready to serve client requests`, "m"));

@@ -17,9 +17,9 @@ const machines = [
   { name: "c", address: "10.0.0.3", clientAddress: "fd00::3" },
 ];
 
-async function write(definition: object | undefined, ...options: string[]): Promise<string> {
+async function write(definition: object, ...options: string[]): Promise<string> {
   inEmptyFolder();
-  if (definition !== undefined) writeFileSync("cluster.yaml", stringify({ name: "demo", ...definition }));
+  writeFileSync("cluster.yaml", stringify({ name: "demo", ...definition }));
   const { code, stdout, stderr } = await cli("monitoring", ...options);
   expect({ code, stderr }).toEqual({ code: EXIT.ok, stderr: "" });
   return stdout;
@@ -72,16 +72,6 @@ test.each([
 ])("monitoring: with %i members on AWS, an outage must last %s", async (members, duration) => {
   await write({ etcd, aws, members }, "--target", "aws");
   expect(alerts().find(({ alert }) => alert === "EtcdNoQuorum")?.for).toBe(duration);
-});
-
-test.each([
-  ["http://a:2379,b", [], ["a:2379 a:2379", "b:2379 b:2379"]],
-  ["https://a,https://[::1]:1", ["--metrics-port", "80"], ["a:2379 a:80", "[::1]:1 [::1]:80"]],
-  ["https://a:1,https://a:2", ["--metrics-port", "3,4"], ["a:1 a:3", "a:2 a:4"]],
-])("monitoring --endpoints %s %j: needs no definition", async (endpoints, options, expected) => {
-  const output = await write(undefined, "--endpoints", endpoints, "--name", "demo", ...options);
-  expect(targets()).toEqual(expected);
-  expect(output).toMatch(/cdktf-etcd verify --endpoints \S+ --name demo --skip \S+ --report/);
 });
 
 test("monitoring: each alert links to its section of the written runbook, which needs no other page", async () => {
@@ -137,16 +127,7 @@ test("monitoring --runbook-url: cannot add code to the templates of Prometheus",
 
 test.each([
   ["", /no port for metrics\n.*set etcd.metricsPort to 2381 in the definition, run `cdktf-etcd up`/],
-  ["--name a", /--name and --metrics-port require --endpoints/],
-  ["-e a", /--endpoints requires --name/],
-  ["-e a --name a --target aws", /--endpoints cannot be combined with --target/],
-  ["-e https://a --name a", /endpoints with TLS require --metrics-port/],
-  ["-e a:1,a:2 --name a --metrics-port 3", /--metrics-port does not fit 2 endpoints/],
-  ["-e a,b,c --name a --metrics-port 1,2", /--metrics-port does not fit 3 endpoints/],
-  [
-    '-e a --name ../"} --metrics-port 0 --node-exporter a --runbook-url b',
-    /--node-exporter must.*--runbook-url must.*name must.*--metrics-port must/s,
-  ],
+  ["--node-exporter a --runbook-url b", /--node-exporter must.*--runbook-url must/s],
 ])("monitoring %s: rejects the options", async (options, message) => {
   inEmptyFolder();
   writeFileSync("cluster.yaml", "name: demo");

@@ -1,6 +1,7 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
+import { parse, stringify } from "yaml";
 import { promtool } from "../support/prometheus";
 import { WatchedCluster } from "./watched-cluster";
 
@@ -11,12 +12,14 @@ interface Dashboard {
   readonly panels: readonly { readonly targets: readonly { readonly expr: string }[] }[];
 }
 
-test("monitoring: Prometheus gets the data of the dashboard, for a defined cluster and for endpoints", async () => {
+test("monitoring: Prometheus gets the data of the dashboard, for two clusters", async () => {
   const cluster = await WatchedCluster.create();
-  const { project, prometheus, metricsPort } = cluster;
-  const ports = [0, 2, 4].map((step) => metricsPort + step).join();
+  const { project, prometheus } = cluster;
+  // The second cluster has the same members under a different name.
+  const definition = parse(readFileSync(join(project.folder, "cluster.yaml"), "utf8")) as object;
+  writeFileSync(join(project.folder, "other.yaml"), stringify({ ...definition, name: "other" }));
+  await cluster.run(`monitoring --cluster other.yaml --node-exporter ${prometheus.nodeExporter}`);
   const other = `--endpoints ${project.endpoints().join()} --name other`;
-  await cluster.run(`monitoring ${other} --metrics-port ${ports} --node-exporter ${prometheus.nodeExporter}`);
   const files = [cluster.configuration(), cluster.configuration("other")];
   const checked = await promtool(["check", "config", "--lint=all", "--lint-fatal", ...files], "/");
   expect(checked.code, checked.output).toBe(0);

@@ -9,7 +9,7 @@ export function declare(program: CliCommand, run: Run): void {
   program
     .command("logs")
     .description("Print etcd's log")
-    .argument("[member]", "name of a member (default: all, merged by time)")
+    .argument("[member]", "name of a member (default: all)")
     .commonOptions("cluster", "stack", "target")
     .option("-f, --follow", "keep printing new lines until Ctrl-C")
     .option(

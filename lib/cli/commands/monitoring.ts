@@ -14,17 +14,10 @@ export function declare(program: CliCommand, run: Run): void {
     .option("--to <folder>", "folder for the files", "monitoring")
     .option("--node-exporter <host:port>", "node_exporter that serves the file of `verify`", "localhost:9100")
     .option("--runbook-url <url>", "where you publish etcd-runbook.md (default: the written file)")
-    .option("-e, --endpoints <urls>", "comma-separated client URLs of all members; ignores cluster.yaml")
-    .option("--name <name>", "with --endpoints, the name of the cluster in metrics and alerts")
-    .option(
-      "--metrics-port <ports>",
-      "with --endpoints, the port of /metrics without TLS, or one for each endpoint (default: the client port)",
-    )
     .action((options: MonitoringOptions) => run(() => monitoring(options)))
     .examples([
       "monitoring",
       "monitoring --target ssh --runbook-url https://git.example.com/ops/monitoring/etcd-runbook.md",
-      "monitoring --endpoints https://10.0.0.11:2379,https://10.0.0.12:2379 --name old --metrics-port 2381",
     ]);
 }
 
