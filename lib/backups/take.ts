@@ -14,7 +14,7 @@ import { MAX_INSPECTED_KEYS } from "../cluster/bucket";
 import { quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError } from "../common/errors";
 import type { ClusterConnection } from "../verification";
-import { humanizeBytes } from "../verification/printers/text";
+import { humanizeBytes } from "../common/messages";
 import { getStatus, listMembers } from "../verification/probes/member-status";
 import { backupName, type Backup, type BackupFacts, type BackupKind, type BackupStore } from "./backup";
 import {

@@ -64,7 +64,7 @@ export interface SourceAnswer {
   readonly misses: readonly string[];
 }
 
-export type EtcdSource = (search: EtcdSearch) => Promise<SourceAnswer>;
+export type EtcdFinder = (search: EtcdSearch) => Promise<SourceAnswer>;
 
 /** Why a release does not match `wanted`; undefined if it does. */
 export function releaseMismatch(release: string, wanted: string | undefined): string | undefined {

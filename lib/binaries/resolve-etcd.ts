@@ -19,7 +19,7 @@ import {
   releaseMismatch,
   type EtcdProgram,
   type EtcdSearch,
-  type EtcdSource,
+  type EtcdFinder,
   type FoundEtcd,
   type MemberEtcd,
 } from "./etcd-source";
@@ -50,10 +50,10 @@ export interface ResolveEtcdOptions {
 }
 
 /** Sources in order: installed binaries first, downloads last. */
-const LOCAL_SOURCES: readonly EtcdSource[] = [fromMembers, fromPath, fromCache];
-const download: EtcdSource = (search) =>
+const LOCAL_SOURCES: readonly EtcdFinder[] = [fromMembers, fromPath, fromCache];
+const download: EtcdFinder = (search) =>
   fromRelease({ ...search, release: downloadableRelease(search.release) });
-const SOURCES: Readonly<Record<EtcdProgram, readonly EtcdSource[]>> = {
+const SOURCES: Readonly<Record<EtcdProgram, readonly EtcdFinder[]>> = {
   etcd: [...LOCAL_SOURCES, download, fromPackage],
   etcdctl: [fromCache, download, fromPackage],
   etcdutl: [fromCache, download],

@@ -1,10 +1,10 @@
 import { EndpointProblem, type ClusterClient, type MemberClient } from "../client";
 import { failureTolerance } from "../cluster/cluster";
 import { ExternalError } from "../common/errors";
-import { joinAnd, quoteForShell } from "../common/messages";
+import { humanizeBytes, joinAnd, quoteForShell } from "../common/messages";
 import type { ClusterConnection } from "../verification";
 import { haveSameAddress } from "../verification/addresses";
-import { humanizeBytes, humanizeDuration } from "../verification/printers/text";
+import { humanizeDuration } from "../verification/printers/text";
 import {
   getStatus,
   listMembers,

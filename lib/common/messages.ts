@@ -17,6 +17,28 @@ export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
 
+const byteUnits = ["B", "kB", "MB", "GB", "TB", "PB", "EB"] as const;
+
+/**
+ * A size in the format of etcdctl: `Bytes` of https://github.com/dustin/go-humanize, SI units, one decimal below ten.
+ */
+export function humanizeBytes(bytes: number): string {
+  if (bytes < 10) return `${bytes} B`;
+  let exponent = 0;
+  while (bytes >= 1000 ** (exponent + 1) && exponent < byteUnits.length - 1) {
+    exponent += 1;
+  }
+  const value = Math.floor((bytes / 1000 ** exponent) * 10 + 0.5) / 10;
+  return `${value < 10 ? value.toFixed(1) : roundHalfToEven(value)} ${byteUnits[exponent]}`;
+}
+
+/** Rounds like Go's `%.0f`. JavaScript's toFixed(0) rounds 0.5 up. */
+function roundHalfToEven(value: number): number {
+  const floor = Math.floor(value);
+  const isHalf = value - floor === 0.5;
+  return isHalf ? floor + (floor % 2) : Math.round(value);
+}
+
 /** The description of a system error, e.g. `permission denied`; the message of other errors. */
 export function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);

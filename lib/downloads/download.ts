@@ -1,17 +1,14 @@
 import { createHash } from "node:crypto";
 import { open } from "node:fs/promises";
-import type { IncomingMessage } from "node:http";
 import { text as readText } from "node:stream/consumers";
+import type * as Undici from "undici";
 import { ExternalError } from "../common/errors";
-import { httpGet } from "./http-get";
+import { lazyRequire } from "../common/lazy-require";
+import { humanizeBytes } from "../common/messages";
 import { proxyFor } from "./proxy";
 
-export interface DownloadOptions {
+interface RequestOptions {
   readonly url: string;
-  /** Replaced by each attempt. */
-  readonly file: string;
-  /** 64 hexadecimal digits. */
-  readonly sha256: string;
   readonly signal?: AbortSignal | undefined;
   /**
    * Limit for name lookup, connection and redirects. Short, so that a missing network is reported soon. @default 10000
@@ -29,110 +26,102 @@ export interface DownloadOptions {
   readonly onProgress?: (receivedBytes: number, totalBytes: number | undefined) => void;
 }
 
-/** An error that is worth a retry, e.g. an overloaded server or a broken connection. */
-class TransientError extends ExternalError {}
+export interface DownloadOptions extends RequestOptions {
+  readonly file: string;
+  /** 64 hexadecimal digits. */
+  readonly sha256: string;
+}
+
+/** An overloaded server and a broken connection are worth a retry, but a missing network is not. */
+const RETRY = {
+  statusCodes: [408, 429, 500, 502, 503, 504],
+  errorCodes: ["ECONNRESET", "EPIPE", "UND_ERR_SOCKET", "UND_ERR_BODY_TIMEOUT"],
+  retryAfter: false,
+};
 
 /**
  * Downloads a file and checks its checksum.
  * @throws ExternalError if the download fails or the checksum is different
  */
 export async function download(options: DownloadOptions): Promise<void> {
-  const { ExponentialBackoff, handleWhen, retry } = await import("cockatiel");
-  const policy = retry(
-    handleWhen((error) => error instanceof TransientError),
-    {
-      maxAttempts: (options.attempts ?? 3) - 1,
-      backoff: new ExponentialBackoff({ initialDelay: 500, maxDelay: 5_000 }),
-    },
-  );
-  const got = await policy.execute(() => fetchOnce(options), options.signal);
-  if (got === options.sha256.toLowerCase()) return;
-  throw new ExternalError(
-    `${options.url} has a wrong checksum: sha256 is ${got}, expected ${options.sha256}`,
-  );
-}
-
-/** @returns the sha256 of the downloaded file */
-async function fetchOnce(options: DownloadOptions): Promise<string> {
-  const { file, signal } = options;
-  const { answerTimeoutMs = 10_000, silenceTimeoutMs = 20_000, totalTimeoutMs = 1_800_000 } = options;
-  const abort = new AbortController();
-  const deadline = AbortSignal.timeout(totalTimeoutMs);
-  const abortSignals = AbortSignal.any([abort.signal, deadline, ...(signal === undefined ? [] : [signal])]);
-  const url = describeRoute(options.url);
+  const { url, file, sha256 } = options;
+  const hash = createHash("sha256");
   const target = await open(file, "w");
-  let timer = setTimeout(() => abort.abort(), answerTimeoutMs);
-  let answered = false;
   try {
-    const response = await httpGet(options.url, abortSignals);
-    if (response.statusCode !== 200) throw refusal(url, response);
-    answered = true;
-    const hash = createHash("sha256");
-    const totalBytes = Number(response.headers["content-length"] ?? Number.NaN);
-    let receivedBytes = 0;
-    for await (const chunk of limited(response, options.maxBytes ?? 500_000_000, url)) {
-      clearTimeout(timer);
-      timer = setTimeout(() => abort.abort(), silenceTimeoutMs);
+    for await (const chunk of get(options)) {
       hash.update(chunk);
-      await target.write(chunk);
-      receivedBytes += chunk.length;
-      options.onProgress?.(receivedBytes, Number.isNaN(totalBytes) ? undefined : totalBytes);
+      await target.appendFile(chunk);
     }
-    return hash.digest("hex");
-  } catch (error) {
-    if (error instanceof ExternalError) throw error;
-    if (signal?.aborted) throw new ExternalError(`interrupted while downloading ${url}`);
-    if (deadline.aborted) throw new ExternalError(`${url}: not complete after ${totalTimeoutMs / 1000} s`);
-    if (abort.signal.aborted) {
-      if (answered) throw new TransientError(`${url}: no data received for ${silenceTimeoutMs / 1000} s`);
-      throw new ExternalError(`${url}: no response within ${answerTimeoutMs / 1000} s`);
-    }
-    throw brokenConnection(url, error, answered);
   } finally {
-    clearTimeout(timer);
     await target.close();
   }
+  const got = hash.digest("hex");
+  if (got !== sha256.toLowerCase())
+    throw new ExternalError(`${url} has a wrong checksum: sha256 is ${got}, expected ${sha256}`);
 }
 
-/** @throws ExternalError if the response is longer than `maxBytes` */
-async function* limited(response: IncomingMessage, maxBytes: number, url: string): AsyncGenerator<Buffer> {
-  let receivedBytes = 0;
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    receivedBytes += chunk.length;
-    if (receivedBytes > maxBytes) throw new ExternalError(`${url}: larger than ${maxBytes / 1e6} MB`);
-    yield chunk;
+/** The body of the response. Failures are `ExternalError`s. */
+async function* get(options: RequestOptions): AsyncGenerator<Buffer> {
+  const { url, signal, attempts = 3, maxBytes = 500_000_000 } = options;
+  const { answerTimeoutMs = 10_000, silenceTimeoutMs = 20_000, totalTimeoutMs = 1_800_000 } = options;
+  const proxy = proxyFor(url);
+  const route = proxy === undefined ? url : `${url} (through the proxy ${proxy.url.origin})`;
+  const { Agent, interceptors, request } = lazyRequire("undici") as typeof Undici;
+  const agent = new Agent({ factory: (origin) => dispatcherFor(new URL(origin), new URL(url)) });
+  const timeout = new AbortController();
+  const limit = (ms: number, what: string) => setTimeout(() => timeout.abort(`${what} ${ms / 1000} s`), ms);
+  const answerTimer = limit(answerTimeoutMs, "no response within");
+  const totalTimer = limit(totalTimeoutMs, "not complete after");
+  const stop = AbortSignal.any([timeout.signal, ...(signal === undefined ? [] : [signal])]);
+  // undici ignores the signal while it connects.
+  stop.addEventListener("abort", () => void agent.destroy());
+  try {
+    stop.throwIfAborted();
+    const { statusCode, headers, body } = await request(url, {
+      dispatcher: agent.compose(
+        interceptors.retry({ ...RETRY, maxRetries: attempts - 1 }),
+        interceptors.redirect({ maxRedirections: 10 }),
+      ),
+      signal: stop,
+      bodyTimeout: silenceTimeoutMs,
+      // After a retry, undici 6 never resumes a response that a full buffer has paused.
+      highWaterMark: maxBytes,
+    });
+    clearTimeout(answerTimer);
+    if (statusCode !== 200) {
+      await body.dump();
+      throw new Error(`HTTP status ${statusCode}`);
+    }
+    let receivedBytes = 0;
+    for await (const chunk of body as AsyncIterable<Buffer>) {
+      receivedBytes += chunk.length;
+      if (receivedBytes > maxBytes) throw new Error(`larger than ${humanizeBytes(maxBytes)}`);
+      yield chunk;
+      options.onProgress?.(receivedBytes, Number(headers["content-length"]) || undefined);
+    }
+  } catch (cause) {
+    if (signal?.aborted) throw new ExternalError(`interrupted while downloading ${route}`);
+    // After the last retry, the error has the status.
+    const { statusCode = 0, message, code } = cause as NodeJS.ErrnoException & { statusCode?: number };
+    const reason = statusCode >= 400 ? `HTTP status ${statusCode}` : message || code;
+    throw new ExternalError(`${route}: ${String(timeout.signal.reason ?? reason)}`, { cause });
+  } finally {
+    clearTimeout(answerTimer);
+    clearTimeout(totalTimer);
+    await agent.destroy();
   }
 }
 
-/** The URL, and the proxy if one is used, for error messages. */
-function describeRoute(url: string): string {
-  const proxy = proxyFor(url);
-  return proxy === undefined ? url : `${url} (through the proxy ${proxy.url.origin})`;
-}
-
-function refusal(url: string, response: IncomingMessage): ExternalError {
-  response.destroy();
-  const { statusCode: status = 0 } = response;
-  if (status === 407)
-    return new ExternalError(
-      `${url}: the proxy rejects the user name or password, or requires them: http://USER:PASSWORD@HOST:PORT`,
-    );
-  const words = `${url}: HTTP status ${status}`;
-  return status >= 500 || status === 429 || status === 408
-    ? new TransientError(words)
-    : new ExternalError(words);
-}
-
-function brokenConnection(url: string, error: unknown, answered: boolean): unknown {
-  if (!(error instanceof Error)) return error;
-  const code = "code" in error ? String(error.code) : error.name;
-  // Errors of the file, e.g. a full disk, are not network errors.
-  if ("syscall" in error && error.syscall === "write" && !["ECONNRESET", "EPIPE"].includes(code))
-    return error;
-  const words = `${url}: ${error.message || code}`;
-  return answered || code === "ECONNRESET" || code === "EPIPE"
-    ? new TransientError(words, { cause: error })
-    : new ExternalError(words, { cause: error });
+/** Chooses the route for each server, because a redirect can lead to a host in NO_PROXY. */
+function dispatcherFor(server: URL, requested: URL): Undici.Dispatcher {
+  if (requested.protocol === "https:" && server.protocol !== "https:")
+    throw new Error(`${requested.origin} redirects to ${server.origin}, which is not encrypted`);
+  const { Pool, ProxyAgent } = lazyRequire("undici") as typeof Undici;
+  const proxy = proxyFor(server);
+  // Many proxies allow tunnels only for https.
+  return proxy === undefined
+    ? new Pool(server)
+    : new ProxyAgent({ uri: proxy.url.href, headers: proxy.headers, proxyTunnel: false });
 }
 
 const MAX_CHECKSUMS_BYTES = 1_000_000;
@@ -152,19 +141,8 @@ export async function fetchChecksums(
   url: string,
   { timeoutMs = 3_000, signal }: ChecksumsOptions = {},
 ): Promise<ReadonlyMap<string, string>> {
-  const timeout = AbortSignal.timeout(timeoutMs);
-  const route = describeRoute(url);
-  let text: string;
-  try {
-    const response = await httpGet(url, signal === undefined ? timeout : AbortSignal.any([signal, timeout]));
-    if (response.statusCode !== 200) throw refusal(route, response);
-    text = await readText(limited(response, MAX_CHECKSUMS_BYTES, route));
-  } catch (error) {
-    if (error instanceof ExternalError) throw error;
-    if (signal?.aborted) throw new ExternalError(`interrupted while downloading ${route}`);
-    if (timeout.aborted) throw new ExternalError(`${route}: no response within ${timeoutMs / 1000} s`);
-    throw brokenConnection(route, error, false);
-  }
+  const limits = { answerTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs, maxBytes: MAX_CHECKSUMS_BYTES };
+  const text = await readText(get({ url, signal, attempts: 1, ...limits }));
   const checksums = new Map(
     [...text.matchAll(/^([0-9a-f]{64}) [ *](\S+)$/gim)].map(([, sum, file]) => [file!, sum!.toLowerCase()]),
   );

@@ -1,4 +1,5 @@
 import { BlockList, isIP } from "node:net";
+import { unescape } from "node:querystring";
 import { ExternalError } from "../common/errors";
 
 /** An HTTP proxy. */
@@ -16,7 +17,8 @@ const DEFAULT_PORTS: Readonly<Record<string, string>> = { "http:": "80", "https:
 
 /**
  * The proxy for a URL, from the same variables as in curl: HTTP_PROXY, HTTPS_PROXY, ALL_PROXY and NO_PROXY, in lower or
- * upper case.
+ * upper case. The S3 client cannot use `EnvHttpProxyAgent` of undici 6, for which `amazonaws.com` in NO_PROXY would
+ * also not match subdomains.
  *
  * @throws {ExternalError} if the variable is not the URL of an HTTP proxy
  */
@@ -70,18 +72,9 @@ function parseProxy(name: string, value: string): Proxy {
     throw new ExternalError(
       `the environment variable ${name} must be the URL of an HTTP proxy, got ${protocol}//${host}`,
     );
-  const credentials = Buffer.from([username, password].map(decode).join(":")).toString("base64");
+  const credentials = Buffer.from(unescape(`${username}:${password}`)).toString("base64");
   return {
     url: new URL(`${protocol}//${host}`),
     headers: username === "" ? {} : { "proxy-authorization": `Basic ${credentials}` },
   };
-}
-
-/** Keeps a "%" that does not encode a character. */
-function decode(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
 }

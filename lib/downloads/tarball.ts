@@ -3,10 +3,11 @@ import { createReadStream } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { humanizeBytes } from "../common/messages";
 import { withScratchFolder } from "./cache";
 import { download, type DownloadOptions } from "./download";
 
-export interface TarballRequest {
+interface CachedTarballOptions {
   readonly url: string;
   /** 64 hexadecimal digits. */
   readonly sha256: string;
@@ -36,7 +37,7 @@ export function tarballPath(request: { cacheDir: string; sha256: string; url?: s
  *
  * @throws ExternalError if the download fails or the checksum is different
  */
-export async function cachedTarball(request: TarballRequest): Promise<CachedTarball> {
+export async function cachedTarball(request: CachedTarballOptions): Promise<CachedTarball> {
   const { url, sha256, cacheDir, signal, say } = request;
   const file = tarballPath(request);
   const kept = await sha256OfFile(file);
@@ -55,14 +56,13 @@ export async function cachedTarball(request: TarballRequest): Promise<CachedTarb
   return { file, from: "download" };
 }
 
-function reportProgress(say: TarballRequest["say"]): NonNullable<DownloadOptions["onProgress"]> {
+function reportProgress(say: CachedTarballOptions["say"]): NonNullable<DownloadOptions["onProgress"]> {
   let last = performance.now();
-  const megabytes = (bytes: number): string => (bytes / 1e6).toFixed(1);
   return (receivedBytes, totalBytes) => {
     if (performance.now() - last < PROGRESS_EVERY_MS) return;
     last = performance.now();
-    const total = totalBytes === undefined ? "" : ` of ${megabytes(totalBytes)}`;
-    say(`  ${megabytes(receivedBytes)}${total} MB`);
+    const total = totalBytes === undefined ? "" : ` of ${humanizeBytes(totalBytes)}`;
+    say(`  ${humanizeBytes(receivedBytes)}${total}`);
   };
 }
 

@@ -9,7 +9,7 @@ import { failureTolerance, hasManagedPki, type Cluster } from "../cluster/cluste
 import { TRAITS } from "../cluster/traits";
 import { commandFor, quotedCommand } from "../common/advice";
 import { CdktfEtcdError } from "../common/errors";
-import { counted, explainSystemError, joinAnd, oneLine } from "../common/messages";
+import { counted, explainSystemError, humanizeBytes, joinAnd, oneLine } from "../common/messages";
 import { withMembers, type ConnectionOptions } from "../connection/connect";
 import { deployedOutputs } from "../connection/deployed";
 import { dueForPerson, dueLeaves } from "../pki/due";
@@ -24,7 +24,6 @@ import type { Deployment } from "../targets/target";
 import { status } from "../verification";
 import { checkFragmentation } from "../verification/checks/database";
 import { countsOf, groupResults, verdictOf } from "../verification/printers/summary";
-import { humanizeBytes } from "../verification/printers/text";
 import { listMembers, type MemberStatus } from "../verification/probes/member-status";
 import { drillBackup, listBackups } from "./backups";
 import { openOptions, type ClusterOptions } from "./options";

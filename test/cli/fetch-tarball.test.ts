@@ -97,6 +97,15 @@ describe("aws fetch-tarball: proxy", () => {
     expect(seen).toEqual([[MIRROR, `Basic ${btoa("user:p@ss")}`]]);
   });
 
+  test("reports that HTTP_PROXY requires a password", async () => {
+    order(MIRROR);
+    vi.stubEnv("HTTP_PROXY", `127.0.0.1:${port()}`);
+    handler = (_, response) => response.writeHead(407).end("Please log in");
+    const { code, stderr } = await fetchTarball();
+    expect(code).toBe(EXIT.external);
+    expect(stderr).toContain("Proxy Authentication Required (407)");
+  });
+
   test("does not print the password if https_proxy rejects it", async () => {
     order("https://mirror.example/etcd.tar.gz");
     vi.stubEnv("https_proxy", `user:secret@localhost:${port()}`);
@@ -108,9 +117,7 @@ describe("aws fetch-tarball: proxy", () => {
     const { code, stdout, stderr } = await fetchTarball();
     expect(code).toBe(EXIT.external);
     expect(tunnels).toEqual(["mirror.example:443"]);
-    expect(stderr).toContain(
-      `(through the proxy http://localhost:${port()}): the proxy rejects the user name`,
-    );
+    expect(stderr).toContain(`(through the proxy http://localhost:${port()}): Proxy response (407)`);
     expect(stdout + stderr).not.toContain("secret");
   });
 

@@ -4,7 +4,8 @@ import { renderTable, type CheckResult, type VerificationReport } from "../../li
 import { formats, printers } from "../../lib/verification/printers";
 import { renderJson, renderStatusJson } from "../../lib/verification/printers/json";
 import { renderStatusTable } from "../../lib/verification/printers/status-table";
-import { humanizeBytes, humanizeDuration } from "../../lib/verification/printers/text";
+import { humanizeBytes } from "../../lib/common/messages";
+import { humanizeDuration } from "../../lib/verification/printers/text";
 import { hostileReport, reportOfMany, sampleReport } from "./support/sample-report";
 
 const print = (name: (typeof formats)[number], report: VerificationReport): string => printers[name](report);

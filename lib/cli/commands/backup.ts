@@ -5,7 +5,7 @@ import { printLine, printNotice } from "../../common/print";
 import type { BackupOptions } from "../../operations/backups";
 import type { Io } from "../../project/io";
 import { oneOf } from "../../project/options";
-import { humanizeBytes } from "../../verification/printers/text";
+import { humanizeBytes } from "../../common/messages";
 import type { CliCommand } from "../common-options";
 import type { Run } from "../exit-codes";
 import { terminalIo } from "../output/confirm-plan";

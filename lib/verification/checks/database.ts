@@ -11,7 +11,7 @@ import {
   type Check,
   type Finding,
 } from "../check";
-import { humanizeBytes } from "../printers/text";
+import { humanizeBytes } from "../../common/messages";
 import type { MemberStatus } from "../probes/member-status";
 
 /**

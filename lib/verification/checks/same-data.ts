@@ -1,7 +1,7 @@
 import type { ICallable } from "etcd3";
 import { settle, type CallOptions, type Endpoint } from "../../client";
 import { hasDefinition, quotedCommand } from "../../common/advice";
-import { joinAnd } from "../../common/messages";
+import { humanizeBytes, joinAnd } from "../../common/messages";
 import {
   describeGroups,
   groupLabels,
@@ -13,7 +13,6 @@ import {
   type Finding,
 } from "../check";
 import { groupBy } from "../group-by";
-import { humanizeBytes } from "../printers/text";
 import { getStatus, type MemberStatus } from "../probes/member-status";
 
 /**

@@ -1,7 +1,7 @@
 import { renderColumns } from "../../common/columns";
-import { oneLine } from "../../common/messages";
+import { humanizeBytes, oneLine } from "../../common/messages";
 import type { EndpointStatus, PrinterOptions } from "../report";
-import { humanizeBytes, wrap } from "./text";
+import { wrap } from "./text";
 
 const HEADERS = ["MEMBER", "ENDPOINT", "VERSION", "DB SIZE", "ROLE", "TERM", "RAFT INDEX"] as const;
 

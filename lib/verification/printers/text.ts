@@ -44,28 +44,6 @@ export function wrap(
   return [...lines, line];
 }
 
-const byteUnits = ["B", "kB", "MB", "GB", "TB", "PB", "EB"] as const;
-
-/**
- * A size in the format of etcdctl: `Bytes` of https://github.com/dustin/go-humanize, SI units, one decimal below ten.
- */
-export function humanizeBytes(bytes: number): string {
-  if (bytes < 10) return `${bytes} B`;
-  let exponent = 0;
-  while (bytes >= 1000 ** (exponent + 1) && exponent < byteUnits.length - 1) {
-    exponent += 1;
-  }
-  const value = Math.floor((bytes / 1000 ** exponent) * 10 + 0.5) / 10;
-  return `${value < 10 ? value.toFixed(1) : roundHalfToEven(value)} ${byteUnits[exponent]}`;
-}
-
-/** Rounds like Go's `%.0f`. JavaScript's toFixed(0) rounds 0.5 up. */
-function roundHalfToEven(value: number): number {
-  const floor = Math.floor(value);
-  const isHalf = value - floor === 0.5;
-  return isHalf ? floor + (floor % 2) : Math.round(value);
-}
-
 const durationUnits = [
   { name: "d", ms: 86_400_000 },
   { name: "h", ms: 3_600_000 },

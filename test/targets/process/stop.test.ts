@@ -20,7 +20,7 @@ test("stopMember: stops the process and keeps the data", async () => {
   const result = await stopMember({ folder, memberName: "a" });
 
   expect(result.message).toBe(`process ${record.pid} stopped`);
-  expect(result.data).toMatch(/^data kept in .*\/members\/a\/data \(\d+ MiB\)$/);
+  expect(result.data).toMatch(/^data kept in .*\/members\/a\/data \(\d+ MB\)$/);
   expect(isRunning(record)).toBe(false);
   expect(existsSync(folder.logFile)).toBe(true);
   expect(readRecord(folder)).toEqual({ kind: "none" });

@@ -2,6 +2,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { lstat } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { ExternalError } from "../../../common/errors";
+import { humanizeBytes } from "../../../common/messages";
 import { pollUntil } from "../../../common/poll";
 import { hasLog, writeDataRelease, type MemberFolder } from "./member-folder";
 import { isRunning, readRecord, removeRecord, type ProcessIdentity } from "./record";
@@ -91,7 +92,7 @@ function signalProcess(record: ProcessIdentity, signal: NodeJS.Signals): void {
 
 async function dataOf(folder: MemberFolder): Promise<StopResult["data"]> {
   if (!existsSync(folder.dataDir)) return undefined;
-  return `data kept in ${relative("", folder.dataDir)} (${formatBytes(await sizeOf(folder.dataDir))})`;
+  return `data kept in ${relative("", folder.dataDir)} (${humanizeBytes(await sizeOf(folder.dataDir))})`;
 }
 
 // Counts blocks instead of file sizes, because etcd preallocates its write-ahead log.
@@ -101,12 +102,4 @@ async function sizeOf(path: string): Promise<number> {
   let bytes = 0;
   for (const name of readdirSync(path)) bytes += await sizeOf(join(path, name));
   return bytes;
-}
-
-/** Uses binary units, like the definition. */
-function formatBytes(bytes: number): string {
-  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
-  const step = Math.min(units.length - 1, bytes > 0 ? Math.floor(Math.log2(bytes) / 10) : 0);
-  const value = bytes / 1024 ** step;
-  return `${value < 10 && step > 0 ? value.toFixed(1) : Math.round(value)} ${units[step]}`;
 }
