@@ -31,14 +31,14 @@ execFileSync(
 const VERIFICATION = "lib/verification/index";
 const OPERATIONS = "lib/operations/index";
 const CLI = "bin/cdktf-etcd";
-/** Not bundled: with two copies of an error class, `instanceof` would not work. */
-const ERRORS = "lib/common/errors";
+/** These must exist only once: `instanceof` compares the error classes, and advice keeps the options of the run. */
+const COMMON = ["lib/common/errors", "lib/common/advice"];
 const CLIENT = "lib/client/index";
 
-await bundle(CLIENT, [ERRORS]);
-await bundle(VERIFICATION, [ERRORS, CLIENT]);
-await bundle(OPERATIONS, [ERRORS, CLIENT, VERIFICATION]);
-await bundle(CLI, [ERRORS, CLIENT, VERIFICATION]);
+await bundle(CLIENT, COMMON);
+await bundle(VERIFICATION, [...COMMON, CLIENT]);
+await bundle(OPERATIONS, [...COMMON, CLIENT, VERIFICATION]);
+await bundle(CLI, [...COMMON, CLIENT, VERIFICATION]);
 chmodSync(join(dist, `${CLI}.js`), 0o755);
 
 async function bundle(module, sharedModules) {

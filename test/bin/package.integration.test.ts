@@ -37,6 +37,8 @@ test("package: verify --endpoints does not load code for definitions or download
     .map(packageOf)
     .filter((name) => name !== undefined);
   expect(loaded).toContain("@grpc/grpc-js");
+  // With a copy in each bundle, the advice of `verify` would lack the options of the run.
+  expect(stderr).toContain("dist/lib/common/advice.js");
   for (const name of ["zod", "yaml", "cdktf", "handlebars", "execa", "undici"])
     expect(loaded).not.toContain(name);
 });
