@@ -1,136 +1,154 @@
 import { failureTolerance } from "../cluster/cluster";
+import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
-import { compare, describe, isWanted, restartCostsQuorum, type Step, type StepKind } from "./compare";
-import { isUndecided, repairOf } from "./corruption";
-import type { EtcdApi } from "./etcd-api";
+import type { Progress } from "../common/print";
+import { compare, describe, isWanted, restartCostsQuorum, type Step } from "./compare";
 import { downtimeError } from "./guards";
 import type { WaitOptions } from "./health";
 import { DamagedDataError, LostDataError, SituationChangedError, type Machines } from "./machines";
 import { abandonedDowngradeIn } from "./releases";
-import { isAway, votersOf, type Corruption, type Situation } from "./situation";
+import { votersOf, type Situation } from "./situation";
 import { carryOut, discardFirstAttempt, noQuorum, setDamagedDataAside, untilObserved } from "./steps";
 import { mustWait } from "./unreachable";
 
-export interface ApplyOptions extends WaitOptions, Pick<Situation, "restart" | "corruption"> {
-  /** Whether a restart may cost the quorum. @default false */
-  readonly allowDowntime?: boolean;
-  /** @default - steps of all kinds */
-  readonly only?: StepKind | undefined;
+interface StepLimits {
+  /** Whether a restart may cost the quorum. */
+  readonly allowDowntime: boolean;
+  readonly onlyRemovals: boolean;
+}
+
+interface ApplyOptions extends StepLimits, Pick<Situation, "restart" | "corruption"> {
+  /** How long to wait, each time, until the members are ready for the next change. */
+  readonly timeoutMs: number;
   /** Is called whenever steps are due. */
   readonly beforeSteps?: (situation: Situation) => Promise<void>;
 }
 
+/** The steps of {@link compare} that a run can carry out. */
+export const possibleSteps = (situation: Situation, { allowDowntime, onlyRemovals }: StepLimits): Step[] =>
+  compare(situation).filter(
+    (step) => (!onlyRemovals || step.kind === "remove") && !mustWait(step, situation, allowDowntime),
+  );
+
 /**
- * Carries out the steps of {@link compare}, one member at a time. If it is interrupted, the next run continues, because
- * it compares again.
+ * Carries out the possible steps, one member at a time. If it is interrupted, the next run continues, because it
+ * compares again.
  *
  * @returns the situation after the last step
  * @throws {ExternalError} at the first step that fails; the other members are left as they are
  */
-export async function applyChanges(machines: Machines, options: ApplyOptions): Promise<Situation> {
-  const { signal, onLine, only, allowDowntime = false } = options;
-  const done = new Map<string, Step>();
-  const restart = new Set(options.restart);
-  let { corruption } = options;
-  let isWithoutQuorum = false;
-  // A former member exits again if an interrupted run has already removed it. Then the others do not need it.
-  // If it is back in the definition, only the saved list shows this, where it is a learner.
-  const mayBeRemoved = (name: string, situation: Situation): boolean =>
-    !isWanted(name, situation) ||
-    (!situation.hasQuorum && situation.listed.some((one) => one.name === name && one.isLearner));
-  const dueSteps = (steps: readonly Step[], situation: Situation): readonly Step[] =>
-    nextSteps(steps, situation).filter(
-      (step) => step.kind !== "start" || !mayBeRemoved(step.member, situation) || !done.has(describe(step)),
-    );
-  const untilLeaderOrWork = (): Promise<boolean> =>
-    untilObserved(
-      machines,
-      options,
-      (now) => now.hasQuorum || dueSteps(compare({ ...now, corruption }), now).length > 0,
-    );
+export async function applyChanges(
+  machines: Machines,
+  options: ApplyOptions,
+  progress: Progress,
+): Promise<Situation> {
+  const rollout = new Rollout(machines, options, { ...progress, timeoutMs: options.timeoutMs });
   for (;;) {
-    signal.throwIfAborted();
-    const observed = await machines.observe();
-    // The plan cannot know this if the members were stopped.
-    const downgrade = abandonedDowngradeIn(observed);
-    if (downgrade !== undefined) {
-      await machines.etcd.cancelDowngrade(observed.listed);
-      onLine(`canceled the unfinished downgrade to etcd ${downgrade}`);
-    }
-    isWithoutQuorum &&= !observed.hasQuorum;
-    const mustRestartTogether = observed.mustRestartTogether === true || isWithoutQuorum;
-    const situation = { restart, ...observed, corruption, mustRestartTogether };
-    const steps = compare(situation).filter(
-      (step) => step.kind === (only ?? step.kind) && !mustWait(step, situation, allowDowntime),
-    );
-    // Without a quorum, the steps of this kind are not known.
-    if (only !== undefined && !situation.hasQuorum) {
-      if (await untilObserved(machines, options, ({ hasQuorum }) => hasQuorum)) continue;
-      throw noQuorum();
-    }
-    const next = dueSteps(steps, situation);
-    if (next.length === 0) {
-      const isNew = !situation.hasQuorum && [...done.values()].some(({ kind }) => kind === "create");
-      if (steps.length === 0 && !isNew) {
-        // Members that were stopped report an unfinished downgrade only when they have a leader.
-        if (!situation.hasQuorum && done.size > 0 && (await untilLeaderOrWork())) continue;
-        return situation;
-      }
-      onLine("waiting until the members elect a leader");
-      // For example because the project's folder was moved, so that members no longer find their certificates.
-      isWithoutQuorum = !(await untilLeaderOrWork());
-      if (isWithoutQuorum && !steps.some(({ kind }) => kind === "restart")) throw noQuorum();
-      continue;
-    }
-    if (!allowDowntime) refuseOutage(next, situation);
-    await machines.checkLock?.();
-    await options.beforeSteps?.(situation);
-    for (const step of next) {
-      if (done.has(describe(step)))
-        throw new ExternalError(`${describe(step)}: this has been done, but is needed again`, {
-          remedy: "see `cdktf-etcd logs`",
-        });
-      done.set(describe(step), step);
-    }
-    try {
-      await carryOutAll(next, situation, machines, options);
-      next.forEach(({ member }) => restart.delete(member));
-      if (next.some(({ kind }) => kind === "disarm")) corruption = undefined;
-    } catch (error) {
-      if (!(error instanceof SituationChangedError)) throw error;
-      if (isWithoutQuorum) throw noQuorum();
-      next.forEach((step) => done.delete(describe(step)));
-    }
+    progress.signal.throwIfAborted();
+    const situation = await rollout.observe();
+    const steps = possibleSteps(situation, options);
+    const due = rollout.dueSteps(steps, situation);
+    // Without a quorum, the removals are not known.
+    if (options.onlyRemovals && !situation.hasQuorum) await rollout.requireQuorum();
+    else if (due.length > 0) await rollout.carryOut(due, situation);
+    else if (steps.length > 0 || rollout.isForming(situation)) await rollout.waitForLeader(steps);
+    else if (await rollout.isFinished(situation)) return situation;
   }
 }
 
-/**
- * Compares the data of the running members. That is too expensive to repeat before each step.
- *
- * @throws {ExternalError} if a member has to start or leave, and no majority shows which data is correct
- */
-export async function findCorruption(situation: Situation, etcd: EtcdApi): Promise<Corruption | undefined> {
-  const present = situation.listed.filter(
-    ({ name, clientUrls }) =>
-      clientUrls.length > 0 &&
-      !(situation.actual.some((one) => one.name === name) && isAway(name, situation)),
-  );
-  if (!situation.hasQuorum || present.length === 0) return undefined;
-  const comparison = await etcd.compareData(present);
-  const step = compare(situation).find(({ kind }) => ["start", "replace", "add", "remove"].includes(kind));
-  // With a copy of the leader's data, a member would form a majority against the sound one. One that leaves may be
-  // the sound one.
-  if (step !== undefined && isUndecided(comparison))
-    throw new ExternalError(
-      step.kind === "remove"
-        ? `${step.member} is not removed, because the running members have different data, and it could have the sound copy`
-        : `${step.member} is not started, because the running members have different data, and it could get a corrupt copy`,
-      {
-        remedy:
-          "Run `cdktf-etcd backup take`, which saves each version of the data. Then run `cdktf-etcd restore` for the latest regular backup, or add --from NAME for one of these versions. Use the same --target, --cluster or --stack.",
-      },
+/** What one run knows besides what it observes. */
+class Rollout {
+  private readonly done = new Map<string, Step>();
+  /** Names of the members whose requested restart is still to come. */
+  private readonly restart: Set<string>;
+  private corruption: Situation["corruption"];
+  /** For example because the project's folder was moved, so that members no longer find their certificates. */
+  private cannotElect = false;
+
+  constructor(
+    private readonly machines: Machines,
+    private readonly options: ApplyOptions,
+    private readonly wait: WaitOptions,
+  ) {
+    this.restart = new Set(options.restart);
+    this.corruption = options.corruption;
+  }
+
+  /** Also cancels an abandoned downgrade, which the plan cannot know about if the members were stopped. */
+  async observe(): Promise<Situation> {
+    const observed = await this.machines.observe();
+    const downgrade = abandonedDowngradeIn(observed);
+    if (downgrade !== undefined) {
+      await this.machines.etcd.cancelDowngrade(observed.listed);
+      this.wait.onLine(`canceled the unfinished downgrade to etcd ${downgrade}`);
+    }
+    if (observed.hasQuorum) this.cannotElect = false;
+    const mustRestartTogether = observed.mustRestartTogether === true || this.cannotElect;
+    return { restart: this.restart, ...observed, corruption: this.corruption, mustRestartTogether };
+  }
+
+  dueSteps(steps: readonly Step[], situation: Situation): readonly Step[] {
+    // A former member exits again if an interrupted run has already removed it. Then the others do not need it.
+    // If it is back in the definition, only the saved list shows this, where it is a learner.
+    const mayBeRemoved = (name: string): boolean =>
+      !isWanted(name, situation) ||
+      (!situation.hasQuorum && situation.listed.some((one) => one.name === name && one.isLearner));
+    return nextSteps(steps, situation).filter(
+      (step) => step.kind !== "start" || !mayBeRemoved(step.member) || !this.done.has(describe(step)),
     );
-  return repairOf(comparison);
+  }
+
+  async carryOut(steps: readonly Step[], situation: Situation): Promise<void> {
+    const { machines, options, done } = this;
+    if (!options.allowDowntime) refuseOutage(steps, situation);
+    await machines.checkLock();
+    await options.beforeSteps?.(situation);
+    const repeated = steps.find((step) => done.has(describe(step)));
+    if (repeated !== undefined)
+      throw new ExternalError(`${describe(repeated)}: this has been done, but is needed again`, {
+        remedy: `see ${quotedCommand("logs")}`,
+      });
+    try {
+      await carryOutAll(steps, situation, machines, this.wait);
+    } catch (error) {
+      if (!(error instanceof SituationChangedError)) throw error;
+      if (this.cannotElect) throw noQuorum();
+      return;
+    }
+    for (const step of steps) {
+      done.set(describe(step), step);
+      this.restart.delete(step.member);
+      if (step.kind === "disarm") this.corruption = undefined;
+    }
+  }
+
+  async requireQuorum(): Promise<void> {
+    if (!(await untilObserved(this.machines, this.wait, ({ hasQuorum }) => hasQuorum))) throw noQuorum();
+  }
+
+  /** Whether the members of a new cluster have yet to elect their first leader. */
+  isForming({ hasQuorum }: Situation): boolean {
+    return !hasQuorum && [...this.done.values()].some(({ kind }) => kind === "create");
+  }
+
+  /** If the members elect none, only restarting them together can still help. */
+  async waitForLeader(steps: readonly Step[]): Promise<void> {
+    this.wait.onLine("waiting until the members elect a leader");
+    this.cannotElect = !(await this.untilLeaderOrWork());
+    if (this.cannotElect && !steps.some(({ kind }) => kind === "restart")) throw noQuorum();
+  }
+
+  /** Members that were stopped report an unfinished downgrade only when they have a leader. */
+  async isFinished({ hasQuorum }: Situation): Promise<boolean> {
+    return hasQuorum || this.done.size === 0 || !(await this.untilLeaderOrWork());
+  }
+
+  private untilLeaderOrWork(): Promise<boolean> {
+    const { machines, wait, corruption } = this;
+    const hasWork = (now: Situation): boolean =>
+      this.dueSteps(compare({ ...now, corruption }), now).length > 0;
+    return untilObserved(machines, wait, (now) => now.hasQuorum || hasWork(now));
+  }
 }
 
 /** The plan may have counted on a member that has failed since. */
@@ -141,7 +159,7 @@ function refuseOutage(steps: readonly Step[], situation: Situation): void {
   // From here, a firewall looks like members that are down.
   if (!situation.hasQuorum)
     throw new ExternalError(`${step.member} is not restarted, because no quorum responds`, {
-      remedy: "see `cdktf-etcd verify`; if the cluster is down anyway, use --allow-downtime",
+      remedy: `see ${quotedCommand("verify")}; if the cluster is down anyway, use --allow-downtime`,
     });
 }
 
@@ -157,7 +175,7 @@ async function carryOutAll(
   steps: readonly Step[],
   situation: Situation,
   machines: Machines,
-  options: ApplyOptions,
+  options: WaitOptions,
 ): Promise<void> {
   const withAllOthers =
     steps.length > 1 &&

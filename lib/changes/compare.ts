@@ -43,7 +43,7 @@ const ORDER = [
   "remove lost",
   "restart",
   "remove",
-];
+] as const;
 
 /** Key of a setting that stands for everything on a machine. It is only shown if no other one explains the change. */
 export const USER_DATA = "user data";

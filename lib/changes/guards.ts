@@ -210,7 +210,7 @@ function lostData({ situation }: GuardContext): ExternalError | undefined {
     joinAnd(members.map(({ name }) => name).toSorted());
   const running = lost.filter((one) => one.isRunning);
   return new LostDataError(
-    `the data of ${names(lost)} is missing or not reachable, and the cluster has no quorum without it; nothing was changed`,
+    `the data of ${names(lost)} is missing or not reachable, and the cluster has no quorum without it`,
     {
       remedy:
         running.length > 0
@@ -223,7 +223,7 @@ function lostData({ situation }: GuardContext): ExternalError | undefined {
 function downtime({ situation, steps, allowDowntime }: GuardContext): UsageError | undefined {
   const restarted = steps.find(({ kind }) => kind === "restart");
   if (allowDowntime || restarted === undefined || !restartCostsQuorum(situation)) return undefined;
-  return downtimeError(`${describe(restarted)}; nothing was changed`);
+  return downtimeError(describe(restarted));
 }
 
 export const downtimeError = (message: string): UsageError =>

@@ -19,18 +19,18 @@ export interface Machines {
   readonly etcd: EtcdApi;
   /** Looks at the machines and asks the members. With a quorum, it saves their list for times without one. */
   observe(): Promise<Situation>;
-  /** Saves the member list for times without a quorum. @default - the target needs no saved list */
-  save?(listed: Situation["listed"]): Promise<void> | void;
+  /** Saves the member list for times without a quorum. */
+  save(listed: Situation["listed"]): Promise<void> | void;
   /** Starts a member, with its data if it has any. Resolves when etcd responds to the other members. */
   start(step: Step, options?: StartOptions): Promise<void>;
-  /** Does nothing if it is not running. @default - {@link start} and {@link setDataAside} stop it */
-  stop?(memberName: string): Promise<void>;
-  /** Moves the data of a member away, which it cannot use any more. @default - its machine does this */
-  setDataAside?(memberName: string): Promise<void> | void;
+  /** Stops a member if it runs. A target can leave this to {@link start} and {@link setDataAside}. */
+  stop(memberName: string): Promise<void> | void;
+  /** Moves the data of a member away, which it cannot use any more. */
+  setDataAside(memberName: string): Promise<void> | void;
   /** Waits until a new member has added itself as a learner. @default - the member is added, then started */
   untilJoined?(step: Step): Promise<void>;
-  /** Throws if this run has lost the cluster's lock, e.g. while a laptop slept. @default - it cannot be lost */
-  checkLock?(): Promise<void>;
+  /** Throws if this run has lost the cluster's lock, e.g. while a laptop slept. */
+  checkLock(): Promise<void> | void;
 }
 
 /** The cluster cannot run without data that is missing or damaged. `up` adds the latest backup to the remedy. */

@@ -101,7 +101,7 @@ export async function setDamagedDataAside(
       remedy: seeVerify(),
     });
   onLine(error.message);
-  await machines.setDataAside?.(name);
+  await machines.setDataAside(name);
 }
 
 async function restart(step: Step, context: StepContext): Promise<void> {
@@ -115,7 +115,7 @@ async function restart(step: Step, context: StepContext): Promise<void> {
     if (own !== undefined && !own.peerUrls.includes(peerUrl))
       await machines.etcd.updatePeerUrl(situation.listed, own, peerUrl);
   }
-  await machines.stop?.(name);
+  await machines.stop(name);
   await machines.start(step, { withAllOthers });
 }
 
@@ -149,10 +149,10 @@ async function remove({ member: name }: Step, context: StepContext): Promise<voi
     // While it still runs, its vote counts for its own removal.
     if (!isAway(name, situation)) await untilOthersHealthy(name, context);
     // If the run is killed, the next one must not count on its vote.
-    await machines.save?.(situation.listed.map((one) => (one === own ? { ...own, isLearner: true } : one)));
+    await machines.save(situation.listed.map((one) => (one === own ? { ...own, isLearner: true } : one)));
     await machines.etcd.remove(othersThan(name, situation.listed), own);
     onLine(`${name}: removed from the member list`);
-    await machines.stop?.(name);
+    await machines.stop(name);
     // While the saved member list has it, a start without a quorum may need its data.
     const isSaved = ({ hasQuorum, listed }: Situation): boolean =>
       hasQuorum && !listed.some(({ id }) => id === own.id);
@@ -167,8 +167,8 @@ async function disarm(_: Step, { situation, machines, onLine }: StepContext): Pr
 }
 
 async function stopAndSetAside(name: string, machines: Machines): Promise<void> {
-  await machines.stop?.(name);
-  await machines.setDataAside?.(name);
+  await machines.stop(name);
+  await machines.setDataAside(name);
 }
 
 /** A member that has never started has no name, so its steps have its peer URL. */

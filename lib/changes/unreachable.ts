@@ -2,14 +2,16 @@
 import { minorVersion } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
 import { joinAnd } from "../common/messages";
-import { describe, type Step } from "./compare";
+import { compare, describe, type Step } from "./compare";
 import { LostDataError } from "./machines";
 import { dataReleasesIn, wantedReleaseIn } from "./releases";
 import { isAway, type Situation, type UnreachableMember } from "./situation";
 
+export const hasUnreachable = ({ unreachable = [] }: Situation): boolean => unreachable.length > 0;
+
 /** etcd refuses new members until it is connected to all others: `mayAddMember` in server/etcdserver/server.go. */
 export function mustWait({ kind, member }: Step, situation: Situation, allowDowntime: boolean): boolean {
-  if ((situation.unreachable ?? []).length === 0 || kind === "start") return false;
+  if (!hasUnreachable(situation) || kind === "start") return false;
   if (kind === "restart") return !allowDowntime || otherMinorRelease(situation) !== undefined;
   return kind !== "remove" || !isAway(member, situation);
 }
@@ -40,19 +42,18 @@ const checksOf = (members: readonly UnreachableMember[]): string =>
 export function unreachableMajorityError({ unreachable = [], statuses = [] }: Situation): ExternalError {
   const [causes, remedy] = [causesOf(unreachable), checksOf(unreachable)];
   return statuses.some(({ leaderId }) => leaderId !== undefined)
-    ? new ExternalError(
-        `${causes}\nthe cluster has a leader, but too few members can be reached; nothing was changed`,
-        { remedy },
-      )
-    : new LostDataError(`${causes}\nthe other members have no quorum; nothing was changed`, { remedy });
+    ? new ExternalError(`${causes}\nthe cluster has a leader, but too few members can be reached`, { remedy })
+    : new LostDataError(`${causes}\nthe other members have no quorum`, { remedy });
 }
 
-/** Ends a run that has done everything else. */
-export function unreachableError(waiting: readonly Step[], situation: Situation): ExternalError {
+/** Fails a run that has done everything else, if a member's machine cannot be reached. */
+export function requireReachable(situation: Situation, allowDowntime: boolean): void {
   const { unreachable = [] } = situation;
+  if (unreachable.length === 0) return;
+  const waiting = compare(situation).filter((step) => mustWait(step, situation, allowDowntime));
   const canRestart = waiting.some((step) => !mustWait(step, situation, true));
   const steps = waiting.map((step) => `\n    ${describe(step)}`).join("");
-  return new ExternalError(`${causesOf(unreachable)}${steps && `\nthese steps have to wait:${steps}`}`, {
+  throw new ExternalError(`${causesOf(unreachable)}${steps && `\nthese steps have to wait:${steps}`}`, {
     remedy: [
       checksOf(unreachable),
       `if a machine is gone, remove ${namesOf(unreachable)} from the definition, or set the address of a spare`,
@@ -67,9 +68,9 @@ export function unreachableError(waiting: readonly Step[], situation: Situation)
  * @param otherwise what to do after the members were removed from the definition
  * @throws {ExternalError} if a machine cannot be reached
  */
-export function requireAllMembers(otherwise: string, unreachable: readonly UnreachableMember[] = []): void {
+export function requireAllMembers(otherwise: string, unreachable: readonly UnreachableMember[]): void {
   if (unreachable.length > 0)
-    throw new ExternalError(`${causesOf(unreachable)}; nothing was changed`, {
+    throw new ExternalError(causesOf(unreachable), {
       remedy: `${checksOf(unreachable)}\nif a machine is gone, remove ${namesOf(unreachable)} from the definition, and ${otherwise}`,
     });
 }

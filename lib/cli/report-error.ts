@@ -5,6 +5,12 @@ import { printNotice } from "../common/print";
 import { fillInChecksums } from "../downloads/download";
 import { EXIT, type ExitCode } from "./exit-codes";
 
+const UNCHANGED = {
+  nothing: "nothing was changed",
+  certificates: "no member was changed",
+  cluster: undefined,
+};
+
 /** Prints the error to stderr, with a stack trace only for bugs of this program, and returns the exit code. */
 export function reportError(error: unknown): ExitCode {
   if (error instanceof Error && error.name === "AbortError") {
@@ -12,8 +18,9 @@ export function reportError(error: unknown): ExitCode {
     return EXIT.interrupted;
   }
   if (error instanceof DefinitionError) {
+    const count = `${counted(error.mistakes.length, "error")} in the definition`;
     printNotice(
-      `${error.message}\n${counted(error.mistakes.length, "error")} in the definition; nothing was changed`,
+      `${error.message}\n${[count, UNCHANGED[error.changed ?? "nothing"] ?? []].flat().join("; ")}`,
     );
     return EXIT.usage;
   }
@@ -21,6 +28,8 @@ export function reportError(error: unknown): ExitCode {
   if (known !== undefined) {
     printNotice(`error: ${known.message}`);
     if (known.remedy !== undefined) printNotice(`  ${known.remedy.replaceAll("\n", "\n  ")}`);
+    const unchanged = known.changed && UNCHANGED[known.changed];
+    if (unchanged !== undefined) printNotice(unchanged);
     if (known instanceof UsageError) return EXIT.usage;
     if (known instanceof EndpointProblem) return isOutOfReach(known.kind) ? EXIT.unreachable : EXIT.external;
     return known instanceof ExternalError ? EXIT.external : EXIT.bug;

@@ -3,12 +3,17 @@
  * with its stack trace.
  */
 
+/** How far a command got: `certificates` are only those in the project, `cluster` is everything else. */
+export type Changed = "nothing" | "certificates" | "cluster";
+
 /** Base class of all errors that are not bugs. */
 export abstract class CdktfEtcdError extends Error {
   /** For programs. It does not change between versions. */
   abstract readonly code: string;
   /** How to fix the problem. */
   readonly remedy: string | undefined;
+  /** What the command may have changed before it failed; undefined if that is not known. */
+  declare changed?: Changed;
 
   constructor(message: string, options: { remedy?: string | undefined; cause?: unknown } = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });

@@ -37,6 +37,7 @@ import type { Deployment, OpenOptions } from "../targets/target";
 import { humanizeDuration } from "../verification/printers/text";
 import { openOptions, type ClusterOptions } from "./options";
 import { restoredUsers } from "./restored-users";
+import { trackChanges, type OnChange } from "./track-changes";
 
 export interface BackupOptions extends Pick<
   ConnectionOptions,
@@ -282,10 +283,11 @@ async function withRestore<T>(
     withEndpoints(connectionTo(cluster, options), io.signal, (connection) =>
       findLeader(clientUrls(connection), connection),
     ).catch(() => undefined);
-  const run = async (deployment: Deployment): Promise<T> => {
+  const run = async (deployment: Deployment, onChange: OnChange): Promise<T> => {
     requireAllMembers("run this command again to restore the others", deployment.unreachable);
     const store = deployment.backups();
     await deployment.preflight(dryRun);
+    onChange("cluster");
     await ensureCertificates(cluster, { ...options, dryRun }, io);
     const last = await deployment.readRestore();
     return withContext(cluster, store, options, io, (context) =>
@@ -300,8 +302,11 @@ async function withRestore<T>(
       }),
     );
   };
+  const target = await targetOf(cluster);
   // A restore stops all members in any case.
-  return (await targetOf(cluster)).open(mode, { ...open, allowDowntime: true }, run).catch(explainAccess);
+  return trackChanges((onChange) =>
+    target.open(mode, { ...open, allowDowntime: true }, (deployment) => run(deployment, onChange)),
+  ).catch(explainAccess);
 }
 
 function sourceOf(files: readonly [string, ...string[]]): RestoreRequest {

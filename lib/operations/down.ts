@@ -12,6 +12,7 @@ import type { DeploymentTarget } from "../targets/target";
 import type { PlannedChange } from "../terraform/json-output";
 import { defaultCallTimeoutMs } from "../verification/options";
 import { openOptions, type ClusterOptions } from "./options";
+import { trackChanges } from "./track-changes";
 
 export interface DownOptions extends Omit<ClusterOptions, "timeout"> {
   /** Delete the data of the members. On AWS, it is always deleted. @default false */
@@ -22,8 +23,8 @@ export interface DownOptions extends Omit<ClusterOptions, "timeout"> {
 
 export interface DownResult {
   readonly wasDeployed: boolean;
-  /** Only with Terraform. */
-  readonly resources?: readonly PlannedChange[] | undefined;
+  /** What Terraform has destroyed. */
+  readonly resources: readonly PlannedChange[];
   /** Was taken first, because the members' files were deleted. */
   readonly backup?: Backup | undefined;
 }
@@ -39,17 +40,17 @@ export async function down(options: DownOptions, io: Io): Promise<DownResult> {
   const { onLine, signal } = io;
   const cluster = await loadCluster(options);
   const [target, traits] = [await targetOf(cluster), TRAITS[cluster.target]];
-  const result = await target.open(
-    "change",
-    openOptions(options, io, traits.stepTimeoutMs),
-    async (deployment) => {
+  const open = openOptions(options, io, traits.stepTimeoutMs);
+  const result = await trackChanges((onChange) =>
+    target.open("change", open, async (deployment) => {
       const teardown = await deployment.teardown({ deleteData, deleteBackups });
-      const { isDeployed, notes = [], resources, summary, onlyCopy } = teardown;
+      const { isDeployed, notes, resources, summary, onlyCopy } = teardown;
       if (!isDeployed) await reportNotDeployed(cluster, target, options, io);
       notes.forEach((line) => onLine(line));
-      if (resources?.length) io.onResources?.(resources);
+      if (resources.length > 0) io.onResources?.(resources);
       summary.forEach((line) => onLine(line));
-      if (traits.asks && summary.length + (resources?.length ?? 0) > 0) await io.ask(APPLY_QUESTION);
+      if (traits.asks && summary.length + resources.length > 0) await io.ask(APPLY_QUESTION);
+      onChange("cluster");
       const backup =
         onlyCopy &&
         (await ClusterClient.with({ ...onlyCopy, callTimeoutMs: defaultCallTimeoutMs }, async (client) =>
@@ -62,7 +63,7 @@ export async function down(options: DownOptions, io: Io): Promise<DownResult> {
       signal.throwIfAborted();
       await teardown.run();
       return { wasDeployed: isDeployed, resources, backup };
-    },
+    }),
   );
   const { pkiFolder } = cluster.tls ?? {};
   if (pkiFolder !== undefined && existsSync(pkiFolder)) onLine(`kept the certificates in ${pkiFolder}`);

@@ -78,7 +78,8 @@ async function unconfirmedMembers(cluster: Cluster, options: DefinitionOptions, 
   );
   return (await targetOf(cluster)).open("read", quiet, async (deployment) => {
     await deployment.preflight();
-    const { situation, machines } = await deployment.survey({ dryRun: true });
+    const request = { command: "up", restart: [], dryRun: true, plannedCertificates: [] } as const;
+    const { situation, machines } = await deployment.survey(request);
     const members = machines && situation.hasQuorum ? situation.listed : undefined;
     const isSafe = (name: string): boolean =>
       situation.actual.some(

@@ -111,7 +111,7 @@ async function renewCertificates(
   const pki = planPki(cluster);
   const problems = dueForPerson(listCertificates(cluster), pki);
   const isRotating = rotationOf(pki) !== undefined;
-  const copies = isRotating ? undefined : deployment.certificates?.();
+  const copies = isRotating ? undefined : deployment.certificates();
   const due = dueLeaves(pki, copies?.members ?? options.deployed?.members.map(({ name }) => name) ?? []);
   const hasKeys = Object.values(authoritiesOf(pki)).every(({ signer }) => signer !== undefined);
   const canRenew = copies !== undefined && hasKeys;

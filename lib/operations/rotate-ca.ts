@@ -14,10 +14,9 @@ import { loadForAllTargets } from "../project/certificates";
 import { loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { targetOf } from "../targets";
-import type { Deployment } from "../targets/target";
-import { openOptions } from "./options";
-import { admitCertificates, change, planChange } from "./sequence";
-import { changeContext, verifyChanges, type UpIo, type UpOptions } from "./up";
+import type { ChangeContext } from "./phases/phase";
+import { change, planChange } from "./sequence";
+import { verifyChanges, withCluster, type UpIo, type UpOptions } from "./up";
 import type { Verification } from "./verify";
 
 export interface RotationResult {
@@ -35,36 +34,32 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
   const isExpired = hasExpiredCa(pki);
   await checkTarget(cluster, options, isExpired ? pki.layout.folder : undefined);
   if (isExpired && options.allowDowntime !== true)
-    throw new UsageError("a CA has expired, so all members have to restart at once; nothing was changed", {
+    throw new UsageError("a CA has expired, so all members have to restart at once", {
       remedy: `to accept this, run ${quotedCommand(rotateCommand(true))}`,
     });
   const traits = TRAITS[cluster.target];
   let isQuiet = false;
-  const open = openOptions(
-    options,
-    { ...io, onLine: (line) => isQuiet || io.onLine(line) },
-    traits.stepTimeoutMs,
-  );
-  return (await targetOf(cluster)).open("change", open, (deployment) => {
+  const quietIo = { ...io, onLine: (line: string) => isQuiet || io.onLine(line) };
+  return withCluster(cluster, { ...options, command: "up", restart: [] }, quietIo, (context) => {
+    const { deployment, onChange } = context;
     requireAllMembers("run this command again", deployment.unreachable);
     // The guard of the deploy would refuse only after the files are written.
     if (traits.asks && options.allowDowntime !== true && failureTolerance(cluster.members.length) === 0)
       throw downtimeError(
-        "with fewer than three members, the cluster is down while one restarts with new CAs; nothing was changed",
+        "with fewer than three members, the cluster is down while one restarts with new CAs",
       );
-    const context = changeContext(deployment, cluster, traits, open);
+    const dryRun = { ...context, options: { ...context.options, dryRun: true } };
     const hasPendingMembers = async (): Promise<boolean> => {
       isQuiet = true;
-      const plan = await planChange(deployment, { dryRun: true }, context).finally(() => (isQuiet = false));
+      const plan = await planChange(dryRun).finally(() => (isQuiet = false));
       return plan.changes.steps.length > 0;
     };
-    const deploy = async () => verifyChanges(await change(deployment, {}, context), options, io);
-    return rotate(pki, isExpired, { deployment, hasPendingMembers, deploy }, options, io);
+    const deploy = async () => verifyChanges(await change(context), options, io);
+    return rotate(pki, isExpired, { deployment, onChange, hasPendingMembers, deploy }, options, io);
   });
 }
 
-interface LockedCluster {
-  readonly deployment: Deployment;
+interface LockedCluster extends Pick<ChangeContext, "deployment" | "onChange"> {
   /** Throws if `up` would refuse to run. Advancing before all members have the present step would lock them out. */
   readonly hasPendingMembers: () => Promise<boolean>;
   readonly deploy: () => Promise<Verification | undefined>;
@@ -73,7 +68,7 @@ interface LockedCluster {
 async function rotate(
   pki: Pki,
   isExpired: boolean,
-  { deployment, hasPendingMembers, deploy }: LockedCluster,
+  { deployment, onChange, hasPendingMembers, deploy }: LockedCluster,
   options: UpOptions,
   { signal, onLine, ask }: Io,
 ): Promise<RotationResult> {
@@ -93,10 +88,11 @@ async function rotate(
   const { title, question, next } = stepTexts(pki, again)[isAtOnce ? "expired" : step];
   onLine(`${isUnfinished ? "continuing " : ""}step ${step} of 3: ${title}`);
   if (!isUnfinished) await ask(question);
+  onChange("certificates");
   await rotateCas(await loadForAllTargets(options), { step, signal });
   onLine(`updated ${folder}; if the deploy does not finish, ${again}`);
 
-  const verification = await deploy().catch(admitCertificates);
+  const verification = await deploy();
   if (verification?.isHealthy === false) return { step, verification };
   // On AWS, members that were unreachable at the start of the deploy have not been replaced.
   if (await hasPendingMembers())

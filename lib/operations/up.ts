@@ -1,28 +1,20 @@
 /** The commands `up` and `roll`. */
 import { votersOf } from "../changes/situation";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
-import { TRAITS, type Traits } from "../cluster/traits";
+import { TRAITS } from "../cluster/traits";
 import { commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { counted } from "../common/messages";
-import { withMembers } from "../connection/connect";
-import { ensureCertificates } from "../project/certificates";
 import { loadCluster } from "../project/definition-file";
 import { authReminder, uncheckedWarning } from "../project/deploy-warnings";
 import type { Io } from "../project/io";
 import { selectMembers } from "../project/options";
 import { targetOf } from "../targets";
-import type { Deployment, OpenOptions } from "../targets/target";
-import { TRIGGER_VARIABLE } from "../terraform/deploy-variables";
-import { applyAuth, planAuth } from "./authentication";
+import { isRunByTerraform } from "../terraform/deploy-variables";
 import { openOptions, timeoutOf, type ClusterOptions } from "./options";
-import {
-  change,
-  type AuthChange,
-  type ChangeContext,
-  type ChangeRequest,
-  type ChangeResult,
-} from "./sequence";
+import type { ChangeContext, ChangeOptions } from "./phases/phase";
+import { change, type ChangeResult } from "./sequence";
+import { trackChanges } from "./track-changes";
 import { verifyCluster, type Verification, type VerifyProgress } from "./verify";
 
 export interface UpOptions extends ClusterOptions {
@@ -42,6 +34,8 @@ export interface UpResult extends ChangeResult {
   readonly verification?: Verification | undefined;
 }
 
+type ChangeRequest = Pick<ChangeOptions, "command" | "restart">;
+
 export type UpIo = Io & VerifyProgress;
 
 /** For the check at the end, if no instance has to boot. */
@@ -59,7 +53,7 @@ export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
     throw new UsageError("`up` does not deploy your own stack", {
       remedy: `run ${quotedCommand("up")}`,
     });
-  return deploy(await loadCluster(options, "local"), {}, options, io);
+  return deploy(await loadCluster(options, "local"), { command: "up", restart: [] }, options, io);
 }
 
 /**
@@ -72,7 +66,7 @@ export async function roll({ members = [], ...options }: RollOptions, io: UpIo):
   const finishesDeploy = TRAITS[cluster.target].rollFinishesDeploy || cluster.auth !== undefined;
   if (selectMembers(cluster, members).length === 0 && !finishesDeploy)
     throw new UsageError("name the members to restart, or use --all");
-  return deploy(cluster, { restart: members, membersOnly: true }, options, io);
+  return deploy(cluster, { command: "roll", restart: members }, options, io);
 }
 
 function headline({ name, target, members: { length } }: Cluster): string {
@@ -87,15 +81,10 @@ async function deploy(
   io: UpIo,
 ): Promise<UpResult> {
   const { dryRun = false } = options;
-  const traits = TRAITS[cluster.target];
-  const open = openOptions(options, io, traits.stepTimeoutMs);
   io.onLine(headline(cluster));
-  const target = await targetOf(cluster);
-  const result = await target.open(dryRun ? "read" : "change", open, (deployment) =>
-    change(deployment, { ...request, dryRun }, changeContext(deployment, cluster, traits, open)),
-  );
+  const result = await withCluster(cluster, { ...options, ...request }, io, change);
   // Only the check waits for the last member of a roll, and compares the data of members that have started together.
-  if (cluster.postDeployCheck || dryRun || request.membersOnly === true || result.hasChangedMembers === true)
+  if (cluster.postDeployCheck || dryRun || request.command === "roll" || result.hasChangedMembers === true)
     return { ...result, verification: await verifyChanges(result, options, io) };
   io.onLine(uncheckedWarning(cluster.name));
   if (cluster.auth === undefined || result.isAuthPending !== true) return result;
@@ -104,49 +93,28 @@ async function deploy(
   });
 }
 
-export function changeContext(
-  deployment: Deployment,
+/** Opens the cluster for a change, and holds its lock unless this is a dry run. */
+export async function withCluster<T>(
   cluster: Cluster,
-  traits: Traits,
-  options: OpenOptions,
-): ChangeContext {
-  const { signal } = options;
-  return {
-    ...options,
-    traits,
-    command: commandFor,
-    ensureCertificates: (dryRun) => ensureCertificates(cluster, { ...options, dryRun }, options),
-    auth: authChange(cluster, options),
-    backUp: async (kind, etcd, situation) => {
-      const tools = await (await targetOf(cluster)).findTools(signal);
-      const { backUpFirst } = await import("../backups/take.js");
-      return etcd.withClient(votersOf(situation.listed), (client) =>
-        backUpFirst(client, kind, { ...options, tools, store: deployment.backups() }),
-      );
-    },
-  };
-}
-
-/** `cdktf deploy` runs `up` for local clusters. */
-const isRunByTerraform = (): boolean => process.env[TRIGGER_VARIABLE] !== undefined;
-
-function authChange(cluster: Cluster, options: OpenOptions): AuthChange | undefined {
-  if (cluster.auth === undefined) return undefined;
-  const apply: AuthChange["apply"] = (client) => applyAuth(client, cluster, options);
-  return {
-    isWanted: cluster.auth,
-    onlyIfNew: isRunByTerraform(),
-    plan: (client) => planAuth(client, cluster, options),
-    apply,
-    async applyAfterBoot(deployed) {
-      const connection = { cluster: options.cluster, target: cluster.target, deployed, afterDeploy: true };
-      const wait = { ...connection, checks: ["one-leader"], waitMs: options.timeoutMs };
-      const { report } = await verifyCluster(wait, options);
-      const hasLeader = report.endpoints.some(({ status }) => status?.isLeader);
-      if (hasLeader) await withMembers(connection, options.signal, apply);
-      return hasLeader;
-    },
-  };
+  given: UpOptions & ChangeRequest,
+  io: Io,
+  use: (context: ChangeContext) => Promise<T>,
+): Promise<T> {
+  const { asks, stepTimeoutMs } = TRAITS[cluster.target];
+  const open = openOptions(given, io, stepTimeoutMs);
+  const { dryRun = false, allowDowntime = false } = given;
+  const options = { ...given, dryRun, allowDowntime: allowDowntime || !asks, timeoutMs: open.timeoutMs };
+  const target = await targetOf(cluster);
+  return trackChanges((onChange) =>
+    target.open(dryRun ? "read" : "change", open, (deployment) => {
+      const backUp: ChangeContext["backUp"] = async (kind, etcd, { listed }) => {
+        const context = { ...io, tools: await target.findTools(io.signal), store: deployment.backups() };
+        const { backUpFirst } = await import("../backups/take.js");
+        return etcd.withClient(votersOf(listed), (client) => backUpFirst(client, kind, context));
+      };
+      return use({ cluster, deployment, options, io, onChange, backUp });
+    }),
+  );
 }
 
 /** The check at the end of a change. */
@@ -155,7 +123,7 @@ export async function verifyChanges(
   options: UpOptions,
   io: UpIo,
 ): Promise<Verification | undefined> {
-  const { outputs: deployed, resources = [] } = result;
+  const { outputs: deployed, resources } = result;
   if (deployed === undefined) return undefined;
   const { target } = deployed;
   const isBooting = resources.some(

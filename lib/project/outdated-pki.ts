@@ -67,7 +67,7 @@ export function refuseOutdatedFolder(
   const { folder } = pki.layout;
   const members = [...new Set(outdated.map(({ member }) => member))].join(" ");
   const renew = commandFor(`pki renew ${members}`, { target: "" });
-  const lines = [`${folder} is out of date; nothing was changed`, ...outdated.map(({ line }) => line)];
+  const lines = [`${folder} is out of date`, ...outdated.map(({ line }) => line)];
   throw new UsageError(lines.join("\n    "), {
     remedy: [
       `copy ${folder} from the computer that last deployed the cluster`,

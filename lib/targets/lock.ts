@@ -9,7 +9,7 @@ export function runName(): string {
 
 /** @param holder e.g. the {@link runName} of the other run */
 export function lockedBy(holder: string): ExternalError {
-  return new ExternalError(`the cluster is being changed by ${holder}; nothing was changed`, {
+  return new ExternalError(`the cluster is being changed by ${holder}`, {
     remedy: "wait until that run has finished, then run the same command again",
   });
 }

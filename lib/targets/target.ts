@@ -3,7 +3,7 @@ import type { App, TerraformStack } from "cdktf";
 import type { BackupStore, Restore, RestoreMachines } from "../backups/backup";
 import type { EtcdTools } from "../binaries/tools";
 import type { Advice } from "../certificates/files";
-import type { Step, StepKind } from "../changes/compare";
+import type { Step } from "../changes/compare";
 import type { Machines } from "../changes/machines";
 import type { MemberUsers } from "../changes/member-users";
 import type { Situation, UnreachableMember } from "../changes/situation";
@@ -85,17 +85,14 @@ export interface OpenOptions extends DefinitionOptions, Io {
 
 /** An open cluster. It may not exist yet. */
 export interface Deployment {
-  /** They are not a problem for {@link preflight}. @default - the target needs no connection to the machines */
-  readonly unreachable?: readonly UnreachableMember[];
+  /** They are not a problem for {@link preflight}. */
+  readonly unreachable: readonly UnreachableMember[];
   /** @throws {ExternalError} if the backups are part of the cluster, and it is not deployed */
   backups(): BackupStore;
   /** The latest restore. */
   readRestore(): Promise<Restore | undefined>;
-  /**
-   * Starts the members that an interrupted restore has stopped, so that they can be surveyed.
-   * @default - this is part of the {@link Preparation}
-   */
-  cancelRestore?(restore: Restore): Promise<void>;
+  /** Releases members that an interrupted restore keeps stopped. It is {@link NO_WORK} if a step can start them. */
+  cancelRestore(restore: Restore): Work;
   /**
    * Checks the machines and the project's CAs, before certificates are issued. Changes nothing.
    *
@@ -114,7 +111,7 @@ export interface Deployment {
    *
    * @throws {UsageError} if `pki/` has different CAs from the members, or older certificates
    */
-  certificates?(): MemberCertificates;
+  certificates(): MemberCertificates | undefined;
 }
 
 export interface MemberCertificates {
@@ -125,59 +122,66 @@ export interface MemberCertificates {
 }
 
 export interface SurveyRequest {
-  /** Members to restart even if nothing has changed. @default - none */
-  readonly restart?: readonly string[] | "all" | undefined;
-  /** For `roll`: change members, but no infrastructure. @default false */
-  readonly membersOnly?: boolean | undefined;
-  /** Whether the work will not be run. @default false */
-  readonly dryRun?: boolean | undefined;
-  /** In a dry run, the certificates that a real run would have issued by now. @default - none */
-  readonly plannedCertificates?: readonly string[] | undefined;
+  /** `roll` changes members, but no infrastructure. */
+  readonly command: "up" | "roll";
+  /** Members to restart even if nothing has changed. */
+  readonly restart: readonly string[] | "all";
+  /** Whether the work will not be run. */
+  readonly dryRun: boolean;
+  /** In a dry run, the certificates that a real run would have issued by now. */
+  readonly plannedCertificates: readonly string[];
 }
 
-export interface Survey {
+/**
+ * What this run can change:
+ * - `all`: the infrastructure and the members
+ * - `removals`: only members that leave, because a deploy has to follow
+ * - `infrastructure`: no members, because they are not reachable, or Terraform has yet to create them
+ */
+type Scope =
+  | { readonly scope: "all" | "removals"; readonly machines: Machines }
+  | { readonly scope: "infrastructure"; readonly machines: undefined };
+
+export type Survey = Scope & {
   /** If the members cannot be reached, it is what the target expects of them. */
   readonly situation: Situation;
-  /** Undefined if the members cannot be changed from here, or Terraform has yet to create them. */
-  readonly machines: Machines | undefined;
-  /** What to do if there are members, but no {@link machines}. */
-  readonly accessAdvice?: string | undefined;
-  /** The users that members need if authentication is enabled. @default - they need none */
-  readonly users?: MemberUsers | undefined;
-  /** The only kind of step that this run carries out. @default - all */
-  readonly only?: StepKind | undefined;
-  /** Files on this machine from which `restore` can recover lost data, the latest first. @default - none */
-  readonly databases?: (() => readonly string[]) | undefined;
+  /** Names of the members that must leave etcd first, because the infrastructure's work destroys their machines. */
+  readonly leaving: readonly string[];
+  /** The users that members need if authentication is enabled; undefined if they need none. */
+  readonly users: MemberUsers | undefined;
+  /** Files on this machine from which `restore` can recover lost data, the latest first. */
+  readonly databases: () => readonly string[];
   /**
    * Plans what the target does besides these steps. Changes nothing.
    *
    * @param situation with the corrupt members, and those to restart
    * @throws {UsageError | ExternalError} if this target cannot carry out the steps safely
    */
-  prepare(steps: readonly Step[], situation: Situation): Promise<Preparation>;
-}
+  readonly prepare: (steps: readonly Step[], situation: Situation) => Promise<Preparation> | Preparation;
+};
 
 /** It is shown before the question, so that the plan and a dry run list everything that will happen. */
-export interface Work {
+export interface Work<Input = void> {
   /** Lines for the plan. They need the user's consent. */
   readonly summary: readonly string[];
-  /** Lines for the plan that need no consent, e.g. about downloads. @default - none */
-  readonly notes?: readonly string[];
-  /** What Terraform changes. @default - the target does not use Terraform */
-  readonly resources?: readonly PlannedChange[];
-  run(): Promise<void>;
+  /** Lines for the plan that need no consent, e.g. about downloads. */
+  readonly notes: readonly string[];
+  /** What Terraform changes. */
+  readonly resources: readonly PlannedChange[];
+  readonly run: (input: Input) => Promise<void> | void;
 }
 
-/** Its `run` comes before the steps. */
-export interface Preparation extends Work {
-  /** The line of a step in the plan. @default - its member, kind and reason */
-  describe?(step: Step): string;
-  /**
-   * Comes after the last step, e.g. to clean up former machines.
-   *
-   * @returns the cluster to verify; undefined if a deploy has to follow first
-   */
-  finish(situation: Situation): Promise<ClusterOutputs | undefined>;
+export const NO_WORK: Work<unknown> = { summary: [], notes: [], resources: [], run: () => undefined };
+
+export interface Preparation {
+  /** Comes before the steps. */
+  readonly infrastructure: Work;
+  /** Comes after the steps, and gets the last situation. */
+  readonly cleanUp: Work<Situation>;
+  /** The line of a step in the plan. */
+  describe(step: Step): string;
+  /** The cluster to verify at the end; undefined if a deploy has to follow first. */
+  outputs(): Promise<ClusterOutputs | undefined> | ClusterOutputs | undefined;
 }
 
 export interface TeardownRequest {

@@ -9,5 +9,8 @@ export const TIMEOUT_VARIABLE = "CDKTF_ETCD_TIMEOUT";
 /** The trigger of a local deploy with `cdktf`. */
 export const TRIGGER_VARIABLE = "CDKTF_ETCD_TRIGGER";
 
+/** `cdktf deploy` runs `up` for local clusters. */
+export const isRunByTerraform = (): boolean => process.env[TRIGGER_VARIABLE] !== undefined;
+
 /** Terraform variable with which `up` and `roll` promise to remove members from etcd before their instances go. */
 export const REMOVES_MEMBERS_VARIABLE = "cdktf_etcd_removes_members";

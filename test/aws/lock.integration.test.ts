@@ -75,7 +75,8 @@ describe("lock", { timeout: TEST_MS }, () => {
     ];
     for (const command of commands) {
       const { stderr } = await project.run(command.split(" "));
-      expect(stderr, command).toContain("the cluster is being changed by a roll; nothing was changed");
+      expect(stderr, command).toContain("the cluster is being changed by a roll");
+      if (command !== "defrag") expect(stderr, command).toMatch(/\nnothing was changed$/m);
     }
     expect(await files()).toEqual(before);
     expect((await project.readBack()).buckets[0]?.objects).toMatchObject([{ key: RESTORE_KEYS.lock }]);

@@ -125,7 +125,9 @@ describe("with auth: true", () => {
       "needs a user with a password",
     );
     await run("down");
-    expect(await fails("up")).toMatch(/locked out: web;[^]*authentication was not changed/);
+    const output = await fails("up");
+    expect(output).toMatch(/locked out: web;[^]*cannot ask for confirmation/);
+    expect(output).not.toContain("was changed");
   });
 
   test("restore: names a user that needs a password but has none in the backup, and replaces it", async () => {

@@ -14,7 +14,7 @@ import { labProblem } from "./image/requirements";
 import { refuses, RESTORE, STEP_MS, succeeds, TIMEOUT, underLoad, up, UP } from "./ssh/expectations";
 import { SshLab, THREE } from "./ssh/ssh-lab";
 
-const OUT_OF_DATE = "pki/prod is out of date; nothing was changed";
+const OUT_OF_DATE = "pki/prod is out of date";
 const ROTATE = ["pki", "rotate-ca", "--yes", "--timeout", TIMEOUT];
 
 describe("certificates", { timeout: STEP_MS, skip: labProblem() !== undefined }, () => {

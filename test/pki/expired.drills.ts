@@ -51,7 +51,7 @@ test("verify and pki renew: report an expired CA, which pki rotate-ca replaces w
   const verified = await fails(...VERIFY);
   expect(verified).toMatch(/peer CA of e2e", which expired on .*`cdktf-etcd pki rotate-ca --allow-downtime/);
   expect(await fails("up")).toContain("cdktf-etcd pki rotate-ca --allow-downtime");
-  expect(await fails("pki", "rotate-ca", "--yes")).toContain("nothing was changed");
+  expect(await fails("pki", "rotate-ca", "--yes")).toContain("all members have to restart at once");
   const renewed = await fails("pki", "renew");
   expect(renewed).toContain(`${certFile} expired on`);
   expect(await follow(renewed, "--yes")).toContain("their new certificates and keys");

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, vi } from "vitest";
 import type { SettingsInput } from "../../lib/cluster/settings";
 import { TRAITS } from "../../lib/cluster/traits";
-import type { Changes } from "../../lib/operations/sequence";
+import type { Changes } from "../../lib/operations/phases/plan";
 import { WriteLoad } from "../machines/load/write-load";
 import { printed } from "../machines/ssh/expectations";
 import { endGroup, type CliResult, type RunningCli } from "../support/captured-program";

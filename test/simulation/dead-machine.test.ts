@@ -1,7 +1,7 @@
 /** Random edits and kills while machines are off. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { UsageError } from "../../lib/common/errors";
+import { ExternalError, UsageError } from "../../lib/common/errors";
 import { useSimulatedClock } from "./model/clock";
 import { RELEASES } from "./model/cluster";
 import { editOf, firstDefinition, withSetting } from "./model/edits";
@@ -52,7 +52,12 @@ test("up: keeps the data and the quorum while machines are off, and finishes whe
           "cannot start with",
         );
       }
-      if (!error?.message.includes("it is off") || error.message.includes("nothing was changed")) continue;
+      if (
+        !(error instanceof ExternalError) ||
+        !error.message.includes("it is off") ||
+        error.changed === "nothing"
+      )
+        continue;
       expect(network.isServing(network.current!)).toBe(true);
       if (error.message.includes("have to wait")) waited += 1;
     }

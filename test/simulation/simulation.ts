@@ -62,7 +62,7 @@ export class Simulation implements User {
     });
     const error = await run.outcome(command(run));
     if (error !== undefined && !(error instanceof CdktfEtcdError || error instanceof Killed)) throw error;
-    if (error?.message.includes("nothing was changed") === true) expect(run.changes).toEqual([]);
+    if (error instanceof CdktfEtcdError && error.changed === "nothing") expect(run.changes).toEqual([]);
     run.changes.forEach((change) => this.covered.add(change.replace(/ (to )?\S+$/, "")));
     network.settle();
     const corrupt = network.running.filter(({ process }) => process!.data.isCorrupt);

@@ -38,7 +38,7 @@ async function ask(
   // Undefined if it is not a terminal, although the type does not include it.
   if ((process.stdin.isTTY as boolean | undefined) !== true)
     throw new UsageError("cannot ask for confirmation: standard input is not a terminal", {
-      remedy: "nothing was changed; to continue without a question, run the same command with --yes",
+      remedy: "to continue without a question, run the same command with --yes",
     });
   process.stderr.write(expected === undefined ? `${question} [y/N] ` : `${question} `);
   // Without an output, the terminal stays as it is: it echoes the answer, and Ctrl-C is a signal.
@@ -49,7 +49,7 @@ async function ask(
   if (answer === undefined) process.stderr.write("\n");
   const typed = answer?.trim() ?? "";
   if (expected === undefined ? !/^y(es)?$/i.test(typed) : typed !== expected)
-    throw new UsageError("not confirmed; nothing was changed");
+    throw new UsageError("not confirmed");
 }
 
 /** Actions in the order of the table: those that can interrupt members or delete data come first. */

@@ -12,7 +12,16 @@ import { CLUSTER_TAG } from "../../constructs/tags";
 import { APPLY_QUESTION } from "../../project/io";
 import type { PlanJson, PlannedChange } from "../../terraform/json-output";
 import { terraformBinary } from "../../terraform/terraform-binary";
-import type { Deployment, OpenOptions, Survey, SurveyRequest, Teardown, TeardownRequest } from "../target";
+import {
+  NO_WORK,
+  type Deployment,
+  type OpenOptions,
+  type Survey,
+  type SurveyRequest,
+  type Teardown,
+  type TeardownRequest,
+  type Work,
+} from "../target";
 import { BucketClient } from "./backups/bucket-client";
 import { BucketStore } from "./backups/bucket-store";
 import { AwsRestoreMachines } from "./backups/restore-machines";
@@ -23,6 +32,9 @@ import { readOutputs, surveyStack } from "./survey";
 
 /** The cluster of a definition on AWS. Its stack is only synthesized when Terraform has to plan. */
 export class AwsDeployment implements Deployment {
+  readonly unreachable = [];
+  readonly certificates = () => undefined;
+
   constructor(
     private readonly cluster: AwsCluster,
     private readonly session: AwsSession,
@@ -42,8 +54,9 @@ export class AwsDeployment implements Deployment {
     return this.session.readRestore();
   }
 
-  cancelRestore(restore: Restore): Promise<void> {
-    return this.session.cancelRestore(restore);
+  cancelRestore(restore: Restore): Work {
+    const summary = ["cancel the unfinished restore, and start the members with their present data"];
+    return { ...NO_WORK, summary, run: () => this.session.cancelRestore(restore) };
   }
 
   /** Without the certificates, e.g. in a new checkout, `up` would create a CA that the members do not trust. */
@@ -63,24 +76,21 @@ export class AwsDeployment implements Deployment {
   }
 
   async survey(request: SurveyRequest): Promise<Survey> {
-    const { dryRun = false, plannedCertificates } = request;
-    const plannedFiles = dryRun ? plannedCertificates : [];
-    const { warnings, ...stack } = await initStack(this.cluster, this.session, plannedFiles);
+    const { dryRun, plannedCertificates } = request;
+    const { warnings, ...stack } = await initStack(this.cluster, this.session, plannedCertificates);
     for (const warning of warnings) this.options.onLine(`warning: ${warning}`);
     const survey = await surveyStack(this.cluster, stack, request, this.session);
     return {
       ...survey,
       prepare: async (steps, situation) => {
         const preparation = await survey.prepare(steps, situation);
-        const { resources = [] } = preparation;
-        if (!dryRun) await this.fetchUploads(resources);
-        return {
-          ...preparation,
-          run: async () => {
-            await preparation.run();
-            this.reportSnapshots(resources);
-          },
+        const { infrastructure } = preparation;
+        if (!dryRun) await this.fetchUploads(infrastructure.resources);
+        const run = async (): Promise<void> => {
+          await infrastructure.run();
+          this.reportSnapshots(infrastructure.resources);
         };
+        return { ...preparation, infrastructure: { ...infrastructure, run } };
       },
     };
   }
@@ -100,8 +110,7 @@ export class AwsDeployment implements Deployment {
     if (deleteData) this.checkProtection();
     // Only Terraform can read a remote state. If it has no resources, `destroy` does nothing.
     const state = stateOf(this.cluster);
-    if (!state.isRemote && !existsSync(state.name))
-      return { isDeployed: false, summary: [], run: () => Promise.resolve() };
+    if (!state.isRemote && !existsSync(state.name)) return { ...NO_WORK, isDeployed: false };
     const { terraform } = await initStack(this.cluster, this.session);
     const { hasChanges, resources, summary } = await terraform.plan(["-destroy"]);
     if (!deleteBackups) await this.refuseDeletingBackups(await terraform.planJson());
@@ -176,12 +185,9 @@ export class AwsDeployment implements Deployment {
     const store = new BucketStore(new BucketClient({ bucket, region }, this.options.signal));
     const { length } = await store.list();
     if (length === 0) return;
-    throw new UsageError(
-      `this would delete ${counted(length, "backup")} in ${store.location}; nothing was changed`,
-      {
-        remedy: `to keep the latest one, run ${quotedCommand("backup get", { target: "aws" })}; then run the same command with --delete-backups`,
-      },
-    );
+    throw new UsageError(`this would delete ${counted(length, "backup")} in ${store.location}`, {
+      remedy: `to keep the latest one, run ${quotedCommand("backup get", { target: "aws" })}; then run the same command with --delete-backups`,
+    });
   }
 
   /** Terraform takes a last snapshot of each data volume that it deletes. */

@@ -37,7 +37,7 @@ export class BucketLock {
     } catch (error) {
       if (!(error instanceof ExternalError) || !(error.cause instanceof Error)) throw error;
       if (error.cause.name === "NoSuchBucket") return undefined;
-      throw new ExternalError(`cannot lock the cluster: ${error.message}; nothing was changed`, {
+      throw new ExternalError(`cannot lock the cluster: ${error.message}`, {
         remedy:
           "use AWS credentials in the environment that allow s3:ListBucket, s3:GetEncryptionConfiguration, s3:GetObject and s3:PutObject for this bucket, and kms:Decrypt and kms:GenerateDataKey for its key; a role that only Terraform's provider assumes is not used\nif no other run is changing the cluster, you can add --no-lock instead",
         cause: error,

@@ -68,6 +68,18 @@ export class AwsMachines implements Machines {
     return this.options.checkLock();
   }
 
+  save(): void {
+    // Terraform's state has the members.
+  }
+
+  stop(): void {
+    // Terraform stops an instance when it replaces or destroys it.
+  }
+
+  setDataAside(): void {
+    // The next instance of a removed member does this when it boots.
+  }
+
   async observe(): Promise<Situation> {
     const rows = (this.rows = await status(this.options.access.connection));
     const denied = rows.find(({ problem }) => isAboutUser(problem?.kind))?.problem;
@@ -238,7 +250,7 @@ export class AwsMachines implements Machines {
 
   /** The members' disks cannot be read from here, so without a quorum, lost data is one of the possible causes. */
   private timeoutError(name: string, goal: string, { hasQuorum, listed, wanted }: Situation): ExternalError {
-    const { access, timeoutMs, rollCommand } = this.options;
+    const { access, timeoutMs } = this.options;
     const remedy = [
       `to see why, run: ${consoleCommand(access.outputs, name)}`,
       "fix the cause or undo the change in the definition, then run the same command again",
@@ -248,7 +260,7 @@ export class AwsMachines implements Machines {
           ({ id }) =>
             `if its data is damaged, remove the member: ${commandFor("etcdctl", { target: "aws" })} member remove ${id}`,
         ),
-      `if the machine is broken or the member was removed, replace the instance: ${rollCommand} ${name}${wanted.length < 3 ? " --allow-downtime" : ""}`,
+      `if the machine is broken or the member was removed, replace the instance: ${commandFor("roll", { target: "aws" })} ${name}${wanted.length < 3 ? " --allow-downtime" : ""}`,
       ...(hasQuorum ? [] : ["only if the data is damaged, and the cluster has no quorum without it:"]),
     ].join("\n");
     const message = `timed out after ${humanizeDuration(timeoutMs)} waiting until ${name} ${goal}`;

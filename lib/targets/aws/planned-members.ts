@@ -72,7 +72,7 @@ export function plannedMembers(plan: PlanJson, output: PlannedOutput): PlannedMe
   if (lost.length > 0)
     throw new UsageError(
       `this change would destroy ${joinAnd(lost.map(({ address }) => address))}, which the running cluster needs`,
-      { remedy: "undo the change in the definition; nothing was changed" },
+      { remedy: "undo the change in the definition" },
     );
 
   const instances = own
@@ -114,7 +114,7 @@ export function refuseExchange({ wanted, staying, leaving, instanceCount }: Plan
   if (leaving.length > 0 && staying.length < quorum(Math.min(instanceCount, wanted.length)))
     throw new UsageError(
       `cannot exchange ${joinAnd(leaving.map(({ name }) => name))} for new members at once: too few members would have the data`,
-      { remedy: "first add the new members and deploy, then remove the old ones; nothing was changed" },
+      { remedy: "first add the new members and deploy, then remove the old ones" },
     );
 }
 

@@ -3,7 +3,6 @@ import { homedir, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { stateFileName, type AwsCluster } from "../../cluster/cluster";
 import { CLUSTER_OUTPUT, parseOutputs } from "../../cluster/outputs";
-import { commandFor } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
 import { definitionFile } from "../../project/definition-file";
@@ -26,8 +25,6 @@ export interface Stack {
   readonly output: string;
   /** Addresses of the cluster's resources. @default - the stack has no others */
   readonly ownResources?: readonly string[];
-  /** `cdktf-etcd roll` with the options for this cluster, for advice. */
-  readonly rollCommand: string;
 }
 
 const folderOf = ({ stackOption = "" }: AwsCluster): string => splitClusterName(stackOption).path;
@@ -64,14 +61,12 @@ export async function initStack(
   plannedFiles: readonly string[] = [],
 ): Promise<Stack & { warnings: readonly string[] }> {
   const { options, defer } = session;
-  const rollCommand = commandFor("roll", { target: "aws" });
   if (cluster.stack !== undefined) {
     const terraform = await initOwnStack(cluster, session);
     return {
       terraform,
       output: cluster.stack.output,
       ownResources: cluster.stack.resources,
-      rollCommand,
       warnings: [],
     };
   }
@@ -102,7 +97,7 @@ export async function initStack(
     mkdirSync(sharedFolder, { recursive: true });
     copyFileSync(lockFile, sharedLockFile);
   }
-  return { terraform, output: CLUSTER_OUTPUT, rollCommand, warnings };
+  return { terraform, output: CLUSTER_OUTPUT, warnings };
 }
 
 /** @throws {UsageError} if the stack would ignore or reject certificates that are valid by now */
@@ -135,7 +130,7 @@ function checkProviders(lockFile: string, state: string): void {
   if (others.length === 0) return;
   throw new ExternalError(
     `the Terraform state ${state} contains resources of ${joinAnd(others)}, which cdktf-etcd does not use`,
-    { remedy: "find out who changed the state, and restore an earlier version of it; nothing was changed" },
+    { remedy: "find out who changed the state, and restore an earlier version of it" },
   );
 }
 

@@ -1,4 +1,5 @@
 /** What Terraform's plan and the members say about a cluster, in the stack of `cluster.yaml` or in the user's own. */
+import { describe } from "../../changes/compare";
 import { memberUsers } from "../../changes/member-users";
 import type { AwsCluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";
@@ -9,11 +10,17 @@ import { refuseOutdatedFolder } from "../../project/outdated-pki";
 import { outputsFrom } from "../../project/outputs-file";
 import type { Outputs } from "../../terraform/state";
 import type { Plan } from "../../terraform/terraform";
-import type { Survey, SurveyRequest } from "../target";
+import { NO_WORK, type Survey, type SurveyRequest } from "../target";
 import { AwsAccess } from "./access";
-import { ALLOW_REMOVALS, AwsChange } from "./change";
+import { accessAdvice, ALLOW_REMOVALS, checkFeasible, prepareChange, type ChangeKind } from "./change";
 import { AwsMachines } from "./machines";
-import { plannedMembers, refuseOutsideChanges, type PlannedOutput } from "./planned-members";
+import {
+  plannedMembers,
+  refuseExchange,
+  refuseOutsideChanges,
+  type PlannedMembers,
+  type PlannedOutput,
+} from "./planned-members";
 import type { Stack } from "./run-terraform";
 import type { AwsSession } from "./session";
 
@@ -30,25 +37,25 @@ export async function readOutputs(stack: Stack): Promise<ClusterOutputs | undefi
 export async function surveyStack(
   cluster: AwsCluster,
   stack: Stack,
-  request: SurveyRequest,
+  { command, restart, dryRun, plannedCertificates }: SurveyRequest,
   session: AwsSession,
 ): Promise<Survey> {
-  const { terraform, rollCommand } = stack;
-  const { membersOnly = false, restart = [], plannedCertificates = [] } = request;
+  const { terraform } = stack;
+  const { options, checkLock } = session;
   // A dry run must not make another run fail, which needs Terraform's lock for each member.
-  const planOptions = request.dryRun === true ? ["-lock=false"] : [];
+  const planOptions = dryRun ? ["-lock=false"] : [];
   const deployed = await readOutputs(stack);
   if (deployed === undefined) {
-    if (!membersOnly) return surveyFirstDeploy(stack, await terraform.plan(planOptions));
+    if (command === "up") return surveyFirstDeploy(stack, await terraform.plan(planOptions));
     throw new ExternalError("the cluster is not deployed on AWS", { remedy: "deploy it first" });
   }
-  const access = new AwsAccess(deployed, { ...session.options, readOutputs: () => readOutputs(stack) });
+  const access = new AwsAccess(deployed, { ...options, readOutputs: () => readOutputs(stack) });
   session.defer(() => access.close());
   await access.connect();
   const served = (await access.servedCertificates()).filter(
     ({ member }) => !plannedCertificates.includes(pkiLayout(cluster.name).server(member).certFile),
   );
-  refuseOutdatedFolder(cluster, served, session.options);
+  refuseOutdatedFolder(cluster, served, options);
   const plan = await terraform.plan([...planOptions, ALLOW_REMOVALS]);
   const json = await terraform.planJson();
   const output = json.output_changes?.[stack.output]?.after as PlannedOutput | undefined;
@@ -57,44 +64,51 @@ export async function surveyStack(
   const planned = plannedMembers(json, output);
   const requested = selectMembers(output, restart);
 
-  const accessAdvice = `run \`${rollCommand}\` on a machine that can reach them${deployed.aws?.sessionManager === true ? "" : ", or set aws.sessionManager: true"}`;
-  // The only member may be the broken one, and there are no others to check.
-  if (membersOnly && !access.isReachable && deployed.members.length > 1)
-    throw new ExternalError(
-      "the members are not reachable, so their health is unknown; nothing was changed",
-      {
-        remedy: accessAdvice,
-      },
-    );
-  const changesMembers = access.isReachable || membersOnly;
-  const options = { ...session.options, ...stack, ...request, access, checkLock: session.checkLock };
-  const machines = new AwsMachines(planned, { ...options, requested });
-  const change = new AwsChange(plan, planned, machines, { ...options, accessAdvice, changesMembers });
+  const kind = kindOf(command, access, planned);
+  const machines = new AwsMachines(planned, { ...options, terraform, access, checkLock, requested });
+  const change = { kind, terraform, plan, planned, machines, access, onLine: options.onLine };
   // A removal applies only its own part of the plan.
-  if (!change.onlyRemoves) refuseOutsideChanges(json, stack.ownResources);
+  if (kind !== "removal") refuseOutsideChanges(json, stack.ownResources);
   const users = memberUsers(deployed, deployed.tls, planned.wanted);
   return {
-    situation: changesMembers ? await machines.observe() : machines.assume(),
-    machines: changesMembers ? machines : undefined,
-    accessAdvice,
+    ...(kind === "deploy"
+      ? { scope: "infrastructure", machines: undefined, situation: machines.assume() }
+      : { scope: kind === "removal" ? "removals" : "all", machines, situation: await machines.observe() }),
+    leaving: access.isReachable ? planned.leaving.map(({ name }) => name) : [],
     users: users && { wanted: users, former: [] },
-    only: change.onlyRemoves ? "remove" : undefined,
-    prepare: (steps, situation) => Promise.resolve(change.prepare(steps, situation)),
+    databases: () => [],
+    prepare(steps, situation) {
+      machines.noteCorruption(situation);
+      refuseExchange(planned);
+      const preparation = prepareChange(change, steps, situation);
+      if (!dryRun) checkFeasible(change, options.allowDowntime === true);
+      return preparation;
+    },
   };
+}
+
+/** @throws {ExternalError} if `roll` cannot reach the members */
+function kindOf(command: "up" | "roll", access: AwsAccess, { leaving }: PlannedMembers): ChangeKind {
+  if (command === "up") return access.isReachable ? "up" : "deploy";
+  // The only member may be the broken one, and there are no others to check.
+  if (!access.isReachable && access.outputs.members.length > 1)
+    throw new ExternalError("the members are not reachable, so their health is unknown", {
+      remedy: accessAdvice(access),
+    });
+  return leaving.length > 0 ? "removal" : "roll";
 }
 
 /** The members form a cluster by themselves when Terraform has created their instances. */
 function surveyFirstDeploy(stack: Stack, { hasChanges, resources, summary }: Plan): Survey {
+  const run = () => (hasChanges ? stack.terraform.apply() : undefined);
+  const infrastructure = { summary: [], notes: [summary], resources, run };
   return {
-    situation: { wanted: [], actual: [], listed: [], learners: [], hasQuorum: false },
+    scope: "infrastructure",
     machines: undefined,
-    prepare: () =>
-      Promise.resolve({
-        summary: [],
-        notes: [summary],
-        resources,
-        run: () => (hasChanges ? stack.terraform.apply() : Promise.resolve()),
-        finish: () => readOutputs(stack),
-      }),
+    situation: { wanted: [], actual: [], listed: [], learners: [], hasQuorum: false },
+    leaving: [],
+    users: undefined,
+    databases: () => [],
+    prepare: () => ({ infrastructure, cleanUp: NO_WORK, describe, outputs: () => readOutputs(stack) }),
   };
 }

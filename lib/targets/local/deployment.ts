@@ -13,14 +13,15 @@ import { outputsFile, writeOutputs } from "../../project/local-record";
 import { operatorTls } from "../../project/trust";
 import { TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
 import { status } from "../../verification";
-import type {
-  Deployment,
-  MemberCertificates,
-  OpenOptions,
-  Preparation,
-  Survey,
-  Teardown,
-  TeardownRequest,
+import {
+  NO_WORK,
+  type Deployment,
+  type MemberCertificates,
+  type OpenOptions,
+  type Preparation,
+  type Survey,
+  type Teardown,
+  type TeardownRequest,
 } from "../target";
 import { discardPrepared, LocalBackupStore, readRestore } from "./backups";
 import { LOCK_FILE } from "./cluster-lock";
@@ -36,6 +37,8 @@ import { LocalRestoreMachines } from "./restore-machines";
 
 /** A cluster whose members are processes on this machine. */
 export class LocalDeployment implements Deployment {
+  readonly unreachable = [];
+  readonly cancelRestore = () => NO_WORK;
   private readonly stateDir: string;
 
   constructor(
@@ -80,8 +83,11 @@ export class LocalDeployment implements Deployment {
     const machines = new LocalMachines(cluster, { ...this.options, etcd });
     const situation = await machines.look();
     return {
+      scope: "all",
       situation,
       machines,
+      leaving: [],
+      users: undefined,
       databases: () =>
         situation.actual
           .flatMap(({ name }) => databasesOf(memberFolder(stateDir, name)))
@@ -98,29 +104,30 @@ export class LocalDeployment implements Deployment {
   ): Promise<Preparation> {
     const { cluster, stateDir } = this;
     if (steps.length > 0) await preflight({ stateDir, members: preflightMembersOf(cluster) });
+    const begin = (): void => {
+      discardPrepared(stateDir);
+      machines.save(situation.listed);
+    };
+    const summary = leftovers(situation).map(
+      (name) => `${name}: stop, and move its data aside; it is not a member`,
+    );
+    const finish = async (last: Situation): Promise<void> => {
+      for (const name of leftovers(last)) {
+        await machines.stop(name);
+        machines.setDataAside(name);
+      }
+      const trigger = process.env[TRIGGER_VARIABLE];
+      machines.save(last.listed, trigger === undefined ? {} : { trigger: JSON.parse(trigger) as string });
+    };
     return {
-      summary: leftovers(situation).map(
-        (name) => `${name}: stop, and move its data aside; it is not a member`,
-      ),
+      infrastructure: { ...NO_WORK, run: begin },
+      cleanUp: { ...NO_WORK, summary, run: finish },
       describe: (step) => {
         const member = cluster.members.find(({ name }) => name === step.member);
         if (member === undefined || step.kind !== "add") return describe(step);
         return `${describe(step)}, with its own ports ${new URL(member.clientUrl).port} and ${new URL(member.peerUrl).port}`;
       },
-      run: () => {
-        discardPrepared(stateDir);
-        machines.save(situation.listed);
-        return Promise.resolve();
-      },
-      finish: async (last) => {
-        for (const name of leftovers(last)) {
-          await machines.stop(name);
-          machines.setDataAside(name);
-        }
-        const trigger = process.env[TRIGGER_VARIABLE];
-        machines.save(last.listed, trigger === undefined ? {} : { trigger: JSON.parse(trigger) as string });
-        return outputsOf(cluster);
-      },
+      outputs: () => outputsOf(cluster),
     };
   }
 
@@ -166,8 +173,8 @@ export class LocalDeployment implements Deployment {
       );
     };
     return {
+      ...NO_WORK,
       isDeployed: existsSync(outputsFile(stateDir)),
-      summary: [],
       ...(isOnlyCopy && { onlyCopy: { endpoints, tls: operatorTls(cluster), user } }),
       run,
     };

@@ -192,6 +192,10 @@ export class LocalMachines implements Machines {
     await startMember({ ...common, etcd, release, env, trust: trustOf(cluster.tls, name) ?? "" });
   }
 
+  checkLock(): void {
+    // The lock lasts as long as this process.
+  }
+
   async stop(memberName: string): Promise<void> {
     const folder = memberFolder(this.stateDir, memberName);
     if (readRecord(folder).kind === "none") return;

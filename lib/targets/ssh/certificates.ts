@@ -37,7 +37,7 @@ function checkCas(fleet: Fleet, { allowDowntime = false, onLine }: OpenOptions, 
     onLine(`warning: ${message}; all clients will need new certificates`);
     return;
   }
-  throw new UsageError(`${message}; nothing was changed`, {
+  throw new UsageError(message, {
     remedy: `copy ${tls.pkiFolder} from the computer that last ran ${quotedCommand("up")}, or from your backup\nif it is lost, run \`cdktf-etcd pki init\`, then ${command}${allowDowntime ? "" : " with --allow-downtime"}: all members restart at once, and all clients need new certificates`,
   });
 }

@@ -12,10 +12,9 @@ export function refuseOtherDataFolder(fleet: Fleet): void {
     const installed = fleet.installedOn(host).variables.get("ETCD_DATA_DIR");
     const folder = fleet.record.dataDir ?? (installed && posix.dirname(installed));
     if (folder !== undefined && folder !== fleet.cluster.dataDir)
-      throw new UsageError(
-        `etcd.dataDir cannot be changed: the members have their data in ${folder}; nothing was changed`,
-        { remedy: `set etcd.dataDir: ${folder}` },
-      );
+      throw new UsageError(`etcd.dataDir cannot be changed: the members have their data in ${folder}`, {
+        remedy: `set etcd.dataDir: ${folder}`,
+      });
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Restore, RestoreMachines } from "../../backups/backup";
-import { compare, type Step } from "../../changes/compare";
+import { compare, describe, type Step } from "../../changes/compare";
 import type { Situation, UnreachableMember } from "../../changes/situation";
 import { urlHost } from "../../cluster/addresses";
 import { outputsOf } from "../../cluster/outputs";
@@ -9,15 +9,16 @@ import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
 import { dataPaths } from "../../rendering/machine-layout";
-import type {
-  Deployment,
-  MemberCertificates,
-  OpenOptions,
-  Preparation,
-  Survey,
-  SurveyRequest,
-  Teardown,
-  TeardownRequest,
+import {
+  NO_WORK,
+  type Deployment,
+  type MemberCertificates,
+  type OpenOptions,
+  type Preparation,
+  type Survey,
+  type SurveyRequest,
+  type Teardown,
+  type TeardownRequest,
 } from "../target";
 import { SshBackupStore } from "./backups";
 import { checkPki, memberCertificates } from "./certificates";
@@ -29,6 +30,7 @@ import { SshRestore } from "./restore-machines";
 
 /** A cluster on the user's machines, to which this run is connected. */
 export class SshDeployment implements Deployment {
+  readonly cancelRestore = () => NO_WORK;
   /** It can install etcd only after {@link preflight}, which finds the architectures. */
   private machines: SshMachines;
 
@@ -60,7 +62,7 @@ export class SshDeployment implements Deployment {
     if (isRehearsal) await this.machines.downloadEtcd();
   }
 
-  async survey({ plannedCertificates = [] }: SurveyRequest): Promise<Survey> {
+  async survey({ plannedCertificates }: SurveyRequest): Promise<Survey> {
     const { fleet, machines } = this;
     await fleet.inspect();
     refuseOtherAddress(fleet);
@@ -69,10 +71,13 @@ export class SshDeployment implements Deployment {
     refuseMovedPeers(fleet, situation);
     refuseUnconfirmedMembers(fleet, situation);
     return {
+      scope: "all",
       situation,
       machines,
+      leaving: [],
+      databases: () => [],
       users: machines.users,
-      prepare: (steps, planned) => Promise.resolve(this.prepare(steps, planned, plannedCertificates)),
+      prepare: (steps, planned) => this.prepare(steps, planned, plannedCertificates),
     };
   }
 
@@ -99,19 +104,19 @@ export class SshDeployment implements Deployment {
         : `${host.label}: forget ${host.machine.address}, ${host.failure?.message ?? "which no longer has this cluster"}`,
     );
     const receivers = machines.unstaged.map(([{ label }]) => label);
+    const notes =
+      receivers.length === 0 ? [] : [`copy etcd ${fleet.cluster.etcd.release} to ${joinAnd(receivers)}`];
+    const run = async (): Promise<void> => {
+      await machines.renewCertificates();
+      await machines.stageEtcd();
+      await machines.save(situation.listed);
+    };
+    const finish = (last: Situation) => machines.finish(fleet.unreachable.length > 0 ? compare(last) : []);
     return {
-      summary: [...updates, ...cleanUps],
-      notes:
-        receivers.length === 0 ? [] : [`copy etcd ${fleet.cluster.etcd.release} to ${joinAnd(receivers)}`],
-      run: async () => {
-        await machines.renewCertificates();
-        await machines.stageEtcd();
-        await machines.save(situation.listed);
-      },
-      finish: async (last) => {
-        await machines.finish(fleet.unreachable.length > 0 ? compare(last) : []);
-        return outputsOf(fleet.cluster);
-      },
+      infrastructure: { ...NO_WORK, notes, run },
+      cleanUp: { ...NO_WORK, summary: [...updates, ...cleanUps], run: finish },
+      describe,
+      outputs: () => outputsOf(fleet.cluster),
     };
   }
 
@@ -163,6 +168,7 @@ export class SshDeployment implements Deployment {
         ...(deleteBackups ? [`DELETE the backups in ${backups.location}`] : []),
       ],
       notes: problems.map(({ host, message }) => `${host.label}: skip, ${message}`),
+      resources: [],
       run,
     });
   }
@@ -174,13 +180,10 @@ function refuseUnconfirmedMembers({ unconfirmed }: Fleet, { listed }: Situation)
     .filter(({ address }) => listed.some(({ peerUrls }) => peerUrls[0]?.includes(`//${urlHost(address)}:`)))
     .map(({ name, address }) => `${name} (${address})`);
   if (names.length > 0)
-    throw new ExternalError(
-      `cannot remove ${joinAnd(names)}, which only one machine names; nothing was changed`,
-      {
-        remedy: [
-          `if you know these machines, put them back in the definition and run ${quotedCommand("up")}; then remove them`,
-          `if they are lost, run this on the computer that last ran ${quotedCommand("up")}, or run ${quotedCommand("restore")}`,
-        ].join("\n"),
-      },
-    );
+    throw new ExternalError(`cannot remove ${joinAnd(names)}, which only one machine names`, {
+      remedy: [
+        `if you know these machines, put them back in the definition and run ${quotedCommand("up")}; then remove them`,
+        `if they are lost, run this on the computer that last ran ${quotedCommand("up")}, or run ${quotedCommand("restore")}`,
+      ].join("\n"),
+    });
 }

@@ -101,6 +101,14 @@ export class SshMachines implements Machines {
     return this.fleet.save({ members });
   }
 
+  checkLock(): void {
+    // `Host` checks its lock before each change.
+  }
+
+  stop(): void {
+    // `start` and `setDataAside` stop the member in the same call, which survives a lost connection.
+  }
+
   /** Asks the members that were running when the machines were last inspected. Changes nothing. */
   async situation(): Promise<Situation> {
     const { fleet } = this;

@@ -105,7 +105,7 @@ export function refuseOtherAddress(fleet: Fleet): void {
     if (url === undefined || addressOf(url).host === host.machine.address) continue;
     if (members.length === 0 || members.some(({ peerUrls }) => peerUrls.includes(url)))
       throw new UsageError(
-        `${host.label} has the data of the member at ${addressOf(url).host}, whose address cannot be changed; nothing was changed`,
+        `${host.label} has the data of the member at ${addressOf(url).host}, whose address cannot be changed`,
         {
           remedy: [
             `undo the change; or remove the member, run ${quotedCommand("up")}, and add it with the new address`,
@@ -136,7 +136,7 @@ export function refuseMovedClients(fleet: Fleet): void {
   const { host, old, key } = moved[0];
   const stops = moved.map((one) => `\`${one.host.connection.command} sudo systemctl stop etcd\``);
   throw new UsageError(
-    `${key} cannot be changed while ${host.label} runs: its clients use ${urlHost(old.host)}:${old.port}; nothing was changed`,
+    `${key} cannot be changed while ${host.label} runs: its clients use ${urlHost(old.host)}:${old.port}`,
     {
       remedy:
         running.length - moved.length >= quorum(votersOf(fleet.record.members).length)
@@ -154,10 +154,7 @@ export function refuseMovedPeers(fleet: Fleet, { listed }: Situation): void {
     .map((url) => addressOf(url).port)
     .find((port) => port !== fleet.cluster.ports.peer);
   if (old !== undefined)
-    throw new UsageError(
-      `etcd.peerPort cannot be changed: the members know each other at port ${old}; nothing was changed`,
-      {
-        remedy: `set etcd.peerPort: ${old}, or stop the clients and run ${quotedCommand("backup take")}, then ${quotedCommand("restore")}`,
-      },
-    );
+    throw new UsageError(`etcd.peerPort cannot be changed: the members know each other at port ${old}`, {
+      remedy: `set etcd.peerPort: ${old}, or stop the clients and run ${quotedCommand("backup take")}, then ${quotedCommand("restore")}`,
+    });
 }

@@ -94,10 +94,7 @@ export async function preflight(
     ...(await firewallProblems(surveys, isNew, cluster.ports.peer)),
   ].sort((a, b) => wanted.indexOf(a.host) - wanted.indexOf(b.host));
   const count = problems.filter(({ isWarning }) => isWarning !== true).length;
-  if (count > 0)
-    throw new ExternalError(
-      `found ${counted(count, "problem")}; nothing was changed\n${problemTable(problems)}`,
-    );
+  if (count > 0) throw new ExternalError(`found ${counted(count, "problem")}\n${problemTable(problems)}`);
   for (const { host, message, remedy, isOldEtcd = false } of problems)
     onLine(`warning: ${host.label}: ${message}; ${isOldEtcd ? "the takeover must remove it" : remedy}`);
   return new Map(
@@ -303,7 +300,7 @@ function* capacityProblems(
     };
 }
 
-interface Survey {
+interface HostSurvey {
   readonly host: Host;
   readonly facts: Facts;
   /** Bounds for how far its clock is ahead of this computer's. */
@@ -311,7 +308,7 @@ interface Survey {
   readonly maxAheadMs: number;
 }
 
-function clockProblems(surveys: readonly Survey[]): HostProblem[] {
+function clockProblems(surveys: readonly HostSurvey[]): HostProblem[] {
   const [best] = surveys.toSorted((a, b) => Math.abs(a.maxAheadMs) - Math.abs(b.maxAheadMs));
   const remedy = "turn on time synchronization: `sudo timedatectl set-ntp true`";
   return surveys.flatMap(({ host, minAheadMs, maxAheadMs }) => {
@@ -332,7 +329,7 @@ function clockProblems(surveys: readonly Survey[]): HostProblem[] {
 
 /** Tries the connections from and to new members. */
 async function firewallProblems(
-  surveys: readonly Survey[],
+  surveys: readonly HostSurvey[],
   isNew: (host: Host) => boolean,
   port: number,
 ): Promise<HostProblem[]> {

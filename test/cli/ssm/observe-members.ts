@@ -21,7 +21,6 @@ async function main(before: ClusterOutputs, after: ClusterOutputs): Promise<void
       terraform: new Terraform({ ...options, folder: "." }),
       requested: [],
       timeoutMs: 0,
-      rollCommand: "",
     },
   });
   const observe = async (): Promise<object> => {

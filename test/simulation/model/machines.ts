@@ -139,6 +139,10 @@ export class ModelMachines implements Machines {
     });
   }
 
+  checkLock(): void {
+    // There is one run at a time.
+  }
+
   stop(name: string): Promise<void> {
     return this.run.change(`stop ${name}`, () => void (this.network.host(name).process = undefined));
   }

@@ -1,14 +1,21 @@
 /** Runs the real sequence of `up` against the model. */
 import type { Backup, BackupKind, BackupStore } from "../../../lib/backups/backup";
 import { backupTime } from "../../../lib/backups/take";
-import type { Step } from "../../../lib/changes/compare";
-import { TRAITS } from "../../../lib/cluster/traits";
+import { describe, type Step } from "../../../lib/changes/compare";
+import { defineCluster } from "../../../lib/cluster/define";
 import { ExternalError } from "../../../lib/common/errors";
 import { change } from "../../../lib/operations/sequence";
-import type { Deployment } from "../../../lib/targets/target";
+import { trackChanges } from "../../../lib/operations/track-changes";
+import { NO_WORK, type Deployment } from "../../../lib/targets/target";
 import { ModelMachines, type Project } from "./machines";
 import { askMembers, notModelled, poll, TIMEOUT_MS } from "./requests";
 import type { Run } from "./run";
+
+/** The sequence takes only the target's traits from it. The members are those of the model. */
+const cluster = defineCluster(
+  { name: "model", target: "ssh", tls: false, members: [{ name: "a", address: "192.0.2.1" }] },
+  "ssh",
+);
 
 export const storeOf = ({ backups }: Project): BackupStore => ({
   location: "memory",
@@ -39,18 +46,27 @@ function deploymentOf(project: Project, run: Run): Deployment {
     survey: async () => ({
       situation: await run.read("look", () => machines.look()),
       machines,
-      prepare: (_, { listed }) =>
-        Promise.resolve({
-          summary: [],
-          run: () => machines.save(listed),
+      scope: "all",
+      leaving: [],
+      users: undefined,
+      databases: () => [],
+      prepare: (_, { listed }) => ({
+        infrastructure: { ...NO_WORK, run: () => machines.save(listed) },
+        cleanUp: {
+          ...NO_WORK,
           // Like the targets, it stops former members that an interrupted run has left.
-          finish: async (last) => {
+          run: async (last) => {
             for (const { name } of project.network.running)
               if (last.hasQuorum && !last.listed.some((one) => one.name === name)) await machines.stop(name);
-            return undefined;
           },
-        }),
+        },
+        describe,
+        outputs: () => undefined,
+      }),
     }),
+    unreachable: [],
+    cancelRestore: () => NO_WORK,
+    certificates: notModelled,
     restoreMachines: notModelled,
     teardown: notModelled,
   };
@@ -66,20 +82,17 @@ export async function up(project: Project, run: Run, allowDowntime = false): Pro
       throw new ExternalError("cannot take a backup: no leader");
     return addBackup(project, kind, network.current!.revision);
   };
-  const { steps } = await change(
-    deploymentOf(project, run),
-    {},
-    {
-      signal: run.signal,
-      onLine: run.onLine,
-      ask: () => Promise.resolve(),
-      traits: TRAITS.ssh,
-      timeoutMs: TIMEOUT_MS,
-      allowDowntime,
-      command: (words) => words,
-      ensureCertificates: () => Promise.resolve([]),
-      backUp,
-    },
+  const deployment = deploymentOf(project, run);
+  const options = {
+    command: "up",
+    restart: [],
+    dryRun: false,
+    allowDowntime,
+    timeoutMs: TIMEOUT_MS,
+  } as const;
+  const io = { signal: run.signal, onLine: run.onLine, ask: () => Promise.resolve() };
+  const { steps } = await trackChanges((onChange) =>
+    change({ cluster, deployment, options, io, onChange, backUp }),
   );
   return steps;
 }

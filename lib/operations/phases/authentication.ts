@@ -1,0 +1,83 @@
+import type { Machines } from "../../changes/machines";
+import { untilAccepted } from "../../changes/membership";
+import { votersOf } from "../../changes/situation";
+import { settle, type ClusterClient } from "../../client";
+import { withMembers } from "../../connection/connect";
+import { APPLY_QUESTION } from "../../project/io";
+import { NO_WORK } from "../../targets/target";
+import { isRunByTerraform } from "../../terraform/deploy-variables";
+import { applyAuth, planAuth } from "../authentication";
+import { verifyCluster } from "../verify";
+import type { ChangeContext, Phase, PhaseWork, RunState } from "./phase";
+
+/** Applies the key `auth` of the definition. */
+export const authentication: Phase = async ({ scope, machines, situation }, context) => {
+  const { cluster, io } = context;
+  if (cluster.auth === undefined || scope === "removals") return NO_WORK;
+  if (situation.listed.length === 0) return cluster.auth ? enableInNewCluster(machines, context) : NO_WORK;
+  if (scope === "infrastructure")
+    return { ...NO_WORK, run: ({ outcome }) => void (outcome.isAuthPending = true) };
+  // Under `cdktf deploy`, there is no terminal for the question.
+  if (isRunByTerraform()) return NO_WORK;
+  if (!situation.hasQuorum) return planLater(machines, context);
+  const plan = await settle(
+    machines.etcd.withClient(votersOf(situation.listed), (client) => planAuth(client, cluster, io)),
+  );
+  // Members that do not respond must not prevent the steps that repair them.
+  if (!plan.ok) return planLater(machines, context);
+  const { summary, switches } = plan.value;
+  const run = withQuorum(machines, async (client) => {
+    if (summary.length > 0) await applyAuth(client, cluster, io);
+  });
+  // Turning it on or off needs consent on every target.
+  return { ...NO_WORK, summary, run, ...(switches && { needsConsent: true }) };
+};
+
+/** A new cluster has no clients that could be locked out, so this needs no question. */
+const enableInNewCluster = (machines: Machines | undefined, context: ChangeContext): PhaseWork => ({
+  ...NO_WORK,
+  notes: ["enable authentication when the members have started"],
+  run:
+    machines === undefined
+      ? (state) => enableAfterBoot(state, context)
+      : withQuorum(machines, (client) => applyAuth(client, context.cluster, context.io)),
+});
+
+/** Waits for the members that Terraform has just created. */
+async function enableAfterBoot(
+  { outcome }: RunState,
+  { cluster, options, io }: ChangeContext,
+): Promise<void> {
+  const { outputs: deployed } = outcome;
+  outcome.isAuthPending = true;
+  if (deployed === undefined) return;
+  const connection = { cluster: options.cluster, target: cluster.target, deployed, afterDeploy: true };
+  const { report } = await verifyCluster(
+    { ...connection, checks: ["one-leader"], waitMs: options.timeoutMs },
+    io,
+  );
+  if (!report.endpoints.some(({ status }) => status?.isLeader)) return;
+  await withMembers(connection, io.signal, (client) => applyAuth(client, cluster, io));
+  outcome.isAuthPending = false;
+}
+
+/** Plans and asks after the steps, which bring back the quorum. */
+const planLater = (machines: Machines, { cluster, io }: ChangeContext): PhaseWork => ({
+  ...NO_WORK,
+  notes: ["check authentication at the end, because the users cannot be read yet"],
+  run: withQuorum(machines, async (client) => {
+    const plan = await untilAccepted({ purpose: "read the users" }, io.signal, () =>
+      planAuth(client, cluster, io),
+    );
+    plan.summary.forEach((line) => io.onLine(line));
+    if (plan.switches) await io.ask(APPLY_QUESTION);
+    await applyAuth(client, cluster, io);
+  }),
+});
+
+function withQuorum({ etcd }: Machines, use: (client: ClusterClient) => Promise<void>): PhaseWork["run"] {
+  return async ({ situation: { hasQuorum, listed }, outcome }) => {
+    outcome.isAuthPending = !hasQuorum;
+    if (hasQuorum) await etcd.withClient(votersOf(listed), use);
+  };
+}

@@ -1,0 +1,36 @@
+import type { BackupKind } from "../../backups/backup";
+import { isUpgrade } from "../../changes/releases";
+import { hasUnreachable } from "../../changes/unreachable";
+import { NO_WORK } from "../../targets/target";
+import type { Phase, PhaseWork } from "./phase";
+import { releaseChangeOf } from "./release";
+
+/** Takes a backup before changes that only a restore could undo. */
+export const backupFirst: Phase = (survey, { backUp }) => {
+  const { scope, machines, situation, steps } = survey;
+  if (scope === "infrastructure") return NO_WORK;
+  const backUpNow = (kind: BackupKind): PhaseWork => ({
+    ...NO_WORK,
+    summary: ["take a backup"],
+    async run({ outcome }) {
+      outcome.backup = await backUp(kind, machines.etcd, situation);
+    },
+  });
+  if (!situation.hasQuorum) {
+    const restarts = !hasUnreachable(situation) && steps.some(({ kind }) => kind === "restart");
+    return restarts && isUpgrade(situation) ? BACK_UP_LATER : NO_WORK;
+  }
+  if (releaseChangeOf(survey)?.needsBackup === true) return backUpNow("before-upgrade");
+  // Members that run with deleted files may have the only copy of the data.
+  const hasDeletedFiles = situation.actual.some(({ isRunning, data }) => isRunning && data === "lost");
+  return hasDeletedFiles ? backUpNow("regular") : NO_WORK;
+};
+
+/** The phase `members` takes the backup as soon as the stopped members have brought the quorum back. */
+const BACK_UP_LATER: PhaseWork = {
+  ...NO_WORK,
+  summary: ["take a backup when the members have a quorum"],
+  run(state) {
+    state.isBackupDue = true;
+  },
+};

@@ -1,0 +1,42 @@
+import { applyChanges } from "../../changes/apply";
+import { votersOf, type Situation } from "../../changes/situation";
+import { quorum } from "../../cluster/cluster";
+import { quotedCommand } from "../../common/advice";
+import { ExternalError } from "../../common/errors";
+import { NO_WORK } from "../../targets/target";
+import type { Phase } from "./phase";
+
+/**
+ * Removes the members whose machines the next phase destroys, so that they no longer count for the quorum. The plan
+ * lists them among the steps.
+ */
+export const leavingMembers: Phase = (
+  { scope, machines, leaving, users },
+  { options: { timeoutMs }, io },
+) => {
+  if (scope === "infrastructure" || leaving.length === 0) return NO_WORK;
+  const run = async (): Promise<void> => {
+    requireRemainingQuorum(await machines.observe(), leaving);
+    const { listed } = await applyChanges(
+      machines,
+      { timeoutMs, allowDowntime: false, onlyRemovals: true },
+      io,
+    );
+    // After the deploy, nothing has their names any more.
+    if (users !== undefined) await machines.etcd.updateUsers(listed, { wanted: [], former: leaving });
+  };
+  return { ...NO_WORK, run };
+};
+
+function requireRemainingQuorum({ hasQuorum, listed, wanted }: Situation, leaving: readonly string[]): void {
+  if (!hasQuorum)
+    throw new ExternalError("the members have no quorum, so none of them can be removed", {
+      remedy: "put the removed members back in the definition, and repair the cluster first",
+    });
+  const voters = votersOf(listed);
+  const remaining = voters.filter(({ name }) => !leaving.includes(name));
+  if (remaining.length < quorum(Math.min(voters.length, wanted.length)))
+    throw new ExternalError("too few of the remaining members have joined the cluster", {
+      remedy: `put the removed members back in the definition, and first run ${quotedCommand("roll")}`,
+    });
+}

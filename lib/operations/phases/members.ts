@@ -1,0 +1,33 @@
+import { applyChanges } from "../../changes/apply";
+import type { Situation } from "../../changes/situation";
+import { TRAITS } from "../../cluster/traits";
+import { NO_WORK } from "../../targets/target";
+import type { Phase, RunState } from "./phase";
+
+/** Carries out the steps, and keeps the members' users up to date. */
+export const members: Phase = (survey, { cluster, options, io, backUp }) => {
+  const { scope, machines, users, steps } = survey;
+  const { restart, corruption } = survey.situation;
+  const { asks, startsWithoutAsking } = TRAITS[cluster.target];
+  const needsConsent =
+    asks && steps.some(({ kind }) => !startsWithoutAsking || (kind !== "create" && kind !== "start"));
+  if (scope === "infrastructure") return { ...NO_WORK, needsConsent };
+
+  const updateUsers = async ({ hasQuorum, listed }: Situation, former: readonly string[]): Promise<void> => {
+    if (users !== undefined && hasQuorum && scope === "all")
+      await machines.etcd.updateUsers(listed, { wanted: users.wanted, former });
+  };
+  const run = async (state: RunState): Promise<void> => {
+    const beforeSteps = async (now: Situation): Promise<void> => {
+      if (state.isBackupDue && now.hasQuorum)
+        state.outcome.backup ??= await backUp("before-upgrade", machines.etcd, now);
+    };
+    const apply = { ...options, onlyRemovals: scope === "removals", restart, corruption, beforeSteps };
+    // Members may need their users to join, and lose them only after they have left.
+    if (steps.length > 0) await updateUsers(state.situation, []);
+    if (state.hasChanges) state.situation = await applyChanges(machines, apply, io);
+    await updateUsers(state.situation, users?.former ?? []);
+    state.outcome.hasChangedMembers = steps.some(({ kind }) => kind !== "create");
+  };
+  return { ...NO_WORK, needsConsent, run };
+};

@@ -1,0 +1,61 @@
+/** What the phases in `../sequence.ts` get, and what they return. */
+import type { Backup, BackupKind } from "../../backups/backup";
+import type { Step } from "../../changes/compare";
+import type { EtcdApi } from "../../changes/etcd-api";
+import type { Situation } from "../../changes/situation";
+import type { Cluster } from "../../cluster/cluster";
+import type { ClusterOutputs } from "../../cluster/outputs";
+import type { DefinitionOptions } from "../../project/definition-file";
+import type { Io } from "../../project/io";
+import type { Deployment, Preparation, Survey, SurveyRequest, Work } from "../../targets/target";
+import type { OnChange } from "../track-changes";
+
+/** Looks at the survey, and says what it would do. Only `run` changes anything. */
+export type Phase = (survey: CheckedSurvey, context: ChangeContext) => PhaseWork | Promise<PhaseWork>;
+
+export interface PhaseWork extends Work<RunState> {
+  /** Whether it needs a question. @default - if it has a summary or resources, and the target asks */
+  readonly needsConsent?: boolean;
+}
+
+/** A survey whose steps have passed the guards. */
+export type CheckedSurvey = Survey & { readonly steps: readonly Step[]; readonly preparation: Preparation };
+
+export interface ChangeContext {
+  readonly cluster: Cluster;
+  readonly deployment: Deployment;
+  readonly options: ChangeOptions;
+  readonly io: Io;
+  readonly onChange: OnChange;
+  /** Takes a checked backup of the running members. */
+  readonly backUp: (kind: BackupKind, etcd: EtcdApi, situation: Situation) => Promise<Backup>;
+}
+
+export interface ChangeOptions extends DefinitionOptions, Omit<SurveyRequest, "plannedCertificates"> {
+  /** Whether a restart may cost the quorum. */
+  readonly allowDowntime: boolean;
+  /** How long to wait for a member. */
+  readonly timeoutMs: number;
+}
+
+/** What a phase passes on to the later ones. */
+export interface RunState {
+  /** Whether the plan has changes, in any phase. */
+  readonly hasChanges: boolean;
+  /** That of the survey, and after the steps the last one. */
+  situation: Situation;
+  /** Whether the backup before an upgrade is waiting for a quorum. */
+  isBackupDue: boolean;
+  readonly outcome: Outcome;
+}
+
+export interface Outcome {
+  /** The backup that was taken first. */
+  backup?: Backup | undefined;
+  /** The cluster after the run; undefined after a dry run, or if a deploy has to follow. */
+  outputs?: ClusterOutputs | undefined;
+  /** Whether the run has started or changed members of an existing cluster. */
+  hasChangedMembers?: boolean | undefined;
+  /** Whether `auth` could not be applied, because no quorum was reachable. */
+  isAuthPending?: boolean | undefined;
+}

@@ -1,0 +1,60 @@
+/** The plan is what the user agrees to. It is not a script: the members are observed again before each step. */
+import type { Step } from "../../changes/compare";
+import { hasUnreachable } from "../../changes/unreachable";
+import type { Cluster } from "../../cluster/cluster";
+import { TRAITS } from "../../cluster/traits";
+import type { Io } from "../../project/io";
+import type { PlannedChange } from "../../terraform/json-output";
+import type { ChangeContext, ChangeOptions, CheckedSurvey, Phase, PhaseWork } from "./phase";
+
+/** What a run has changed, or in a dry run would change. */
+export interface Changes {
+  readonly steps: readonly Step[];
+  /** Everything else that happens to the cluster or its machines, as lines of the plan. */
+  readonly work: readonly string[];
+  /** The certificates that are created or renewed. */
+  readonly certificates: readonly string[];
+  /** What Terraform changes. */
+  readonly resources: readonly PlannedChange[];
+}
+
+export interface ChangePlan {
+  readonly survey: CheckedSurvey;
+  readonly phases: readonly PhaseWork[];
+  readonly changes: Changes;
+}
+
+export async function planPhases(
+  list: readonly Phase[],
+  survey: CheckedSurvey,
+  certificates: readonly string[],
+  context: ChangeContext,
+): Promise<ChangePlan> {
+  const phases: PhaseWork[] = [];
+  for (const phase of list) phases.push(await phase(survey, context));
+  const work = phases.flatMap(({ summary }) => summary);
+  const resources = phases.flatMap((phase) => phase.resources);
+  return { survey, phases, changes: { steps: survey.steps, work, certificates, resources } };
+}
+
+export function showPlan({ survey, phases, changes }: ChangePlan, { dryRun }: ChangeOptions, io: Io): void {
+  const { steps, work, certificates, resources } = changes;
+  const notes = phases.flatMap((phase) => phase.notes);
+  notes.forEach((line) => io.onLine(line));
+  if (resources.length > 0) io.onResources?.(resources);
+  work.forEach((line) => io.onLine(line));
+  // For a new cluster, the lines about the start say enough.
+  if (dryRun || steps.some(({ kind }) => kind !== "create"))
+    steps.forEach((step) => io.onLine(survey.preparation.describe(step)));
+  const hasNews = notes.length > 0 || hasUnreachable(survey.situation) || (dryRun && certificates.length > 0);
+  if (isEmpty(changes) && !hasNews) io.onLine("no changes");
+}
+
+/** Whether the cluster and its machines stay as they are. */
+export const isEmpty = ({ steps, work, resources }: Changes): boolean =>
+  steps.length + work.length + resources.length === 0;
+
+export const needsConsent = ({ phases }: ChangePlan, { target }: Cluster): boolean =>
+  phases.some(
+    (one) => one.needsConsent ?? (TRAITS[target].asks && one.summary.length + one.resources.length > 0),
+  );
