@@ -25,7 +25,8 @@ export function memberUsers(
   tls: TlsFiles | undefined,
   members: readonly { readonly name: string }[],
 ): string[] | undefined {
-  if (!TRAITS[target].hasMemberUsers || tls?.caFile !== pkiLayout(name).clientCa.certFile) return undefined;
+  if (!TRAITS[target].hasMemberUsers || tls?.caFile !== pkiLayout({ name, target }).clientCa.certFile)
+    return undefined;
   return [...new Set(members.map((member) => member.name))];
 }
 

@@ -64,7 +64,7 @@ export async function program(argv: readonly string[], run: Run): Promise<Comman
 Examples:
   cdktf-etcd up                     deploy and verify the cluster defined in cluster.yaml
   cdktf-etcd verify                 check the health of every member
-  cdktf-etcd pki list               list certificates and when they expire
+  cdktf-etcd pki list --target aws  list certificates and when they expire
   cdktf-etcd down                   stop the local cluster and keep its data
 
 Exit codes: ${EXIT.ok} success, ${EXIT.unhealthy} cluster unhealthy or nothing found, ${EXIT.usage} invalid definition or options,

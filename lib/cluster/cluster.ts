@@ -7,6 +7,9 @@ export type Target = (typeof TARGETS)[number];
 /** If neither options, environment nor definition select a target. */
 export const DEFAULT_TARGET: Target = "local";
 
+/** `remote-first` is `aws` or `ssh` if the definition has this key, and otherwise `local`. */
+export type DefaultTarget = Target | "remote-first";
+
 /** A member of the cluster. */
 export interface Member {
   /** Determines addresses and ports. It starts at 0, in the order of the definition. */

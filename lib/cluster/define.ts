@@ -1,5 +1,5 @@
 import { DefinitionError, type Mistake } from "../common/errors";
-import { TARGETS, type AwsCluster, type Cluster, type Target } from "./cluster";
+import { TARGETS, type AwsCluster, type Cluster, type DefaultTarget, type Target } from "./cluster";
 import { definitionSchema, type ClusterDefinition } from "./definition";
 import type { CloudInitDefinition } from "./definition-cloud-init";
 import { resolve, resolveCloudInit, type KnownMembers } from "./resolve";
@@ -66,7 +66,7 @@ export function parseCluster(
   text: string,
   file: string,
   target: Target | undefined,
-  defaultTarget: Target,
+  defaultTarget: DefaultTarget,
   localMembers?: KnownMembers,
   readMembers?: (file: string) => unknown,
 ): Cluster {
@@ -83,7 +83,7 @@ export function parseCluster(
       : source.place(mistake);
   const { cluster, mistakes } = examine(
     isImported ? { ...(source.value as object), members: readMembers(from) } : source.value,
-    target ?? targetOf(source.value) ?? defaultTarget,
+    target ?? targetOf(source.value) ?? resolveDefault(defaultTarget, source.value),
     "yaml",
     localMembers,
   );
@@ -124,6 +124,11 @@ function isAtInvalidValue({ path }: PlacedMistake, mistakes: readonly PlacedMist
 
 function targetOf(value: unknown): Target | undefined {
   return TARGETS.find((known) => known === valueAt(value, ["target"]));
+}
+
+function resolveDefault(target: DefaultTarget, definition: unknown): Target {
+  if (target !== "remote-first") return target;
+  return (["aws", "ssh"] as const).find((key) => valueAt(definition, [key]) !== undefined) ?? "local";
 }
 
 function inFileOrder(mistakes: readonly Mistake[]): Mistake[] {

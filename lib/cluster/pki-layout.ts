@@ -1,5 +1,6 @@
 /** Paths of the certificates that `cdktf-etcd pki` manages, relative to the project. */
 import { UsageError } from "../common/errors";
+import type { Cluster } from "./cluster";
 
 /** Folder of all clusters' certificates. Git ignores its files. */
 export const PKI_ROOT = "pki";
@@ -26,6 +27,8 @@ export type MemberPurpose = (typeof MEMBER_CERTIFICATES)[number]["purpose"];
 
 export interface PkiLayout {
   readonly folder: string;
+  /** Names the target for which the certificates were issued: `aws` or `ssh`. */
+  readonly targetFile: string;
   /** Signs server certificates and client certificates. */
   readonly clientCa: KeyPairFiles;
   /** Signs peer certificates. */
@@ -48,14 +51,18 @@ export interface PkiLayout {
   readonly client: (clientName: string) => KeyPairFiles;
 }
 
-export function pkiLayout(clusterName: string): PkiLayout {
-  const folder = `${PKI_ROOT}/${clusterName}`;
+type PkiOwner = Pick<Cluster, "name" | "target">;
+
+/** A local cluster never shares a CA with a real one. Names of clusters do not contain a dot. */
+export function pkiLayout({ name, target }: PkiOwner): PkiLayout {
+  const folder = `${PKI_ROOT}/${name}${target === "local" ? ".local" : ""}`;
   const pair = (path: string): KeyPairFiles => ({
     certFile: `${folder}/${path}.crt`,
     keyFile: `${folder}/${path}.key`,
   });
   return {
     folder,
+    targetFile: `${folder}/target`,
     clientCa: pair("client-ca"),
     peerCa: pair("peer-ca"),
     previousCasFile: `${folder}/previous-cas.crt`,
@@ -78,8 +85,8 @@ export const MEMBER_TLS_FILES = [
 export type TlsFile = (typeof MEMBER_TLS_FILES)[number];
 
 /** Paths of a member's TLS files in `pki/`. */
-export function memberTlsFiles(clusterName: string, memberName: string): Record<TlsFile, string> {
-  const { folder } = pkiLayout(clusterName);
+export function memberTlsFiles(cluster: PkiOwner, memberName: string): Record<TlsFile, string> {
+  const { folder } = pkiLayout(cluster);
   const pathOf = (name: TlsFile): string =>
     name.endsWith("-ca.crt") ? `${folder}/${name}` : `${folder}/members/${memberName}/${name}`;
   return Object.fromEntries(MEMBER_TLS_FILES.map((name) => [name, pathOf(name)])) as Record<TlsFile, string>;

@@ -232,7 +232,7 @@ function resolveTls({ name, tls }: ParsedDefinition, target: Target): Tls | unde
   if (tls === false) return undefined;
   const { extraNames, lifetime, client, peer, operator } = tls ?? {};
   if (client && peer && operator) return { pkiFolder: undefined, client, peer, operator };
-  const layout = pkiLayout(name);
+  const layout = pkiLayout({ name, target });
   const { isOnThisMachine } = TRAITS[target];
   return {
     pkiFolder: layout.folder,

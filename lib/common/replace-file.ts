@@ -17,7 +17,7 @@ export function replaceFile(path: string, content: string | Buffer, mode?: numbe
 }
 
 /** Writes the content to a hidden file next to `path`, whose name matches {@link STAGED}. */
-export function stageFile(path: string, content: string | Buffer, mode?: number): string {
+function stageFile(path: string, content: string | Buffer, mode?: number): string {
   const staged = join(dirname(path), `.${basename(path)}.${randomBytes(6).toString("hex")}.part`);
   const descriptor = openSync(staged, "wx", mode);
   try {

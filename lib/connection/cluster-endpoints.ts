@@ -17,7 +17,7 @@ import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
 export async function fromDeploy(options: EndpointOptions): Promise<Omit<ResolvedEndpoints, "user">> {
   const outputs = await deployedOutputs(options);
   const { name, target, members, learners, release } = outputs;
-  const tls = readClusterTls(options, name, outputs.tls);
+  const tls = readClusterTls(options, outputs);
   const cluster = await clusterOn(target, options);
   const defined = cluster?.name === name ? cluster : undefined;
   return {
@@ -46,10 +46,10 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
 }
 
 function pkiFacts(
-  { name, members }: ClusterOutputs,
+  { name, target, members }: ClusterOutputs,
   operator: TlsFiles | undefined,
 ): Pick<ClusterExpectation, "hasManagedPki" | "gatewayClient"> {
-  const layout = pkiLayout(name);
+  const layout = pkiLayout({ name, target });
   if (operator?.caFile !== layout.clientCa.certFile) return { hasManagedPki: false };
   const gatewayClient = () => {
     const { certFile, keyFile } = layout.gateway(members[0]?.name ?? "");
@@ -67,31 +67,31 @@ function certificateRemedies(
 ): ClusterExpectation["certificateRemedies"] {
   if (tls?.pkiFolder === undefined) return undefined;
   const onTarget = (words: string): string => quotedCommand(words, { cluster, stack, target });
-  const renew = (words: string): string => quotedCommand(words, { cluster, stack, target: "" });
   const install = {
     local: ". Members use the new certificates without a restart.",
     ssh: `, then ${onTarget("up")}.`,
     aws: `, then ${onTarget("up")}. Members fetch the new certificates within two hours, or immediately with \`systemctl start etcd-sync\`.`,
   }[target];
   return {
-    expired: `Run ${renew("pki renew")}${install}`,
-    "not-yet-valid": `Check the clock of this machine. If it is correct, run ${renew("pki renew --all")}${install}`,
+    expired: `Run ${onTarget("pki renew")}${install}`,
+    "not-yet-valid": `Check the clock of this machine. If it is correct, run ${onTarget("pki renew --all")}${install}`,
     "outdated-ca": `Check the clock of this machine. If the CA has expired, run ${onTarget("pki rotate-ca --allow-downtime")}.`,
     client:
-      client?.certFile?.startsWith(`${tls.pkiFolder}/`) === true ? `Run ${renew("pki renew")}.` : undefined,
+      client?.certFile?.startsWith(`${tls.pkiFolder}/`) === true
+        ? `Run ${onTarget("pki renew")}.`
+        : undefined,
   };
 }
 
 /** The certificates to connect with. Includes the CA for peers if we have it. */
-function readClusterTls(
-  options: EndpointOptions,
-  clusterName: string,
-  own: TlsFiles | undefined,
-): TlsOptions | undefined {
-  const { caFile, certFile, keyFile } = clientFiles(options, clusterName, own) ?? {};
-  const tls = readTlsFiles(options, { files: { cacert: caFile, cert: certFile, key: keyFile } });
-  const { clientCa, peerCa } = pkiLayout(clusterName);
-  const hasPeerCa = own?.caFile === clientCa.certFile && existsSync(peerCa.certFile);
+function readClusterTls(options: EndpointOptions, outputs: ClusterOutputs): TlsOptions | undefined {
+  const { caFile, certFile, keyFile } = clientFiles(options, outputs) ?? {};
+  const tls = readTlsFiles(options, {
+    files: { cacert: caFile, cert: certFile, key: keyFile },
+    target: outputs.target,
+  });
+  const { clientCa, peerCa } = pkiLayout(outputs);
+  const hasPeerCa = outputs.tls?.caFile === clientCa.certFile && existsSync(peerCa.certFile);
   return tls && hasPeerCa ? { ...tls, peerCa: readFileSync(peerCa.certFile) } : tls;
 }
 

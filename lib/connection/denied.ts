@@ -1,6 +1,6 @@
 import { commonNameOf, type TlsOptions } from "../client";
 import { OPERATOR } from "../cluster/pki-layout";
-import { AS_OPERATOR, commandFor, quotedCommand } from "../common/advice";
+import { AS_OPERATOR, commandFor, quotedCommand, type Selection } from "../common/advice";
 import { quoteForShell } from "../common/messages";
 import type { EndpointOptions } from "./endpoint-options";
 
@@ -36,10 +36,10 @@ export function explainDenied(
 }
 
 /** Commands that need no password: the user root always exists, and a certificate with its name logs in as it. */
-export function grantRootToOperator(userExists = false): string[] {
+export function grantRootToOperator(userExists = false, cluster: Selection = {}): string[] {
   const etcdctl = commandFor("etcdctl", { ...AS_OPERATOR, client: "root" });
   return [
-    `${commandFor("pki issue", { target: "" })} --client root`,
+    `${commandFor("pki issue", cluster)} --client root`,
     ...(userExists ? [] : [`${etcdctl} user add ${OPERATOR} --no-password`]),
     `${etcdctl} user grant-role ${OPERATOR} root`,
   ];

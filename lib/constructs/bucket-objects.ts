@@ -48,7 +48,7 @@ export function memberObjects(
     content: dataVolumeId,
   });
   if (cluster.tls?.pkiFolder === undefined) return [dataVolume];
-  const files = memberTlsFiles(cluster.name, member.name);
+  const files = memberTlsFiles(cluster, member.name);
   const certificates = MEMBER_TLS_FILES.map((name) =>
     tlsObject(scope, tlsObjectId(name), storage, {
       key: `${memberPrefix(member)}${name}`,

@@ -25,9 +25,11 @@ function digestOf(scope: Construct, ...files: readonly string[]): string {
 }
 
 /** Returns a Terraform expression that identifies the project's CA files, which etcd only reads when it starts. */
-export function casDigest(scope: Construct, { name, tls }: AwsCluster): string {
-  const { clientCa, peerCa } = pkiLayout(name);
-  return tls?.pkiFolder === undefined ? NO_DIGEST : digestOf(scope, clientCa.certFile, peerCa.certFile);
+export function casDigest(scope: Construct, cluster: AwsCluster): string {
+  const { clientCa, peerCa } = pkiLayout(cluster);
+  return cluster.tls?.pkiFolder === undefined
+    ? NO_DIGEST
+    : digestOf(scope, clientCa.certFile, peerCa.certFile);
 }
 
 /**
@@ -58,7 +60,7 @@ export function addCertificateCheck(
     return [{ condition: `\${length(${found}) == 0}`, errorMessage: `\${join("\\n\\n", ${paragraphs})}` }];
   };
   const { missing, missingKeys } = findings(scope, cluster, members);
-  const { clientCa, peerCa, previousCasFile } = pkiLayout(name);
+  const { clientCa, peerCa, previousCasFile } = pkiLayout(cluster);
   // Each step of a rotation only works with members that have the step before it.
   const present = named(scope, "present_cas", casDigest(scope, cluster));
   const previous = named(scope, "previous_cas", digestOf(scope, previousCasFile));
@@ -107,7 +109,7 @@ function findings(scope: Construct, cluster: AwsCluster, members: ReadonlyMap<st
   const missing: string[] = [];
   const missingKeys: string[] = [];
   for (const [memberName, member] of members) {
-    const files = memberTlsFiles(cluster.name, memberName);
+    const files = memberTlsFiles(cluster, memberName);
     // If Terraform ignores changes of an object, the planned hash is that of the deployed file.
     const plannedHash = (name: TlsFile): string => {
       const { terraformResourceType, friendlyUniqueId } = objectOf(member, tlsObjectId(name));

@@ -46,7 +46,7 @@ export async function applicationConfiguration(
       remedy: `set etcd.settings.enableGrpcGateway: true, and run ${quotedCommand("up")}`,
     });
   if (tls === undefined || given.cert !== undefined) return clientConfiguration(options);
-  const layout = pkiLayout(deployed.name);
+  const layout = pkiLayout(deployed);
   const { client = OPERATOR, user = client } = given;
   const isManaged = tls.caFile === layout.clientCa.certFile;
   const reserved = [OPERATOR, ROOT, ...deployed.members.map(({ name }) => name)];
@@ -77,7 +77,7 @@ export async function applicationConfiguration(
     missing.unshift({
       what: needsPassword ? "a certificate without a common name" : "a certificate",
       commands: [
-        `${commandFor("pki issue", { target: "" })} --client ${client}${needsPassword ? " --no-common-name" : ""}`,
+        `${commandFor("pki issue", { target })} --client ${client}${needsPassword ? " --no-common-name" : ""}`,
       ],
     });
   const message = `${client} needs ${joinAnd(missing.map(({ what }) => what))}`;

@@ -118,7 +118,7 @@ function withContext<T>(
   );
 }
 
-function operatorOf({ tls }: Cluster, options: BackupOptions): Operator {
+function operatorOf({ tls, target }: Cluster, options: BackupOptions): Operator {
   const { user, cert } = options;
   const login = user ?? (tls === undefined ? process.env["ETCDCTL_USER"] || undefined : undefined);
   const file = cert ?? tls?.operator.certFile ?? "";
@@ -126,7 +126,8 @@ function operatorOf({ tls }: Cluster, options: BackupOptions): Operator {
   return {
     name: login?.split(":")[0] ?? commonName,
     hasPassword: login !== undefined,
-    grantRoot: (users) => (tls?.pkiFolder === undefined ? [] : grantRootToOperator(users.includes(OPERATOR))),
+    grantRoot: (users) =>
+      tls?.pkiFolder === undefined ? [] : grantRootToOperator(users.includes(OPERATOR), { target }),
   };
 }
 

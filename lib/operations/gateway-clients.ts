@@ -18,34 +18,23 @@ import { gatewayAccess } from "../verification/checks/gateway";
 import { openOptions } from "./options";
 
 /**
- * @param clusters the same definition for each target: the certificates are valid on all of them
  * @throws {UsageError} if a name is invalid
  * @throws {ExternalError} unless the gateway of every member is known to have its own certificate
  */
 export async function issueWithoutCommonName(
-  clusters: readonly Cluster[],
+  cluster: Cluster,
   names: readonly string[],
   options: DefinitionOptions,
   io: Io & PkiWriteOptions,
 ): Promise<void> {
-  const pki = planPki(clusters);
+  const pki = planPki(cluster);
   checkClientNames(names);
   if (names.includes(OPERATOR) || names.includes(ROOT))
     throw new UsageError(`${OPERATOR} and ${ROOT} log in with the common name of their certificates`);
-  let isDeployed = false;
-  for (const cluster of clusters) {
-    if ((await (await targetOf(cluster)).state.readOutput()) === undefined) {
-      // A local cluster must not stand in for that of the definition's own target.
-      if (cluster === clusters[0] && !TRAITS[cluster.target].isOnThisMachine) break;
-      continue;
-    }
-    isDeployed = true;
-    const selected = { ...options, target: cluster.target };
-    const unsafe = await unconfirmedMembers(cluster, selected, io);
-    if (unsafe.length > 0)
-      throw refusal(`gateway certificate not confirmed for ${joinAnd(unsafe)}`, selected);
-  }
-  if (!isDeployed) throw refusal(`cluster ${pki.clusterName} is not deployed`);
+  if ((await (await targetOf(cluster)).state.readOutput()) === undefined)
+    throw refusal(`cluster ${cluster.name} is not deployed`);
+  const unsafe = await unconfirmedMembers(cluster, options, io);
+  if (unsafe.length > 0) throw refusal(`gateway certificate not confirmed for ${joinAnd(unsafe)}`);
   await issueLeaves(
     pki,
     [...new Set(names)].map((name) => clientPlan(pki.layout, name, false)),
@@ -53,10 +42,10 @@ export async function issueWithoutCommonName(
   );
 }
 
-const refusal = (reason: string, selected?: DefinitionOptions): ExternalError =>
+const refusal = (reason: string): ExternalError =>
   new ExternalError(
     `${reason}; --no-common-name is safe only if each member's HTTP gateway has its own certificate`,
-    { remedy: `run ${quotedCommand("up", selected)} with etcd 3.5 or newer, then this command again` },
+    { remedy: `run ${quotedCommand("up")} with etcd 3.5 or newer, then this command again` },
   );
 
 async function unconfirmedMembers(cluster: Cluster, options: DefinitionOptions, io: Io): Promise<string[]> {

@@ -121,7 +121,7 @@ async function renewCertificates(
       : copies
         ? "without the CA keys"
         : TRAITS[cluster.target].location;
-    const renew = commandFor("pki renew", { target: "" });
+    const renew = commandFor("pki renew");
     const deploy = isRotating ? "pki rotate-ca" : "up";
     problems.push({
       message: `the certificates of ${joinAnd([...new Set(due.map(({ owner }) => owner))])} are due, and are not renewed ${why}`,

@@ -6,12 +6,10 @@ import { failureTolerance, type Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
-import { alsoDeployedOn } from "../connection/deployed";
 import { planPki, type Pki } from "../pki/plan";
 import { endRotation, hasExpiredCa, nextStep, rotateCas } from "../pki/rotate";
 import { rotationOf, type Rotation } from "../pki/rotation-state";
-import { loadForAllTargets } from "../project/certificates";
-import { loadCluster } from "../project/definition-file";
+import { loadForPki } from "../project/certificates";
 import type { Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { ChangeContext } from "./phases/phase";
@@ -28,11 +26,12 @@ export interface RotationResult {
 }
 
 /** Writes and deploys the next step of a CA rotation, or finishes the present one. */
-export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationResult> {
-  const cluster = await loadCluster(options, "local");
+export async function rotateCa(given: UpOptions, io: UpIo): Promise<RotationResult> {
+  const cluster = await loadForPki(given, io.onLine);
+  const options = { ...given, target: cluster.target };
   const pki = planPki(cluster);
   const isExpired = hasExpiredCa(pki);
-  await checkTarget(cluster, options, isExpired ? pki.layout.folder : undefined);
+  await requireDeployed(cluster, isExpired ? pki.layout.folder : undefined);
   if (isExpired && options.allowDowntime !== true)
     throw new UsageError("a CA has expired, so all members have to restart at once", {
       remedy: `to accept this, run ${quotedCommand(rotateCommand(true))}`,
@@ -55,11 +54,12 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
       return plan.changes.steps.length > 0;
     };
     const deploy = async () => verifyChanges(await change(context), options, io);
-    return rotate(pki, isExpired, { deployment, onChange, hasPendingMembers, deploy }, options, io);
+    return rotate(pki, isExpired, { cluster, deployment, onChange, hasPendingMembers, deploy }, options, io);
   });
 }
 
 interface LockedCluster extends Pick<ChangeContext, "deployment" | "onChange"> {
+  readonly cluster: Cluster;
   /** Throws if `up` would refuse to run. Advancing before all members have the present step would lock them out. */
   readonly hasPendingMembers: () => Promise<boolean>;
   readonly deploy: () => Promise<Verification | undefined>;
@@ -68,7 +68,7 @@ interface LockedCluster extends Pick<ChangeContext, "deployment" | "onChange"> {
 async function rotate(
   pki: Pki,
   isExpired: boolean,
-  { deployment, onChange, hasPendingMembers, deploy }: LockedCluster,
+  { cluster, deployment, onChange, hasPendingMembers, deploy }: LockedCluster,
   options: UpOptions,
   { signal, onLine, ask }: Io,
 ): Promise<RotationResult> {
@@ -89,7 +89,7 @@ async function rotate(
   onLine(`${isUnfinished ? "continuing " : ""}step ${step} of 3: ${title}`);
   if (!isUnfinished) await ask(question);
   onChange("certificates");
-  await rotateCas(await loadForAllTargets(options), { step, signal });
+  await rotateCas(cluster, { step, signal });
   onLine(`updated ${folder}; if the deploy does not finish, ${again}`);
 
   const verification = await deploy();
@@ -142,15 +142,7 @@ function stepTexts({ clusterName, layout: { folder, clientCa } }: Pki, again: st
   };
 }
 
-/** All targets share the certificates, so a rotation on the wrong target would leave the real cluster behind. */
-async function checkTarget(cluster: Cluster, options: UpOptions, expiredFolder?: string): Promise<void> {
-  const others = TRAITS[cluster.target].isOnThisMachine ? await alsoDeployedOn(cluster, options) : [];
-  for (const { target, state } of others) {
-    if ((await state.readOutput()) === undefined) continue;
-    throw new UsageError(`cluster ${cluster.name} uses these CAs on the target ${target} (${state.name})`, {
-      remedy: `run ${quotedCommand(rotateCommand(options.allowDowntime), { target })}`,
-    });
-  }
+async function requireDeployed(cluster: Cluster, expiredFolder?: string): Promise<void> {
   const { state } = await targetOf(cluster);
   const moveFirst = expiredFolder === undefined ? "" : `, after you have moved ${expiredFolder} away`;
   if ((await state.readOutput()) === undefined)

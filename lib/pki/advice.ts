@@ -1,5 +1,5 @@
 import type { Cluster } from "../cluster/cluster";
-import { quoteForShell } from "../common/messages";
+import { commandFor } from "../common/advice";
 
 /** How to create certificates. */
 export interface PkiAdvice {
@@ -12,11 +12,8 @@ export interface PkiAdvice {
   readonly issueClient: (name: string) => string;
 }
 
-export function pkiAdvice({ stackOption }: Pick<Cluster, "stackOption">): PkiAdvice {
-  const run = (words: string): string =>
-    stackOption === undefined
-      ? `run cdktf-etcd pki ${words}`
-      : `run npx cdktf-etcd pki ${words} --stack ${quoteForShell(stackOption)}`;
+export function pkiAdvice({ target, stackOption }: Pick<Cluster, "target" | "stackOption">): PkiAdvice {
+  const run = (words: string): string => `run ${commandFor(`pki ${words}`, { target, stack: stackOption })}`;
   return {
     init: run("init"),
     rotate: run("rotate-ca"),

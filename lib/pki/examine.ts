@@ -102,16 +102,9 @@ export function droppedNames({ plan, certificate }: Leaf): string[] {
   return namesOf(certificate).filter((name) => !planned.includes(name));
 }
 
-/**
- * Reports a server certificate with names that were removed from `tls.extraNames`. Names that the peer certificate has
- * too are not extra names: they can belong to a target that this run does not know.
- */
-export function withRemovedNames(leaf: Leaf, { layout, projectDir }: Pki): Leaf {
-  const dropped = droppedNames(leaf);
-  if (dropped.length === 0 || leaf.problems.length > 0) return leaf;
-  const peer = readPemFile(layout.peer(leaf.plan.owner).certFile, undefined, projectDir);
-  const shared = isPemFile(peer) ? certificatesIn(peer.content).flatMap(namesOf) : [];
-  if (dropped.every((name) => shared.includes(name))) return leaf;
+/** Reports a server certificate with names that were removed from the definition. */
+export function withRemovedNames(leaf: Leaf): Leaf {
+  if (droppedNames(leaf).length === 0 || leaf.problems.length > 0) return leaf;
   const message = `${leaf.plan.certFile} has names that are not in the definition`;
   return { ...leaf, problems: [{ kind: "unsuitable", message, remedy: "" }] };
 }

@@ -1,74 +1,77 @@
 /** Writes certificates and keys: each file appears complete or not at all, with the right mode for any umask. */
-import { createPrivateKey, X509Certificate } from "node:crypto";
 import {
   chmodSync,
+  constants,
   existsSync,
-  linkSync,
   mkdirSync,
   readdirSync,
-  readFileSync,
+  renameSync,
   rmSync,
   statSync,
 } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { access } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import type { KeyPairFiles } from "../cluster/pki-layout";
+import { ExternalError } from "../common/errors";
+import { tryLock } from "../common/lock-file";
 import { explainSystemError } from "../common/messages";
-import { replaceFile, STAGED, stageFile } from "../common/replace-file";
+import { pollUntil } from "../common/poll";
+import { ignoreInGit } from "../common/private-folder";
+import { replaceFile, STAGED } from "../common/replace-file";
 import type { PemPair } from "./make-certificate";
+import type { Pki } from "./plan";
 
 const KEY_MODE = 0o600;
 const CERTIFICATE_MODE = 0o644;
 const FOLDER_MODE = 0o700;
 
-/** Temporary files that are older were left by an interrupted run. */
-const ABANDONED_MS = 60_000;
-
-/** Creates the folder, with a `.gitignore` for all files in it. */
-export function makePkiFolder(folder: string): void {
-  explained(() => {
-    makeFolder(folder);
-    const ignore = join(dirname(folder), ".gitignore");
-    if (!existsSync(ignore)) publish(ignore, "*\n", CERTIFICATE_MODE);
-  });
-}
+/** A run holds the lock only while it writes, which takes about a second. */
+const LOCK_WAIT = { timeoutMs: 30_000, intervalMs: 50 };
 
 /**
- * Writes the certificate and key of a new CA. Existing files are never replaced, even if two runs do this at the same
- * time.
+ * Creates the folder of the certificates, and lets one run at a time change it.
  *
- * @returns false if there is a CA already
+ * @throws {ExternalError} if another run does not release the lock in time
  */
-export function publishAuthority(files: KeyPairFiles, pem: PemPair): boolean {
-  return explained(() => {
-    // The certificate is written before the key, so that finishAuthority can complete an interrupted run.
-    const certificate = stageFile(files.certFile, pem.certificate, CERTIFICATE_MODE);
-    try {
-      if (!publish(files.keyFile, pem.key, KEY_MODE)) return false;
-      try {
-        link(certificate, files.certFile);
-      } catch (error) {
-        rmSync(files.keyFile, { force: true });
-        throw error;
-      }
-      return true;
-    } finally {
-      rmSync(certificate, { force: true });
-    }
+export async function withPkiFolder<T>(
+  pki: Pki,
+  signal: AbortSignal | undefined,
+  work: () => Promise<T>,
+): Promise<T> {
+  const folder = join(pki.projectDir, pki.layout.folder);
+  explained(() => {
+    makeFolder(folder);
+    // Teams edit pki/.gitignore to commit certificates, which must not include those of local clusters.
+    ignoreInGit(pki.target === "local" ? folder : dirname(folder));
   });
+  // A read-only folder, e.g. a mounted secret, is enough while all certificates are valid.
+  if (await access(folder, constants.W_OK).catch(() => true)) return work();
+  const lockFile = join(folder, ".lock");
+  if (!(await pollUntil(() => explained(() => tryLock(lockFile)) === undefined, { ...LOCK_WAIT, signal })))
+    throw new ExternalError(`${pki.layout.folder} is being changed by another run`, {
+      remedy: "wait until that run has finished, then run the same command again",
+    });
+  try {
+    const targetFile = join(pki.projectDir, pki.layout.targetFile);
+    if (pki.target !== "local" && !existsSync(targetFile))
+      explained(() => replaceFile(targetFile, `${pki.target}\n`, CERTIFICATE_MODE));
+    return await work();
+  } finally {
+    rmSync(lockFile, { force: true });
+  }
 }
 
-/** Publishes the certificate of a CA if a run was interrupted after it had published the key. */
+/** Saves the certificate of a new CA before its key, so that {@link finishAuthority} can complete a killed run. */
+export function writeAuthority(files: KeyPairFiles, pem: PemPair): void {
+  explained(() => replaceFile(`${files.certFile}.new`, pem.certificate, CERTIFICATE_MODE));
+  replacePem(files.keyFile, pem.key);
+  finishAuthority(files);
+}
+
+/** Gives the certificate of a new CA its final name, once its key is saved. */
 export function finishAuthority({ certFile, keyFile }: KeyPairFiles): void {
-  if (existsSync(certFile) || !existsSync(keyFile)) return;
-  for (const staged of stagedIn(dirname(certFile))) {
-    if (!basename(staged).startsWith(`.${basename(certFile)}.`)) continue;
-    try {
-      const key = createPrivateKey(readFileSync(keyFile));
-      if (new X509Certificate(readFileSync(staged)).checkPrivateKey(key)) link(staged, certFile);
-    } catch {
-      // An incomplete file, or another run has removed it.
-    }
-  }
+  if (existsSync(`${certFile}.new`) && existsSync(keyFile) && !existsSync(certFile))
+    explained(() => renameSync(`${certFile}.new`, certFile));
 }
 
 /**
@@ -103,10 +106,7 @@ export function restrictToOwner(keyFile: string): boolean {
 
 /** Removes temporary files of interrupted runs. */
 export function removeAbandoned(folder: string): void {
-  for (const path of stagedIn(folder)) {
-    const age = Date.now() - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Infinity);
-    if (age > ABANDONED_MS) rmSync(path, { force: true });
-  }
+  for (const name of namesIn(folder)) if (STAGED.test(name)) explained(() => rmSync(join(folder, name)));
 }
 
 /**
@@ -124,26 +124,6 @@ function makeFolder(folder: string): void {
   }
 }
 
-function publish(path: string, content: string, mode: number): boolean {
-  const staged = stageFile(path, content, mode);
-  try {
-    return link(staged, path);
-  } finally {
-    rmSync(staged, { force: true });
-  }
-}
-
-/** link(2) fails if the file exists, unlike rename(2). The file is complete from the start, unlike with O_EXCL. */
-function link(staged: string, path: string): boolean {
-  try {
-    linkSync(staged, path);
-    return true;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "EEXIST") return false;
-    throw error;
-  }
-}
-
 /** Sorted; empty if the folder cannot be read. */
 export function namesIn(folder: string): string[] {
   try {
@@ -151,12 +131,6 @@ export function namesIn(folder: string): string[] {
   } catch {
     return [];
   }
-}
-
-function stagedIn(folder: string): string[] {
-  return namesIn(folder)
-    .filter((name) => STAGED.test(name))
-    .map((name) => join(folder, name));
 }
 
 /** Explains errors of the operating system. */

@@ -14,6 +14,7 @@ import {
 } from "../certificates/facts";
 import { isPemFile, readPemFile, type FileProblem } from "../certificates/files";
 import { certificatesIn } from "../certificates/pem";
+import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
 import { ExternalError } from "../common/errors";
 import {
@@ -25,15 +26,7 @@ import {
   type Leaf,
 } from "./examine";
 import { namesIn } from "./files";
-import {
-  clientPlan,
-  planPki,
-  type Clusters,
-  type LeafPlan,
-  type Pki,
-  type PkiOptions,
-  type Plane,
-} from "./plan";
+import { clientPlan, planPki, type LeafPlan, type Pki, type PkiOptions, type Plane } from "./plan";
 
 export type Authorities = Readonly<Record<Plane, Authority>>;
 
@@ -130,8 +123,8 @@ export interface CertificateFacts {
  * All certificates that exist or are needed, CAs first.
  * @throws {UsageError} if `cdktf-etcd pki` does not manage the certificates of this cluster
  */
-export function listCertificates(clusters: Clusters, options: PkiOptions = {}): ListedCertificate[] {
-  const pki = planPki(clusters, options);
+export function listCertificates(cluster: Cluster, options: PkiOptions = {}): ListedCertificate[] {
+  const pki = planPki(cluster, options);
   const authorities = authoritiesOf(pki);
   const listed = (
     owner: string,

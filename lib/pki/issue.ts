@@ -1,6 +1,8 @@
+import { X509Certificate } from "node:crypto";
 import { dirname, join } from "node:path";
 import { endOf, endsSoon } from "../certificates/facts";
 import { summarize, type FileProblem } from "../certificates/files";
+import type { Cluster } from "../cluster/cluster";
 import { checkClientNames, rejectSharedNames, type KeyPairFiles } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
@@ -18,11 +20,11 @@ import {
 } from "./examine";
 import {
   finishAuthority,
-  makePkiFolder,
-  publishAuthority,
   removeAbandoned,
   replaceLeaf,
   restrictToOwner,
+  withPkiFolder,
+  writeAuthority,
 } from "./files";
 import {
   allLeaves,
@@ -33,20 +35,10 @@ import {
   hasExpired,
   isAbsent,
   planesInUse,
-  type Authorities,
 } from "./inventory";
 import { createAuthority, createLeaf, validityFrom } from "./make-certificate";
-import { authorityProblems, leafProblems } from "./mistakes";
-import {
-  PLANES,
-  planPki,
-  type AuthorityPlan,
-  type Clusters,
-  type LeafPlan,
-  type Pki,
-  type PkiOptions,
-  type Plane,
-} from "./plan";
+import { authorityProblems, leafProblems, otherTargetProblems } from "./mistakes";
+import { PLANES, planPki, type LeafPlan, type Pki, type PkiOptions, type Plane } from "./plan";
 import { LEAF_LIFE_MS } from "./profile";
 import { rotationOf, withOldCaProblem } from "./rotation-state";
 
@@ -75,21 +67,19 @@ export interface PkiWriteOptions extends PkiOptions {
  * operator's client certificate. Valid certificates are kept, and existing CAs are never replaced. It can be repeated
  * after an interruption, and run twice at the same time.
  *
- * @param clusters the same definition for each target: the certificates have to be valid for the addresses on all of
- *   them
  * @throws {UsageError} if `cdktf-etcd pki` does not manage the certificates of this cluster
  * @throws {ExternalError} if a CA is incomplete, or its key is needed and missing; nothing was changed in this case
  */
-export async function ensurePki(clusters: Clusters, options: PkiWriteOptions = {}): Promise<PkiStep[]> {
-  const pki = planPki(clusters, options);
+export async function ensurePki(cluster: Cluster, options: PkiWriteOptions = {}): Promise<PkiStep[]> {
+  const pki = planPki(cluster, options);
   return issueAll(pki, { leaves: pki.leaves, replaceValid: false, authorities: true }, options);
 }
 
 /** What {@link ensurePki} would change. It writes nothing, and throws the same errors. */
-export function previewPki(clusters: Clusters): PkiChange[] {
-  const pki = planPki(clusters);
+export function previewPki(cluster: Cluster): PkiChange[] {
+  const pki = planPki(cluster);
   const work = { leaves: pki.leaves, replaceValid: false, authorities: true };
-  const { authorities, leaves, mustCreate } = examineAll(pki, work, authoritiesOf);
+  const { authorities, leaves, mustCreate } = examineAll(pki, work);
   const restriction = ({ plan: files }: Authority | Leaf): PkiChange[] =>
     modeProblems(files, pki).map(() => ({
       kind: "restricted",
@@ -120,11 +110,11 @@ export interface IssueRequest {
  * @throws {ExternalError} if a CA or its key is missing; nothing was changed in this case
  */
 export async function issueCertificates(
-  clusters: Clusters,
+  cluster: Cluster,
   { members = [], clients = [] }: IssueRequest,
   options: PkiWriteOptions = {},
 ): Promise<PkiStep[]> {
-  const pki = planPki(clusters, options);
+  const pki = planPki(cluster, options);
   const unknown = members.filter((name) => !pki.memberNames.includes(name));
   if (unknown.length > 0) {
     throw new UsageError(
@@ -162,11 +152,11 @@ export interface RenewRequest {
  * @throws {ExternalError} if a CA has expired, or it or its key is missing; nothing was changed in this case
  */
 export async function renewCertificates(
-  clusters: Clusters,
+  cluster: Cluster,
   { names = [], all = false, withinMs }: RenewRequest = {},
   options: PkiWriteOptions = {},
 ): Promise<PkiStep[]> {
-  const pki = planPki(clusters, options);
+  const pki = planPki(cluster, options);
   assertNotEmpty(pki);
   const every = allLeaves(pki);
   const owners = [...new Set(every.map(({ owner }) => owner))];
@@ -216,16 +206,15 @@ interface Work {
  *
  * @throws {ExternalError} if the user has to fix something
  */
-function examineAll(pki: Pki, work: Work, readAuthorities: typeof authoritiesOf) {
-  if (!work.authorities) assertNotEmpty(pki);
+function examineAll(pki: Pki, work: Work) {
+  refuse(otherTargetProblems(pki));
   rejectSharedNames(work.leaves.filter((leaf) => sharesName(leaf, pki)).map(({ owner }) => owner));
-  // Read before the CAs: another run writes both CAs before it writes the first certificate.
   const inUse = planesInUse(pki);
-  const authorities: Record<Plane, Authority> = readAuthorities(pki);
+  const authorities: Record<Plane, Authority> = authoritiesOf(pki);
   const needsNewCa = work.authorities && rotationOf(pki)?.step === 2;
   const leaves = work.leaves
     .map((leaf) => examineLeaf(leaf, authorities[leaf.plane], pki))
-    .map((leaf) => withOtherLifetime(withRemovedNames(leaf, pki), authorities[leaf.plan.plane], pki))
+    .map((leaf) => withOtherLifetime(withRemovedNames(leaf), authorities[leaf.plan.plane], pki))
     .map((leaf) => (needsNewCa ? withOldCaProblem(leaf, authorities[leaf.plan.plane]) : leaf));
   const planes = PLANES.filter(
     (plane) => work.authorities || work.leaves.some((leaf) => leaf.plane === plane),
@@ -249,21 +238,27 @@ function examineAll(pki: Pki, work: Work, readAuthorities: typeof authoritiesOf)
 }
 
 async function issueAll(pki: Pki, work: Work, options: PkiWriteOptions): Promise<PkiStep[]> {
-  const { authorities, leaves, planes, mustCreate } = examineAll(pki, work, finishedAuthorities);
+  if (!work.authorities) assertNotEmpty(pki);
+  return withPkiFolder(pki, options.signal, () => issueWithLock(pki, work, options));
+}
+
+/** The caller holds the lock of the folder. */
+export async function issueWithLock(pki: Pki, work: Work, options: PkiWriteOptions): Promise<PkiStep[]> {
+  for (const plane of PLANES) finishAuthority(absolute(pki.authorities[plane], pki));
+  const { authorities, leaves, planes, mustCreate } = examineAll(pki, work);
   const steps: PkiStep[] = [];
   const take = (step: PkiStep): void => {
     steps.push(step);
     options.onStep?.(step);
   };
-  makePkiFolder(join(pki.projectDir, pki.layout.folder));
   foldersOf(pki).forEach(removeAbandoned);
   for (const plane of planes) {
     options.signal?.throwIfAborted();
     if (mustCreate(authorities[plane])) {
-      const isOurs = await writeAuthority(pki.authorities[plane], pki);
-      const authority = (authorities[plane] = examineAuthority(pki.authorities[plane], pki));
-      refuse(authorityProblems(authority, false, pki));
-      take({ ...keep(authority, pki), ...(isOurs ? { kind: "created" } : {}) });
+      const plan = pki.authorities[plane];
+      writeAuthority(absolute(plan, pki), await createAuthority(plan.commonName, pki.now));
+      authorities[plane] = examineAuthority(plan, pki);
+      take({ ...keep(authorities[plane], pki), kind: "created" });
     } else if (work.authorities) take(keep(authorities[plane], pki));
   }
   for (const leaf of leaves) {
@@ -314,15 +309,6 @@ function missingSigner(
   ];
 }
 
-/** The CAs. Completes one whose creation was interrupted. */
-function finishedAuthorities(pki: Pki): Authorities {
-  const found = authoritiesOf(pki);
-  if (!Object.values(found).some(({ problems }) => problems.some(({ kind }) => kind === "missing")))
-    return found;
-  Object.values(found).forEach((authority) => finishAuthority(absolute(authority.plan, pki)));
-  return authoritiesOf(pki);
-}
-
 function mustIssue(leaf: Leaf, { replaceValid }: Work): boolean {
   return replaceValid || leaf.problems.length > 0;
 }
@@ -357,41 +343,17 @@ function foldersOf(pki: Pki): Set<string> {
   return new Set(files.map((pair) => dirname(absolute(pair, pki).certFile)));
 }
 
-/** @returns false if another run has created the CA in the meantime */
-async function writeAuthority(plan: AuthorityPlan, pki: Pki): Promise<boolean> {
-  const files = absolute(plan, pki);
-  const pem = await createAuthority(plan.commonName, pki.now);
-  const isOurs = publishAuthority(files, pem);
-  // The other run may have written only one of the two files.
-  if (!isOurs) finishAuthority(files);
-  return isOurs;
-}
-
-/** Two runs at the same time can each write one file of a pair. The run that writes last detects this and repeats. */
-const ATTEMPTS = 5;
-
 /** @returns when the new certificate expires */
-async function writeLeaf(plan: LeafPlan, authority: Authority, pki: Pki): Promise<Date> {
-  const { signer } = authority;
+async function writeLeaf(plan: LeafPlan, { signer }: Authority, pki: Pki): Promise<Date> {
   if (signer === undefined) throw new TypeError(`no CA key to sign ${plan.certFile}`);
   const life = validityFrom(
     pki.now,
     plan.lifetimeMs ?? pki.lifetimeMs ?? LEAF_LIFE_MS,
     endOf(signer.certificate),
   );
-  for (let attempt = 1; ; attempt += 1) {
-    replaceLeaf(absolute(plan, pki), await createLeaf(plan, life, signer));
-    const written = examineLeaf(plan, authority, pki);
-    if (written.problems.length === 0 && written.certificate !== undefined) return endOf(written.certificate);
-    if (attempt === ATTEMPTS) {
-      throw new ExternalError(
-        `${plan.certFile} was written ${ATTEMPTS} times, but still ${reasons(plan.certFile, written.problems)}`,
-        {
-          remedy: "check whether another program creates certificates in this folder, then try again",
-        },
-      );
-    }
-  }
+  const pem = await createLeaf(plan, life, signer);
+  replaceLeaf(absolute(plan, pki), pem);
+  return endOf(new X509Certificate(pem.certificate));
 }
 
 export function absolute({ certFile, keyFile }: KeyPairFiles, { projectDir }: Pki): KeyPairFiles {

@@ -1,10 +1,10 @@
 import { formatDay, timeUntil } from "../certificates/facts";
-import type { FileProblem } from "../certificates/files";
+import { isPemFile, readPemFile, type FileProblem } from "../certificates/files";
 import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import { pkiAdvice } from "./advice";
 import { examineLeaf, modeProblems, type Authority, type Leaf } from "./examine";
 import { authoritiesOf, listCertificates, planesInUse } from "./inventory";
-import { planPki, type Clusters, type Pki, type PkiOptions } from "./plan";
+import { planPki, type Pki, type PkiOptions } from "./plan";
 import { rotationOf } from "./rotation-state";
 
 /**
@@ -23,6 +23,7 @@ export function pkiMistakes(cluster: Cluster, options: PkiOptions = {}): FilePro
     remedy: pki.advice.rotate,
   };
   return [
+    ...otherTargetProblems(pki),
     ...(rotationOf(pki)?.isSplit === true ? [split] : []),
     ...Object.values(authorities).flatMap((authority) =>
       authorityProblems(authority, inUse.includes(authority.plan.plane), pki),
@@ -30,6 +31,15 @@ export function pkiMistakes(cluster: Cluster, options: PkiOptions = {}): FilePro
     ...pki.leaves.flatMap((leaf) => leafProblems(examineLeaf(leaf, authorities[leaf.plane], pki), pki)),
     ...[...Object.values(pki.authorities), ...pki.leaves].flatMap((pair) => modeProblems(pair, pki)),
   ];
+}
+
+/** Two definitions with the same name would share the CAs, and replace each other's certificates. */
+export function otherTargetProblems({ layout, projectDir, target }: Pki): FileProblem[] {
+  const file = readPemFile(layout.targetFile, undefined, projectDir);
+  const owner = isPemFile(file) ? String(file.content).trim() : target;
+  const message = `${layout.folder} belongs to a cluster on the target ${owner}, not ${target}`;
+  const remedy = `give this cluster a different name; if the other one no longer exists, delete ${layout.targetFile}`;
+  return owner === target ? [] : [{ kind: "unsuitable", message, remedy }];
 }
 
 /** The problems of a CA with their remedies. A new CA is the last resort: all members and clients trust the old one. */
@@ -65,21 +75,20 @@ export function leafProblems({ problems }: Leaf, { advice }: Pki): FileProblem[]
 
 /** Valid certificates that expire soon: in the last third of their life, at most 30 days; CAs, 180 days. */
 export function pkiWarnings(
-  clusters: Clusters,
+  cluster: Cluster,
   options: PkiOptions = {},
 ): Pick<FileProblem, "message" | "remedy">[] {
-  const [first] = "name" in clusters ? [clusters] : clusters;
-  if (first === undefined || !hasManagedPki(first)) return [];
-  return listCertificates(clusters, options).flatMap(({ certificate, certFile, purpose, owner }) => {
+  if (!hasManagedPki(cluster)) return [];
+  return listCertificates(cluster, options).flatMap(({ certificate, certFile, purpose, owner }) => {
     if (certificate?.endsSoon !== true || certificate.daysLeft < 0) return [];
     const { notAfter, endsWithCa } = certificate;
     return {
       message: `${certFile} expires in ${timeUntil(notAfter, options.now ?? new Date())}, on ${formatDay(notAfter)}`,
       remedy: purpose.endsWith("CA")
-        ? `replace the CA, because its certificates expire with it: ${pkiAdvice(first).rotate}`
+        ? `replace the CA, because its certificates expire with it: ${pkiAdvice(cluster).rotate}`
         : endsWithCa
           ? "its CA expires at the same time: replace the CA first"
-          : pkiAdvice(first).renew(owner),
+          : pkiAdvice(cluster).renew(owner),
     };
   });
 }

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import type { Cluster } from "../cluster/cluster";
+import type { Cluster, Target } from "../cluster/cluster";
 import {
   MEMBER_CERTIFICATES,
   OPERATOR,
@@ -49,6 +49,7 @@ export interface Pki {
   /** `tls.lifetime`, if the definition sets it. */
   readonly lifetimeMs: number | undefined;
   readonly clusterName: string;
+  readonly target: Target;
   readonly advice: PkiAdvice;
   readonly layout: PkiLayout;
   readonly authorities: Readonly<Record<Plane, AuthorityPlan>>;
@@ -57,25 +58,20 @@ export interface Pki {
   readonly leaves: readonly LeafPlan[];
 }
 
-/** A cluster, or the same definition for each target: one set of certificates is valid on all of them. */
-export type Clusters = Cluster | readonly Cluster[];
-
 /** @throws {UsageError} if the cluster has no certificates, or its own */
-export function planPki(clusters: Clusters, options: PkiOptions = {}): Pki {
+export function planPki(cluster: Cluster, options: PkiOptions = {}): Pki {
   const { projectDir = process.cwd(), now = new Date() } = options;
-  const all: readonly Cluster[] = "name" in clusters ? [clusters] : clusters;
-  const [first] = all;
-  if (first === undefined) throw new TypeError("no cluster given");
-  assertManagedPki(first);
-  const { name: clusterName } = first;
-  const layout = pkiLayout(clusterName);
-  const memberNames = first.members.map(({ name }) => name);
+  assertManagedPki(cluster);
+  const { name: clusterName, target } = cluster;
+  const layout = pkiLayout(cluster);
+  const memberNames = cluster.members.map(({ name }) => name);
   return {
     projectDir,
     now,
-    lifetimeMs: first.tls?.lifetimeMs,
+    lifetimeMs: cluster.tls?.lifetimeMs,
     clusterName,
-    advice: pkiAdvice(first),
+    target,
+    advice: pkiAdvice(cluster),
     layout,
     memberNames,
     authorities: {
@@ -84,8 +80,8 @@ export function planPki(clusters: Clusters, options: PkiOptions = {}): Pki {
     },
     leaves: [
       ...memberNames.flatMap((owner): LeafPlan[] => {
-        const names = subjectNames(all, owner);
-        const serverNames = [...new Set([...names, ...(first.tls?.extraNames ?? [])])];
+        const names = subjectNames(cluster, owner);
+        const serverNames = [...new Set([...names, ...(cluster.tls?.extraNames ?? [])])];
         return memberPlans(layout, owner, { server: serverNames, peer: names });
       }),
       clientPlan(layout, OPERATOR),
@@ -131,20 +127,18 @@ function assertManagedPki(cluster: Cluster): void {
   }
 }
 
-/** The subject alternative names of a member on all targets: IP addresses first, then DNS names. */
-function subjectNames(clusters: readonly Cluster[], memberName: string): string[] {
-  const names = clusters.flatMap((cluster) => {
-    const domain = cluster.target === "aws" ? cluster.aws.dns?.domain : undefined;
-    return [
-      ...cluster.members
-        .filter(({ name }) => name === memberName)
-        .flatMap(({ address, clientAddress = address }) => [address, clientAddress]),
-      // For etcd's HTTP gateway, and for users on the machine.
-      ...["127.0.0.1", "localhost", memberName],
-      // etcd checks the domain itself in SRV discovery.
-      ...(domain === undefined ? [] : [`${memberName}.${domain}`, domain]),
-    ];
-  });
+/** The subject alternative names of a member: IP addresses first, then DNS names. */
+function subjectNames(cluster: Cluster, memberName: string): string[] {
+  const domain = cluster.target === "aws" ? cluster.aws.dns?.domain : undefined;
+  const names = [
+    ...cluster.members
+      .filter(({ name }) => name === memberName)
+      .flatMap(({ address, clientAddress = address }) => [address, clientAddress]),
+    // For etcd's HTTP gateway, and for users on the machine.
+    ...["127.0.0.1", "localhost", memberName],
+    // etcd checks the domain itself in SRV discovery.
+    ...(domain === undefined ? [] : [`${memberName}.${domain}`, domain]),
+  ];
   return [...new Set(names)]
     .filter((name) => isIP(name) !== 0 || isDnsName(name))
     .toSorted((a, b) => Math.sign(isIP(b)) - Math.sign(isIP(a)));

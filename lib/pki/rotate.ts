@@ -4,15 +4,16 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { endOf, isSignedBy } from "../certificates/facts";
 import { privateKeyIn } from "../certificates/pem";
+import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../common/errors";
 import { examineLeaf } from "./examine";
-import { replaceLeaf, replacePem } from "./files";
+import { replaceLeaf, replacePem, withPkiFolder } from "./files";
 import { allLeaves, assertNotEmpty, authoritiesOf, fileExists, hasExpired } from "./inventory";
-import { absolute, refuse, renewCertificates, type PkiWriteOptions } from "./issue";
+import { absolute, issueWithLock, refuse, type PkiWriteOptions } from "./issue";
 import { createAuthority, createLeaf, validityFrom, type Signer } from "./make-certificate";
-import { authorityProblems } from "./mistakes";
-import { clientPlan, PLANES, planPki, type Clusters, type LeafPlan, type Pki, type Plane } from "./plan";
+import { authorityProblems, otherTargetProblems } from "./mistakes";
+import { clientPlan, PLANES, planPki, type LeafPlan, type Pki, type Plane } from "./plan";
 import { LEAF_LIFE_MS } from "./profile";
 import { rotationOf, type Rotation, type RotationStep } from "./rotation-state";
 
@@ -37,9 +38,14 @@ export interface RotateOptions extends PkiWriteOptions {
  * @throws {UsageError} if `cdktf-etcd pki` does not manage the certificates of this cluster, or a step would be skipped
  * @throws {ExternalError} if the key of a new CA is missing, or a certificate still needs an old CA
  */
-export async function rotateCas(clusters: Clusters, options: RotateOptions = {}): Promise<RotationStep> {
-  const pki = planPki(clusters, options);
+export async function rotateCas(cluster: Cluster, options: RotateOptions = {}): Promise<RotationStep> {
+  const pki = planPki(cluster, options);
   assertNotEmpty(pki);
+  refuse(otherTargetProblems(pki));
+  return withPkiFolder(pki, options.signal, () => writeStep(pki, options));
+}
+
+async function writeStep(pki: Pki, options: RotateOptions): Promise<RotationStep> {
   const rotation = rotationOf(pki);
   const isExpired = hasExpiredCa(pki);
   if (!isExpired && rotation?.isWritten === true && rotation.step === options.step) return rotation.step;
@@ -66,7 +72,7 @@ export async function rotateCas(clusters: Clusters, options: RotateOptions = {})
   if (step === 1 && authorities.client.signer === undefined) await ensureOperator(signers.client, pki);
   if (step === 2) {
     for (const plane of PLANES) installKey(plane, signers[plane].pem, pki);
-    await renewCertificates(clusters, { all: true }, options);
+    await issueWithLock(pki, { leaves: allLeaves(pki), replaceValid: true, authorities: false }, options);
   }
   if (isExpired) {
     for (const leaf of allLeaves(pki)) await issueWithNewCa(leaf, signers[leaf.plane], pki);

@@ -1,14 +1,14 @@
 import { existsSync } from "node:fs";
 import { DAY_MS } from "../certificates/facts";
-import { TARGETS, type Cluster } from "../cluster/cluster";
+import type { Cluster } from "../cluster/cluster";
 import { pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
-import { DefinitionError } from "../common/errors";
+import { addToSelection } from "../common/advice";
 import { counted } from "../common/messages";
-import { printWarning, type Progress } from "../common/print";
+import type { Progress } from "../common/print";
 import type { PkiChange } from "../pki/issue";
 import { humanizeDuration } from "../verification/printers/text";
-import { clusterOn, definitionFile, loadCluster, type DefinitionOptions } from "./definition-file";
+import { loadCluster, type DefinitionOptions } from "./definition-file";
 
 /** Its last third has two nights. */
 const MIN_NIGHTLY_LIFETIME_MS = 6 * DAY_MS;
@@ -22,7 +22,7 @@ const MIN_NIGHTLY_LIFETIME_MS = 6 * DAY_MS;
  */
 export async function ensureCertificates(
   cluster: Cluster,
-  options: DefinitionOptions & { readonly dryRun?: boolean | undefined },
+  { dryRun = false }: { readonly dryRun?: boolean | undefined },
   { signal, onLine }: Progress,
 ): Promise<readonly string[]> {
   if (cluster.tls?.pkiFolder === undefined) return [];
@@ -34,9 +34,7 @@ export async function ensureCertificates(
   const { ensurePki, previewPki } = await import("../pki/issue.js");
   const { pkiMistakes } = await import("../pki/mistakes.js");
   if (isWithoutCaKeys(cluster) && pkiMistakes(cluster).some(({ kind }) => kind === "missing")) return [];
-  const { dryRun = false } = options;
-  const clusters = await onAllTargets(cluster, options);
-  const changes = dryRun ? previewPki(clusters) : await ensurePki(clusters, { signal });
+  const changes = dryRun ? previewPki(cluster) : await ensurePki(cluster, { signal });
   summarize(cluster, changes, dryRun).forEach(onLine);
   return changes.flatMap(({ kind, certFile }) =>
     kind === "kept" ? [] : kind === "restricted" ? certFile.replace(/\.crt$/, ".key") : certFile,
@@ -45,25 +43,11 @@ export async function ensureCertificates(
 
 /** Whether there are only the certificates of the CAs, e.g. in CI. */
 function isWithoutCaKeys({ name, target }: Cluster): boolean {
-  const { clientCa, peerCa } = pkiLayout(name);
+  const { clientCa, peerCa } = pkiLayout({ name, target });
   return (
     TRAITS[target].deploysWithoutKeys &&
     [clientCa, peerCa].every(({ certFile, keyFile }) => existsSync(certFile) && !existsSync(keyFile))
   );
-}
-
-/**
- * The cluster on each of its targets. They share the certificates, so these need the names and addresses of all
- * targets.
- */
-async function onAllTargets(cluster: Cluster, options: DefinitionOptions): Promise<Cluster[]> {
-  const others = await Promise.all(
-    TARGETS.filter((target) => target !== cluster.target).map((target) => clusterOn(target, options)),
-  );
-  const sharing = others.filter(
-    (other): other is Cluster => other?.name === cluster.name && other.tls?.pkiFolder !== undefined,
-  );
-  return [cluster, ...sharing];
 }
 
 /** One line for all new certificates, and one for each that was changed. */
@@ -89,28 +73,13 @@ function summarize({ target, tls }: Cluster, changes: readonly PkiChange[], dryR
 }
 
 /**
- * The cluster on each target that the definition can be deployed to, the selected one first.
- *
- * @throws {UsageError | DefinitionError} if it cannot be deployed to the selected target
+ * Loads the cluster of a `pki` command, and prints its folder. The default is not the local cluster, so that
+ * `pki renew` cannot succeed while the real certificates expire.
  */
-export async function loadForAllTargets(
-  options: Pick<DefinitionOptions, "cluster" | "stack">,
-): Promise<readonly [Cluster, ...Cluster[]]> {
-  const selected = await loadCluster(options, "local");
-  if (options.stack !== undefined) return [selected];
-  const others: Cluster[] = [];
-  for (const target of TARGETS.filter((known) => known !== selected.target)) {
-    try {
-      others.push(await loadCluster({ ...options, target }, target));
-    } catch (error) {
-      if (!(error instanceof DefinitionError)) throw error;
-      // Without its section, the definition is not meant for a target. With errors in it, the user should know.
-      if (!error.mistakes.some(({ path }) => path === target)) {
-        printWarning({
-          message: `${definitionFile(options)} has errors for the target ${target}; the certificates will not be valid for its members`,
-        });
-      }
-    }
-  }
-  return [selected, ...others];
+export async function loadForPki(options: DefinitionOptions, onLine: Progress["onLine"]): Promise<Cluster> {
+  const cluster = await loadCluster(options, "remote-first");
+  const { target, tls } = cluster;
+  addToSelection({ target });
+  if (tls?.pkiFolder !== undefined) onLine(`using ${tls.pkiFolder} (target ${target})`);
+  return cluster;
 }

@@ -13,8 +13,10 @@ import {
   type PemFiles,
 } from "../certificates/files";
 import { certificatesIn, privateKeyIn } from "../certificates/pem";
-import type { TlsFiles } from "../cluster/cluster";
+import type { Target, TlsFiles } from "../cluster/cluster";
+import type { ClusterOutputs } from "../cluster/outputs";
 import { PKI_ROOT, pkiLayout } from "../cluster/pki-layout";
+import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
 import { printWarning } from "../common/print";
@@ -70,6 +72,8 @@ export type TlsFileOptions = { readonly [K in FileKind]?: string | undefined };
 
 interface TlsFileSource {
   readonly files: TlsFileOptions;
+  /** The target of the cluster, for advice. @default - unknown */
+  readonly target?: Target;
   /** The option or variable that names the file. @default - the files belong to the cluster */
   readonly originOf?: (kind: FileKind) => string;
 }
@@ -96,7 +100,7 @@ export function readTlsFiles(options: TlsFileOptions, fallback: TlsFileSource): 
   if (named.length === 0) return undefined;
   const [ca, cert, key] = FILE_KINDS.map((kind) => {
     const file = named.find((each) => each.kind === kind);
-    return file && readNamed(file);
+    return file && readNamed(file, fallback);
   });
   const problems = [...pairProblems(named, cert), ...tlsProblems({ ca, cert, key })];
   if (problems.length > 0) {
@@ -105,8 +109,8 @@ export function readTlsFiles(options: TlsFileOptions, fallback: TlsFileSource): 
     const isMissing = problems.every(({ kind }) => kind === "missing" || kind === "unreadable");
     throw isMissing ? new MissingCredentials(message, { remedy }) : new ExternalError(message, { remedy });
   }
-  if (isPemFile(ca)) warnAboutExpiry(ca.path, certificatesIn(ca.content));
-  if (isPemFile(cert)) warnAboutClientCertificate(cert);
+  if (isPemFile(ca)) warnAboutExpiry(ca.path, certificatesIn(ca.content), fallback);
+  if (isPemFile(cert)) warnAboutClientCertificate(cert, fallback);
   return {
     ...(isPemFile(ca) && { ca: ca.content, caFile: ca.path }),
     ...(isPemFile(cert) && { cert: cert.content, certFile: cert.path }),
@@ -125,21 +129,19 @@ export interface ClientCertificateOptions extends TlsFileOptions {
 /**
  * The files of the client that the options select.
  *
- * @param operator default
  * @throws {UsageError} if the cluster does not use our certificates
  * @throws {ExternalError} if a file is missing
  */
 export function clientFiles(
   { client, stack, ...options }: ClientCertificateOptions,
-  clusterName: string,
-  operator: TlsFiles | undefined,
+  { name: clusterName, target, tls: operator }: ClusterOutputs,
 ): TlsFiles | undefined {
   if (client === undefined) return operator;
   if (operator === undefined)
     throw new UsageError(`--client ${client}: cluster ${clusterName} does not use TLS`);
   if ([options.cacert, options.cert, options.key].some((file) => file !== undefined))
     throw new UsageError("--client cannot be combined with --cacert, --cert and --key");
-  const layout = pkiLayout(clusterName);
+  const layout = pkiLayout({ name: clusterName, target });
   if (operator.caFile !== layout.clientCa.certFile)
     throw new UsageError(
       `--client ${client}: the certificates of cluster ${clusterName} are not managed by cdktf-etcd`,
@@ -148,7 +150,7 @@ export function clientFiles(
   const { certFile, keyFile } = layout.client(client);
   const missing = [operator.caFile, certFile, keyFile].filter((file) => !existsSync(file));
   if (missing.length === 0) return { caFile: operator.caFile, certFile, keyFile };
-  const advice = pkiAdvice({ stackOption: stack }).issueClient(client);
+  const advice = pkiAdvice({ target, stackOption: stack }).issueClient(client);
   throw new ExternalError(`${missing.join(", ")} not found`, {
     remedy: `to create it, ${advice} on the machine with the CA keys`,
   });
@@ -184,34 +186,38 @@ function pairProblems(named: readonly NamedFile[], cert: PemFiles["cert"]): File
   ];
 }
 
-function readNamed({ kind, path, origin }: NamedFile): PemFile | FileProblem {
+function readNamed({ kind, path, origin }: NamedFile, { target }: TlsFileSource): PemFile | FileProblem {
   const file = readPemFile(path, origin ?? `the ${TITLES[kind]}`);
   const isManaged = origin === undefined && path.startsWith(`${PKI_ROOT}/`);
   if (isPemFile(file) || file.kind !== "missing" || !isManaged) return file;
   const remedy =
     kind === "cacert"
       ? `copy the cluster's folder in ${PKI_ROOT}/ from the machine that deployed it, or use other files with --cacert, --cert and --key`
-      : "run `cdktf-etcd pki issue --client operator` on the machine with the CA keys, or use other files with --cert and --key";
+      : `run ${quotedCommand("pki issue --client operator", { target })} on the machine with the CA keys, or use other files with --cert and --key`;
   return { ...file, remedy };
 }
 
 /** A member that does not require certificates accepts any. Therefore, these are not errors. */
-function warnAboutClientCertificate(cert: PemFile): void {
+function warnAboutClientCertificate(cert: PemFile, source: TlsFileSource): void {
   const isManaged = cert.path.startsWith(`${PKI_ROOT}/`);
   const problems = isManaged ? [] : certificateProblems(cert, { usages: ["clientAuth"] }, new Date());
   problems.forEach(printWarning);
-  if (problems.length === 0) warnAboutExpiry(cert.path, certificatesIn(cert.content).slice(0, 1));
+  if (problems.length === 0) warnAboutExpiry(cert.path, certificatesIn(cert.content).slice(0, 1), source);
 }
 
 /** A member needs only one of several CAs. Bundles of a system also contain expired ones. */
-function warnAboutExpiry(path: string, certificates: readonly X509Certificate[]): void {
+function warnAboutExpiry(
+  path: string,
+  certificates: readonly X509Certificate[],
+  { target }: TlsFileSource,
+): void {
   const now = new Date();
   const end = new Date(Math.max(...certificates.map((certificate) => endOf(certificate).getTime())));
   if (!certificates.every((certificate) => endsSoon(certificate, now))) return;
   const expires = end < now ? "has expired" : `expires in ${timeUntil(end, now)}`;
-  printWarning({
-    message: `${path} ${expires}, on ${formatDay(end)}${path.startsWith(`${PKI_ROOT}/`) ? "; see `cdktf-etcd pki list`" : ""}`,
-  });
+  const advice =
+    target && path.startsWith(`${PKI_ROOT}/`) ? `; see ${quotedCommand("pki list", { target })}` : "";
+  printWarning({ message: `${path} ${expires}, on ${formatDay(end)}${advice}` });
 }
 
 /**

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
-import { DEFAULT_TARGET, TARGETS, type Cluster, type Target } from "../cluster/cluster";
+import { DEFAULT_TARGET, TARGETS, type Cluster, type DefaultTarget, type Target } from "../cluster/cluster";
 import { DEFAULT_DEFINITION_FILE } from "../common/advice";
 import { CdktfEtcdError, UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
@@ -46,7 +46,7 @@ export function selectedTarget(options: DefinitionOptions): Target | undefined {
  */
 export async function loadCluster(
   options: DefinitionOptions,
-  defaultTarget: Target = DEFAULT_TARGET,
+  defaultTarget: DefaultTarget = DEFAULT_TARGET,
   alternative?: string,
 ): Promise<Cluster> {
   const file = definitionFile(options);

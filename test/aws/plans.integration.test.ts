@@ -41,7 +41,7 @@ const define = (aws: object, more: object = {}): Promise<void> =>
   project.write("cluster.yaml", JSON.stringify({ name: "demo", tls: false, aws, ...more }));
 
 describe("plan", { timeout: STEP_MS }, () => {
-  const { server, peer, clientCa } = pkiLayout("demo");
+  const { server, peer, clientCa } = pkiLayout({ name: "demo", target: "aws" });
   const file = (path: string): string => join(project.folder, path);
 
   test("up --dry-run: shows the plan in a new folder, and creates neither certificates nor resources", async () => {
@@ -56,7 +56,9 @@ describe("plan", { timeout: STEP_MS }, () => {
     const { errors } = await plan();
     expect(errors).toHaveLength(1);
     expect(errors[0]).toContain(`Certificates of demo not found:\n  ${clientCa.certFile}\n`);
-    expect(errors[0]).toContain("To create them, run cdktf-etcd pki init. If demo is already deployed, copy");
+    expect(errors[0]).toContain(
+      "To create them, run cdktf-etcd pki init --target aws. If demo is already deployed, copy",
+    );
   });
 
   test("reports all problems with the certificates", async () => {
@@ -73,7 +75,7 @@ describe("plan", { timeout: STEP_MS }, () => {
       `has to upload private keys that cdktf synth did not find:\n  ${peer("etcd-2").keyFile}\n\n`,
     );
     expect(errors).toContain(`  ${server("etcd-0").certFile} expired on`);
-    expect(errors).toContain("    run cdktf-etcd pki init\n");
+    expect(errors).toContain("    run cdktf-etcd pki init --target aws\n");
     expect(errors).toContain(`    run chmod 600 ${server("etcd-1").keyFile}`);
   });
 

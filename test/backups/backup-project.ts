@@ -60,7 +60,7 @@ export class BackupProject {
 
   connection() {
     const { cli } = this;
-    const { clientCa, client } = pkiLayout(cli.name);
+    const { clientCa, client } = pkiLayout({ name: cli.name, target: "local" });
     const read = (file: string): Buffer => readFileSync(join(cli.folder, file));
     const { certFile, keyFile } = client(OPERATOR);
     return {

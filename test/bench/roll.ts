@@ -26,7 +26,7 @@ export async function benchRoll(rounds: number): Promise<string[][]> {
   };
   try {
     await run("up");
-    const { clientCa, client } = pkiLayout("bench");
+    const { clientCa, client } = pkiLayout({ name: "bench", target: "local" });
     const { certFile, keyFile } = client(OPERATOR);
     const [ca, cert, key] = [clientCa.certFile, certFile, keyFile].map((file) =>
       readFileSync(join(cwd, file)),

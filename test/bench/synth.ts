@@ -37,7 +37,7 @@ export async function benchSynth(rounds: number): Promise<string[][]> {
   process.chdir(folder);
   try {
     writeFileSync("cluster.yaml", definition);
-    for (const text of [definition, MANY]) await ensurePki([parseCluster(text, "bench.yaml", "aws", "aws")]);
+    for (const text of [definition, MANY]) await ensurePki(parseCluster(text, "bench.yaml", "aws", "aws"));
     const times = medianTimes(
       [
         { label: "import", argv: [process.execPath, "-e", script] },

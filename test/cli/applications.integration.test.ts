@@ -18,7 +18,7 @@ async function run(line: string, mustSucceed = true) {
 }
 
 const fails = async (line: string): Promise<string> => (await run(line, false)).output;
-const read = (file: string): string => readFileSync(join(project.folder, "pki/e2e", file), "utf8");
+const read = (file: string): string => readFileSync(join(project.folder, "pki/e2e.local", file), "utf8");
 
 /** Runs the indented commands in a message. There is no terminal for the question of `up`. */
 async function follow(message: string): Promise<void> {
@@ -75,7 +75,7 @@ describe("with auth: true", () => {
     expect(stderr).toBe("");
     expect(stdout).toContain("must start with /service/db/");
     expect(stdout).not.toContain(password);
-    const full = await run(`${PATRONI} --password-file pki/e2e/clients/patroni.password`);
+    const full = await run(`${PATRONI} --password-file pki/e2e.local/clients/patroni.password`);
     expect(parse(full.stdout)).toMatchObject({
       etcd3: { hosts: [`127.0.0.1:${project.firstPort}`], protocol: "https", username: "patroni", password },
     });
@@ -112,7 +112,7 @@ describe("with auth: true", () => {
     unsafe.child.kill();
     await unsafe.result;
     expect(await fails(ISSUE)).toContain("run `cdktf-etcd up");
-    expect(existsSync(join(project.folder, "pki/e2e/clients/web.key"))).toBe(false);
+    expect(existsSync(join(project.folder, "pki/e2e.local/clients/web.key"))).toBe(false);
     expect((await run(PATRONI)).stderr).toContain("cannot check the user");
     await run("up");
     await run(ISSUE);

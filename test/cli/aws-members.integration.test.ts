@@ -7,7 +7,7 @@ import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { cli, inEmptyFolder, writeState } from "./in-process";
 
-const layout = pkiLayout("demo");
+const layout = pkiLayout({ name: "demo", target: "aws" });
 const BOOTING = { name: "booting", endpoint: "https://127.0.0.1:1", peerUrl: "https://127.0.0.1:2" };
 
 let cluster: RawCluster;

@@ -67,8 +67,8 @@ test("connect: rejects invalid clients and users", async () => {
     expect(await errorOf("--user", user)).toMatch(/^2 .*--user must be a user name/);
   deployed("https", TLS);
   expect(await errorOf("--client", "my-app")).toMatch(/^2 .*are not managed by cdktf-etcd/);
-  deployed("https", { ...TLS, caFile: "pki/demo/client-ca.crt" });
-  expect(await errorOf("--client", "my-app")).toMatch(/^4 .*pki\/demo\/clients\/my-app\.crt/);
+  deployed("https", { ...TLS, caFile: "pki/demo.local/client-ca.crt" });
+  expect(await errorOf("--client", "my-app")).toMatch(/^4 .*pki\/demo.local\/clients\/my-app\.crt/);
 });
 
 describe("connect: for a cluster that was deployed elsewhere", () => {

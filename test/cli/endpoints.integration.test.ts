@@ -8,10 +8,10 @@ import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { cli, inEmptyFolder, writeState, type InProcessResult } from "./in-process";
 
-const CA = "pki/demo/client-ca.crt";
+const CA = "pki/demo.local/client-ca.crt";
 const OPERATOR = {
-  certFile: "pki/demo/clients/operator.crt",
-  keyFile: "pki/demo/clients/operator.key",
+  certFile: "pki/demo.local/clients/operator.crt",
+  keyFile: "pki/demo.local/clients/operator.key",
 } as const;
 
 let etcd: RawCluster;
@@ -34,7 +34,7 @@ afterAll(() => etcd?.stop());
 beforeEach(() => {
   inEmptyFolder();
   writeFileSync("cluster.yaml", "name: demo\nmembers: 1\naws: { region: eu-central-1 }\n");
-  mkdirSync("pki/demo/clients", { recursive: true });
+  mkdirSync("pki/demo.local/clients", { recursive: true });
   const { clientAuthority, operator } = etcd.secrets!;
   copyFileSync(clientAuthority.caFile, CA);
   copyFileSync(operator.certFile, OPERATOR.certFile);
@@ -242,11 +242,13 @@ describe("certificates", () => {
   });
 
   test("that are missing cause an error with a remedy", async () => {
-    rmSync("pki/demo/clients", { recursive: true });
+    rmSync("pki/demo.local/clients", { recursive: true });
     const { code, stderr } = await status();
     expect(code).toBe(EXIT.external);
     expect(stderr).toContain(`the client certificate ${OPERATOR.certFile} does not exist\n`);
-    expect(stderr).toContain("run `cdktf-etcd pki issue --client operator` on the machine with the CA keys");
+    expect(stderr).toContain(
+      "run `cdktf-etcd pki issue --client operator --target local` on the machine with the CA keys",
+    );
     rmSync("pki", { recursive: true });
     expect((await status()).stderr).toContain(
       "copy the cluster's folder in pki/ from the machine that deployed it",

@@ -8,7 +8,7 @@ test("verify: advises turning the gateway off with your own certificates", async
   await project.succeeds("up");
   const verify = () => project.succeeds("verify", "--checks", "gateway-access", "--output", "json");
   const files = (ca: string, leaf: string) => {
-    const path = (file: string): string => join(project.folder, "pki/e2e", file);
+    const path = (file: string): string => join(project.folder, "pki/e2e.local", file);
     return { caFile: path(`${ca}-ca.crt`), certFile: path(`${leaf}.crt`), keyFile: path(`${leaf}.key`) };
   };
   const own = {

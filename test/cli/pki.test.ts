@@ -1,14 +1,17 @@
+import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { ensurePki } from "../../lib/pki/issue";
-import { daysFromNow, onLocal } from "../pki/pki-project";
+import { daysFromNow, onAws, onLocal } from "../pki/pki-project";
 import { defaultEtcd } from "../support/etcd";
 import { freePortRange } from "../support/free-ports";
 import { cli, inEmptyFolder, writeState } from "./in-process";
 
 const ONE = "name: demo\nmembers: 1\n";
 const ON_BOTH = `${ONE}aws: { region: eu-central-1, dns: { domain: etcd.internal } }\n`;
+const OVER_SSH = "name: demo\nmembers: [{ name: etcd-0, address: 127.0.0.2 }]\nssh: {}\n";
+const USING = "using pki/demo.local (target local)\n";
 
 beforeEach(() => void inEmptyFolder());
 
@@ -21,12 +24,12 @@ const [CA_END, END] = [day(3650), day(365)];
 const until = (line: string): string => `${line}, valid until ${line.includes("-ca.") ? CA_END : END}`;
 
 const ALL = [
-  "pki/demo/client-ca.crt",
-  "pki/demo/peer-ca.crt",
-  "pki/demo/members/etcd-0/server.crt",
-  "pki/demo/members/etcd-0/peer.crt",
-  "pki/demo/members/etcd-0/gateway.crt",
-  "pki/demo/clients/operator.crt",
+  "pki/demo.local/client-ca.crt",
+  "pki/demo.local/peer-ca.crt",
+  "pki/demo.local/members/etcd-0/server.crt",
+  "pki/demo.local/members/etcd-0/peer.crt",
+  "pki/demo.local/members/etcd-0/gateway.crt",
+  "pki/demo.local/clients/operator.crt",
 ];
 
 describe("pki init", () => {
@@ -34,51 +37,80 @@ describe("pki init", () => {
     define(ONE);
     expect(await cli("pki", "init")).toEqual({
       code: EXIT.ok,
-      stdout: [
-        ...ALL.map((file) => until(`created ${file}`)),
-        "Back up pki/demo/client-ca.key and pki/demo/peer-ca.key in a safe place. They are only needed to create certificates, and cannot be recreated.",
-        "",
-      ].join("\n"),
+      stdout:
+        USING +
+        [
+          ...ALL.map((file) => until(`created ${file}`)),
+          "Back up pki/demo.local/client-ca.key and pki/demo.local/peer-ca.key in a safe place. They are only needed to create certificates, and cannot be recreated.",
+          "",
+        ].join("\n"),
       stderr: "",
     });
     expect(await cli("pki", "init")).toEqual({
       code: EXIT.ok,
-      stdout: ALL.map((file) => `${until(`unchanged ${file}`)}\n`).join(""),
+      stdout: USING + ALL.map((file) => `${until(`unchanged ${file}`)}\n`).join(""),
       stderr: "",
     });
   });
+});
 
-  test("creates certificates that are valid for all targets", async () => {
-    define(ON_BOTH);
-    for (const target of ["aws", "local", undefined]) {
-      vi.stubEnv("TARGET", target);
-      expect((await cli("pki", "init")).code).toBe(EXIT.ok);
-      rmSync("pki/demo/clients/operator.crt");
-      const { stdout } = await cli("pki", "init");
-      expect(stdout.match(/^renewed .*$/gm)).toEqual([
-        until("renewed pki/demo/clients/operator.crt") + ": does not exist",
-      ]);
+describe("pki: the folder", () => {
+  test.each([
+    { yaml: ON_BOTH, used: "pki/demo (target aws)" },
+    { yaml: OVER_SSH, used: "pki/demo (target ssh)" },
+    { yaml: `${ON_BOTH}target: local\n`, used: "pki/demo.local (target local)" },
+    { yaml: ON_BOTH, variable: "local", used: "pki/demo.local (target local)" },
+    { yaml: OVER_SSH, args: ["--target", "local"], used: "pki/demo.local (target local)" },
+  ])("is $used for all commands (%#)", async ({ yaml, variable, args = [], used }) => {
+    define(yaml);
+    vi.stubEnv("TARGET", variable);
+    for (const command of ["init", "issue etcd-0", "list", "renew"]) {
+      const { code, stdout, stderr } = await cli("pki", ...command.split(" "), ...args);
+      expect([code, stdout.split("\n")[0]], stderr).toEqual([EXIT.ok, `using ${used}`]);
     }
-    const { stdout } = await cli("pki", "list", "--output", "json");
-    const { certificates } = JSON.parse(stdout) as { certificates: { names: string[] }[] };
-    expect(certificates[2]?.names.toSorted()).toEqual([
-      "10.40.0.10",
-      "127.0.0.1",
-      "etcd-0",
-      "etcd-0.etcd.internal",
-      "etcd.internal",
-      "localhost",
-    ]);
   });
 
-  test("prints a warning if the definition is invalid for one target", async () => {
+  test("of a local cluster has its own CAs, and stays out of a team's repository", async () => {
+    define(ON_BOTH);
+    for (const target of ["local", "aws"]) await cli("pki", "init", "--target", target);
+    for (const file of ["client-ca.key", "peer-ca.key", "members/etcd-0/server.key"])
+      expect(readFileSync(`pki/demo.local/${file}`)).not.toEqual(readFileSync(`pki/demo/${file}`));
+    execFileSync("git", ["init", "--quiet"]);
+    const untracked = () => execFileSync("git", ["status", "--short", "-uall", "pki"], { encoding: "utf8" });
+    expect(untracked()).toBe("");
+    writeFileSync("pki/.gitignore", "*\n!*/\n!*.crt\n!.gitignore\n");
+    expect(untracked()).toContain("pki/demo/client-ca.crt");
+    expect(untracked()).not.toContain("demo.local");
+  });
+
+  test("that `pki renew` uses is that of AWS, even while a local cluster runs", async () => {
+    define(ON_BOTH);
+    for (const on of [onAws, onLocal]) await ensurePki(on({ members: 1 }), { now: daysFromNow(20 - 365) });
+    writeState("local", { name: "demo" });
+    const { stdout } = await cli("pki", "renew");
+    expect(stdout.match(/^renewed pki\/demo\//gm)).toHaveLength(4);
+    expect(stdout).not.toContain("demo.local");
+  });
+
+  test("is not that of the local cluster if the definition has errors for AWS", async () => {
     // Only AWS needs the checksum of an unpinned release.
-    define(`${ONE}aws: { region: eu-central-1 }\netcd: { release: "3.6.999" }\n`);
-    const { code, stderr } = await cli("pki", "init");
-    expect(code, stderr).toBe(EXIT.ok);
-    expect(stderr).toBe(
-      "warning: cluster.yaml has errors for the target aws; the certificates will not be valid for its members\n",
-    );
+    define(`${ON_BOTH}etcd: { release: "3.6.999" }\n`);
+    expect((await cli("pki", "init")).stderr).toContain("3.6.999");
+    expect(existsSync("pki")).toBe(false);
+  });
+
+  test("of a cluster on AWS is refused for one over SSH with the same name", async () => {
+    define(ON_BOTH);
+    await cli("pki", "init");
+    const before = readFileSync("pki/demo/members/etcd-0/server.crt");
+    define(OVER_SSH);
+    for (const command of [["init"], ["renew", "--all"]])
+      expect((await cli("pki", ...command)).stderr).toMatch(
+        /belongs to .* aws, not ssh\n.*delete pki\/demo\/target/,
+      );
+    expect(readFileSync("pki/demo/members/etcd-0/server.crt")).toEqual(before);
+    rmSync("pki/demo/target");
+    expect((await cli("pki", "init")).code).toBe(EXIT.ok);
   });
 });
 
@@ -108,20 +140,22 @@ describe("pki issue", () => {
   test("creates certificates for applications, and missing ones for members", async () => {
     define(ONE);
     await cli("pki", "init");
-    rmSync("pki/demo/members/etcd-0/peer.key");
+    rmSync("pki/demo.local/members/etcd-0/peer.key");
     const issued = await cli("pki", "issue", "etcd-0", "--client", "my-app", "--client", "backup");
     expect(issued).toEqual({
       code: EXIT.ok,
-      stdout: [
-        until("unchanged pki/demo/members/etcd-0/server.crt"),
-        until("renewed pki/demo/members/etcd-0/peer.crt") +
-          ": pki/demo/members/etcd-0/peer.key does not exist",
-        until("unchanged pki/demo/members/etcd-0/gateway.crt"),
-        until("created pki/demo/clients/my-app.crt"),
-        until("created pki/demo/clients/backup.crt"),
-        "",
-      ].join("\n"),
-      stderr: `warning: cannot check whether authentication is enabled: cluster demo is not deployed (no .cdktf-etcd/demo/outputs.json or terraform.demo-aws.tfstate)
+      stdout:
+        USING +
+        [
+          until("unchanged pki/demo.local/members/etcd-0/server.crt"),
+          until("renewed pki/demo.local/members/etcd-0/peer.crt") +
+            ": pki/demo.local/members/etcd-0/peer.key does not exist",
+          until("unchanged pki/demo.local/members/etcd-0/gateway.crt"),
+          until("created pki/demo.local/clients/my-app.crt"),
+          until("created pki/demo.local/clients/backup.crt"),
+          "",
+        ].join("\n"),
+      stderr: `warning: cannot check whether authentication is enabled: cluster demo is not deployed (no .cdktf-etcd/demo/outputs.json)
   until it is, my-app and backup can read and write all keys, and create users that keep this access
 `,
     });
@@ -145,9 +179,9 @@ describe("pki list", () => {
   test("prints JSON", async () => {
     define(ONE);
     await cli("pki", "init");
-    rmSync("pki/demo/client-ca.key");
-    rmSync("pki/demo/clients/operator.crt");
-    rmSync("pki/demo/clients/operator.key");
+    rmSync("pki/demo.local/client-ca.key");
+    rmSync("pki/demo.local/clients/operator.crt");
+    rmSync("pki/demo.local/clients/operator.key");
     const { code, stdout } = await cli("pki", "list", "--output", "json");
     expect(code).toBe(EXIT.ok);
     const printed = JSON.parse(stdout) as { certificates: { serialNumber: string | null }[] };
@@ -168,42 +202,44 @@ describe("pki renew", () => {
     await ensurePki(onLocal({ members: 1 }), { now: daysFromNow(20 - 365) });
     const soon = `expires in 19 days, on ${day(20)}\n  run cdktf-etcd pki renew`;
     const warnings = [
-      `warning: pki/demo/members/etcd-0/server.crt ${soon} etcd-0`,
-      `warning: pki/demo/members/etcd-0/peer.crt ${soon} etcd-0`,
-      `warning: pki/demo/members/etcd-0/gateway.crt ${soon} etcd-0`,
-      `warning: pki/demo/clients/operator.crt ${soon} operator`,
+      `warning: pki/demo.local/members/etcd-0/server.crt ${soon} etcd-0 --target local`,
+      `warning: pki/demo.local/members/etcd-0/peer.crt ${soon} etcd-0 --target local`,
+      `warning: pki/demo.local/members/etcd-0/gateway.crt ${soon} etcd-0 --target local`,
+      `warning: pki/demo.local/clients/operator.crt ${soon} operator --target local`,
       "",
     ].join("\n");
     for (const command of ["init", "list"])
       expect(await cli("pki", command)).toMatchObject({ code: EXIT.ok, stderr: warnings });
 
-    const before = readFileSync("pki/demo/clients/operator.key", "utf8");
+    const before = readFileSync("pki/demo.local/clients/operator.key", "utf8");
     expect(await cli("pki", "renew", "--within", "10d")).toMatchObject({
-      stdout: "nothing to renew: no certificate expires within 10d\n",
+      stdout: USING + "nothing to renew: no certificate expires within 10d\n",
       stderr: warnings,
     });
     expect(await cli("pki", "renew")).toEqual({
       code: EXIT.ok,
-      stdout: ALL.slice(2)
-        .map((file) => `${until(`renewed ${file}`)}\n`)
-        .join(""),
+      stdout:
+        USING +
+        ALL.slice(2)
+          .map((file) => `${until(`renewed ${file}`)}\n`)
+          .join(""),
       stderr: "",
     });
-    expect(readFileSync("pki/demo/clients/operator.key", "utf8")).not.toBe(before);
+    expect(readFileSync("pki/demo.local/clients/operator.key", "utf8")).not.toBe(before);
   });
 
   test("prints a warning for a CA that expires soon, but does not renew it", async () => {
     define(ONE);
     await ensurePki(onLocal({ members: 1 }), { now: daysFromNow(90 - 3650) });
-    const before = readFileSync("pki/demo/client-ca.crt", "utf8");
+    const before = readFileSync("pki/demo.local/client-ca.crt", "utf8");
     const { code, stdout, stderr } = await cli("pki", "renew", "--all");
     expect(code).toBe(EXIT.ok);
     expect(stdout.match(/^renewed /gm)).toHaveLength(4);
-    expect(stdout).toContain(`renewed pki/demo/clients/operator.crt, valid until ${day(90)}`);
+    expect(stdout).toContain(`renewed pki/demo.local/clients/operator.crt, valid until ${day(90)}`);
     expect(stderr).toMatch(
-      /^warning: pki\/demo\/client-ca\.crt expires in 89 days, on \S+\n {2}replace the CA/,
+      /^warning: pki\/demo.local\/client-ca\.crt expires in 89 days, on \S+\n {2}replace the CA/,
     );
-    expect(readFileSync("pki/demo/client-ca.crt", "utf8")).toBe(before);
+    expect(readFileSync("pki/demo.local/client-ca.crt", "utf8")).toBe(before);
   });
 
   test("renews what it can, and fails if a CA expires within the given time", async () => {
@@ -211,9 +247,9 @@ describe("pki renew", () => {
     await ensurePki(onLocal({ members: 1 }), { now: daysFromNow(20 - 3650) });
     expect((await cli("pki", "renew")).stdout.match(/^renewed /gm)).toHaveLength(4);
     const { code, stdout, stderr } = await cli("pki", "renew", "--cluster", "cluster.yaml");
-    expect({ code, stdout }).toEqual({ code: EXIT.external, stdout: "" });
-    expect(stderr).toContain(`pki/demo/peer-ca.crt expires on ${day(20)}`);
-    expect(stderr).toContain("run `cdktf-etcd pki rotate-ca --cluster cluster.yaml`");
+    expect({ code, stdout }).toEqual({ code: EXIT.external, stdout: USING });
+    expect(stderr).toContain(`pki/demo.local/peer-ca.crt expires on ${day(20)}`);
+    expect(stderr).toContain("run `cdktf-etcd pki rotate-ca --cluster cluster.yaml --target local`");
     expect((await cli("pki", "renew", "--within", "10d")).code).toBe(EXIT.ok);
   });
 
@@ -236,7 +272,7 @@ describe("pki rotate-ca", () => {
   test.each<[string, string, ("local" | "aws")[], string]>([
     ["without TLS", `${ONE}tls: false\n`, ["local"], "its definition sets tls: false"],
     ["if the cluster is not deployed", ONE, [], "cluster demo is not deployed"],
-    ["locally if AWS uses the same CAs", ON_BOTH, ["local", "aws"], "pki rotate-ca --target aws"],
+    ["locally if the definition is for AWS", ON_BOTH, ["local"], "no terraform.demo-aws.tfstate"],
     ["without confirmation", ONE, ["local"], "cannot ask for confirmation"],
   ])("does not start %s", async (_title, definition, targets, message) => {
     // The command plans the change before it asks, for which it needs etcd and free ports.
@@ -247,6 +283,6 @@ describe("pki rotate-ca", () => {
     const { code, stderr } = await cli("pki", "rotate-ca");
     expect(code, stderr).toBe(EXIT.usage);
     expect(stderr).toContain(message);
-    expect(existsSync("pki/demo/new-cas.crt")).toBe(false);
+    expect(existsSync("pki/demo.local/new-cas.crt")).toBe(false);
   });
 });

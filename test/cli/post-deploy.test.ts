@@ -45,7 +45,7 @@ test("post-deploy check: fails if no member is reachable, and names turning it o
 });
 
 test("post-deploy check: fails without the operator's key, and names the file and the roll for auth", async () => {
-  const { clientCa, client } = pkiLayout("demo");
+  const { clientCa, client } = pkiLayout({ name: "demo", target: "aws" });
   const tls = { caFile: clientCa.certFile, ...client(OPERATOR) };
   deployed("https://127.0.0.1:1", { auth: true }, { tls });
   await cli("pki", "init");

@@ -52,14 +52,14 @@ describe("on AWS", () => {
 });
 
 test("down: reports a cluster that is deployed to another target", async () => {
-  mkdirSync(join("pki", "demo"), { recursive: true });
+  mkdirSync(join("pki", "demo.local"), { recursive: true });
   writeState("aws", { name: "demo" });
   expect(await cli("down")).toEqual({
     code: EXIT.ok,
     stdout:
       "cluster demo is not deployed on this machine (no .cdktf-etcd/demo/outputs.json)\n" +
       "it is deployed to the target aws (terraform.demo-aws.tfstate); to destroy it there, use --target aws\n" +
-      "kept the certificates in pki/demo\n",
+      "kept the certificates in pki/demo.local\n",
     stderr: "",
   });
 });

@@ -46,7 +46,7 @@ describe("render", () => {
     const { stdout, stderr } = await cli("render", "etcd-2", "--target", "local");
     expect(stderr).toBe("");
     expect(stdout).toContain(`ETCD_DATA_DIR=${folder}/.cdktf-etcd/rendered/members/etcd-2/data\n`);
-    expect(stdout).toContain(`ETCD_KEY_FILE=${folder}/pki/rendered/members/etcd-2/server.key\n`);
+    expect(stdout).toContain(`ETCD_KEY_FILE=${folder}/pki/rendered.local/members/etcd-2/server.key\n`);
     expect(stdout).toContain("https://127.0.0.1:2399");
   });
 

@@ -28,8 +28,9 @@ test("verify --report prometheus: has the served certificates and the latest bac
   const file = join(project.folder, "etcd.prom");
   const verify = `verify ${REPORT.join(" ")} --wait 60s`;
   const endOf = (name: string): number =>
-    Date.parse(new X509Certificate(readFileSync(join(project.folder, `pki/demo/${name}.crt`))).validTo) /
-    1000;
+    Date.parse(
+      new X509Certificate(readFileSync(join(project.folder, `pki/demo.local/${name}.crt`))).validTo,
+    ) / 1000;
   await run("up");
   await run("pki issue --client shop");
   await run("backup take --call-timeout 60s");

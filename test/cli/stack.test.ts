@@ -69,7 +69,9 @@ test("pki --stack: creates, lists and renews certificates before the first deplo
   synth([SHOP], (etcd) => etcd.grantClient("checkout", "checkout-role"));
   expect(await cli("pki", "init", ...STACK)).toMatchObject({ code: EXIT.ok, stderr: "" });
   expect((await cli("pki", "issue", "--client", "reports", ...STACK)).code).toBe(EXIT.ok);
-  expect((await cli("pki", "renew", "etcd-1", ...STACK)).stdout).toMatch(/^renewed pki\/shop\/.*etcd-1/);
+  expect((await cli("pki", "renew", "etcd-1", ...STACK)).stdout).toMatch(
+    /^using pki\/shop .*\nrenewed pki\/shop\/.*etcd-1/,
+  );
   const { stdout } = await cli("pki", "list", ...STACK);
   for (const owner of ["etcd-2", "operator", "checkout", "reports"])
     expect(stdout).toMatch(new RegExp(`^${owner} .* valid$`, "m"));

@@ -117,7 +117,7 @@ describe("changes over SSH", { timeout: STEP_MS, skip: labProblem() !== undefine
       await succeeds(
         lab,
         ...command.split(" "),
-        ...(command === "pki renew" ? [] : ["--yes", "--timeout", TIMEOUT]),
+        ...(command.startsWith("pki renew") ? [] : ["--yes", "--timeout", TIMEOUT]),
       );
     await succeeds(lab, "verify");
     expect(await etcdctl(lab, "get", "kept"), "lost write").toContain("yes");

@@ -12,7 +12,7 @@ const speedUp = 60;
 const WAIT = { timeout: 120_000, interval: 250 };
 
 function startLoad({ project }: WatchedCluster, members = 3): WriteLoad {
-  const file = (name: string): string => join(project.folder, "pki", project.name, name);
+  const file = (name: string): string => join(project.folder, "pki", `${project.name}.local`, name);
   const load = new WriteLoad({
     endpoints: project.endpoints(members),
     tls: {

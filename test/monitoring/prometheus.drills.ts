@@ -26,7 +26,7 @@ test("monitoring: Prometheus gets the data of the dashboard, for two clusters", 
 
   await Promise.all([prometheus.start(files), cluster.run("backup take")]);
   const tls =
-    "--cacert pki/e2e/client-ca.crt --cert pki/e2e/clients/operator.crt --key pki/e2e/clients/operator.key";
+    "--cacert pki/e2e.local/client-ca.crt --cert pki/e2e.local/clients/operator.crt --key pki/e2e.local/clients/operator.key";
   const report = `prometheus=${prometheus.textfile("other")}`;
   await Promise.all([cluster.verify(), project.run(`verify ${other} ${tls} --report ${report}`.split(" "))]);
 

@@ -110,7 +110,7 @@ test("maintain: renews expired certificates with their names and lifetime, and a
   const [certificates, , drill] = JSON.parse(stdout) as MaintenanceTask[];
   expect(certificates, output).toMatchObject({
     outcome: "ok",
-    summary: "renewed 10 certificates in pki/e2e",
+    summary: "renewed 10 certificates in pki/e2e.local",
   });
   expect(drill).toMatchObject({ outcome: "ok", summary: expect.stringMatching(/^restored /) as string });
   const renewed = new X509Certificate(read(SERVER));
@@ -130,14 +130,14 @@ test("maintain: leaves the cluster alone while a change is running", async () =>
 
 test("maintain: names what is due without the CA keys, and runs the other tasks", async () => {
   const before = read(SERVER);
-  await shell("mv pki/e2e/peer-ca.key .");
+  await shell("mv pki/e2e.local/peer-ca.key .");
   const output = await maintain(1);
   expect(output).toContain(
     "of etcd-0, etcd-1, etcd-2 and operator are due, and are not renewed without the CA",
   );
   expect(output).toContain("verification ok");
   expect(read(SERVER)).toBe(before);
-  await shell("mv peer-ca.key pki/e2e");
+  await shell("mv peer-ca.key pki/e2e.local");
   await follow(output);
   expect(read(SERVER)).not.toBe(before);
 });
@@ -147,11 +147,13 @@ test("maintain: fails for an application's certificate, and does not renew it", 
   await age(DUE, [shop]);
   const before = read(shop.certFile);
   const output = await maintain(1);
-  expect(output).toMatch(/^certificates failed none renewed\n {2}pki\/e2e\/clients\/shop.crt expires on /);
+  expect(output).toMatch(
+    /^certificates failed none renewed\n {2}pki\/e2e.local\/clients\/shop.crt expires on /,
+  );
   expect(read(shop.certFile)).toBe(before);
   await project.write(shop.certFile, "junk");
   const damaged = await maintain(1);
-  expect(damaged).toMatch(/^certificates failed none renewed\n {2}pki\/e2e\/clients\/shop.crt /);
+  expect(damaged).toMatch(/^certificates failed none renewed\n {2}pki\/e2e.local\/clients\/shop.crt /);
   await follow(damaged);
 });
 
@@ -184,11 +186,11 @@ test("maintain.sh: saves renewed files and reports the failure if a later task f
   const page = readFileSync(join(packageRoot(), "docs", "maintenance.md"), "utf8");
   await project.write("maintain.sh", /```sh\n(#!\/bin\/sh\n.*?)```/s.exec(page)![1]!);
   await project.write("bin/cdktf-etcd", '#!/bin/sh\nexec $CLI "$@"\n');
-  await project.write("save-keys", "#!/bin/sh\ntar -czf keys.tgz --exclude='*.crt' pki/e2e\n");
+  await project.write("save-keys", "#!/bin/sh\ntar -czf keys.tgz --exclude='*.crt' pki/e2e.local\n");
   await project.write("load-keys", "#!/bin/sh\ntar -xzf keys.tgz\n");
   await age(DUE);
   await shell(`chmod +x maintain.sh bin/* *-keys; ./save-keys
-    printf '%s\\n' '*' '!*/' '!*.crt' '!.gitignore' > pki/.gitignore
+    printf '%s\\n' '*' '!*/' '!*.crt' '!.gitignore' > pki/e2e.local/.gitignore
     git init -q --bare -b main team.git; git init -q -b main; git remote add origin team.git
     git config user.name test; git config user.email test@example.com; git config commit.gpgSign false
     git add pki; git commit -qm first; git push -qu origin main`);
@@ -229,7 +231,7 @@ test("maintain: skips the renewal of your own certificates, and fails if they ar
   const run = async (command: string): Promise<string> => (await own.shell(`$CLI ${command}`)).output;
   await run("pki init");
   await reissueFor(DUE, plan.leaves.slice(0, 1), plan, own.folder);
-  await own.shell("mv pki/e2e own");
+  await own.shell("mv pki/e2e.local own");
   const files = (ca: string, leaf: string) => ({
     caFile: join(own.folder, "own", `${ca}.crt`),
     certFile: join(own.folder, "own", `${leaf}.crt`),

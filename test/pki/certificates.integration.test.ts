@@ -4,9 +4,9 @@ import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { KeyPairFiles } from "../../lib/cluster/pki-layout";
+import { pkiLayout, type KeyPairFiles } from "../../lib/cluster/pki-layout";
 import { issueCertificates } from "../../lib/pki/issue";
-import { onAws, onLocal, PkiProject, REGION } from "./pki-project";
+import { onAws, PkiProject, REGION } from "./pki-project";
 
 function openssl({ folder }: PkiProject, ...args: string[]): string {
   return execFileSync("openssl", args, { cwd: folder, encoding: "utf8", stdio: "pipe" });
@@ -28,22 +28,23 @@ async function verify(
 }
 
 const DNS = { ...REGION, dns: { domain: "etcd.example.internal" } };
-const CLUSTERS = [onAws({ aws: DNS }), onLocal({ aws: DNS })];
+const CLUSTER = onAws({ aws: DNS });
+const layout = pkiLayout(CLUSTER);
 const MEMBERS = ["etcd-0", "etcd-1", "etcd-2"];
 
 describe("the certificates of a cluster", () => {
   let project: PkiProject;
   beforeAll(async () => {
     project = PkiProject.createKept();
-    await project.ensure(CLUSTERS);
-    await issueCertificates(CLUSTERS, { clients: ["my-app"] }, { projectDir: project.folder });
+    await project.ensure(CLUSTER);
+    await issueCertificates(CLUSTER, { clients: ["my-app"] }, { projectDir: project.folder });
   });
   afterAll(() => project?.dispose());
 
   test.each(MEMBERS)(
     "of %s pass openssl's strict check for both directions of both planes",
     async (member) => {
-      const { clientCa, peerCa, server, peer } = project.layout;
+      const { clientCa, peerCa, server, peer } = layout;
       for (const [ca, leaf] of [
         [clientCa, server(member)],
         [peerCa, peer(member)],
@@ -55,7 +56,7 @@ describe("the certificates of a cluster", () => {
   );
 
   test("of clients are valid for clients, but not for servers", async () => {
-    const { clientCa, client } = project.layout;
+    const { clientCa, client } = layout;
     for (const name of ["operator", "my-app"]) {
       const leaf = client(name);
       expect(await verify(project, clientCa, leaf, "-purpose", "sslclient")).toBe(`${leaf.certFile}: OK`);
@@ -64,14 +65,14 @@ describe("the certificates of a cluster", () => {
   });
 
   test("are only valid with their own CA", async () => {
-    const { clientCa, peerCa, server, peer, client } = project.layout;
+    const { clientCa, peerCa, server, peer, client } = layout;
     expect(await verify(project, peerCa, server("etcd-0"))).not.toContain("OK");
     expect(await verify(project, peerCa, client("operator"))).not.toContain("OK");
     expect(await verify(project, clientCa, peer("etcd-0"))).not.toContain("OK");
   });
 
   test("are valid for all addresses and names of their member, but not for others", async () => {
-    const { clientCa, peerCa, server, peer } = project.layout;
+    const { clientCa, peerCa, server, peer } = layout;
     const own = [
       ["-verify_ip", "10.40.0.10"],
       ["-verify_ip", "127.0.0.1"],
@@ -95,7 +96,7 @@ describe("the certificates of a cluster", () => {
   });
 
   test("have the expected fields", () => {
-    const { clientCa, peerCa, server, peer, client } = project.layout;
+    const { clientCa, peerCa, server, peer, client } = layout;
     const said = (files: KeyPairFiles): string => {
       const { certFile } = files;
       const text = openssl(
@@ -118,7 +119,7 @@ describe("the certificates of a cluster", () => {
   });
 
   test("have unique serial numbers and keys", () => {
-    const { clientCa, peerCa, server, peer, client } = project.layout;
+    const { clientCa, peerCa, server, peer, client } = layout;
     const all = [clientCa, peerCa, client("operator"), client("my-app")]
       .concat(MEMBERS.flatMap((name) => [server(name), peer(name)]))
       .map((files) => project.certificate(files));
@@ -135,7 +136,7 @@ test.each([
   ["EC P-384", ["ec", "-pkeyopt", "ec_paramgen_curve:P-384"]],
 ])("a CA with an %s key that a person made is kept and signs", async (_kind, algorithm) => {
   const project = PkiProject.create();
-  const { clientCa, peerCa, server } = project.layout;
+  const { clientCa, peerCa, server } = layout;
   mkdirSync(dirname(project.path(clientCa.certFile)), { recursive: true });
   openssl(
     project,

@@ -2,9 +2,9 @@ import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
 import { namesOf } from "../../lib/certificates/facts";
 import { renewCertificates, type PkiStep } from "../../lib/pki/issue";
-import { onAws, onLocal, PkiProject } from "./pki-project";
+import { onLocal, PkiProject } from "./pki-project";
 
-const SERVER = "pki/demo/members/etcd-0/server.crt";
+const SERVER = "pki/demo.local/members/etcd-0/server.crt";
 const OWN_NAMES = ["127.0.0.1", "localhost", "etcd-0"];
 
 const withNames = (...extraNames: string[]) => onLocal({ members: 1, tls: { extraNames } });
@@ -19,7 +19,7 @@ test("tls.extraNames: adds names and addresses only to server certificates", asy
   expect(changes(await project.ensure(cluster))).toEqual([expect.stringContaining(SERVER)]);
   const extra = ["etcd.example.com", "10.1.0.100", "fd00::100", "::ffff:a01:1"];
   expect(namesIn(project, SERVER)).toEqual([...OWN_NAMES, ...extra]);
-  expect(namesIn(project, "pki/demo/members/etcd-0/peer.crt")).toEqual(OWN_NAMES);
+  expect(namesIn(project, "pki/demo.local/members/etcd-0/peer.crt")).toEqual(OWN_NAMES);
   expect(changes(await project.ensure(cluster))).toEqual([]);
 });
 
@@ -29,13 +29,6 @@ test("tls.extraNames: removes a name from the certificates", async () => {
     `${SERVER}: has names that are not in the definition; the new one is not valid for old.example.com (to keep a name, add it to tls.extraNames)`,
   ]);
   expect(namesIn(project, SERVER)).toEqual([...OWN_NAMES, "10.1.0.100"]);
-});
-
-test("tls.extraNames: keeps certificates that have the addresses of another target", async () => {
-  const definition = { members: 1, tls: { extraNames: ["etcd.example.com"] } };
-  const project = await PkiProject.withCertificates([onAws(definition), onLocal(definition)]);
-  expect(namesIn(project, SERVER)).toContain("etcd.example.com");
-  expect(changes(await project.ensure(onLocal(definition)))).toEqual([]);
 });
 
 test("pki renew: reports the names that it drops", async () => {

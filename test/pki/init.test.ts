@@ -1,16 +1,15 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import type { Cluster } from "../../lib/cluster/cluster";
 import type { KeyPairFiles } from "../../lib/cluster/pki-layout";
 import type { PkiStep } from "../../lib/pki/issue";
 import { TestAuthority } from "../support/certificates";
-import { daysFromNow, MS_PER_DAY, onAws, onLocal, PkiProject, REGION } from "./pki-project";
+import { daysFromNow, MS_PER_DAY, onAws, onLocal, PkiProject } from "./pki-project";
 
 const ONE = { members: 1 } as const;
 
 const told = (steps: readonly PkiStep[]): string[] =>
-  steps.map(({ kind, certFile }) => `${kind} ${certFile.replace("pki/demo/", "")}`);
+  steps.map(({ kind, certFile }) => `${kind} ${certFile.replace("pki/demo.local/", "")}`);
 const kinds = (steps: readonly PkiStep[]) => [...new Set(steps.map(({ kind }) => kind))];
 
 describe("pki init: the first run", () => {
@@ -21,7 +20,12 @@ describe("pki init: the first run", () => {
       expect(Object.keys(project.contents())).toHaveLength(13);
       for (const file of Object.keys(project.contents()))
         expect(project.mode(`pki/${file}`), file).toBe(file.endsWith(".key") ? "600" : "644");
-      for (const folder of ["pki", "pki/demo", "pki/demo/members/etcd-0", "pki/demo/clients"])
+      for (const folder of [
+        "pki",
+        "pki/demo.local",
+        "pki/demo.local/members/etcd-0",
+        "pki/demo.local/clients",
+      ])
         expect(project.mode(folder), folder).toBe("700");
 
       execFileSync("git", ["init", "--quiet"], { cwd: project.folder });
@@ -91,16 +95,16 @@ describe("pki init: a later run", () => {
     ]);
   });
 
-  test("reissues certificates that lack an address of the other target", async () => {
-    const project = await PkiProject.withCertificates(onLocal(ONE));
-    const both: Cluster[] = [onLocal({ ...ONE, aws: REGION }), onAws(ONE)];
-    const steps = await project.ensure(both);
+  test("reissues certificates that lack a new address", async () => {
+    const project = await PkiProject.withCertificates(onAws(ONE));
+    const moved = onAws({ members: [{ name: "etcd-0", address: "10.40.0.11" }] });
+    const steps = await project.ensure(moved);
     expect(told(steps).filter((step) => !step.startsWith("kept"))).toEqual([
-      "reissued members/etcd-0/server.crt",
-      "reissued members/etcd-0/peer.crt",
+      "reissued pki/demo/members/etcd-0/server.crt",
+      "reissued pki/demo/members/etcd-0/peer.crt",
     ]);
-    expect(steps[2]?.reason).toBe("is valid for 127.0.0.1, localhost and etcd-0, not for 10.40.0.10");
-    for (const cluster of both) expect(kinds(await project.ensure(cluster))).toEqual(["kept"]);
+    expect(steps[2]?.reason).toContain("not for 10.40.0.11");
+    expect(kinds(await project.ensure(moved))).toEqual(["kept"]);
   });
 
   test("issues certificates that expire no later than their CA", async () => {
@@ -117,19 +121,19 @@ describe("pki init: the key of a CA", () => {
     const project = await PkiProject.withCertificates(onLocal(ONE));
     mkdirSync(project.path("safe"));
     for (const name of ["client-ca.key", "peer-ca.key"])
-      renameSync(project.path(`pki/demo/${name}`), project.path(`safe/${name}`));
+      renameSync(project.path(`pki/demo.local/${name}`), project.path(`safe/${name}`));
     expect(project.mistakes(onLocal(ONE))).toEqual([]);
     expect(kinds(await project.ensure(onLocal(ONE)))).toEqual(["kept"]);
 
-    rmSync(project.path("pki/demo/members/etcd-0/peer.crt"));
+    rmSync(project.path("pki/demo.local/members/etcd-0/peer.crt"));
     const before = project.contents();
     await expect(project.ensure(onLocal(ONE))).rejects.toThrow(
-      "pki/demo/peer-ca.key does not exist, but is needed to sign pki/demo/members/etcd-0/peer.crt (does not exist)",
+      "pki/demo.local/peer-ca.key does not exist, but is needed to sign pki/demo.local/members/etcd-0/peer.crt (does not exist)",
     );
     expect(project.contents()).toEqual(before);
 
     // For example, a key on a USB drive.
-    symlinkSync(project.path("safe/peer-ca.key"), project.path("pki/demo/peer-ca.key"));
+    symlinkSync(project.path("safe/peer-ca.key"), project.path("pki/demo.local/peer-ca.key"));
     expect(told(await project.ensure(onLocal(ONE)))).toContain("reissued members/etcd-0/peer.crt");
   });
 
@@ -151,8 +155,8 @@ describe("pki init: the key of a CA", () => {
 
     project.write(clientCa.certFile, next);
     expect(project.mistakes(onLocal(ONE))).toEqual([
-      'pki/demo/members/etcd-0/gateway.crt is signed by "etcd client CA of demo", not by the CA in pki/demo/client-ca.crt',
-      'pki/demo/clients/operator.crt is signed by "etcd client CA of demo", not by the CA in pki/demo/client-ca.crt',
+      'pki/demo.local/members/etcd-0/gateway.crt is signed by "etcd client CA of demo", not by the CA in pki/demo.local/client-ca.crt',
+      'pki/demo.local/clients/operator.crt is signed by "etcd client CA of demo", not by the CA in pki/demo.local/client-ca.crt',
     ]);
   });
 });

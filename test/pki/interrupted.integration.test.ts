@@ -21,8 +21,8 @@ test("pki init: completes a run that was killed", async () => {
   for (let file = 0; ; file += 1) {
     const project = PkiProject.create();
     if (!(await killedBefore(file, () => project.ensure(CLUSTER)))) {
-      // .gitignore, and two files for each of two CAs and four other certificates.
-      expect(file).toBe(13);
+      // .gitignore, three renames for each of two CAs, and two for each of four other certificates.
+      expect(file).toBe(15);
       return;
     }
     await expectRepaired(project);
@@ -39,7 +39,7 @@ test("pki renew: a run that was killed leaves a mismatched pair, which is report
     await expectRepaired(project);
   }
   const [server, peer, gateway] = ["server", "peer", "gateway"].map(
-    (name) => `pki/demo/members/etcd-0/${name}`,
+    (name) => `pki/demo.local/members/etcd-0/${name}`,
   );
   // The pair only mismatches if the run was killed between writing the key and the certificate.
   expect(found).toEqual([
@@ -54,23 +54,21 @@ test("pki renew: a run that was killed leaves a mismatched pair, which is report
 
 test("pki init: removes temporary files of killed runs", async () => {
   const project = await PkiProject.withCertificates(CLUSTER);
-  const [old, young] = [
-    "demo/.client-ca.key.0123456789ab.part",
-    "demo/clients/.operator.key.00112233aabb.part",
+  const names = [
+    "demo.local/.client-ca.key.0123456789ab.part",
+    "demo.local/clients/.operator.key.00112233aabb.part",
   ];
-  for (const name of [old, young]) project.write(join("pki", name), "half");
-  const longAgo = new Date(Date.now() - 3_600_000);
-  fs.utimesSync(project.path(join("pki", old)), longAgo, longAgo);
+  for (const name of names) project.write(join("pki", name), "half");
   await project.ensure(CLUSTER);
   const left = Object.keys(project.contents()).filter((name) => name.endsWith(".part"));
-  expect(left).toEqual([young]);
+  expect(left).toEqual([]);
 });
 
 test("pki init: concurrent runs create one CA and matching certificates", async () => {
   const project = PkiProject.create();
   const runs = await Promise.all(Array.from({ length: 4 }, () => project.ensure()));
   for (const ca of ["client-ca", "peer-ca"]) {
-    const file = `pki/demo/${ca}.crt`;
+    const file = `pki/demo.local/${ca}.crt`;
     expect(runs.flat().filter(({ kind, certFile }) => kind === "created" && certFile === file)).toHaveLength(
       1,
     );

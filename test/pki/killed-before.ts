@@ -11,15 +11,15 @@ function use(functions: object): void {
 
 /**
  * Simulates a process that is killed before it renames the temporary file with this 0-based number: from then on, each
- * file operation fails, including cleanup.
+ * file operation fails, including cleanup. The lock is released, because this process lives on.
  */
 export async function killedBefore(file: number, work: () => Promise<unknown>): Promise<boolean> {
   let [left, isDead] = [file, false];
   const mortal = Object.entries(REAL).map(([name, real]) => [
     name,
     (...args: unknown[]) => {
-      if (name === "renameSync" || name === "linkSync") isDead ||= left-- === 0;
-      if (isDead) throw new Error("killed");
+      if (name === "renameSync") isDead ||= left-- === 0;
+      if (isDead && !String(args[0]).endsWith(".lock")) throw new Error("killed");
       return (real as (...all: unknown[]) => unknown)(...args);
     },
   ]);

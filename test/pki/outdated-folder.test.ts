@@ -5,6 +5,7 @@ import type { AddressInfo } from "node:net";
 import { createServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { outputsOf } from "../../lib/cluster/outputs";
+import { withSelection } from "../../lib/common/advice";
 import { UsageError } from "../../lib/common/errors";
 import { renewCertificates } from "../../lib/pki/issue";
 import { createLeaf } from "../../lib/pki/make-certificate";
@@ -15,7 +16,7 @@ import { AwsAccess } from "../../lib/targets/aws/access";
 import { daysFromNow, onLocal, PkiProject } from "./pki-project";
 
 const CLUSTER = onLocal({ members: 1 });
-const SERVER = "pki/demo/members/etcd-0/server.crt";
+const SERVER = "pki/demo.local/members/etcd-0/server.crt";
 
 async function issuedDaysAgo(days: number): Promise<PkiProject> {
   const project = PkiProject.create();
@@ -37,8 +38,8 @@ async function renewed(project: PkiProject, now?: Date): Promise<PkiProject> {
 
 /** A copy whose server certificate is valid between these days. */
 async function withValidity(project: PkiProject, from: number, until: number): Promise<PkiProject> {
-  const certificate = new X509Certificate(project.read("pki/demo/client-ca.crt"));
-  const key = createPrivateKey(project.read("pki/demo/client-ca.key"));
+  const certificate = new X509Certificate(project.read("pki/demo.local/client-ca.crt"));
+  const key = createPrivateKey(project.read("pki/demo.local/client-ca.key"));
   const validity = { notBefore: daysFromNow(from), notAfter: daysFromNow(until) };
   const copy = copyOf(project);
   copy.write(
@@ -50,7 +51,9 @@ async function withValidity(project: PkiProject, from: number, until: number): P
 
 function refusalOf({ folder }: PkiProject, deployed: readonly DeployedCertificate[]): string | undefined {
   try {
-    refuseOutdatedFolder(CLUSTER, deployed, { projectDir: folder, cluster: "demo.yaml", target: "ssh" });
+    withSelection({ cluster: "demo.yaml" }, () =>
+      refuseOutdatedFolder(CLUSTER, deployed, { projectDir: folder }),
+    );
     return undefined;
   } catch (error) {
     if (error instanceof UsageError) return `${error.message}\n${error.remedy}`;
@@ -68,7 +71,7 @@ test("outdated pki/: refuses an earlier certificate of the same CA, until it is 
   const old = await issuedDaysAgo(340);
   const current = await renewed(old);
   expect(refusal(old, current)).toMatch(
-    /^pki\/demo is out of date\n +etcd-0 has a server certificate that was issued later[^]*`cdktf-etcd pki renew etcd-0 --cluster demo.yaml`/,
+    /^pki\/demo.local is out of date\n +etcd-0 has a server certificate that was issued later[^]*`cdktf-etcd pki renew etcd-0 --cluster demo.yaml --target local`/,
   );
   expect(refusal(current, old)).toBeUndefined();
   expect(refusal(current, current)).toBeUndefined();
@@ -109,7 +112,7 @@ test("outdated pki/: accepts the next CA of a rotation, and refuses the previous
 
 test("outdated pki/: does not bring back a CA that a rotation has removed", async () => {
   const project = await issuedDaysAgo(10);
-  const old = new X509Certificate(project.read("pki/demo/client-ca.crt"));
+  const old = new X509Certificate(project.read("pki/demo.local/client-ca.crt"));
   for (const days of [-5, -4])
     await rotateCas(CLUSTER, { projectDir: project.folder, now: daysFromNow(days) });
   const certificate = new X509Certificate(project.read(SERVER));

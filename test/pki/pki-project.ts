@@ -44,7 +44,7 @@ export function onAws(definition: Partial<ClusterDefinition> = {}): AwsCluster {
 const FOLDER = existsSync("/dev/shm") ? "/dev/shm" : tmpdir();
 
 export class PkiProject {
-  readonly layout = pkiLayout("demo");
+  readonly layout = pkiLayout({ name: "demo", target: "local" });
 
   private constructor(readonly folder: string) {}
 
@@ -64,14 +64,14 @@ export class PkiProject {
   }
 
   /** With all certificates of the cluster. */
-  static async withCertificates(clusters: Cluster | Cluster[] = onLocal()): Promise<PkiProject> {
+  static async withCertificates(cluster: Cluster = onLocal()): Promise<PkiProject> {
     const project = PkiProject.create();
-    await project.ensure(clusters);
+    await project.ensure(cluster);
     return project;
   }
 
-  ensure(clusters: Cluster | Cluster[] = onLocal(), options: PkiWriteOptions = {}): Promise<PkiStep[]> {
-    return ensurePki(clusters, { projectDir: this.folder, ...options });
+  ensure(cluster: Cluster = onLocal(), options: PkiWriteOptions = {}): Promise<PkiStep[]> {
+    return ensurePki(cluster, { projectDir: this.folder, ...options });
   }
 
   /** The problems that a deploy reports, as `FILE problem`. */

@@ -16,7 +16,7 @@ const real = fs.renameSync;
 fs.renameSync = (from, to) => {
   real(from, to);
   if (!String(to).endsWith("server.key") || fs.existsSync("paused")) return;
-  fs.writeFileSync("paused", "");
+  fs.writeFileSync("paused", String(process.pid));
   while (!fs.existsSync("resume")) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
 };
 `;
@@ -40,12 +40,12 @@ test("pki init: concurrent processes create one CA and matching certificates", a
   project.write("cluster.yaml", "name: demo\nmembers: 1\n");
   const results = await Promise.all(Array.from({ length: 3 }, () => pki(project, ["init"])));
   for (const { code, output } of results) expect(code, output).toBe(EXIT.ok);
-  const makers = results.filter(({ stdout }) => stdout.includes("created pki/demo/client-ca.crt"));
+  const makers = results.filter(({ stdout }) => stdout.includes("created pki/demo.local/client-ca.crt"));
   expect(makers).toHaveLength(1);
   expect(project.mistakes(CLUSTER)).toEqual([]);
 });
 
-test("pki renew: the last of two concurrent processes leaves a matching pair", async () => {
+test.each(["finishes", "is killed"])("pki renew: waits until another run %s", async (end) => {
   const project = await PkiProject.withCertificates(CLUSTER);
   project.write("cluster.yaml", "name: demo\nmembers: 1\n");
   project.write("pauser.cjs", PAUSER);
@@ -53,10 +53,16 @@ test("pki renew: the last of two concurrent processes leaves a matching pair", a
   const paused = pki(project, ["renew", "etcd-0"], env);
   await vi.waitUntil(() => existsSync(project.path("paused")), { timeout: 60_000 });
   expect(project.mistakes(CLUSTER)).toHaveLength(1);
-  await renewCertificates(CLUSTER, { all: true }, { projectDir: project.folder });
-  project.write("resume", "");
-  const { code, output } = await paused;
-  expect(code, output).toBe(EXIT.ok);
+  const renew = (signal?: AbortSignal) =>
+    renewCertificates(CLUSTER, { all: true }, { projectDir: project.folder, signal });
+  const before = project.contents();
+  await expect(renew(AbortSignal.timeout(500))).rejects.toThrow(/abort/);
+  expect(project.contents()).toEqual(before);
+  const waiting = renew();
+  if (end === "finishes") project.write("resume", "");
+  else process.kill(Number(project.read("paused")), "SIGKILL");
+  const [{ code, output }] = await Promise.all([paused, waiting]);
+  expect(code === EXIT.ok, output).toBe(end === "finishes");
   expect(project.mistakes(CLUSTER)).toEqual([]);
 });
 
@@ -90,6 +96,14 @@ test.each([
   chmodSync(project.folder, 0o555);
   const { code, stdout, stderr } = await start(project, [...prefix, process.execPath, ...CLI, "pki", "init"]);
   expect(stderr).toMatch(new RegExp(`^error: cannot save the certificates: \\w+( .*)?: ${reason}\\n$`));
-  expect({ code, stdout }).toEqual({ code: EXIT.external, stdout: "" });
+  expect({ code, stdout }).toEqual({ code: EXIT.external, stdout: "using pki/demo.local (target local)\n" });
   expect(readdirSync(project.folder)).toEqual(["cluster.yaml"]);
+});
+
+test("pki init: accepts valid certificates in a read-only folder", async () => {
+  const project = await PkiProject.withCertificates(CLUSTER);
+  project.write("cluster.yaml", "name: demo\nmembers: 1\n");
+  const readOnly = mounted('mount --bind . .; mount -o remount,bind,ro "$PWD"');
+  const { code, output } = await start(project, [...readOnly, process.execPath, ...CLI, "pki", "init"]);
+  expect(code, output).toBe(EXIT.ok);
 });

@@ -7,7 +7,7 @@ const CLUSTER = onLocal({ members: 1 });
 
 async function renew(project: PkiProject, request: RenewRequest = {}, now?: Date): Promise<string[]> {
   const steps = await renewCertificates(CLUSTER, request, { projectDir: project.folder, now });
-  return steps.map(({ kind, certFile }) => `${kind} ${certFile.replace("pki/demo/", "")}`);
+  return steps.map(({ kind, certFile }) => `${kind} ${certFile.replace("pki/demo.local/", "")}`);
 }
 
 const OF_CLUSTER = [
@@ -28,13 +28,13 @@ test("pki renew: replaces certificates and keys that expire within 30 days, incl
   expect(await renew(project, {}, now)).toEqual([...OF_CLUSTER, "reissued clients/my-app.crt"]);
   const kept = Object.entries(project.contents()).filter(([name, sum]) => before[name] === sum);
   expect(kept.map(([name]) => name)).toEqual([
-    ".gitignore",
-    "demo/client-ca.crt",
-    "demo/client-ca.key",
-    "demo/clients/young.crt",
-    "demo/clients/young.key",
-    "demo/peer-ca.crt",
-    "demo/peer-ca.key",
+    "demo.local/.gitignore",
+    "demo.local/client-ca.crt",
+    "demo.local/client-ca.key",
+    "demo.local/clients/young.crt",
+    "demo.local/clients/young.key",
+    "demo.local/peer-ca.crt",
+    "demo.local/peer-ca.key",
   ]);
   expect(project.mistakes(CLUSTER, now)).toEqual([]);
   expect(await renew(project, {}, now)).toEqual([]);
@@ -54,7 +54,7 @@ test("pki renew: replaces certificates by time, by name, or all", async () => {
 
 test("pki renew: fails without the key of a CA", async () => {
   const project = await PkiProject.withCertificates(CLUSTER);
-  rmSync(project.path("pki/demo/peer-ca.key"));
+  rmSync(project.path("pki/demo.local/peer-ca.key"));
   const before = project.contents();
   await expect(renew(project, { names: ["etcd-0"] })).rejects.toThrow(
     "does not exist, but is needed to sign",

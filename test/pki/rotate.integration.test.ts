@@ -10,7 +10,7 @@ import { daysFromNow, onLocal, PkiProject } from "./pki-project";
 
 const CLUSTER = onLocal({ members: 1 });
 const STEPS = [1, 2, 3] as const;
-const layout = pkiLayout("demo");
+const layout = pkiLayout({ name: "demo", target: "local" });
 const { clientCa, peerCa } = layout;
 const APP = layout.client("app");
 
@@ -80,7 +80,7 @@ test("rotateCas: keeps an old CA that a certificate needs", async () => {
   await rotate(project);
   project.write(APP.certFile, old);
   const before = project.contents();
-  await expect(rotate(project)).rejects.toThrow("pki/demo/clients/app.crt still needs the old CA");
+  await expect(rotate(project)).rejects.toThrow("pki/demo.local/clients/app.crt still needs the old CA");
   expect(project.contents()).toEqual(before);
 });
 
@@ -97,7 +97,7 @@ test("ensurePki: renews the old certificate of a member that returns after step 
 
 test("rotateCas: works without the old CA keys and the operator's certificate", async () => {
   const project = await afterStep(0);
-  for (const file of [clientCa.keyFile, peerCa.keyFile, "pki/demo/clients"])
+  for (const file of [clientCa.keyFile, peerCa.keyFile, "pki/demo.local/clients"])
     rmSync(project.path(file), { recursive: true });
   for (const step of STEPS) {
     await rotate(project, step);

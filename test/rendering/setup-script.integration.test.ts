@@ -72,7 +72,7 @@ describe.skipIf(!isRoot)("etcd-setup", { timeout: 120_000 }, () => {
 
   async function uploadCertificates(): Promise<void> {
     await ensurePki(cluster, { projectDir: folder });
-    for (const [name, file] of Object.entries(memberTlsFiles(cluster.name, member.name)))
+    for (const [name, file] of Object.entries(memberTlsFiles(cluster, member.name)))
       await surroundings.upload(`members/${member.name}/${name}`, join(folder, file));
   }
 

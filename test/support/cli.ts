@@ -214,7 +214,7 @@ export class CliProject {
   async etcdctl(args: readonly string[]): Promise<CliResult> {
     const has = (option: string): boolean => args.some((arg) => arg.startsWith(option));
     const endpoints = `--endpoints=${this.endpoints(Object.keys(this.running()).length).join(",")}`;
-    const { clientCa, client } = pkiLayout(this.name);
+    const { clientCa, client } = pkiLayout({ name: this.name, target: "local" });
     const { certFile, keyFile } = client(OPERATOR);
     const tls = [`--cacert=${clientCa.certFile}`, `--cert=${certFile}`, `--key=${keyFile}`];
     const more = [

@@ -8,7 +8,7 @@ import { CdktfEtcdError } from "../../lib/common/errors";
 import { currentEtcd } from "../../lib/targets/local/current-etcd";
 import { findEtcd } from "../../lib/targets/local/find-etcd";
 import { memberFolder, type MemberFolder } from "../../lib/targets/local/process/member-folder";
-import { startTimeOf } from "../../lib/targets/local/process/process-identity";
+import { startTimeOf } from "../../lib/common/process-identity";
 import { writeRecord } from "../../lib/targets/local/process/record";
 import { local } from "./definitions";
 import { fakeEtcd } from "./fake-etcd";

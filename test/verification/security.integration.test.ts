@@ -113,11 +113,11 @@ test("verify: its advice revokes and grants access in a cluster with auth: true"
     await project.succeeds("etcdctl", "user", "add", "--no-password", "--", name);
     await project.succeeds("etcdctl", "user", "grant-role", "--", name, "root");
   }
-  const asApp = ["--cert", "pki/e2e/clients/app.crt", "--key", "pki/e2e/clients/app.key"];
+  const asApp = ["--cert", "pki/e2e.local/clients/app.crt", "--key", "pki/e2e.local/clients/app.key"];
   expect(await project.succeeds("verify", ...asApp)).not.toContain("revoke-role -- operator");
   for (const line of [
     "verify --strict --checks full-access",
-    "verify --cert pki/e2e/clients/app.crt --key pki/e2e/clients/app.key --checks write-read",
+    "verify --cert pki/e2e.local/clients/app.crt --key pki/e2e.local/clients/app.key --checks write-read",
   ]) {
     await followAdvice(project, line.split(" "));
     await project.succeeds(...line.split(" "));

@@ -5,45 +5,57 @@ import { quotedCommand } from "../../common/advice";
 import { renderColumns } from "../../common/columns";
 import { CdktfEtcdError, ExternalError, UsageError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
-import { printLine, printWarning } from "../../common/print";
+import { printLine, printNotice, printWarning } from "../../common/print";
 import { withMembers } from "../../connection/connect";
-import { deployedOutputs } from "../../connection/deployed";
 import type { UpOptions } from "../../operations/up";
 import { reasons } from "../../pki/examine";
 import { listCertificates, type ListedCertificate } from "../../pki/inventory";
 import { ensurePki, issueCertificates, renewCertificates, type PkiStep } from "../../pki/issue";
 import { pkiWarnings } from "../../pki/mistakes";
-import { loadForAllTargets } from "../../project/certificates";
+import { loadForPki } from "../../project/certificates";
 import type { DefinitionOptions } from "../../project/definition-file";
 import { oneOf } from "../../project/options";
-import { repeated, type CliCommand } from "../common-options";
+import { OPTIONS, repeated, type CliCommand } from "../common-options";
 import { EXIT, type ExitCode, type Run } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 import { warnAboutDisabledAuth } from "../output/disabled-auth";
+
+const TARGET_HELP =
+  "aws, ssh or local (default: $TARGET, then `target`, `aws` or `ssh` in cluster.yaml, then local)";
 
 /** Declares the commands that create, list and renew certificates. */
 export function declare(program: CliCommand, run: Run): void {
   const pki = program
     .command("pki")
-    .description("Create, list and renew the certificates in pki/<cluster>")
+    .description("Create, list and renew the certificates in pki/")
     .helpCommand(false)
     .examples(
-      ["pki init", "pki list", "pki issue --client my-app", "pki renew --within 60d"],
-      "\nThe certificates are valid for all targets in the definition. Git ignores the private keys.\n",
+      [
+        "pki init --target aws",
+        "pki list --target aws",
+        "pki issue --client my-app --target aws",
+        "pki renew --within 60d --target aws",
+      ],
+      "\nA cluster on AWS or over SSH uses pki/NAME, and a local one pki/NAME.local. Git ignores the private keys.\n",
     );
   const command = (usage: string, description: string, examples: readonly string[]): CliCommand =>
-    pki.command(usage).description(description).examples(examples).commonOptions("cluster", "stack");
+    pki
+      .command(usage)
+      .description(description)
+      .examples(examples)
+      .commonOptions("cluster", "stack")
+      .option(OPTIONS.target[0], TARGET_HELP);
 
   command("init", "Create all missing certificates: two CAs, and those of the members and the operator", [
-    "pki init",
-    "pki init --cluster examples/single.yaml",
+    "pki init --target aws",
+    "pki init --cluster examples/single.yaml --target local",
     "pki init --stack cdktf.out/stacks/platform",
-  ]).action((options: PkiOptions) => run((signal) => init(options, signal)));
+  ]).action((options: DefinitionOptions) => run((signal) => init(options, signal)));
 
   command("issue [member...]", "Create certificates for members or applications", [
-    "pki issue etcd-0",
-    "pki issue --client my-app --client backup",
-    "pki issue --client patroni --no-common-name",
+    "pki issue etcd-0 --target aws",
+    "pki issue --client my-app --client backup --target aws",
+    "pki issue --client patroni --no-common-name --target aws",
   ])
     .option(
       "--client <name>",
@@ -56,14 +68,22 @@ export function declare(program: CliCommand, run: Run): void {
     )
     .action((members: string[], options: IssueOptions) => run((signal) => issue(members, options, signal)));
 
-  command("list", "List all certificates and when they expire", ["pki list", "pki list --output json"])
+  command("list", "List all certificates and when they expire", [
+    "pki list --target aws",
+    "pki list --output json --target aws",
+  ])
     .option("-o, --output <format>", "table or json", "table")
     .action((options: ListOptions) => run(() => list(options)));
 
   command(
     "renew [name...]",
     "Renew certificates that expire soon, or those of the named members and applications; not CAs",
-    ["pki renew", "pki renew etcd-0 operator", "pki renew --within 60d", "pki renew --all"],
+    [
+      "pki renew --target aws",
+      "pki renew etcd-0 operator --target aws",
+      "pki renew --within 60d --target aws",
+      "pki renew --all --target aws",
+    ],
   )
     .option(
       "--within <duration>",
@@ -73,10 +93,10 @@ export function declare(program: CliCommand, run: Run): void {
     .action((names: string[], options: RenewOptions) => run((signal) => renew(names, options, signal)));
 
   command("rotate-ca", "Replace both CAs of a running cluster in three steps; each run deploys one step", [
-    "pki rotate-ca",
+    "pki rotate-ca --target ssh",
     "pki rotate-ca --target aws",
   ])
-    .commonOptions("target", "timeout", "user", "allowDowntime")
+    .commonOptions("timeout", "user", "allowDowntime")
     .option("-y, --yes", "start and deploy the step without asking for confirmation")
     .commonOptions("verbose", "noLock")
     .action((options: UpOptions & ConfirmOptions) => run((signal) => rotateCa(options, signal)));
@@ -94,13 +114,11 @@ async function rotateCa(options: UpOptions & ConfirmOptions, signal: AbortSignal
   return exitCode;
 }
 
-type PkiOptions = Pick<DefinitionOptions, "cluster" | "stack">;
-
-async function init(options: PkiOptions, signal: AbortSignal): Promise<void> {
-  const clusters = await loadForAllTargets(options);
-  const steps = await ensurePki(clusters, { onStep: printStep, signal });
-  const clients = clusters[0].stack?.clients ?? [];
-  if (clients.length > 0) await issueCertificates(clusters, { clients }, { onStep: printStep, signal });
+async function init(options: DefinitionOptions, signal: AbortSignal): Promise<void> {
+  const cluster = await loadForPki(options, printLine);
+  const steps = await ensurePki(cluster, { onStep: printStep, signal });
+  const clients = cluster.stack?.clients ?? [];
+  if (clients.length > 0) await issueCertificates(cluster, { clients }, { onStep: printStep, signal });
   const newCas = steps.filter(({ kind, certFile }) => kind === "created" && certFile.endsWith("-ca.crt"));
   if (newCas.length > 0) {
     const keys = joinAnd(newCas.map(({ certFile }) => certFile.replace(/\.crt$/, ".key")));
@@ -108,46 +126,44 @@ async function init(options: PkiOptions, signal: AbortSignal): Promise<void> {
       `Back up ${keys} in a safe place. They are only needed to create certificates, and cannot be recreated.`,
     );
   }
-  pkiWarnings(clusters).forEach(printWarning);
+  pkiWarnings(cluster).forEach(printWarning);
 }
 
-interface IssueOptions extends PkiOptions {
+interface IssueOptions extends DefinitionOptions {
   readonly client?: readonly string[] | undefined;
   readonly commonName: boolean;
 }
 
 async function issue(members: readonly string[], options: IssueOptions, signal: AbortSignal): Promise<void> {
-  const clusters = await loadForAllTargets(options);
+  const cluster = await loadForPki(options, printLine);
   const clients = options.client ?? [];
   if (members.length === 0 && clients.length === 0)
     throw new UsageError("no members or clients given", {
-      remedy:
-        "use pki issue MEMBER or pki issue --client NAME; for all certificates of the cluster, use pki init",
+      remedy: `add MEMBER or --client NAME; for all certificates of the cluster, run ${quotedCommand("pki init")}`,
     });
+  const selected = { cluster: options.cluster, stack: options.stack, target: cluster.target };
   const io = { ...terminalIo({}, signal), onStep: printStep };
-  if (options.commonName) await issueCertificates(clusters, { members, clients }, io);
+  if (options.commonName) await issueCertificates(cluster, { members, clients }, io);
   else {
     if (members.length > 0) throw new UsageError("--no-common-name is only for --client, not for members");
     const { issueWithoutCommonName } = await import("../../operations/gateway-clients.js");
-    await issueWithoutCommonName(clusters, clients, { cluster: options.cluster, stack: options.stack }, io);
+    await issueWithoutCommonName(cluster, clients, selected, io);
   }
-  pkiWarnings(clusters).forEach(printWarning);
+  pkiWarnings(cluster).forEach(printWarning);
   const applications = clients.filter((name) => name !== "operator" && name !== ROOT);
-  if (applications.length > 0) await warnWithoutAuth(applications, options, signal);
+  if (applications.length > 0) await warnWithoutAuth(applications, selected, signal);
 }
 
 /** Warns if the new certificates give access to all keys, or if that is not known. */
 async function warnWithoutAuth(
   applications: readonly string[],
-  { cluster, stack }: PkiOptions,
+  options: DefinitionOptions,
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    // ETCDCTL_ENDPOINTS may name a different cluster.
-    const deployed = await deployedOutputs({ cluster, stack });
-    await withMembers({ cluster, stack, deployed }, signal, async (client, connection) => {
+    await withMembers(options, signal, async (client, connection) => {
       const { value: isEnabled } = await client.hedged(isAuthEnabled, { signal });
-      if (!isEnabled) warnAboutDisabledAuth(connection, { cluster, stack });
+      if (!isEnabled) warnAboutDisabledAuth(connection, options);
     });
   } catch (error) {
     signal.throwIfAborted();
@@ -159,19 +175,19 @@ async function warnWithoutAuth(
   }
 }
 
-interface ListOptions extends PkiOptions {
+interface ListOptions extends DefinitionOptions {
   readonly output: string;
 }
 
 async function list(options: ListOptions): Promise<void> {
   const format = oneOf("--output", options.output, ["table", "json"]);
-  const clusters = await loadForAllTargets(options);
-  const listed = listCertificates(clusters);
-  printLine(format === "json" ? renderJson(clusters[0].name, listed) : renderTable(listed));
-  pkiWarnings(clusters).forEach(printWarning);
+  const cluster = await loadForPki(options, format === "json" ? printNotice : printLine);
+  const listed = listCertificates(cluster);
+  printLine(format === "json" ? renderJson(cluster.name, listed) : renderTable(listed));
+  pkiWarnings(cluster).forEach(printWarning);
 }
 
-interface RenewOptions extends PkiOptions {
+interface RenewOptions extends DefinitionOptions {
   readonly within?: string | undefined;
   readonly all?: boolean | undefined;
 }
@@ -181,9 +197,9 @@ async function renew(names: readonly string[], options: RenewOptions, signal: Ab
   if (all && names.length > 0)
     throw new UsageError(`--all cannot be combined with names (${names.join(", ")})`);
   const withinMs = within === undefined ? undefined : parseWithin(within);
-  const clusters = await loadForAllTargets(options);
+  const cluster = await loadForPki(options, printLine);
   // Certificates end with their CA, so a cron job must not succeed.
-  const endingCas = listCertificates(clusters)
+  const endingCas = listCertificates(cluster)
     .flatMap(({ purpose, certFile, certificate }) =>
       names.length === 0 && purpose.endsWith("CA") && certificate !== undefined
         ? { certFile, end: certificate.notAfter, leftMs: certificate.notAfter.getTime() - Date.now() }
@@ -193,7 +209,7 @@ async function renew(names: readonly string[], options: RenewOptions, signal: Ab
   const isExpired = endingCas.some(({ leftMs }) => leftMs < 0);
   const steps = isExpired
     ? []
-    : await renewCertificates(clusters, { names, all, withinMs }, { onStep: printStep, signal });
+    : await renewCertificates(cluster, { names, all, withinMs }, { onStep: printStep, signal });
   if (endingCas.length > 0) {
     const ends = endingCas.map(
       ({ certFile, end, leftMs }) => `${certFile} ${leftMs < 0 ? "expired" : "expires"} on ${formatDay(end)}`,
@@ -208,7 +224,7 @@ async function renew(names: readonly string[], options: RenewOptions, signal: Ab
     printLine(
       `nothing to renew: no certificate expires ${within === undefined ? "soon" : `within ${within}`}`,
     );
-  pkiWarnings(clusters).forEach(printWarning);
+  pkiWarnings(cluster).forEach(printWarning);
 }
 
 const STEPS: Readonly<Record<PkiStep["kind"], string>> = {

@@ -27,6 +27,18 @@ export const sshRules: readonly Rule[] = [
     },
   },
   {
+    id: "aws-or-ssh",
+    *check({ name, aws, ssh, target: own }, _target, definedIn) {
+      // EtcdCluster has its own error for `ssh`.
+      if (definedIn === "yaml" && aws !== undefined && (own === "ssh" || ssh !== undefined))
+        yield mistakeAt(
+          "aws",
+          `cannot be combined with ssh: the name ${name} and its certificates belong to one cluster`,
+          "remove one of them, or move it to a definition with a different name",
+        );
+    },
+  },
+  {
     id: "ssh-members-need-addresses",
     needs: ["ssh"],
     *check({ members, ssh, target: own }, target) {

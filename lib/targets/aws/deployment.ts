@@ -63,7 +63,7 @@ export class AwsDeployment implements Deployment {
   preflight(): Promise<void> {
     const { name, tls } = this.cluster;
     terraformBinary();
-    const { folder, clientCa, peerCa } = pkiLayout(name);
+    const { folder, clientCa, peerCa } = pkiLayout(this.cluster);
     const missing = [clientCa, peerCa].map(({ certFile }) => certFile).filter((file) => !existsSync(file));
     if (tls?.pkiFolder === undefined || missing.length === 0 || this.session.output === undefined)
       return Promise.resolve();

@@ -53,7 +53,7 @@ export async function surveyStack(
   session.defer(() => access.close());
   await access.connect();
   const served = (await access.servedCertificates()).filter(
-    ({ member }) => !plannedCertificates.includes(pkiLayout(cluster.name).server(member).certFile),
+    ({ member }) => !plannedCertificates.includes(pkiLayout(cluster).server(member).certFile),
   );
   refuseOutdatedFolder(cluster, served, options);
   const plan = await terraform.plan([...planOptions, ALLOW_REMOVALS]);

@@ -1,10 +1,11 @@
 /** The certificates on the machines, compared with those in `pki/`. */
 import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { basename } from "node:path";
 import { beginOf, endOf, endsSoon, namesOf } from "../../certificates/facts";
 import { isPemFile, readPemFile, tlsProblems, type Advice } from "../../certificates/files";
 import { certificatesIn } from "../../certificates/pem";
-import { MEMBER_CERTIFICATES, pkiLayout } from "../../cluster/pki-layout";
+import { MACHINE_TLS_FOLDER, MEMBER_CERTIFICATES, pkiLayout } from "../../cluster/pki-layout";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import { PLANES } from "../../pki/plan";
@@ -14,7 +15,7 @@ import { hashOf, isAcceptedBy, keepsTrust } from "../../project/trust";
 import type { MemberCertificates, OpenOptions } from "../target";
 import type { Fleet } from "./fleet";
 import type { Host } from "./host";
-import { wantedTrust } from "./installation";
+import { hasFile, wantedTrust } from "./installation";
 
 /** @throws {UsageError} if `pki/` has different CAs from the members, or older certificates */
 export function checkPki(fleet: Fleet, options: OpenOptions, command = "this command"): void {
@@ -38,7 +39,7 @@ function checkCas(fleet: Fleet, { allowDowntime = false, onLine }: OpenOptions, 
     return;
   }
   throw new UsageError(message, {
-    remedy: `copy ${tls.pkiFolder} from the computer that last ran ${quotedCommand("up")}, or from your backup\nif it is lost, run \`cdktf-etcd pki init\`, then ${command}${allowDowntime ? "" : " with --allow-downtime"}: all members restart at once, and all clients need new certificates`,
+    remedy: `copy ${tls.pkiFolder} from the computer that last ran ${quotedCommand("up")}, or from your backup\nif it is lost, run ${quotedCommand("pki init", { target: "ssh" })}, then ${command}${allowDowntime ? "" : " with --allow-downtime"}: all members restart at once, and all clients need new certificates`,
   });
 }
 
@@ -59,6 +60,38 @@ function installedCertificates(fleet: Fleet): DeployedCertificate[] {
   });
 }
 
+export type Pair = ReturnType<typeof changedPairs>[number];
+
+/**
+ * The certificates and keys of a member that differ between `pki/` and its machine.
+ *
+ * @param members a pair is usable only if all of these have loaded its CA
+ */
+export function changedPairs(fleet: Fleet, host: Host, name: string, members: readonly Host[]) {
+  const layout = pkiLayout(fleet.cluster);
+  return MEMBER_CERTIFICATES.flatMap(({ purpose, plane }) => {
+    const caFile = layout[`${plane}Ca`].certFile;
+    const { certFile, keyFile } = layout[purpose](name);
+    const [cert, key] = [readPemFile(certFile), readPemFile(keyFile)];
+    const files = [cert, key]
+      .filter(isPemFile)
+      .map(({ path, content }) => [basename(path), String(content)] as const);
+    const isSame = files.every(([file, text]) =>
+      hasFile(fleet.installedOn(host), `${MACHINE_TLS_FOLDER}/${file}`, text),
+    );
+    if (isPemFile(cert) && isSame) return [];
+    const loaded = members.map(
+      (one) => fleet.installedOn(one).trust?.split(" ")[PLANES.indexOf(plane)] ?? "",
+    );
+    const isUsable = tlsProblems({ cert, key }).length === 0 && isAcceptedBy(loaded, certFile, caFile);
+    return { purpose, certFile, caFile, files, isUsable };
+  });
+}
+
+/** Needs no restart, and changes no CA files. */
+export const installPairs = (host: Host, pairs: readonly Pair[]): Promise<unknown> =>
+  host.change(["put_tls", ...pairs.flatMap(({ files }) => files.flat())]);
+
 /** The members are those in the record, under the names that they have there: the definition may have been edited. */
 export function memberCertificates(fleet: Fleet, options: OpenOptions): MemberCertificates {
   checkPki(fleet, options, quotedCommand("up"));
@@ -72,9 +105,9 @@ export function memberCertificates(fleet: Fleet, options: OpenOptions): MemberCe
       const [installed, problems]: [string[], Advice[]] = [[], []];
       for (const { name, host } of members) {
         try {
-          const files = renewedFiles(fleet, host, name);
-          if (files.length === 0) continue;
-          await host.change(["put_tls", ...files]);
+          const pairs = renewedPairs(fleet, host, name);
+          if (pairs.length === 0) continue;
+          await installPairs(host, pairs);
           installed.push(name);
         } catch (error) {
           if (!(error instanceof ExternalError)) throw error;
@@ -87,32 +120,19 @@ export function memberCertificates(fleet: Fleet, options: OpenOptions): MemberCe
 }
 
 /**
- * @returns the arguments of `put_tls` for the certificates that are newer in `pki/`, and differ in nothing else
+ * @returns the certificates that are newer in `pki/`, and differ in nothing else
  * @throws {ExternalError} if the machine cannot be used, or only `up` can replace a certificate that is due
  */
-function renewedFiles(fleet: Fleet, host: Host, name: string): string[] {
+function renewedPairs(fleet: Fleet, host: Host, name: string): Pair[] {
   const { failure } = host;
   if (failure !== undefined) throw new ExternalError(`${name}: ${failure.message}`, failure);
-  const layout = pkiLayout(fleet.cluster.name);
-  return MEMBER_CERTIFICATES.flatMap(({ purpose, plane }) => {
-    const caFile = layout[`${plane}Ca`].certFile;
-    const { certFile, keyFile } = layout[purpose](name);
-    const [cert, key] = [readPemFile(certFile), readPemFile(keyFile)];
-    const [ours] = isPemFile(cert) ? certificatesIn(cert.content) : [];
+  const members = fleet.own.filter((one) => fleet.installedOn(one).trust !== undefined);
+  return changedPairs(fleet, host, name, members).filter(({ purpose, certFile, caFile, isUsable }) => {
+    const [ours] = isUsable ? certificatesIn(readFileSync(certFile)) : [];
     const [theirs] = certificatesIn(Buffer.from(fleet.installedOn(host).certificates[purpose]));
-    if (theirs === undefined || ours?.raw.equals(theirs.raw) === true) return [];
-    const loaded = fleet.own.flatMap(
-      (one) => fleet.installedOn(one).trust?.split(" ")[PLANES.indexOf(plane)] ?? [],
-    );
-    const isUsable = tlsProblems({ cert, key }).length === 0 && isAcceptedBy(loaded, certFile, caFile);
-    if (ours !== undefined && isUsable && isRenewal(ours, theirs, caFile))
-      return [
-        `${purpose}.crt`,
-        readFileSync(certFile, "utf8"),
-        `${purpose}.key`,
-        readFileSync(keyFile, "utf8"),
-      ];
-    if (!endsSoon(theirs, new Date())) return [];
+    if (theirs === undefined) return false;
+    if (ours !== undefined && isRenewal(ours, theirs, caFile)) return true;
+    if (!endsSoon(theirs, new Date())) return false;
     throw new ExternalError(
       `${name}: its ${purpose} certificate is due, but ${certFile} has different names or a different lifetime, or cannot be used`,
       { remedy: `run ${quotedCommand("up")}, which also applies any edits of the definition` },

@@ -4,10 +4,9 @@ import { readFileSync } from "node:fs";
 import type { ActualMember } from "../../changes/situation";
 import type { Member, SshCluster } from "../../cluster/cluster";
 import { parseRelease, type Architecture } from "../../cluster/etcd-release";
-import { MEMBER_CERTIFICATES, memberTlsFiles, pkiLayout, type MemberPurpose } from "../../cluster/pki-layout";
+import { memberTlsFiles, pkiLayout, type MemberPurpose } from "../../cluster/pki-layout";
 import { namedSettings } from "../../cluster/settings/named";
-import { PLANES } from "../../pki/plan";
-import { isAcceptedBy, trustInFiles } from "../../project/trust";
+import { trustInFiles } from "../../project/trust";
 import { dataPaths, MACHINE, type MachineFile } from "../../rendering/machine-layout";
 import { parseEnvFile } from "../../rendering/parse-env-file";
 import { renderSshFiles } from "../../rendering/user-data";
@@ -122,14 +121,16 @@ function settingsOf(
 }
 
 /** Local files of the certificates that `pki` manages, by their names on the machine. */
-export function tlsSources({ name, tls }: SshCluster, memberName: string): [string, string][] {
-  return tls?.pkiFolder === undefined ? [] : Object.entries(memberTlsFiles(name, memberName));
+export function tlsSources(cluster: SshCluster, memberName: string): [string, string][] {
+  return cluster.tls?.pkiFolder === undefined ? [] : Object.entries(memberTlsFiles(cluster, memberName));
 }
 
 /** Hashes of the CAs in `pki/`; undefined if there are none. */
-export function wantedTrust({ name, tls }: SshCluster): string | undefined {
-  const { clientCa, peerCa } = pkiLayout(name);
-  return tls?.pkiFolder === undefined ? undefined : trustInFiles([clientCa.certFile, peerCa.certFile]);
+export function wantedTrust(cluster: SshCluster): string | undefined {
+  const { clientCa, peerCa } = pkiLayout(cluster);
+  return cluster.tls?.pkiFolder === undefined
+    ? undefined
+    : trustInFiles([clientCa.certFile, peerCa.certFile]);
 }
 
 /** Paths of the configuration files, which are the same on all machines. */
@@ -152,7 +153,7 @@ export function cleanUpCommands(cluster: SshCluster): string[] {
   ];
 }
 
-const hasFile = ({ checksums }: Installed, path: string, content: string): boolean =>
+export const hasFile = ({ checksums }: Installed, path: string, content: string): boolean =>
   checksums.split("\n").includes(`${sha256(content)}  ${path}`);
 
 /** The files of a member, as the definition asks for them. */
@@ -205,24 +206,6 @@ export class Installation {
 
   isPlanned(certificates: readonly string[]): boolean {
     return tlsSources(this.cluster, this.member.name).some(([, file]) => certificates.includes(file));
-  }
-
-  /** Installs the certificates that these members accept with the CAs that they have loaded, and no CA files. */
-  renew(installed: Installed, running: readonly Installed[]): Call[] {
-    const { cluster, member } = this;
-    if (!installed.isRunning || cluster.tls?.pkiFolder === undefined) return [];
-    const layout = pkiLayout(cluster.name);
-    const files = MEMBER_CERTIFICATES.flatMap(({ purpose, plane }) => {
-      const { certFile, keyFile } = layout[purpose](member.name);
-      const loaded = running.map(({ trust = "" }) => trust.split(" ")[PLANES.indexOf(plane)] ?? "");
-      if (!isAcceptedBy(loaded, certFile, layout[`${plane}Ca`].certFile)) return [];
-      return [
-        [`${purpose}.crt`, readFileSync(certFile, "utf8")],
-        [`${purpose}.key`, readFileSync(keyFile, "utf8")],
-      ] as const;
-    });
-    const isSame = files.every(([name, text]) => hasFile(installed, `${MACHINE.tlsFolder}/${name}`, text));
-    return isSame ? [] : [["put_tls", ...files.flat()]];
   }
 
   /** Installs what needs no restart. */

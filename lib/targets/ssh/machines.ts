@@ -13,16 +13,17 @@ import { askMembers, CATCH_UP_TIMEOUT_MS } from "../../changes/membership";
 import { membershipOf, type Situation } from "../../changes/situation";
 import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
 import { addressOf, pause } from "../../client";
-import { failureTolerance } from "../../cluster/cluster";
+import { failureTolerance, hasManagedPki } from "../../cluster/cluster";
 import { tarballUrl, type Architecture } from "../../cluster/etcd-release";
 import { commandFor, quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { keepsTrust, operatorTls } from "../../project/trust";
 import type { ListedMember } from "../../verification/probes/member-status";
 import type { OpenOptions } from "../target";
+import { changedPairs, installPairs, type Pair } from "./certificates";
 import { isDirectlyReachable } from "./connection";
 import type { Fleet } from "./fleet";
-import type { Call, Facts, Host } from "./host";
+import type { Facts, Host } from "./host";
 import { cleanUpCommands, Installation, wantedTrust } from "./installation";
 import { clientUrlOf } from "./network";
 
@@ -285,20 +286,21 @@ export class SshMachines implements Machines {
 
   /** Needs no quorum, and brings it back if the certificates have expired. */
   async renewCertificates(): Promise<void> {
-    for (const [host, calls] of this.renewals) {
-      await host.change(...calls);
+    for (const [host, pairs] of this.renewals) {
+      await installPairs(host, pairs);
       this.options.onLine(`${host.label}: updated its certificates without a restart`);
       await this.fleet.inspect([host]);
     }
   }
 
   /** The running members with new certificates that all running members accept. */
-  get renewals(): [Host, Call[]][] {
+  get renewals(): [Host, Pair[]][] {
     const { fleet } = this;
-    const running = fleet.own.map((host) => fleet.installedOn(host)).filter(({ isRunning }) => isRunning);
-    return [...this.installations].flatMap(([host, installation]) => {
-      const calls = installation.renew(fleet.installedOn(host), running);
-      return calls.length === 0 ? [] : [[host, calls]];
+    const running = fleet.own.filter((host) => fleet.installedOn(host).isRunning);
+    return [...this.installations].flatMap(([host, { member }]) => {
+      if (!hasManagedPki(fleet.cluster) || !running.includes(host)) return [];
+      const pairs = changedPairs(fleet, host, member.name, running).filter(({ isUsable }) => isUsable);
+      return pairs.length === 0 ? [] : [[host, pairs]];
     });
   }
 
@@ -360,7 +362,7 @@ export class SshMachines implements Machines {
     const remedy =
       tls.pkiFolder === undefined
         ? `replace your CAs and all certificates, and run ${quotedCommand(`roll --all${flag}`)}`
-        : `run \`cdktf-etcd pki rotate-ca --target ssh${flag}\` three times`;
+        : `run ${quotedCommand(`pki rotate-ca${flag}`, { target: "ssh" })} three times`;
     onLine(`  if a machine or its disk may be in the wrong hands, ${remedy}`);
   }
 }

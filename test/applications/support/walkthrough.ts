@@ -44,7 +44,10 @@ export class Walkthrough {
 
   /** Runs the first shell block below a heading. */
   async follow(heading: string): Promise<CliResult> {
-    const block = blockOf(this.page, heading, "sh").replaceAll(/^cdktf-etcd /gm, "$CLI ");
+    const block = blockOf(this.page, heading, "sh")
+      .replaceAll(/^cdktf-etcd /gm, "$CLI ")
+      .replaceAll("--target ssh", "--target local")
+      .replaceAll(`pki/${this.project.name}/`, `pki/${this.project.name}.local/`);
     return succeeded(await this.project.shell(`set -e\n${block}`));
   }
 

@@ -46,7 +46,7 @@ describe("cdktf", { timeout: STEP_MS }, () => {
       interval: 100,
     });
     expect(terminal.output()).toContain("deployed with 0");
-    expect(terminal.output()).toContain("created 12 certificates in pki/bare");
+    expect(terminal.output()).toContain("created 12 certificates in pki/bare.local");
     expect(terminal.output()).toContain("cluster bare is healthy");
 
     const shell = Number(/shell (\d+)/.exec(terminal.output())?.[1]);

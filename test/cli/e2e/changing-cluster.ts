@@ -25,7 +25,7 @@ export class ChangingCluster {
     const project = await CliProject.createKept();
     await define(project, definition);
     await project.succeeds("up");
-    const { clientCa, client } = pkiLayout(project.name);
+    const { clientCa, client } = pkiLayout({ name: project.name, target: "local" });
     const { certFile, keyFile } = client(OPERATOR);
     const at = (file: string): string => join(project.folder, file);
     const tls = { caFile: at(clientCa.certFile), certFile: at(certFile), keyFile: at(keyFile) };

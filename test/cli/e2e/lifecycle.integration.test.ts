@@ -12,7 +12,7 @@ import { stopAfterFailure } from "../../support/stop-after-failure";
 
 const STEP_MS = 240_000;
 const MEMBERS = ["etcd-0", "etcd-1", "etcd-2"];
-const layout = pkiLayout("demo");
+const layout = pkiLayout({ name: "demo", target: "local" });
 
 let project: CliProject;
 let umask: number;
@@ -67,7 +67,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     const { stdout, output } = await up();
     expect(Object.keys(project.pids())).toEqual(MEMBERS);
     expect(linesOf(stdout)).toEqual(expect.arrayContaining(shown("README.md", "up")));
-    expect(stdout).toContain("created 12 certificates in pki/demo\n");
+    expect(stdout).toContain("created 12 certificates in pki/demo.local\n");
     // Each line is printed only once.
     for (const text of [`etcd ${project.etcd.release} from PATH`, "etcd-0: started", "is healthy: "])
       expect(stdout.split(text)).toHaveLength(2);
@@ -94,7 +94,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     for (const file of [certFile, keyFile]) rmSync(at(file));
     await project.signal("etcd-0", "SIGKILL");
     chmodSync(at(".cdktf-etcd"), 0o775);
-    expect((await up()).stdout).toContain("created 1 certificate in pki/demo\n");
+    expect((await up()).stdout).toContain("created 1 certificate in pki/demo.local\n");
     expect(Object.keys(project.pids())).toEqual(MEMBERS);
     expect(project.pids()["etcd-2"]).toBe(running);
     expect(await kept(), "lost write").toBe("yes\n");
@@ -159,7 +159,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     const { code, stdout, output } = await project.run(["down", "--delete-data"]);
     expect(code, output).toBe(0);
     expect(stdout).toContain("deleted .cdktf-etcd/demo");
-    expect(stdout).toContain("kept the certificates in pki/demo");
+    expect(stdout).toContain("kept the certificates in pki/demo.local");
     expect(existsSync(project.stateDir)).toBe(false);
     expect(existsSync(at(layout.clientCa.keyFile))).toBe(true);
   });

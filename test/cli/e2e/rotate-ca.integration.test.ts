@@ -12,7 +12,7 @@ const ROTATE = ["pki", "rotate-ca", "--yes"];
 
 test("pki rotate-ca: replaces the CAs under write load", { timeout: TIMEOUT_MS }, async () => {
   const project = await CliProject.create();
-  const pki = join(project.folder, "pki/e2e");
+  const pki = join(project.folder, "pki/e2e.local");
   const run = async (args: readonly string[]): Promise<string> => {
     const { code, output } = await project.run(args);
     expect(code, output).toBe(0);

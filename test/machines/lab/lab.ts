@@ -120,7 +120,7 @@ export class Lab {
 
   /** The operator's certificate files. */
   get tls(): TlsFiles {
-    const { clientCa, client } = pkiLayout(this.cluster.name);
+    const { clientCa, client } = pkiLayout(this.cluster);
     const { certFile, keyFile } = client(OPERATOR);
     const path = (file: string): string => join(this.project.folder, file);
     return { caFile: path(clientCa.certFile), certFile: path(certFile), keyFile: path(keyFile) };

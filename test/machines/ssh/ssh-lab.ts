@@ -126,7 +126,7 @@ export class SshLab {
 
   /** The operator's certificate files. */
   get tls(): TlsFiles {
-    const { clientCa, client } = pkiLayout(CLUSTER_NAME);
+    const { clientCa, client } = pkiLayout({ name: CLUSTER_NAME, target: "ssh" });
     const { certFile, keyFile } = client(OPERATOR);
     const path = (file: string): string => join(this.folder, file);
     return { caFile: path(clientCa.certFile), certFile: path(certFile), keyFile: path(keyFile) };

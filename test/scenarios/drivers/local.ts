@@ -13,7 +13,7 @@ export async function localDriver(): Promise<Driver> {
   // The number reserves ports, including those of members that replace others.
   const project = await CliProject.create({ members: 12 });
   const { folder, name, firstPort } = project;
-  const { clientCa, client } = pkiLayout(name);
+  const { clientCa, client } = pkiLayout({ name, target: "local" });
   const nameOf = (member: string): string => `etcd-${member}`;
   return {
     target: "local",

@@ -11,7 +11,7 @@ import {
   type ProcessRecord,
 } from "../../../lib/targets/local/process/record";
 import { memberFolder } from "../../../lib/targets/local/process/member-folder";
-import { startTimeOf } from "../../../lib/targets/local/process/process-identity";
+import { startTimeOf } from "../../../lib/common/process-identity";
 
 let stateDir: string;
 beforeEach(() => {

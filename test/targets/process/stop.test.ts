@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { memberFolder } from "../../../lib/targets/local/process/member-folder";
-import { startTimeOf } from "../../../lib/targets/local/process/process-identity";
+import { startTimeOf } from "../../../lib/common/process-identity";
 import { isRunning, readRecord, writeRecord } from "../../../lib/targets/local/process/record";
 import { stopMember } from "../../../lib/targets/local/process/stop";
 import { localMembers, type LocalMembers } from "../local-members";

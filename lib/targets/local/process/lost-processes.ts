@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { readRelease } from "../../../binaries/etcd-source";
 import { makePrivateFolder } from "../../../common/private-folder";
 import { hasLog, memberFolder, writeDataRelease } from "./member-folder";
-import { numbersInProc, procLink, readProc, startTimeOf } from "./process-identity";
+import { numbersInProc, procLink, readProc, startTimeOf } from "../../../common/process-identity";
 import { readRecord, readRecords, recordOf, writeRecord } from "./record";
 
 /**

@@ -1,5 +1,5 @@
 import { createServer } from "node:net";
-import { numbersInProc, procLink, readProc } from "./process-identity";
+import { numbersInProc, procLink, readProc } from "../../../common/process-identity";
 
 /** Tries to listen on a port. Returns the error code, or undefined if the port is free. */
 export function listenProblem(host: string, port: number): Promise<string | undefined> {

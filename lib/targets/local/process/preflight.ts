@@ -6,7 +6,7 @@ import { getVersion } from "../../../common/etcd-version";
 import { reasonOf } from "../../../common/messages";
 import { hasData, memberFolder } from "./member-folder";
 import { findPortHolder, listenProblem, type PortHolder } from "./port-holder";
-import { procLink } from "./process-identity";
+import { procLink } from "../../../common/process-identity";
 import { readRecord, runningMembers, type ProcessRecord } from "./record";
 
 /**

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { isJson } from "../../../common/parse-json";
 import { replaceFile } from "../../../common/replace-file";
 import { memberFolder, membersFolder, type MemberFolder } from "./member-folder";
-import { startTimeOf } from "./process-identity";
+import { startTimeOf } from "../../../common/process-identity";
 
 export interface ProcessRecord {
   readonly member: string;

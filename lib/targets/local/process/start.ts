@@ -27,7 +27,7 @@ import { MACHINE } from "../../../rendering/machine-layout";
 import { parseEnvFile } from "../../../rendering/parse-env-file";
 import { exitError, upgradedFrom } from "./exit";
 import { hasData, hasLog, writeDataRelease, type MemberFolder } from "./member-folder";
-import { startTimeOf } from "./process-identity";
+import { startTimeOf } from "../../../common/process-identity";
 import { isRunning, readRecord, recordOf, removeRecord, writeRecord, type ProcessRecord } from "./record";
 import { stopProcess } from "./stop";
 
