@@ -27,8 +27,6 @@ export function watchForRejection(socket: TLSSocket): (code: string | undefined)
 export interface VersionReply {
   /** `silent`: the request timed out. `closed`: the connection ended earlier, without an HTTP response. */
   readonly server: "etcd" | "other" | "silent" | "closed";
-  /** Release of etcd, if it reports it. */
-  readonly release?: string | undefined;
 }
 
 export interface VersionOptions {
@@ -60,10 +58,7 @@ export function getVersion(
         text += chunk;
         if (text.length > MAX_REPLY_BYTES) call.destroy();
       });
-      response.on("end", () => {
-        const release = /"etcdserver"\s*:\s*"([^"]*)"/.exec(text)?.[1];
-        resolve(release === undefined ? { server: "other" } : { server: "etcd", release });
-      });
+      response.on("end", () => resolve({ server: /"etcdserver"\s*:/.test(text) ? "etcd" : "other" }));
     };
     const call =
       tls === undefined

@@ -35,16 +35,20 @@ function startTimeFromPs(pid: number): string | undefined {
 }
 
 /** Reads a file in /proc; undefined for processes of other users, for those that have ended, and on other systems. */
-export const readProc = (path: string): string | undefined =>
+const readProc = (path: string): string | undefined =>
   orUndefined(() => readFileSync(`/proc/${path}`, "utf8"));
 
-/** Like {@link readProc}, for the target of a link. */
-export const procLink = (path: string): string | undefined =>
-  orUndefined(() => readlinkSync(`/proc/${path}`));
-
-/** Like {@link readProc}, for the numbers in a folder: the PIDs at the top, or the descriptors in `PID/fd`. */
-export const numbersInProc = (path = ""): string[] =>
-  orUndefined(() => readdirSync(`/proc/${path}`))?.filter((name) => /^\d+$/.test(name)) ?? [];
+/** The members whose folders in `parent` were deleted, and with them their records. Only Linux shows them. */
+export function unrecordedProcesses(parent: string): { pid: number; startTime: string }[] {
+  return (orUndefined(() => readdirSync("/proc")) ?? []).map(Number).flatMap((pid) => {
+    const link = orUndefined(() => readlinkSync(`/proc/${pid}/cwd`));
+    if (!link?.startsWith(`${parent}/`) || !link.endsWith(" (deleted)")) return [];
+    // The user's shell may work in such a folder, too.
+    const isEtcd = readProc(`${pid}/environ`)?.includes(`ETCD_DATA_DIR=${parent}/`) === true;
+    const startTime = startTimeOf(pid);
+    return isEtcd && startTime !== undefined ? { pid, startTime } : [];
+  });
+}
 
 function orUndefined<T>(read: () => T): T | undefined {
   try {

@@ -1,7 +1,4 @@
 import { existsSync } from "node:fs";
-import type { Backup } from "../backups/backup";
-import { backUpFirst } from "../backups/take";
-import { ClusterClient } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
 import { alsoDeployedOn } from "../connection/deployed";
@@ -10,7 +7,6 @@ import { APPLY_QUESTION, type Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { DeploymentTarget } from "../targets/target";
 import type { PlannedChange } from "../terraform/json-output";
-import { defaultCallTimeoutMs } from "../verification/options";
 import { openOptions, type ClusterOptions } from "./options";
 import { trackChanges } from "./track-changes";
 
@@ -25,8 +21,6 @@ export interface DownResult {
   readonly wasDeployed: boolean;
   /** What Terraform has destroyed. */
   readonly resources: readonly PlannedChange[];
-  /** Was taken first, because the members' files were deleted. */
-  readonly backup?: Backup | undefined;
 }
 
 /**
@@ -44,25 +38,16 @@ export async function down(options: DownOptions, io: Io): Promise<DownResult> {
   const result = await trackChanges((onChange) =>
     target.open("change", open, async (deployment) => {
       const teardown = await deployment.teardown({ deleteData, deleteBackups });
-      const { isDeployed, notes, resources, summary, onlyCopy } = teardown;
+      const { isDeployed, notes, resources, summary } = teardown;
       if (!isDeployed) await reportNotDeployed(cluster, target, options, io);
       notes.forEach((line) => onLine(line));
       if (resources.length > 0) io.onResources?.(resources);
       summary.forEach((line) => onLine(line));
       if (traits.asks && summary.length + resources.length > 0) await io.ask(APPLY_QUESTION);
       onChange("cluster");
-      const backup =
-        onlyCopy &&
-        (await ClusterClient.with({ ...onlyCopy, callTimeoutMs: defaultCallTimeoutMs }, async (client) =>
-          backUpFirst(client, "regular", {
-            ...io,
-            tools: await target.findTools(signal),
-            store: deployment.backups(),
-          }),
-        ));
       signal.throwIfAborted();
       await teardown.run();
-      return { wasDeployed: isDeployed, resources, backup };
+      return { wasDeployed: isDeployed, resources };
     }),
   );
   const { pkiFolder } = cluster.tls ?? {};

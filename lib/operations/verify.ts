@@ -172,42 +172,16 @@ async function runChecks(
   const defaultMs = connection.privateNetwork === true ? DEFAULT_WAIT_IN_PRIVATE_NETWORK_MS : DEFAULT_WAIT_MS;
   const timeoutMs = waitMs === "default" ? defaultMs : waitMs;
   const display = showWait?.(connection, timeoutMs);
-  const isDeploy = options.afterDeploy === true && outputs !== undefined;
-  const wait = (until: AbortSignal): Promise<VerificationReport> =>
-    waitUntilHealthy({
+  try {
+    return await waitUntilHealthy({
       ...all,
-      signal: until,
+      signal,
       timeoutMs,
       // Session Manager does not depend on the network of this machine.
       unreachableAfterMs: connection.connectTo === undefined ? UNREACHABLE_AFTER_MS : undefined,
       onProgress: display?.onProgress,
     });
-  try {
-    return await (isDeploy ? whileMembersRun(outputs, signal, wait) : wait(signal));
   } finally {
     display?.end();
-  }
-}
-
-/**
- * Ends the wait when a member exits that nothing starts again.
- *
- * @throws {ExternalError} if a member has exited
- */
-async function whileMembersRun<T>(
-  outputs: ClusterOutputs,
-  signal: AbortSignal,
-  work: (signal: AbortSignal) => Promise<T>,
-): Promise<T> {
-  const { watchForExit } = await deployedOn(outputs.target);
-  if (watchForExit === undefined) return work(signal);
-  const end = new AbortController();
-  const result = work(AbortSignal.any([signal, end.signal]));
-  const exit = watchForExit(outputs, end.signal);
-  try {
-    return await Promise.race([result, exit.then(() => result)]);
-  } finally {
-    end.abort();
-    await result.catch(() => undefined);
   }
 }

@@ -27,8 +27,6 @@ export interface DeployedTarget {
   /** Holds the cluster's lock without its definition. Undefined if the outputs are not enough for that. */
   readonly withLock:
     (<T>(outputs: ClusterOutputs, options: OpenOptions, use: () => Promise<T>) => Promise<T>) | undefined;
-  /** Rejects when a member exits, and resolves when the signal is aborted. Undefined if systemd restarts members. */
-  readonly watchForExit: ((outputs: ClusterOutputs, signal: AbortSignal) => Promise<void>) | undefined;
   /** A command that shows why a member did not start. Undefined if the machines have no console. */
   readonly consoleCommand: ((outputs: ClusterOutputs, memberName: string) => string) | undefined;
   /** Where the members' own etcd is on this machine, so that its etcdctl and etcdutl are used. */

@@ -191,6 +191,4 @@ export interface TeardownRequest {
 
 export interface Teardown extends Work {
   readonly isDeployed: boolean;
-  /** Set if running members have the only copy of their data, which `down` then saves first. */
-  readonly onlyCopy?: Pick<ClusterConnection, "tls" | "user"> & { readonly endpoints: readonly string[] };
 }

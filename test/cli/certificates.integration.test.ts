@@ -48,6 +48,16 @@ function list(files: Files): Promise<InProcessResult> {
   return cli("services", "list", "login", "--endpoints", etcd.endpoints[0]!, ...options);
 }
 
+test("--cert: reports a certificate after that of its CA, and files joined without a line break", async () => {
+  const chain = [intermediateFile(), operator.certFile].map((file) => readFileSync(file, "utf8")).join("");
+  writeFileSync("chain.crt", chain);
+  expect((await list({ cert: "chain.crt" })).stderr).toContain(
+    'begins with the certificate of "intermediate CA"',
+  );
+  writeFileSync("joined.crt", chain.replaceAll("-\n-", "--"));
+  expect((await list({ cert: "joined.crt" })).stderr).toContain("joined.crt is not a PEM certificate\n");
+});
+
 describe("--cacert", () => {
   test("accepts an intermediate CA", async () => {
     expect(await list({})).toEqual({

@@ -21,7 +21,6 @@ export const deployed: DeployedTarget = {
     const lock = options.lock === false ? undefined : await BucketLock.take(outputs.aws!, options);
     return use().finally(() => lock?.release());
   },
-  watchForExit: undefined,
   consoleCommand,
   installedEtcd: () => ({}),
   backupFolder: undefined,

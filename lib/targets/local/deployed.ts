@@ -2,15 +2,10 @@ import { minorVersion } from "../../cluster/etcd-release";
 import { backupsDirOf, stateDirOf } from "../../project/folders";
 import type { DeployedTarget } from "../deployed";
 import { currentEtcd } from "./current-etcd";
-import { watchForExit } from "./process/exit";
 
 export const deployed: DeployedTarget = {
   route: undefined,
   withLock: undefined,
-  watchForExit({ name, members }, signal) {
-    const names = members.map((member) => member.name);
-    return watchForExit(stateDirOf(name), names, signal);
-  },
   consoleCommand: undefined,
   installedEtcd(cluster) {
     if (cluster.target !== "local") return {};

@@ -1,5 +1,5 @@
 import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
-import { join, relative } from "node:path";
+import { relative } from "node:path";
 import type { BackupStore, Restore, RestoreMachines } from "../../backups/backup";
 import { describe, isWanted, type Step } from "../../changes/compare";
 import type { Situation } from "../../changes/situation";
@@ -7,12 +7,9 @@ import type { LocalCluster } from "../../cluster/cluster";
 import { evenCountWarning } from "../../cluster/members";
 import { outputsOf } from "../../cluster/outputs";
 import { plainHttpWarning } from "../../cluster/plain-http";
-import { joinAnd } from "../../common/messages";
 import { backupsDirOf, stateDirOf } from "../../project/folders";
-import { outputsFile, writeOutputs } from "../../project/local-record";
-import { operatorTls } from "../../project/trust";
+import { outputsFile } from "../../project/local-record";
 import { TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
-import { status } from "../../verification";
 import {
   NO_WORK,
   type Deployment,
@@ -26,13 +23,12 @@ import {
 import { discardPrepared, LocalBackupStore, readRestore } from "./backups";
 import { LOCK_FILE } from "./cluster-lock";
 import { currentEtcd } from "./current-etcd";
-import { findEtcd, preflightMembersOf } from "./find-etcd";
+import { findEtcd } from "./find-etcd";
 import { LocalMachines, stopMembers } from "./machines";
-import { checkOwnCertificates } from "./own-certificates";
-import { recordLostProcesses } from "./process/lost-processes";
-import { databasesOf, dataStateOf, memberFolder, writeDataRelease } from "./process/member-folder";
-import { preflight } from "./process/preflight";
-import { runningMembers } from "./process/record";
+import { databasesOf, memberFolder, membersFolder } from "./process/member-folder";
+import { checkPorts } from "./process/ports";
+import { unrecordedProcesses } from "./process/process-identity";
+import { stopProcess } from "./process/stop";
 import { LocalRestoreMachines } from "./restore-machines";
 
 /** A cluster whose members are processes on this machine. */
@@ -56,13 +52,11 @@ export class LocalDeployment implements Deployment {
     return Promise.resolve(readRestore(this.stateDir));
   }
 
-  async preflight(): Promise<void> {
+  preflight(): Promise<void> {
     const { cluster, stateDir } = this;
     const { onLine } = this.options;
     for (const warning of [plainHttpWarning(cluster), evenCountWarning(cluster)])
       if (warning !== undefined) onLine(`warning: ${warning}`);
-    checkOwnCertificates(cluster);
-    await this.findLostMembers();
     const { pkiFolder, client } = cluster.tls ?? {};
     if (
       pkiFolder !== undefined &&
@@ -72,6 +66,7 @@ export class LocalDeployment implements Deployment {
       onLine(
         `warning: cluster ${cluster.name} gets new CAs, so its clients need new certificates. To keep the old ones, replace ${pkiFolder} with your copy of the old folder, and run this command again.`,
       );
+    return Promise.resolve();
   }
 
   async survey(): Promise<Survey> {
@@ -103,7 +98,7 @@ export class LocalDeployment implements Deployment {
     situation: Situation,
   ): Promise<Preparation> {
     const { cluster, stateDir } = this;
-    if (steps.length > 0) await preflight({ stateDir, members: preflightMembersOf(cluster) });
+    if (steps.length > 0) await checkPorts(stateDir, cluster.members, "one at a time");
     const begin = (): void => {
       discardPrepared(stateDir);
       machines.save(situation.listed);
@@ -144,61 +139,26 @@ export class LocalDeployment implements Deployment {
     return new LocalRestoreMachines(this.cluster, this.options);
   }
 
-  async teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {
+  teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {
     const { cluster, stateDir } = this;
-    const { onLine, user } = this.options;
-    await this.findLostMembers();
-    const running = runningMembers(stateDir);
-    const isOnlyCopy =
-      !deleteData &&
-      running.some(({ member }) => dataStateOf(memberFolder(stateDir, member), true) === "lost");
-    const endpoints = running.map(({ clientUrl }) => clientUrl);
-    // A backup that `down` takes after this is not among them.
+    const { onLine } = this.options;
     const folder = backupsDirOf(stateDir);
-    const backups = existsSync(folder) ? readdirSync(folder) : [];
     const run = async (): Promise<void> => {
       await stopMembers(cluster, (name, { message, data }) =>
         onLine(`${name}: ${message}${deleteData || data === undefined ? "" : `, ${data}`}`),
       );
+      for (const lost of unrecordedProcesses(membersFolder(stateDir)))
+        onLine(`process ${lost.pid} ${await stopProcess(lost)}; its files were deleted`);
       rmSync(outputsFile(stateDir), { force: true });
       if (deleteData && readdirSync(stateDir).some((name) => name !== LOCK_FILE)) {
         rmSync(stateDir, { recursive: true });
         onLine(`deleted ${stateDir}`);
       }
       if (!existsSync(folder)) return;
-      const paths = isOnlyCopy ? backups.map((name) => join(folder, name)) : [folder];
-      if (deleteBackups) paths.forEach((path) => rmSync(path, { recursive: true }));
-      onLine(
-        `${deleteBackups ? `deleted the${isOnlyCopy ? " older" : ""}` : "kept the"} backups in ${folder}`,
-      );
+      if (deleteBackups) rmSync(folder, { recursive: true });
+      onLine(`${deleteBackups ? "deleted" : "kept"} the backups in ${folder}`);
     };
-    return {
-      ...NO_WORK,
-      isDeployed: existsSync(outputsFile(stateDir)),
-      ...(isOnlyCopy && { onlyCopy: { endpoints, tls: operatorTls(cluster), user } }),
-      run,
-    };
-  }
-
-  /** Members that run with deleted files may have the only copy of the data, so all commands must find them. */
-  private async findLostMembers(): Promise<void> {
-    const { cluster, stateDir } = this;
-    const names = await recordLostProcesses(stateDir);
-    // A killed run may not have recorded a start. A member that reports its status is past it, and has had data.
-    for (const record of runningMembers(stateDir)) {
-      const folder = memberFolder(stateDir, record.member);
-      if (dataStateOf(folder, true) !== "none") continue;
-      const { signal, user } = this.options;
-      const connection = { endpoints: [record.clientUrl], tls: operatorTls(cluster), user, signal };
-      // Unusable certificates must not prevent `down`, or their renewal.
-      const [row] = await status(connection).catch(() => []);
-      if (row?.status !== undefined) writeDataRelease(folder, record);
-    }
-    if (names.length === 0) return;
-    if (!existsSync(outputsFile(stateDir))) writeOutputs(stateDir, outputsOf(cluster));
-    this.options.onLine(
-      `${joinAnd(names)} still ${names.length === 1 ? "runs" : "run"}, but the files in ${stateDir} were deleted`,
-    );
+    return Promise.resolve({ ...NO_WORK, isDeployed: existsSync(outputsFile(stateDir)), run });
   }
 }
 

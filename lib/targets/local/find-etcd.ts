@@ -9,7 +9,6 @@ import { UsageError } from "../../common/errors";
 import { printNotice } from "../../common/print";
 import { stateDirOf } from "../../project/folders";
 import { currentEtcd, type CurrentEtcd } from "./current-etcd";
-import type { PreflightMember } from "./process/preflight";
 
 interface FindEtcdOptions extends Pick<ResolveEtcdOptions, "offline" | "signal" | "onProgress"> {
   /** The etcd that the members run, or ran last. @default - the cluster is new */
@@ -60,14 +59,6 @@ export async function findLocalTools(
     onProgress: printNotice,
   });
   return withEtcdutl(found, cluster.etcd, signal);
-}
-
-/** The URLs on which the members listen. */
-export function preflightMembersOf(cluster: LocalCluster): PreflightMember[] {
-  return cluster.members.map(({ name, clientUrl, peerUrl, metricsUrl }) => ({
-    memberName: name,
-    listenUrls: [clientUrl, peerUrl, ...(metricsUrl === undefined ? [] : [metricsUrl])],
-  }));
 }
 
 /** @throws UsageError if the members cannot change to this release next */

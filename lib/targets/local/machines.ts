@@ -101,7 +101,7 @@ export class LocalMachines implements Machines {
       ),
       learners: cluster.learners,
       mustRestartTogether: running.some(
-        // Unknown if the record was lost.
+        // It is unknown for a member that was only started to leave.
         ({ member, trust }) => trust !== "" && !keepsTrust(trust, trustOf(cluster.tls, member) ?? trust),
       ),
     };

@@ -14,10 +14,10 @@ import { flushToDisk } from "../../common/replace-file";
 import { stateDirOf } from "../../project/folders";
 import type { OpenOptions } from "../target";
 import { discardPrepared, preparedDirOf, writeRestore } from "./backups";
-import { findLocalTools, preflightMembersOf } from "./find-etcd";
+import { findLocalTools } from "./find-etcd";
 import { LocalMachines, stopMembers } from "./machines";
 import { databaseIn, hasLog, logFilesOf, memberFolder, writeDataRelease } from "./process/member-folder";
-import { preflight } from "./process/preflight";
+import { checkPorts } from "./process/ports";
 import { readRecords } from "./process/record";
 
 /** Restores local members. Their new data waits in `restoring/TOKEN/MEMBER` until it is moved into place. */
@@ -45,7 +45,7 @@ export class LocalRestoreMachines implements RestoreMachines {
   async prepare(restore: Restore, snapshot: Snapshot): Promise<void> {
     const { cluster, stateDir, options } = this;
     discardPrepared(this.stateDir);
-    await preflight({ stateDir, members: preflightMembersOf(cluster) });
+    await checkPorts(stateDir, cluster.members, "all at once");
     const folder = join(this.staging, restore.token);
     try {
       makePrivateFolder(folder);

@@ -21,7 +21,6 @@ export const deployed: DeployedTarget = {
     };
   },
   withLock: undefined,
-  watchForExit: undefined,
   consoleCommand: undefined,
   installedEtcd: () => ({}),
   backupFolder: undefined,

@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
+import { processesIn } from "../../scenarios/drivers/local";
 import { CliProject } from "../../support/cli";
 
 const TEST_MS = 240_000;
 
 test(
-  "up and down: do not lose the data if the project was moved, or its files were deleted, while members run",
+  "up and down: find running members after the project was moved, or its files were deleted",
   async () => {
     const project = await CliProject.create();
     const run = async (line: string): Promise<string> => {
@@ -18,8 +19,9 @@ test(
     expect(moved).toContain(`project folder ${project.folder}/old → ${project.folder}/new`);
     expect(moved, "lost write").toContain("/kept\nyes\n");
 
-    const down = await run("cd new && rm -r .cdktf-etcd/e2e/members && $CLI down --delete-backups");
-    const [, backup = ""] = /^saved (\S+)/m.exec(down) ?? [];
+    const [, backup = ""] = /^saved (\S+)/m.exec(await run("cd new && $CLI backup take")) ?? [];
+    await run("cd new && rm -r .cdktf-etcd/e2e/members && $CLI down");
+    expect(processesIn(project.folder)).toEqual([]);
     const { code, stderr } = await project.shell("cd new && $CLI up");
     expect(code).toBe(4);
     expect(stderr).toContain("the data of etcd-0, etcd-1 and etcd-2 is missing");

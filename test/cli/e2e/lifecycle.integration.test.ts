@@ -119,7 +119,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     const failed = await project.run(["up"]);
     other.close();
     expect(failed.code, failed.output).toBe(EXIT.external);
-    const problem = `etcd-2: 127.0.0.1:${project.firstPort + 5} is in use by node (pid ${process.pid})`;
+    const problem = `etcd-2: port ${project.firstPort + 5} is in use\n  stop the program that uses it, or change local.peerPort`;
     expect(failed.output.split(problem)).toHaveLength(2);
     expect(project.running()).toEqual({});
     await up();

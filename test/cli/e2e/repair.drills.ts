@@ -48,7 +48,8 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
   });
 
   test("up: takes a backup and replaces all members if their files were deleted", async () => {
-    rmSync(project.stateDir, { recursive: true });
+    // Without the folder of its log, etcd would exit within 30 s.
+    expect((await project.shell("rm .cdktf-etcd/e2e/members/*/data/member/wal/*.wal")).code).toBe(0);
     expect((await run("up", "--dry-run")).stdout).toContain("etcd-1: replace, has lost its data");
     const stdout = await up();
     const [, backup = ""] = /^saved (\S+)/m.exec(stdout) ?? [];

@@ -36,7 +36,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
   test("up: replaces a member with damaged data, and keeps the old data", async () => {
     await damage("etcd-2");
     const stdout = await up();
-    expect(stdout).toMatch(/member "etcd-2": etcd exited (with code 2|after its start)\n/);
+    expect(stdout).toMatch(/member "etcd-2": etcd exited with code 2\n/);
     const [, old = ""] = /etcd-2: moved its data to (\S+)/.exec(stdout) ?? [];
     expect(readdirSync(join(project.folder, old, "member"))).toContain("wal");
     await expectKept(project, "etcd-2");

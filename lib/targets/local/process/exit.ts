@@ -1,13 +1,12 @@
 /** What to report when the etcd of a local member has exited. */
 import { relative } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { exitCauseIn, lastErrors, type ExitCause } from "../../../changes/log-errors";
 import { DamagedDataError, RemovedMemberError } from "../../../changes/machines";
 import { compareReleases, minorVersion } from "../../../cluster/etcd-release";
 import { quotedCommand } from "../../../common/advice";
 import { ExternalError } from "../../../common/errors";
-import { dataReleaseOf, memberFolder, OWNER_REMEDY, type MemberFolder } from "./member-folder";
-import { readRecord, type ProcessRecord } from "./record";
+import { dataReleaseOf, OWNER_REMEDY, type MemberFolder } from "./member-folder";
+import type { ProcessRecord } from "./record";
 
 /** Advice never deletes data: a member gets it from the others when its folder was moved away. */
 const ADVICE: Readonly<Record<ExitCause, (folder: MemberFolder) => string>> = {
@@ -37,29 +36,6 @@ export function upgradedFrom(folder: MemberFolder, release: string): string | un
   const isUpgrade =
     previous !== undefined && compareReleases(minorVersion(previous), minorVersion(release)) < 0;
   return isUpgrade ? previous : undefined;
-}
-
-const POLL_MS = 200;
-
-/**
- * Watches the members of a local cluster while a deploy waits until it is healthy.
- *
- * @returns when the signal is aborted
- * @throws ExternalError when the process of a member has exited, because nothing starts it again
- */
-export async function watchForExit(
-  stateDir: string,
-  memberNames: readonly string[],
-  signal: AbortSignal,
-): Promise<void> {
-  while (!signal.aborted) {
-    for (const name of memberNames) {
-      const folder = memberFolder(stateDir, name);
-      const state = readRecord(folder);
-      if (state.kind === "stale") throw exitError(name, folder, { how: "after its start", ...state.record });
-    }
-    await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
-  }
 }
 
 interface Exit extends Pick<ProcessRecord, "release" | "logOffset"> {

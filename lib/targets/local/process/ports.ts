@@ -1,0 +1,48 @@
+import { createServer } from "node:net";
+import type { Member } from "../../../cluster/cluster";
+import { ExternalError } from "../../../common/errors";
+import { readEnvFile } from "../../../rendering/parse-env-file";
+import { memberFolder } from "./member-folder";
+import { runningMembers } from "./record";
+
+/**
+ * Checks before any member stops that each one will find its ports free.
+ *
+ * @throws ExternalError for the first port that cannot be used
+ */
+export async function checkPorts(
+  stateDir: string,
+  members: readonly Member[],
+  stops: "one at a time" | "all at once",
+): Promise<void> {
+  for (const { name, clientUrl, peerUrl, metricsUrl } of members) {
+    const freed = runningMembers(stateDir)
+      .filter(({ member }) => member === name || stops === "all at once")
+      .flatMap((record) => [
+        record.clientUrl,
+        record.peerUrl,
+        readEnvFile(memberFolder(stateDir, record.member).envFile)?.get("ETCD_LISTEN_METRICS_URLS"),
+      ])
+      .map((url) => url && new URL(url).host);
+    const urls = { "local.clientPort": clientUrl, "local.peerPort": peerUrl, "etcd.metricsPort": metricsUrl };
+    for (const [key, url] of Object.entries(urls)) {
+      if (url === undefined || freed.includes(new URL(url).host)) continue;
+      const error = await listenError(new URL(url));
+      if (error?.code === "EADDRINUSE")
+        throw new ExternalError(`${name}: port ${new URL(url).port} is in use`, {
+          remedy: `stop the program that uses it, or change ${key}`,
+        });
+      if (error !== undefined)
+        throw new ExternalError(`${name}: ${error.message}`, { remedy: `change local.address or ${key}` });
+    }
+  }
+}
+
+function listenError({ hostname: host, port }: URL): Promise<NodeJS.ErrnoException | undefined> {
+  return new Promise((resolve) => {
+    const server = createServer().once("error", resolve);
+    server.listen({ host, port: Number(port), exclusive: true }, () =>
+      server.close(() => resolve(undefined)),
+    );
+  });
+}

@@ -1,0 +1,25 @@
+/** A local cluster with certificates that the definition names, and that cannot be used. */
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { EXIT } from "../../lib/cli/exit-codes";
+import { TestAuthority } from "../support/certificates";
+import { CliProject } from "../support/cli";
+
+test.each([
+  ["client", "certFile", "missing.crt", /missing\.crt/],
+  ["client", "keyFile", "cluster.yaml", /etcd exited[^]*PEM/],
+  ["peer", "caFile", "missing.crt", /missing\.crt/],
+  ["peer", "keyFile", "cluster.yaml", /etcd exited[^]*PEM/],
+  ["operator", "caFile", "tls", /tls.*folder/],
+])("up: reports tls.%s.%s: %s, and down still works", async (plane, key, file, message) => {
+  const project = await CliProject.create({ members: 1 });
+  const ca = await TestAuthority.create(join(project.folder, "tls"));
+  const good = { caFile: ca.caFile, ...(await ca.issue("good")) };
+  const bad = { ...good, [key]: join(project.folder, file) };
+  await project.define({ members: 1, tls: { client: good, peer: good, operator: good, [plane]: bad } });
+  const { code, stderr } = await project.run(["up", "--timeout", "5s"]);
+  expect(stderr).toMatch(message);
+  expect([EXIT.usage, EXIT.external], stderr).toContain(code);
+  await project.succeeds("down");
+  expect(project.running()).toEqual({});
+});
