@@ -56,7 +56,7 @@ export function compare(situation: Situation): Step[] {
     const step = isUnreachable(member.name, situation) ? undefined : stepFor(member, own, situation);
     if (step === undefined) return [];
     const isLeader = own !== undefined && own.id === leaderId;
-    return [{ step, isLeader, mustWait: needsPortOfOther(member, own, listed) }];
+    return [{ step, isLeader }];
   });
   const staying = new Set(pairs.map(({ own }) => own));
   const leaving = listed
@@ -66,8 +66,7 @@ export function compare(situation: Situation): Step[] {
       const isOurs =
         actual.some(({ peerUrl = "" }) => one.peerUrls.includes(peerUrl)) ||
         (one.isLearner && wanted.some(({ peerUrl }) => isSameHost(peerUrl, one)));
-      if (one.name === "" && isOurs)
-        return [{ step: removalOf(one.peerUrls[0] ?? one.id), isLeader: false, mustWait: false }];
+      if (one.name === "" && isOurs) return [{ step: removalOf(one.peerUrls[0] ?? one.id), isLeader: false }];
       // Members that were added by hand are on other machines.
       const machine = actual.find(({ name }) => name === one.name);
       if (machine === undefined) return [];
@@ -80,10 +79,9 @@ export function compare(situation: Situation): Step[] {
             reason: "not in the definition, but needed for the quorum until it is removed",
           }
         : removalOf(name);
-      return [{ step, isLeader: one.id === leaderId, mustWait: false }];
+      return [{ step, isLeader: one.id === leaderId }];
     });
-  if ((situation.corruption?.alarms.length ?? 0) > 0)
-    steps.push({ step: DISARM, isLeader: false, mustWait: false });
+  if ((situation.corruption?.alarms.length ?? 0) > 0) steps.push({ step: DISARM, isLeader: false });
   const rank = ({ kind, member }: Step): number => {
     // A learner has no vote, and keeps others from joining. While it runs, it only leaves if they are healthy.
     const isLearner = listed.some((one) => one.name === member && one.isLearner);
@@ -99,12 +97,7 @@ export function compare(situation: Situation): Step[] {
   };
   const isOutage = mustRestartTogether || restartCostsQuorum(situation);
   return [...steps, ...leaving]
-    .sort(
-      (a, b) =>
-        Number(a.mustWait) - Number(b.mustWait) ||
-        rank(a.step) - rank(b.step) ||
-        Number(a.isLeader) - Number(b.isLeader),
-    )
+    .sort((a, b) => rank(a.step) - rank(b.step) || Number(a.isLeader) - Number(b.isLeader))
     .map(({ step, isLeader }, index, sorted) => {
       const isLast = sorted.slice(index + 1).every((next) => next.step.kind !== "restart");
       if (step.kind !== "restart" || !((isLeader && isLast) || isOutage)) return step;
@@ -143,25 +136,13 @@ const removalOf = (member: string): Step => ({ kind: "remove", member, reason: "
 const isSameHost = (peerUrl: string, { peerUrls }: ListedMember): boolean =>
   peerUrls.some((url) => new URL(url).hostname === new URL(peerUrl).hostname);
 
-/** If all ports are changed, a member may get those of another one, which then has to change first. */
-export const needsPortOfOther = (
-  { peerUrl, settings }: WantedMember,
-  own: ListedMember | undefined,
-  listed: readonly ListedMember[],
-): boolean => {
-  const urls = [peerUrl, ...Object.values(settings)];
-  return listed.some(
-    (one) => one !== own && [...one.peerUrls, ...one.clientUrls].some((url) => urls.includes(url)),
-  );
-};
-
 /** A member has no name in the list until it has started. */
 const ownEntry = ({ name, peerUrl }: WantedMember, { listed }: Situation): ListedMember | undefined =>
   listed.find((one) => one.name === name) ??
   listed.find((one) => one.name === "" && one.peerUrls.includes(peerUrl));
 
 function stepFor(
-  { name: member, peerUrl, settings }: WantedMember,
+  { name: member, settings }: WantedMember,
   own: ListedMember | undefined,
   { wanted, actual, listed, learners, restart, corruption }: Situation,
 ): Step | undefined {
@@ -184,8 +165,6 @@ function stepFor(
     return { kind: "start", member, reason: ["not running", ...release].join(", ") };
   }
   if (own.isLearner && !learners.includes(member)) return { kind: "add", member, reason: "still a learner" };
-  // It was stopped when its port was changed.
-  if (changes.length === 0 && !own.peerUrls.includes(peerUrl)) changes.push("new peer URL");
   if (changes.length === 0 && restart?.has(member) !== true) return undefined;
   return { kind: "restart", member, reason: changes.join(", ") || "as requested" };
 }

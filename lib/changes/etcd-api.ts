@@ -21,8 +21,6 @@ export interface EtcdApi {
   /** Waits until a learner has all data, and gives it a vote. `onWait` is called meanwhile, and can throw to stop. */
   promote(via: Via, member: ListedMember, onWait: () => Promise<void>): Promise<void>;
   remove(via: Via, member: ListedMember): Promise<void>;
-  /** Announces another peer URL of a member, before it restarts with it. */
-  updatePeerUrl(via: Via, member: ListedMember, peerUrl: string): Promise<void>;
   untilHealthy(members: Via, options: HealthOptions): Promise<void>;
   compareData(members: Via): Promise<DataComparison>;
   /** Clears the alarms CORRUPT of these members. */
@@ -61,11 +59,6 @@ export function etcdApi(credentials: () => Credentials, { signal, onLine }: Prog
         purpose: `remove ${name} from the cluster`,
         call: ({ cluster }, call) => cluster.memberRemove({ ID: decimal(id) }, call),
         done: /member not found/,
-      }),
-    updatePeerUrl: (via, { id, name }, peerUrl) =>
-      sendVia(via, {
-        purpose: `change the peer URL of ${name}`,
-        call: ({ cluster }, call) => cluster.memberUpdate({ ID: decimal(id), peerURLs: [peerUrl] }, call),
       }),
     untilHealthy: (members, options) => untilHealthy(connect(members), { ...options, signal, onLine }),
     compareData: (members) => withClient(members, ({ all }) => compareData(all)),

@@ -5,7 +5,7 @@ import { formatSize, parseSize } from "../cluster/units";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
-import { describe, isWanted, needsPortOfOther, restartCostsQuorum, type Step } from "./compare";
+import { describe, isWanted, restartCostsQuorum, type Step } from "./compare";
 import { LostDataError } from "./machines";
 import { dataReleasesIn, releaseRefusal, wantedReleaseIn } from "./releases";
 import { isRunning, isUnreachable, votersOf, type ActualMember, type Situation } from "./situation";
@@ -21,8 +21,7 @@ const GUARDS = [
   otherScheme,
   unsupportedRelease,
   startWithOtherRelease,
-  unannouncedPorts,
-  startOnUsedPort,
+  movedPeers,
   removalWithNewCas,
   smallQuota,
   copiedData,
@@ -110,35 +109,20 @@ function removalOfOldRelease({ situation, steps }: GuardContext): UsageError | u
   );
 }
 
-/** Without a quorum, members cannot announce new ports, and would look for each other on the old ones. */
-function unannouncedPorts({ situation }: GuardContext): UsageError | undefined {
-  const { wanted, listed, hasQuorum, mustRestartTogether } = situation;
-  const voters = votersOf(listed);
-  const moved = voters.filter((one) =>
-    wanted.some(({ name, peerUrl }) => name === one.name && !one.peerUrls.includes(peerUrl)),
-  );
-  const canAnnounce = hasQuorum && mustRestartTogether !== true;
-  if (canAnnounce || voters.length <= 1 || voters.length - moved.length >= quorum(voters.length))
-    return undefined;
-  return new UsageError(
-    "the members' address and peer ports can only be changed while the cluster is running, and not together with its CAs",
-    { remedy: `undo this change, run ${quotedCommand("up")}, and then change them` },
-  );
+/** The others would look for the member at its old peer URL. */
+function movedPeers({ situation: { wanted, actual, listed } }: GuardContext): UsageError | undefined {
+  for (const { name, peerUrl } of wanted) {
+    const known = listed.find((one) => one.name === name)?.peerUrls;
+    const isMoved = actual.some((one) => one.name === name && one.data !== "none" && one.peerUrl !== peerUrl);
+    if (isMoved && known?.includes(peerUrl) === false) return movedPeerError(known.join());
+  }
+  return undefined;
 }
 
-/** Starts come first, so the member that has the port cannot make way. */
-function startOnUsedPort({ situation, steps }: GuardContext): UsageError | undefined {
-  const running = situation.listed.filter(({ name }) => isRunning(name, situation));
-  const blocked = situation.wanted.find(
-    (one) =>
-      steps.some(({ kind, member }) => kind === "start" && member === one.name) &&
-      needsPortOfOther(one, undefined, running),
-  );
-  if (blocked === undefined) return undefined;
-  return new UsageError(`${blocked.name} is stopped, and a different member still has its new ports`, {
-    remedy: `undo this change, run ${quotedCommand("up")}, and then change the ports`,
+export const movedPeerError = (oldUrl: string): UsageError =>
+  new UsageError(`the address and peer port of the member at ${oldUrl} cannot be changed`, {
+    remedy: `undo the change; or, while the members run, stop the clients and run ${quotedCommand("backup take")}, then ${quotedCommand("restore")}`,
   });
-}
 
 /** A member that leaves would keep the old CAs, so the others could not count on its vote. */
 function removalWithNewCas({ situation, steps }: GuardContext): UsageError | undefined {

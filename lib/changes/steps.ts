@@ -110,10 +110,6 @@ async function restart(step: Step, context: StepContext): Promise<void> {
   if (situation.mustRestartTogether !== true) {
     await refuseUnstartedVoter(name, context);
     await untilOthersHealthy(name, context);
-    // The ports in the definition were changed.
-    const [own, peerUrl] = [entryOf(name, situation), peerUrlOf(name, situation)];
-    if (own !== undefined && !own.peerUrls.includes(peerUrl))
-      await machines.etcd.updatePeerUrl(situation.listed, own, peerUrl);
   }
   await machines.stop(name);
   await machines.start(step, { withAllOthers });

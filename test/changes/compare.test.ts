@@ -161,23 +161,6 @@ test.each<[title: string, changes: Partial<Situation>, steps: string[]]>([
     { wanted: wanted("abc", { x: "1" }), actual: [member("a"), member("b")], listed: listed("ab") },
     ["c: add, new member", "b: restart, x default → 1", "a: restart, x default → 1 (leader, last)"],
   ],
-  [
-    "each member gets the port of the next one",
-    {
-      wanted: [url(2), url(3), url(4)].map((peerUrl, index) => ({
-        name: "abc"[index]!,
-        peerUrl,
-        settings: { port: "new" },
-      })),
-      leaderId: "c",
-    },
-    ["c: restart, port default → new", "a: restart, port default → new", "b: restart, port default → new"],
-  ],
-  [
-    "a member was stopped when its port was changed",
-    { listed: [...listed("ab"), ...listed("c", { peerUrls: [url(9)] })] },
-    ["c: restart, new peer URL"],
-  ],
   ["two members were added", { wanted: wanted("abcde") }, ["d: add, new member", "e: add, new member"]],
   [
     "an interrupted run has added a member, but not started it",

@@ -1,5 +1,6 @@
 /** Checks the addresses and ports of the machines. */
 import { isIP } from "node:net";
+import { movedPeerError } from "../../changes/guards";
 import { votersOf, type Situation } from "../../changes/situation";
 import { addressOf } from "../../client";
 import { parseAddress, urlHost, urlOf } from "../../cluster/addresses";
@@ -146,15 +147,11 @@ export function refuseMovedClients(fleet: Fleet): void {
   );
 }
 
-/** The members would not be recognized in the member list. */
+/** The members would not be recognized in the member list, so the guards could miss this. */
 export function refuseMovedPeers(fleet: Fleet, { listed }: Situation): void {
   const old = fleet.own
     .flatMap((host) => installedUrl(fleet, host, PEER_URL) ?? [])
     .filter((url) => listed.some(({ peerUrls }) => peerUrls.includes(url)))
-    .map((url) => addressOf(url).port)
-    .find((port) => port !== fleet.cluster.ports.peer);
-  if (old !== undefined)
-    throw new UsageError(`etcd.peerPort cannot be changed: the members know each other at port ${old}`, {
-      remedy: `set etcd.peerPort: ${old}, or stop the clients and run ${quotedCommand("backup take")}, then ${quotedCommand("restore")}`,
-    });
+    .find((url) => addressOf(url).port !== fleet.cluster.ports.peer);
+  if (old !== undefined) throw movedPeerError(old);
 }

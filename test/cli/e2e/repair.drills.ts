@@ -28,7 +28,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     await project.define({ local: { peerPort: project.firstPort + 3 } });
     const { code, stderr } = await run("up");
     expect(code, stderr).toBe(2);
-    expect(stderr).toContain("peer ports can only be changed while the cluster is running");
+    expect(stderr).toMatch(/peer port of the member at .* cannot be changed/);
     await project.define();
     await up();
     await expectKept(project, "etcd-0");
@@ -38,10 +38,9 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     await project.signal("etcd-0", "SIGKILL");
     // It may have been the leader.
     await vi.waitFor(() => putKept(project), STEP_MS);
-    const { clientUrl, peerUrl } = project.running()["etcd-1"]!;
-    const [clientPort, peerPort] = [clientUrl, peerUrl].map((url) => Number(new URL(url).port));
-    await project.define({ local: { clientPort, peerPort } });
-    expect((await run("up")).stderr).toContain("a different member still has its new ports");
+    const clientPort = project.firstPort + 2;
+    await project.define({ local: { clientPort } });
+    expect((await run("up")).stderr).toContain(`etcd-0: port ${clientPort} is in use`);
     await project.define();
     await up();
     await expectKept(project, "etcd-0");

@@ -79,4 +79,17 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     expect(project.pids()).toMatchObject({ "etcd-0": before["etcd-0"], "etcd-2": before["etcd-2"] });
     expect((await run("roll", "etcd-7")).stderr).toContain("no such member: etcd-7");
   });
+
+  test("up: refuses other peer ports, and its advice changes them", async () => {
+    const [before, port] = [project.pids(), project.firstPort];
+    await project.define({ local: { clientPort: port + 1, peerPort: port } });
+    const { code, stderr } = await run("up");
+    expect(code, stderr).toBe(2);
+    expect(stderr).toMatch(/cannot be changed[^]*`cdktf-etcd backup take.*`cdktf-etcd restore/);
+    expect(project.pids()).toEqual(before);
+    await project.succeeds("backup", "take");
+    await project.succeeds("restore", "--yes");
+    expect(project.running()["etcd-0"]?.peerUrl).toBe(`https://127.0.0.1:${port}`);
+    expect((await project.etcdctl(["get", "/during"])).stdout, "lost write").toContain("yes");
+  });
 });

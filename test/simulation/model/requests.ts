@@ -211,7 +211,6 @@ export class ModelEtcdApi implements EtcdApi {
     });
   }
 
-  readonly updatePeerUrl = notModelled;
   readonly updateUsers = notModelled;
   readonly withClient = notModelled;
 
