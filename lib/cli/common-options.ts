@@ -33,7 +33,7 @@ export const OPTIONS = {
   verbose: ["-v, --verbose", "print the full output of Terraform"],
   machine: [
     "--machine <name>",
-    "over SSH, the machine whose copy of the backup is used (default: the majority's)",
+    "over SSH, the machine whose copy of the backup is used, if the copies differ",
   ],
   at: [
     "--at <time>",

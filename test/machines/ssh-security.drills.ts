@@ -94,7 +94,7 @@ describe("the package etcd-server, and a hostile member", OPTIONS, () => {
   let name: string;
   let file: string;
 
-  test("restore, backup get and drill: use the copy of the majority", async () => {
+  test("restore and backup get: refuse valid copies that differ", async () => {
     name = await take();
     file = `${FOLDER}/${name}`;
     await etcdctl(lab, "put", "colour", "forged");
@@ -102,21 +102,21 @@ describe("the package etcd-server, and a hostile member", OPTIONS, () => {
     const forged = `${FOLDER}/${await take()}`;
     // The time in the header of gzip has no checksum, so this copy is complete and has the same length.
     await lab.on("etcd01", 'printf x | dd of="$1" bs=1 seek=4 conv=notrunc', file);
-    expect(await succeeds(lab, "backup", "get", name, "--to", "copy.db.gz")).toContain("on etcd01 differs");
+    const differ = /on etcd01 .*, etcd02 .* and etcd03 .* differ/;
+    expect(await refuses(lab, ["backup", "get", name, "--to", "copy.db.gz"])).toMatch(differ);
     await lab.on("etcd01", 'cp "$1" "$2"', forged, file);
-    expect(await succeeds(lab, ...RESTORE, "--from", name)).toContain("on etcd01 differs");
-    expect(await colour()).toBe("green");
+    expect(await refuses(lab, [...RESTORE, "--from", name])).toMatch(differ);
   });
 
-  test("restore: names the machines if there is no majority, and uses the chosen one", async () => {
+  test("restore: ignores damaged copies, and uses the chosen one", async () => {
     await lab.on("etcd02", 'truncate --size=-100 "$1"', file);
     await etcdctl(lab, "put", "colour", "red");
     const output = await refuses(lab, [...RESTORE, "--from", name]);
-    expect(output).toMatch(/on etcd01 and etcd03 differ[^]*--machine etcd01 or --machine etcd03/);
+    expect(output).toMatch(/on etcd01 .* and etcd03 .* differ[^]*--machine etcd01 or --machine etcd03/);
     await succeeds(lab, ...RESTORE, "--from", name, "--machine", "etcd03");
     expect(await colour()).toBe("green");
     await lab.on("etcd01", 'echo garbage >>"$1"', file);
-    expect(await succeeds(lab, "backup", "drill", name)).toContain("using that of etcd03");
+    expect(await succeeds(lab, "backup", "drill", name)).toContain("on etcd01 is damaged");
   });
 
   test("verify, backup take and up: do not use a machine that one record names", async () => {

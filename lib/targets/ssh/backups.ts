@@ -7,13 +7,13 @@ import {
   type BackupProblem,
   type BackupStore,
 } from "../../backups/backup";
-import { quorum } from "../../cluster/cluster";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { joinAnd, joinOr } from "../../common/messages";
 import { printNotice } from "../../common/print";
 import { sha256OfFile } from "../../downloads/tarball";
 import { backupFolderOf } from "../../rendering/backup-files";
+import { ignoreOwnError } from "../../project/definition-file";
 import type { OpenOptions } from "../target";
 import { copyProblems } from "./backup-copy";
 import type { Fleet } from "./fleet";
@@ -33,15 +33,8 @@ interface Listing {
 
 interface Copy {
   readonly host: Host;
-  /** The checksum that the machine reports. */
+  /** The checksum that the machine reports; undefined if the copy is damaged. */
   readonly sha256: string | undefined;
-}
-
-/** The most items that have the same key. Of several such groups, it returns the first. */
-function largestGroup<T>(items: readonly T[], key: (item: T) => unknown): T[] {
-  return items
-    .map((item) => items.filter((one) => key(one) === key(item)))
-    .sort((a, b) => b.length - a.length)[0]!;
 }
 
 /** The backup folders of all machines. They may be one network share, or each machine's own. */
@@ -73,11 +66,9 @@ export class SshBackupStore implements BackupStore {
 
   async list(): Promise<readonly Backup[]> {
     const all = (await this.read()).flatMap(({ backups }) => backups);
-    const copies = new Map<string, Backup[]>();
-    for (const backup of all.sort((a, b) => b.sizeBytes - a.sizeBytes))
-      copies.set(backup.id, [...(copies.get(backup.id) ?? []), backup]);
-    // The most common size counts, or else the largest, because a shorter copy may be truncated.
-    return [...copies.values()].map((same) => largestGroup(same, ({ sizeBytes }) => sizeBytes)[0]!);
+    // The largest copy counts, because a shorter one may be truncated.
+    all.sort((a, b) => a.sizeBytes - b.sizeBytes);
+    return [...new Map(all.map((backup) => [backup.id, backup])).values()];
   }
 
   async download({ id, sizeBytes }: Backup, file: string, offsetBytes = 0): Promise<void> {
@@ -98,7 +89,10 @@ export class SshBackupStore implements BackupStore {
       return host.download(path, file, offsetBytes);
     }
     const hosts = copies.map(({ host }) => host);
-    for (const { host, sha256 } of await this.trustedCopies(id, hosts)) {
+    const valid = await this.validCopies(id, hosts);
+    // The caller reports the damage.
+    if (valid.length === 0) return hosts[0]!.download(path, file);
+    for (const { host, sha256 } of valid) {
       await host.download(path, file);
       if ((await sha256OfFile(file)) === sha256) return;
       printNotice(`warning: ${host.label} sent a copy of ${id} that does not have the checksum it reported`);
@@ -108,42 +102,24 @@ export class SshBackupStore implements BackupStore {
     });
   }
 
-  /**
-   * The copies that equal most of the complete ones. Root on one machine can store anything under a backup's name.
-   *
-   * @throws {ExternalError} if there is no majority
-   */
-  private async trustedCopies(id: string, hosts: readonly Host[]): Promise<Copy[]> {
-    const ask = (host: Host, name: string): Promise<Facts> =>
-      host.run([[name, `${this.folder}/${id}`]]).catch((error: unknown) => {
-        if (!(error instanceof ExternalError)) throw error;
-        return {};
-      });
-    const all = await Promise.all(
-      hosts.map(async (host) => ({ host, sha256: (await ask(host, "hash_backup"))["sha256"]?.slice(0, 64) })),
+  /** @throws {ExternalError} if they differ: root on one machine can store anything under a backup's name */
+  private async validCopies(id: string, hosts: readonly Host[]): Promise<Copy[]> {
+    const hash = async (host: Host): Promise<Copy> => {
+      const facts = await host.run([["hash_backup", `${this.folder}/${id}`]]).catch(ignoreOwnError);
+      const sha256 = facts?.["sha256"]?.match(/^[0-9a-f]{64}/)?.[0];
+      if (sha256 === undefined)
+        printNotice(`warning: the copy of ${id} on ${host.label} is damaged or unreadable`);
+      return { host, sha256 };
+    };
+    const valid = (await Promise.all(hosts.map(hash))).filter(({ sha256 }) => sha256 !== undefined);
+    if (valid.every(({ sha256 }) => sha256 === valid[0]!.sha256)) return valid;
+    const names = valid.map(({ host, sha256 }) => `${host.label} (SHA-256 ${sha256?.slice(0, 16)})`);
+    const options = valid.map(
+      ({ host }) => `--machine ${this.fleet.wanted.includes(host) ? host.label : host.machine.address}`,
     );
-    if (all.every(({ sha256 }) => sha256 === all[0]!.sha256)) return all;
-    const tests = await Promise.all(hosts.map((host) => ask(host, "test_backup")));
-    const complete = all.filter((_, index) => tests[index]!["complete"] !== undefined);
-    // The caller reports the damage.
-    if (complete.length === 0) return all;
-    const majority = largestGroup(complete, ({ sha256 }) => sha256);
-    const names = (copies: readonly Copy[]): string => joinAnd(copies.map(({ host }) => host.label));
-    if (majority.length < quorum(complete.length)) {
-      const options = complete.map(
-        ({ host }) => `--machine ${this.fleet.wanted.includes(host) ? host.label : host.machine.address}`,
-      );
-      throw new ExternalError(`the copies of ${id} on ${names(complete)} differ, and none has a majority`, {
-        remedy: `one may be forged; to choose the machine that you trust, run ${quotedCommand("restore")}, \`backup get\` or \`backup drill\` with ${joinOr(options)}`,
-      });
-    }
-    for (const copy of all.filter((one) => !majority.includes(one))) {
-      const state = complete.includes(copy) ? "differs, and may be forged" : "is damaged or incomplete";
-      printNotice(
-        `warning: the copy of ${id} on ${copy.host.label} ${state}; using that of ${names(majority)}`,
-      );
-    }
-    return majority;
+    throw new ExternalError(`the copies of ${id} on ${joinAnd(names)} differ`, {
+      remedy: `one may be forged; to choose the machine that you trust, run ${quotedCommand("restore")}, \`backup get\` or \`backup drill\` with ${joinOr(options)}`,
+    });
   }
 
   /** Each machine with a folder of its own gets a copy. */
