@@ -1,6 +1,6 @@
 import { createHash, type X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { isPemFile, readPemFile } from "../certificates/files";
 import { certificatesIn } from "../certificates/pem";
 import type { TlsOptions } from "../client";
@@ -72,6 +72,7 @@ export function keepsTrust(old: string, now: string): boolean {
 export function operatorTls({ tls }: Pick<Cluster, "tls">): TlsOptions | undefined {
   if (tls === undefined) return undefined;
   const { caFile, certFile, keyFile } = tls.operator;
-  if (![caFile, certFile, keyFile].every((file) => existsSync(file))) return undefined;
+  if (![caFile, certFile, keyFile].every((file) => existsSync(file) && statSync(file).isFile()))
+    return undefined;
   return { ca: readFileSync(caFile), cert: readFileSync(certFile), key: readFileSync(keyFile) };
 }

@@ -13,7 +13,6 @@ import type { DefinitionOptions } from "../project/definition-file";
 import type { Io } from "../project/io";
 import type { PlannedChange } from "../terraform/json-output";
 import type { StateLocation } from "../terraform/state";
-import type { ClusterConnection } from "../verification";
 
 /** Where a cluster is, and its Terraform configuration. */
 export interface DeploymentTarget {

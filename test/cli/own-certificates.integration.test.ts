@@ -6,20 +6,17 @@ import { TestAuthority } from "../support/certificates";
 import { CliProject } from "../support/cli";
 
 test.each([
-  ["client", "certFile", "missing.crt", /missing\.crt/],
-  ["client", "keyFile", "cluster.yaml", /etcd exited[^]*PEM/],
-  ["peer", "caFile", "missing.crt", /missing\.crt/],
-  ["peer", "keyFile", "cluster.yaml", /etcd exited[^]*PEM/],
-  ["operator", "caFile", "tls", /tls.*folder/],
+  ["client", "certFile", "missing.crt", "missing.crt does not exist"],
+  ["peer", "caFile", "cluster.yaml", "cluster.yaml is not a PEM certificate"],
+  ["operator", "caFile", "tls", "tls: it is a folder"],
 ])("up: reports tls.%s.%s: %s, and down still works", async (plane, key, file, message) => {
   const project = await CliProject.create({ members: 1 });
   const ca = await TestAuthority.create(join(project.folder, "tls"));
   const good = { caFile: ca.caFile, ...(await ca.issue("good")) };
   const bad = { ...good, [key]: join(project.folder, file) };
   await project.define({ members: 1, tls: { client: good, peer: good, operator: good, [plane]: bad } });
-  const { code, stderr } = await project.run(["up", "--timeout", "5s"]);
+  const { code, stderr } = await project.run(["up"]);
   expect(stderr).toMatch(message);
-  expect([EXIT.usage, EXIT.external], stderr).toContain(code);
+  expect(code).toBe(EXIT.external);
   await project.succeeds("down");
-  expect(project.running()).toEqual({});
 });

@@ -1,12 +1,15 @@
 import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { relative } from "node:path";
 import type { BackupStore, Restore, RestoreMachines } from "../../backups/backup";
+import { readPemFile, tlsProblems } from "../../certificates/files";
 import { describe, isWanted, type Step } from "../../changes/compare";
 import type { Situation } from "../../changes/situation";
-import type { LocalCluster } from "../../cluster/cluster";
+import { tlsFilesOf, type LocalCluster } from "../../cluster/cluster";
 import { evenCountWarning } from "../../cluster/members";
 import { outputsOf } from "../../cluster/outputs";
 import { plainHttpWarning } from "../../cluster/plain-http";
+import { ExternalError } from "../../common/errors";
+import { unrecordedProcesses } from "../../common/process-identity";
 import { backupsDirOf, stateDirOf } from "../../project/folders";
 import { outputsFile } from "../../project/local-record";
 import { TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
@@ -27,7 +30,6 @@ import { findEtcd } from "./find-etcd";
 import { LocalMachines, stopMembers } from "./machines";
 import { databasesOf, memberFolder, membersFolder } from "./process/member-folder";
 import { checkPorts } from "./process/ports";
-import { unrecordedProcesses } from "./process/process-identity";
 import { stopProcess } from "./process/stop";
 import { LocalRestoreMachines } from "./restore-machines";
 
@@ -57,6 +59,7 @@ export class LocalDeployment implements Deployment {
     const { onLine } = this.options;
     for (const warning of [plainHttpWarning(cluster), evenCountWarning(cluster)])
       if (warning !== undefined) onLine(`warning: ${warning}`);
+    checkOwnFiles(cluster);
     const { pkiFolder, client } = cluster.tls ?? {};
     if (
       pkiFolder !== undefined &&
@@ -160,6 +163,16 @@ export class LocalDeployment implements Deployment {
     };
     return Promise.resolve({ ...NO_WORK, isDeployed: existsSync(outputsFile(stateDir)), run });
   }
+}
+
+/** A wrong file would look like a new CA, for which all members restart together. etcd checks the rest. */
+function checkOwnFiles({ tls, members }: LocalCluster): void {
+  if (tls === undefined || tls.pkiFolder !== undefined) return;
+  const own = members.flatMap(({ name }) => [tlsFilesOf(tls.client, name), tlsFilesOf(tls.peer, name)]);
+  const [problem] = [...own, tls.operator].flatMap(({ caFile, certFile, keyFile }) =>
+    tlsProblems({ ca: readPemFile(caFile), cert: readPemFile(certFile), key: readPemFile(keyFile) }),
+  );
+  if (problem !== undefined) throw new ExternalError(problem.message, problem);
 }
 
 /** Former members that an interrupted run has not cleaned up. */

@@ -90,6 +90,6 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     await project.succeeds("backup", "take");
     await project.succeeds("restore", "--yes");
     expect(project.running()["etcd-0"]?.peerUrl).toBe(`https://127.0.0.1:${port}`);
-    expect((await project.etcdctl(["get", "/during"])).stdout, "lost write").toContain("yes");
+    expect(await project.succeeds("etcdctl", "get", "/during"), "lost write").toContain("yes");
   });
 });
