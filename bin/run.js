@@ -10,6 +10,7 @@
 const { createHash, randomUUID } = require("node:crypto");
 const fs = require("node:fs");
 const path = require("node:path");
+const { Script } = require("node:vm");
 const { arePackagesCurrent, INSTALL_COMMAND, INSTALLED } = require("./packages.js");
 
 const root = path.dirname(__dirname);
@@ -18,6 +19,7 @@ const entry = path.resolve(process.argv[2] ?? "");
 const record = path.join(cache, `${createHash("sha256").update(entry).digest("hex").slice(0, 16)}.json`);
 /** CDKTF would be half of this program's bundle, and only `up` and `down` need it. */
 const COMMAND_LINE = path.join(root, "bin", "cdktf-etcd.ts");
+const APP = path.join(root, "bin", "app.ts");
 const MAX_UNUSED_AGE_MS = 60 * 60 * 1000;
 
 const fresh = freshBundle();
@@ -26,7 +28,26 @@ else start(fresh);
 
 function start(bundle) {
   process.argv.splice(1, 2, entry);
-  require(bundle);
+  if (entry === APP) runWithCodeCache(bundle);
+  else require(bundle);
+}
+
+/** Keeps V8's compiled code for the next start, like `module.enableCompileCache()`, which Node 20 does not have. */
+function runWithCodeCache(bundle) {
+  const file = `${bundle}.v8`;
+  const cachedData = fs.existsSync(file) ? fs.readFileSync(file) : undefined;
+  const source = `(function (require, __filename, __dirname) {${fs.readFileSync(bundle, "utf8")}\n})`;
+  const script = new Script(source, { filename: bundle, cachedData });
+  // At the end, the code includes all functions that have run.
+  if (cachedData === undefined || script.cachedDataRejected)
+    process.once("exit", () => {
+      try {
+        writeAtomically(file, script.createCachedData());
+      } catch {
+        // A checkout that is read-only works without the cache.
+      }
+    });
+  script.runInThisContext()(require, bundle, cache);
 }
 
 /** The bundle of the last start, if none of its files has changed since. */
@@ -77,6 +98,8 @@ async function build() {
       platform: "node",
       target: "node20",
       format: "cjs",
+      // A script from the code cache cannot use `import()`.
+      supported: { "dynamic-import": entry !== APP },
       external: entry === COMMAND_LINE ? ["cdktf", "constructs", "@cdktf/*"] : [],
       metafile: true,
       write: false,
@@ -126,7 +149,7 @@ function removeUnused() {
   for (const file of files.filter((name) => name.endsWith(".js"))) {
     const stat = fs.statSync(file, { throwIfNoEntry: false });
     if (stat !== undefined && Date.now() - stat.mtimeMs > MAX_UNUSED_AGE_MS && !used.has(file))
-      fs.rmSync(file, { force: true });
+      for (const each of [file, `${file}.v8`]) fs.rmSync(each, { force: true });
   }
 }
 

@@ -4,12 +4,17 @@ import { CdktfEtcdError, ExternalError } from "./errors";
 
 /** `a`, `a and b`, `a, b and c` */
 export function joinAnd(words: readonly string[]): string {
-  return new Intl.ListFormat("en-GB", { type: "conjunction" }).format(words);
+  return joinWith("and", words);
 }
 
 /** `a`, `a or b`, `a, b or c` */
 export function joinOr(words: readonly string[]): string {
-  return new Intl.ListFormat("en-GB", { type: "disjunction" }).format(words);
+  return joinWith("or", words);
+}
+
+/** `Intl.ListFormat` would first load its locales, which is slow. */
+function joinWith(conjunction: string, words: readonly string[]): string {
+  return [...words.slice(0, -2), words.slice(-2).join(` ${conjunction} `)].join(", ");
 }
 
 /** `1 member`, `2 members` */

@@ -14,15 +14,16 @@ const MANY = "name: bench\nmembers: 3\naws: { region: eu-central-1 }\n";
  * Imports CDKTF and the provider modules that the AWS stack uses. This is the lower limit for the time to synthesize.
  */
 function importScript(): string {
-  const sources = readdirSync("lib/targets", { recursive: true, encoding: "utf8" })
+  const sources = readdirSync("lib", { recursive: true, encoding: "utf8" })
     .filter((file) => file.endsWith(".ts"))
-    .map((file) => readFileSync(join("lib/targets", file), "utf8"));
+    .map((file) => readFileSync(join("lib", file), "utf8"));
   const provider = sources.flatMap((text) =>
     [...text.matchAll(/^(?:import|\}) (?!type ).*from "(@cdktf\/provider-aws\/[^"]+)"/gm)].map(
       ([, name]) => name!,
     ),
   );
-  const modules = ["cdktf", "constructs", "@cdktf/provider-aws/lib/provider", ...new Set(provider)];
+  if (provider.length === 0) throw new Error("no imports of the AWS provider found in lib");
+  const modules = ["cdktf", "constructs", ...new Set(provider)];
   return modules.map((name) => `require(${JSON.stringify(require.resolve(name))})`).join(";");
 }
 

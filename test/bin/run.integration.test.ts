@@ -53,6 +53,17 @@ test("run.js: __dirname is the folder of the source file", async () => {
   expect((await run()).stdout).toBe(`${folder} [\n  '${folder}/below',\n  '${folder}/below/place.ts'\n]`);
 });
 
+test("run.js: the CDKTF app writes the same stack again with the code cache", async () => {
+  await writeFile(join(folder, "cluster.yaml"), "name: demo\ntls: false\naws: { region: eu-central-1 }\n");
+  const synthesize = async (): Promise<string> => {
+    const app = [resolve("bin/run.js"), resolve("bin/app.ts")];
+    const { exitCode, stderr } = await runProgram(process.execPath, app, { cwd: folder });
+    expect(exitCode, stderr).toBe(0);
+    return readFile(join(folder, "cdktf.out/stacks/demo-aws/cdk.tf.json"), "utf8");
+  };
+  expect(await synthesize()).toBe(await synthesize());
+});
+
 test("cdktf-etcd: starts in any folder", async () => {
   const { stdout } = await runProgram(resolve("bin/cdktf-etcd"), ["--version"], { cwd: folder });
   expect(stdout).toMatch(/^\d+\.\d+\.\d+$/);
