@@ -535,11 +535,11 @@ aws:
     # Default: 20GiB
     size: 20GiB
 
-    # gp3 IOPS, 3000 to 16000 and at most 500 per GiB.
+    # IOPS, within the limits of gp3.
     # Default: 3000
     iops: 3000
 
-    # gp3 throughput in MiB/s, 125 to 1000 and at most a quarter of the IOPS.
+    # Throughput in MiB/s, within the limits of gp3.
     # Default: 125
     throughputMiBps: 125
 

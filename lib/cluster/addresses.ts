@@ -1,7 +1,7 @@
 /** Addresses of members: IP addresses and DNS names. */
+import * as z from "zod";
 import { canonicalName } from "../certificates/facts";
-import { refuse, type Parsed } from "./units";
-import { hostName, type ValueType } from "./value-types";
+import { hostName, MUST_BE_HOST, refusal } from "./value-types";
 
 /** An address as it is written in a URL, or before a port. */
 export const urlHost = (address: string): string => (address.includes(":") ? `[${address}]` : address);
@@ -10,13 +10,12 @@ export const urlOf = (scheme: string, address: string, port: number | string): s
   `${scheme}://${urlHost(address)}:${port}`;
 
 /** Each address has only one result: IPv6 addresses are shortened (RFC 5952), and names are in lowercase. */
-export function parseAddress(input: unknown): Parsed<string> {
-  const parsed = hostName.parse(typeof input === "string" ? input.toLowerCase() : input);
-  if (!parsed.ok) return parsed;
-  const value = canonicalName(parsed.value);
-  return /^(?:::|fe[89ab]\w:)/.test(value)
-    ? refuse("must be a global or unique local IPv6 address", input)
-    : { ok: true, value };
-}
-
-export const memberAddress: ValueType<string> = { ...hostName, parse: parseAddress };
+export const memberAddress = z
+  .string(MUST_BE_HOST)
+  .toLowerCase()
+  .pipe(hostName)
+  .transform((address) => canonicalName(address))
+  .refine(
+    (address) => !/^(?:::|fe[89ab]\w:)/.test(address),
+    refusal("must be a global or unique local IPv6 address"),
+  );

@@ -2,9 +2,6 @@
 import type { AwsCluster, EtcdConfig, Member } from "./cluster";
 import { tarballName, tarballUrl } from "./etcd-release";
 
-/** https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrules.html */
-export const MAX_BUCKET_NAME_LENGTH = 63;
-
 /**
  * Number of digits in the ID of an AWS account.
  * https://docs.aws.amazon.com/accounts/latest/reference/manage-acct-identifiers.html

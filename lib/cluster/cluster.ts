@@ -1,5 +1,7 @@
+import type { Image, Internet, ParsedAws } from "./definition-aws";
 import type { Architecture } from "./etcd-release";
 import type { EtcdSettings } from "./settings/table";
+import type { Immutable } from "./value-types";
 
 /** Where the members run: `aws` on EC2 instances, `local` as processes on this machine, `ssh` on existing ones. */
 export const TARGETS = ["aws", "local", "ssh"] as const;
@@ -65,10 +67,18 @@ export interface EtcdConfig {
   readonly initialClusterToken: string;
   /** Hourly backups; undefined if they are turned off. Local members ignore it. */
   readonly backup:
-    { readonly folder: string; readonly maxDiskPercent: number; readonly copyCommand?: string } | undefined;
+    | { readonly folder: string; readonly maxDiskPercent: number; readonly copyCommand?: string | undefined }
+    | undefined;
   /** Settings from the definition, without defaults. */
   readonly settings: Readonly<Partial<EtcdSettings>>;
 }
+
+/**
+ * etcd's registered ports.
+ * https://etcd.io/docs/v3.6/op-guide/configuration/
+ */
+export const CLIENT_PORT = 2379;
+export const PEER_PORT = 2380;
 
 export const DEFAULT_DATA_DIR = "/var/lib/etcd";
 
@@ -154,36 +164,14 @@ export interface AwsSubnet {
   readonly availabilityZone: string;
 }
 
-/** Operating systems whose latest AMI is looked up. */
-export const IMAGES = [
-  "amazon-linux-2023",
-  "debian-12",
-  "debian-13",
-  "ubuntu-22.04",
-  "ubuntu-24.04",
-] as const;
-export type Image = (typeof IMAGES)[number];
-
-/** Internet access of a new VPC: none, one NAT gateway, or an internet gateway and a public address for each member. */
-export const INTERNET = ["none", "nat", "public"] as const;
-export type Internet = (typeof INTERNET)[number];
-
-export const PLACEMENTS = ["spread", "none"] as const;
+/** Keys of `aws` that change their form when they are resolved. */
+type ResolvedKeys = "rootVolume" | "network" | "clientAccess" | "dataVolume" | "state";
 
 /** The key `aws` of the definition, with its defaults. */
-export interface Aws {
-  readonly region: string;
-  readonly instanceType: string;
+export interface Aws extends Immutable<Omit<ParsedAws, ResolvedKeys>> {
   readonly architecture: Architecture;
   readonly image: Image;
-  readonly placement: (typeof PLACEMENTS)[number];
-  readonly terminationProtection: boolean;
-  readonly preventDestroy: boolean;
   readonly sessionManager: boolean;
-  readonly tags: Readonly<Record<string, string>>;
-  /** Undefined for the newest AMI of the image. */
-  readonly amiId: string | undefined;
-  readonly cloudInit: CloudInit;
   readonly rootVolume: { readonly sizeGiB: number };
   readonly network: {
     /** ID of an existing VPC. */
@@ -205,53 +193,13 @@ export interface Aws {
     /** Whether the definition has neither list, so that `cidrs` is the new VPC, or empty. */
     readonly isDefault: boolean;
   };
-  /** Sources that may connect only to the metrics port. */
-  readonly metricsAccess: { readonly cidrs: readonly string[]; readonly securityGroupIds: readonly string[] };
-  readonly dataVolume: {
-    readonly sizeGiB: number;
-    readonly iops: number;
-    readonly throughputMiBps: number;
-    /** Undefined for the account's default EBS key. */
-    readonly kmsKeyId: string | undefined;
-    /** Whether to create a snapshot when the volume is deleted. */
-    readonly finalSnapshot: boolean;
-  };
-  readonly bucket: {
-    /** Undefined for the default name. */
-    readonly name: string | undefined;
-    /** Undefined for a new key. */
-    readonly kmsKeyId: string | undefined;
-  };
-  /** ARN of an IAM policy. */
-  readonly permissionsBoundary: string | undefined;
-  /** Path of IAM roles and instance profiles. */
-  readonly rolePath: string;
-  /** ARNs of IAM policies that are attached to the members' roles. */
-  readonly rolePolicyArns: readonly string[];
-  readonly dns: AwsDns | undefined;
-  /** Undefined for no CloudWatch alarms. */
-  readonly alarms: { readonly topicArn: string } | undefined;
+  readonly dataVolume: Readonly<Omit<ParsedAws["dataVolume"], "size"> & { sizeGiB: number }>;
   /** Undefined for a file in the project's folder. */
   readonly state: AwsState | undefined;
 }
 
 /** Additions to cloud-init, with its names for the keys. */
-export interface CloudInit {
-  readonly write_files: readonly {
-    readonly path: string;
-    readonly content: string;
-    readonly permissions: string;
-  }[];
-  readonly packages: readonly string[];
-  readonly runcmd: readonly string[];
-}
-
-/** A private hosted zone with an address record for each member, and SRV records for DNS discovery. */
-export interface AwsDns {
-  readonly domain: string;
-  /** ID of an existing zone. */
-  readonly zoneId: string | undefined;
-}
+export type CloudInit = Aws["cloudInit"];
 
 /** Terraform's state in S3. */
 export interface AwsState {

@@ -1,6 +1,6 @@
 import * as z from "zod";
-import { mustBe, refuse } from "./units";
-import { keys, optional, required, text, textAcceptedBy, type Immutable } from "./value-types";
+import { refuse } from "./units";
+import { keys, refusal, text, textAcceptedBy, type Immutable } from "./value-types";
 
 /* The keys under `aws.cloudInit`; see definition.ts. */
 
@@ -14,11 +14,10 @@ const RESERVED_PATHS = [
 
 const PATH = 'an absolute path of letters, digits and _.@+=,-, without ".", ".." or empty parts';
 
-const path = textAcceptedBy((value) => {
-  if (!/^(\/(?!\.\.?(\/|$))[\w.@+=,-]+)+$/.test(value)) return mustBe(PATH, value);
-  if (!RESERVED_PATHS.some((reserved) => reserved.test(value))) return { ok: true, value };
-  return refuse("is reserved by cdktf-etcd", value, "use a different path; configure etcd in etcd.settings");
-}, PATH);
+const path = text(/^(\/(?!\.\.?(\/|$))[\w.@+=,-]+)+$/, PATH).refine(
+  (value) => !RESERVED_PATHS.some((reserved) => reserved.test(value)),
+  refusal("is reserved by cdktf-etcd", "use a different path; configure etcd in etcd.settings"),
+);
 
 /** A CDKTF token anywhere in a text. Tokens for numbers are very large negative numbers. */
 const REFERENCE = /\{TfToken\[|-8\.10956\d+e\+298/;
@@ -40,24 +39,24 @@ const lines = (allowed: string) =>
 
 const fileKeys = keys({
   /** Absolute path. The paths of etcd and of cdktf-etcd are reserved. */
-  path: required(path),
+  path,
   /** Text of the file, which is written unchanged. */
-  content: required(lines("text")),
+  content: lines("text"),
   /** Octal mode, in quotes. The owner is root. @default "0644" */
-  permissions: optional(text(/^0[0-7]{3}$/, 'an octal mode like "0644"')),
+  permissions: text(/^0[0-7]{3}$/, 'an octal mode like "0644"').default("0644"),
 });
 
 const ownKeys = keys({
   /** Files that are written before etcd is set up. @default - none */
-  write_files: z.array(fileKeys).optional(),
+  write_files: z.array(fileKeys).default([]),
   /** Packages that dnf or apt installs after etcd is set up. Their repository must be reachable. @default - none */
-  packages: z.array(required(text(/^\w[\w.+:=~-]*$/, 'the name of a package like "htop"'))).optional(),
+  packages: z.array(text(/^\w[\w.+:=~-]*$/, 'the name of a package like "htop"')).default([]),
   /**
    * Lines of a shell script that root runs once per instance, after `packages`. They must not reboot the machine or
    * stop etcd. A failure is printed on the console, and stops neither etcd nor the next command.
    * @default - none
    */
-  runcmd: z.array(required(lines("a shell command"))).optional(),
+  runcmd: z.array(lines("a shell command")).default([]),
 });
 
 /** Naming the input type keeps the comments on the keys in the declaration files. */

@@ -1,10 +1,9 @@
 import * as z from "zod";
 import { memberAddress } from "./addresses";
-import { ETCD_SOURCES, TARGETS } from "./cluster";
+import { CLIENT_PORT, DEFAULT_BACKUP, DEFAULT_DATA_DIR, ETCD_SOURCES, PEER_PORT, TARGETS } from "./cluster";
 import { awsSchema } from "./definition-aws";
-import { parseRelease } from "./etcd-release";
+import { DEFAULT_DOWNLOAD_BASE_URL, RELEASE } from "./etcd-release";
 import { settingsSchema } from "./settings";
-import { mustBe, refuse } from "./units";
 import {
   absolutePath,
   baseUrl,
@@ -15,10 +14,8 @@ import {
   ipv4Address,
   keys,
   oneOf,
-  optional,
-  required,
+  refusal,
   text,
-  textAcceptedBy,
   type Immutable,
 } from "./value-types";
 
@@ -27,7 +24,7 @@ export type * from "./definition-aws";
 /*
  * The keys of a definition. The comment above a key is its documentation: editors show it to users of the constructs,
  * and `npm run schema` copies it into cluster.schema.json and examples/cluster-full.yaml. Conditions between keys are
- * in `rules/`.
+ * in `rules/`. A key has no `.default()` if its default depends on other keys, or if a rule asks whether it is set.
  */
 
 const port = integer({ min: 1, max: 65535 });
@@ -38,7 +35,9 @@ const unprivilegedPort = integer({ min: 1024, max: 65535 });
  * More members make writes slower without a benefit.
  * https://etcd.io/docs/v3.6/faq/#what-is-maximum-cluster-size
  */
-export const MEMBER_COUNTS: readonly number[] = [1, 2, 3, 4, 5, 6, 7];
+const MEMBER_COUNTS: readonly number[] = [1, 2, 3, 4, 5, 6, 7];
+
+const countOf = (members: unknown): number => (Array.isArray(members) ? members.length : Number(members));
 
 export const CLUSTER_NAME = /^[a-z](?:[a-z0-9-]{0,30}[a-z0-9])?$/;
 export const MEMBER_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
@@ -48,14 +47,7 @@ const memberName = text(
   'a name of at most 63 letters, digits, ".", "_" or "-", starting with a letter or digit',
 );
 
-const release = textAcceptedBy(
-  (value) =>
-    parseRelease(value) === undefined
-      ? mustBe('a release like "3.6.14"', value, 'use the full version number without "v"')
-      : { ok: true, value },
-  'a release like "3.6.14"',
-  { pattern: "^\\d+\\.\\d+\\.\\d+$" },
-);
+const release = text(RELEASE, 'a release like "3.6.14"', 'use the full version number without "v"');
 
 const sha256 = text(
   /^[0-9a-f]{64}$/,
@@ -75,78 +67,69 @@ const PLAIN_FOLDER = /^(?:\/\w[\w.-]*)+\/?$/;
 const SYSTEM_FOLDER =
   /^\/(?:(?:s?bin|boot|dev|etc|home|lib\d*|proc|root|run|sys|tmp|usr|var\/(?:cache|lock|run|tmp))(?:\/|$)|(?:media|mnt|opt|srv|var|var\/(?:backups|lib|local|log|opt))\/?$)/;
 
-export const dataFolder = textAcceptedBy(
-  (value) => {
-    if (!PLAIN_FOLDER.test(value))
-      return mustBe('an absolute path of letters, digits, ".", "_" and "-"', value, "use e.g. /srv/etcd");
-    return SYSTEM_FOLDER.test(value)
-      ? refuse(
-          "must be a folder for etcd alone, outside of the system's folders",
-          value,
-          "use e.g. /srv/etcd",
-        )
-      : { ok: true, value };
-  },
-  "an absolute path",
-  { pattern: PLAIN_FOLDER.source },
+export const dataFolder = text(
+  PLAIN_FOLDER,
+  'an absolute path of letters, digits, ".", "_" and "-"',
+  "use e.g. /srv/etcd",
+).refine(
+  (folder) => !SYSTEM_FOLDER.test(folder),
+  refusal("must be a folder for etcd alone, outside of the system's folders", "use e.g. /srv/etcd"),
 );
 
 const memberKeys = keys({
   /** `ETCD_NAME` of the member, unique in the cluster: letters, digits, `.`, `_` and `-`, at most 63 characters. */
-  name: required(memberName),
+  name: memberName,
   /**
    * Address for other members and clients. Required for the target `ssh`: an IP address or a DNS name. On AWS, it must
    * be an IPv4 address in a subnet.
    * @default - on AWS, the subnet's 11th address (`.10` in a /24), and then the following ones
    */
-  address: optional(memberAddress),
+  address: memberAddress.optional(),
   /** For the target `ssh`: IP address or DNS name for clients, if they use a different network. @default - `address` */
-  clientAddress: optional(memberAddress),
+  clientAddress: memberAddress.optional(),
   /**
    * For the target `ssh`: a public address, a host name, or a `Host` in `~/.ssh/config`.
    * @default - `address`
    */
-  sshHost: optional(text(SSH_HOST, "a host name or an address")),
+  sshHost: text(SSH_HOST, "a host name or an address").optional(),
   /**
    * For the target `ssh`: the machine's public key, as in `/etc/ssh/ssh_host_ed25519_key.pub`.
    * @default - from your known hosts
    */
-  hostKey: optional(text(HOST_KEY, 'a public key like "ssh-ed25519 AAAA…"')),
+  hostKey: text(HOST_KEY, 'a public key like "ssh-ed25519 AAAA…"').optional(),
 });
 
 const sshKeys = keys({
   /** Login name: `root`, or a user with `sudo`. @default - as for `ssh` */
-  user: optional(text(SSH_USER, "a user name")),
+  user: text(SSH_USER, "a user name").optional(),
   /** Port of sshd. @default - as for `ssh` */
-  port: optional(port),
+  port: port.optional(),
   /**
    * File with the output of `terraform output -json` or `cdktf deploy --outputs-file`, relative to this one. Its output
    * `etcd_members` replaces `members`.
    * @default - none
    */
-  membersFrom: optional(text(/^.+$/, "the path of a file")),
+  membersFrom: text(/^.+$/, "the path of a file").optional(),
 });
 
 const backupKeys = keys({
   /** Over SSH: folder on each member's machine, ideally a network share. @default "/var/backups/etcd" */
-  folder: optional(absolutePath("/mnt/backups/etcd")),
+  folder: absolutePath("/mnt/backups/etcd").default(DEFAULT_BACKUP.folder),
   /**
    * Over SSH: how much of the folder's disk the backups may use, in percent. The latest backup is always kept.
    * @default 25
    */
-  maxDiskPercent: optional(integer({ min: 1, max: 100 })),
+  maxDiskPercent: integer({ min: 1, max: 100 }).default(DEFAULT_BACKUP.maxDiskPercent),
   /**
    * Over SSH: Bash command that copies each backup to a second place. It runs as root on the member's machine, for up
    * to 30 minutes, and `$1` is the backup's path. Keep its credentials in a file on the machine.
    * @default - none
    */
-  copyCommand: optional(
-    text(
-      /^(?=[\s\S]*\$\{?1)[\t\n -~\u00a0-\uffff]+$/,
-      "a command that uses $1, without control characters",
-      'write "$1" for the path of the backup, e.g. rclone copy "$1" offsite:/',
-    ),
-  ),
+  copyCommand: text(
+    /^(?=[\s\S]*\$\{?1)[\t\n -~\u00a0-\uffff]+$/,
+    "a command that uses $1, without control characters",
+    'write "$1" for the path of the backup, e.g. rclone copy "$1" offsite:/',
+  ).optional(),
 });
 
 const etcdKeys = keys({
@@ -155,53 +138,53 @@ const etcdKeys = keys({
    * that members do not need internet access; `download` is `downloadBaseUrl`.
    * @default "bucket"
    */
-  source: optional(oneOf(ETCD_SOURCES)),
+  source: oneOf(ETCD_SOURCES).default("bucket"),
   /**
    * Exact etcd release, e.g. `3.6.14`.
    * @default - the newest 3.6 release with a pinned sha256; local: any supported etcd that is installed
    */
-  release: optional(release),
+  release: release.optional(),
   /**
    * sha256 of the release tarballs, only needed for releases whose checksums are not included in this package.
    * @default - the pinned checksums
    */
   sha256: keys({
     /** sha256 of `etcd-v<release>-linux-amd64.tar.gz`. @default - the pinned checksum */
-    amd64: optional(sha256),
+    amd64: sha256.optional(),
     /** sha256 of `etcd-v<release>-linux-arm64.tar.gz`. @default - the pinned checksum */
-    arm64: optional(sha256),
+    arm64: sha256.optional(),
   }).optional(),
   /**
    * Base URL for release tarballs, without user name, password or query:
    * `<downloadBaseUrl>/v<release>/etcd-v<release>-linux-<architecture>.tar.gz`.
    * @default "https://github.com/etcd-io/etcd/releases/download"
    */
-  downloadBaseUrl: optional(baseUrl),
+  downloadBaseUrl: baseUrl.default(DEFAULT_DOWNLOAD_BASE_URL),
   /**
    * `ETCD_INITIAL_CLUSTER_TOKEN`: unique for each cluster.
    * @default - the cluster's name
    */
-  initialClusterToken: optional(memberName),
+  initialClusterToken: memberName.optional(),
   /** Over SSH: port for clients. @default 2379 */
-  clientPort: optional(unprivilegedPort),
+  clientPort: unprivilegedPort.default(CLIENT_PORT),
   /** Over SSH: port for other members. @default 2380 */
-  peerPort: optional(unprivilegedPort),
+  peerPort: unprivilegedPort.default(PEER_PORT),
   /**
    * Over SSH: whether the client port listens on all interfaces, e.g. for a virtual IP address. Requires TLS.
    * @default false
    */
-  listenOnAllInterfaces: optional(boolean()),
+  listenOnAllInterfaces: boolean().default(false),
   /**
    * Over SSH: folder on each machine for `data` and `old-data-*`. It must belong to root, and be empty or missing. It
    * cannot be changed later.
    * @default "/var/lib/etcd"
    */
-  dataDir: optional(dataFolder),
+  dataDir: dataFolder.default(DEFAULT_DATA_DIR),
   /**
    * Port for `/metrics` and `/health` over plain HTTP; local members add `portStep`.
    * @default - none; both are served on the client URL only
    */
-  metricsPort: optional(port),
+  metricsPort: port.optional(),
   /**
    * Hourly backups, or `false` for none. Local clusters have only those of `cdktf-etcd backup take`.
    * @default - the last 24 are kept, and one per day for 30 days
@@ -211,21 +194,19 @@ const etcdKeys = keys({
       error:
         "must be false (no backups), a mapping with folder, maxDiskPercent or copyCommand, or omitted (hourly backups)",
     })
-    .optional(),
+    .prefault({}),
   /** etcd's own settings, the same on all members. @default - the default of each setting */
-  settings: settingsSchema.optional(),
+  settings: settingsSchema.default({}),
 });
 
 const tlsFilesKeys = keys({
   /** PEM file of the CA that signed the other side's certificate. */
-  caFile: required(absolutePath("/etc/etcd/tls/ca.crt")),
+  caFile: absolutePath("/etc/etcd/tls/ca.crt"),
   /** PEM certificate; `{member}` stands for the member's name. */
-  certFile: required(absolutePath("/etc/etcd/tls/{member}.crt")),
+  certFile: absolutePath("/etc/etcd/tls/{member}.crt"),
   /** PEM private key; `{member}` stands for the member's name. */
-  keyFile: required(absolutePath("/etc/etcd/tls/{member}.key")),
+  keyFile: absolutePath("/etc/etcd/tls/{member}.key"),
 });
-
-const OWN_FILES = ["client", "peer", "operator"];
 
 const tlsKeys = keys({
   /**
@@ -233,13 +214,13 @@ const tlsKeys = keys({
    * combined with your own files.
    * @default []
    */
-  extraNames: z.array(required(hostName)).optional(),
+  extraNames: z.array(hostName).optional(),
   /**
    * How long the certificates of members and clients are valid, from `1m` (one minute) to `3650d`. They are due for
    * renewal in the last third of this time, at most 30 days. Cannot be combined with your own files.
    * @default "365d"
    */
-  lifetime: optional(days({ min: 60_000, max: 3650 * 86_400_000 })),
+  lifetime: days({ min: 60_000, max: 3650 * 86_400_000 }).optional(),
   /**
    * Your own files for connections between clients and members, on each member. Needs `peer` and `operator`.
    * @default - from `pki/<name>`
@@ -249,31 +230,22 @@ const tlsKeys = keys({
   peer: tlsFilesKeys.optional(),
   /** Your own files for `verify` and `status`, on this machine. @default - from `pki/<name>` */
   operator: tlsFilesKeys.optional(),
-}).check(...OWN_FILES.map(requiredWithOwnFiles));
-
-/** Unlike a rule, this check also runs if the other keys are invalid, so that one run reports all mistakes. */
-function requiredWithOwnFiles(key: string): z.core.$ZodCheck<Record<string, unknown>> {
-  return z.refine((tls) => tls[key] !== undefined || OWN_FILES.every((other) => tls[other] === undefined), {
-    path: [key],
-    error: "is missing; it needs caFile, certFile and keyFile",
-    when: ({ value }) => typeof value === "object" && value !== null,
-  });
-}
+});
 
 const localKeys = keys({
   /** Loopback address of all members. @default "127.0.0.1" */
-  address: optional(ipv4Address),
+  address: ipv4Address.default("127.0.0.1"),
   /** Client port of the first member. @default 2379 */
-  clientPort: optional(port),
+  clientPort: port.default(CLIENT_PORT),
   /** Peer port of the first member. @default 2380 */
-  peerPort: optional(port),
+  peerPort: port.default(PEER_PORT),
   /** Added to the ports of each further member. @default 10 */
-  portStep: optional(integer({ min: 1, max: 10_000 })),
+  portStep: integer({ min: 1, max: 10_000 }).default(10),
   /**
    * Path of the etcd binary.
    * @default - from PATH or the cache, else downloaded
    */
-  etcdPath: optional(absolutePath("/usr/local/bin/etcd")),
+  etcdPath: absolutePath("/usr/local/bin/etcd").optional(),
 });
 
 export const definitionSchema = keys({
@@ -281,18 +253,16 @@ export const definitionSchema = keys({
    * Name of the cluster, also used in AWS names and tags, folder names and the default initial cluster token.
    * Lowercase letters, digits and hyphens, at most 32 characters.
    */
-  name: required(
-    text(
-      CLUSTER_NAME,
-      "a name of at most 32 lowercase letters, digits and hyphens, starting with a letter and not ending with a hyphen",
-    ),
+  name: text(
+    CLUSTER_NAME,
+    "a name of at most 32 lowercase letters, digits and hyphens, starting with a letter and not ending with a hyphen",
   ),
   /**
    * Where the members run: `aws` (EC2), `ssh` (your own machines) or `local` (this machine). `--target` and the
    * environment variable `TARGET` take precedence.
    * @default - `aws` for `cdktf`, `local` for the `cdktf-etcd` commands
    */
-  target: optional(oneOf(TARGETS)),
+  target: oneOf(TARGETS).optional(),
   /**
    * Number of members (1 to 7), or a list of members. Three tolerate one failure, five tolerate two. An even number
    * tolerates no more than the odd number below it.
@@ -302,17 +272,21 @@ export const definitionSchema = keys({
     .union([z.number().meta({ type: "integer", enum: MEMBER_COUNTS }), z.array(memberKeys)], {
       error: "must be a number from 1 to 7, or a list of members",
     })
-    .optional(),
+    .refine((members) => MEMBER_COUNTS.includes(countOf(members)), {
+      error: ({ input }) => `must have 1 to 7 members, got ${countOf(input)}`,
+      params: { remedy: "3 members tolerate one failure, 5 tolerate two" },
+    })
+    .default(3),
   /**
    * Names of learners that were added by hand (`etcdctl member add --learner`) and that `verify` accepts.
    * @default []
    */
-  learners: z.array(required(memberName)).optional(),
+  learners: z.array(memberName).default([]),
   /**
    * etcd's release and settings.
    * @default - the newest pinned 3.6 release (aws, ssh) or the installed one (local), with default settings
    */
-  etcd: etcdKeys.optional(),
+  etcd: etcdKeys.prefault({}),
   /**
    * `false` for plain HTTP, the names and lifetime of the certificates, or your own PEM files, which must already be on
    * the machines.
@@ -329,19 +303,19 @@ export const definitionSchema = keys({
    * the certificates of `cdktf-etcd pki`. `false` disables it. After a plain `cdktf deploy`, run `cdktf-etcd roll`.
    * @default - authentication stays as it is; a new cluster has none
    */
-  auth: optional(boolean()),
+  auth: boolean().optional(),
   /**
    * Verifies the cluster at the end of `cdktf deploy` and `up`, which fail if it is unhealthy or unreachable. The check
    * needs this package and the operator's key, so turn it off for HCP Terraform. Even with `false`, commands that start
    * or change members of an existing cluster wait until it is healthy.
    * @default true
    */
-  postDeployCheck: optional(boolean()),
+  postDeployCheck: boolean().default(true),
   /**
    * Settings for the target `local`.
    * @default - loopback, client ports from 2379, peer ports from 2380
    */
-  local: localKeys.optional(),
+  local: localKeys.prefault({}),
   /** Settings for the target `ssh`. @default - those of your SSH configuration */
   ssh: sshKeys.optional(),
   /** Settings for AWS, needed for the target `aws`. */
@@ -350,7 +324,6 @@ export const definitionSchema = keys({
 
 /** A definition with valid values. The rules between keys have not been checked. */
 export type ParsedDefinition = z.output<typeof definitionSchema>;
-export type ParsedAws = z.output<typeof awsSchema>;
 
 /** The content of `cluster.yaml`, and the props of `EtcdCluster`. */
 export interface ClusterDefinition extends Immutable<z.input<typeof definitionSchema>> {}

@@ -39,7 +39,7 @@ export const OLDEST_SUPPORTED_RELEASE = "3.5.0";
 export const DEFAULT_DOWNLOAD_BASE_URL = "https://github.com/etcd-io/etcd/releases/download";
 
 const NUMBER = "(0|[1-9]\\d*)";
-const RELEASE = new RegExp(`^${NUMBER}\\.${NUMBER}\\.${NUMBER}$`);
+export const RELEASE = new RegExp(`^${NUMBER}\\.${NUMBER}\\.${NUMBER}$`);
 const LINE = new RegExp(`^${NUMBER}\\.${NUMBER}$`);
 
 const PINNED: Readonly<Record<string, Readonly<Record<Architecture, string>>>> = table.releases;

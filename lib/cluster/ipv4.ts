@@ -64,10 +64,6 @@ export function contains(range: Ipv4Range, address: number): boolean {
   return range.first <= address && address <= range.last;
 }
 
-export function containsRange(outer: Ipv4Range, inner: Ipv4Range): boolean {
-  return contains(outer, inner.first) && contains(outer, inner.last);
-}
-
 export function overlap(a: Ipv4Range, b: Ipv4Range): boolean {
   return a.first <= b.last && b.first <= a.last;
 }

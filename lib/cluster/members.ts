@@ -12,21 +12,9 @@ import {
   type Ipv4Range,
 } from "./ipv4";
 
-export const DEFAULT_MEMBER_COUNT = 3;
-
-/** Larger numbers of members are refused anyway, and checking each of them would take long. */
-const MAX_EXPANDED_MEMBERS = 99;
-
-/**
- * etcd's registered ports.
- * https://etcd.io/docs/v3.6/op-guide/configuration/
- */
-export const CLIENT_PORT = 2379;
-export const PEER_PORT = 2380;
-
 const DEFAULT_VPC_CIDR = "10.40.0.0/16";
 /** https://docs.aws.amazon.com/vpc/latest/userguide/subnet-sizing.html */
-export const SMALLEST_SUBNET_PREFIX = 28;
+const SMALLEST_SUBNET_PREFIX = 28;
 
 const DEFAULT_ZONES = ["a", "b", "c"];
 
@@ -53,22 +41,19 @@ export interface NamedMember {
 }
 
 /** Members with names, even if the definition has only their number. */
-export function namedMembers(definition: Pick<ParsedDefinition, "members">): NamedMember[] {
-  const { members = DEFAULT_MEMBER_COUNT } = definition;
-  if (typeof members !== "number")
-    return members.slice(0, MAX_EXPANDED_MEMBERS).map(({ name, address }) => ({ name, address }));
-  const count = Math.max(0, Math.min(members, MAX_EXPANDED_MEMBERS));
-  return Array.from({ length: count }, (_, index) => ({ name: `etcd-${index}`, address: undefined }));
+export function namedMembers({ members }: Pick<ParsedDefinition, "members">): NamedMember[] {
+  if (typeof members !== "number") return members.map(({ name, address }) => ({ name, address }));
+  return Array.from({ length: members }, (_, index) => ({ name: `etcd-${index}`, address: undefined }));
 }
 
 /** CIDR of a new VPC; undefined for an existing one. */
 export function newVpcCidr(aws: ParsedAws): string | undefined {
-  return aws.network?.vpcId === undefined ? (aws.network?.cidr ?? DEFAULT_VPC_CIDR) : undefined;
+  return aws.network.vpcId === undefined ? (aws.network.cidr ?? DEFAULT_VPC_CIDR) : undefined;
 }
 
 /** No route leads into a new VPC, so the check after a deploy needs Session Manager there. */
 export const usesSessionManager = ({ sessionManager, network }: ParsedAws): boolean =>
-  sessionManager ?? network?.vpcId === undefined;
+  sessionManager ?? network.vpcId === undefined;
 
 /**
  * CIDR of the subnet for the NAT gateway of a new VPC: the last /28, which is the smallest subnet that AWS allows.
@@ -83,7 +68,7 @@ export function natSubnetCidr(vpcCidr: string): string {
 
 /** The subnets from the definition, or one in each of three availability zones. */
 export function awsSubnets(aws: ParsedAws): AwsSubnet[] {
-  const given = aws.network?.subnets;
+  const given = aws.network.subnets;
   if (given !== undefined)
     return given.map(({ id, cidr, availabilityZone }) => ({ id, cidr, availabilityZone }));
   const cidr = newVpcCidr(aws);
@@ -158,14 +143,9 @@ export interface Listener {
 
 /** Addresses and ports of the member at `index` on this machine. The definition has those of the first member. */
 export function localPorts(definition: ParsedDefinition, index: number): Listener {
-  const {
-    address = "127.0.0.1",
-    clientPort = CLIENT_PORT,
-    peerPort = PEER_PORT,
-    portStep = 10,
-  } = definition.local ?? {};
+  const { address, clientPort, peerPort, portStep } = definition.local;
   const step = index * portStep;
-  const metricsPort = definition.etcd?.metricsPort;
+  const metricsPort = definition.etcd.metricsPort;
   return {
     address,
     clientPort: clientPort + step,

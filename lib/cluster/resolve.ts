@@ -1,7 +1,5 @@
 import { urlOf } from "./addresses";
 import {
-  DEFAULT_BACKUP,
-  DEFAULT_DATA_DIR,
   stackId,
   type Aws,
   type AwsMember,
@@ -15,18 +13,15 @@ import {
   type TlsFiles,
 } from "./cluster";
 import type { ParsedAws, ParsedDefinition } from "./definition";
-import { BYTES_PER_GIB, DATA_VOLUME, ROOT_VOLUME_SIZE_BYTES } from "./definition-aws";
-import type { CloudInitDefinition } from "./definition-cloud-init";
-import { DEFAULT_DOWNLOAD_BASE_URL, DEFAULT_RELEASE, pinnedSha256 } from "./etcd-release";
-import { DEFAULT_INSTANCE_TYPE, defaultArchitecture } from "./instance-types";
+import { BYTES_PER_GIB } from "./definition-aws";
+import { DEFAULT_RELEASE, pinnedSha256 } from "./etcd-release";
+import { defaultArchitecture } from "./instance-types";
 import {
   awsSubnets,
-  CLIENT_PORT,
   localIndexes,
   localPorts,
   namedMembers,
   newVpcCidr,
-  PEER_PORT,
   placedMembers,
   usesSessionManager,
   type Listener,
@@ -45,7 +40,7 @@ export function resolve(
   localMembers: KnownMembers = () => [],
 ): Cluster {
   const tls = resolveTls(definition, target);
-  const { learners = [], auth, postDeployCheck = true } = definition;
+  const { etcd, learners, auth, postDeployCheck } = definition;
   const common = { name: definition.name, learners, tls, auth, postDeployCheck };
   const scheme = tls === undefined ? "http" : "https";
   if (target === "local") {
@@ -59,26 +54,20 @@ export function resolve(
       ...common,
       target,
       members,
-      etcd: resolveEtcdConfig(definition, definition.etcd?.release),
-      local: { etcdPath: definition.local?.etcdPath },
+      etcd: resolveEtcdConfig(definition, etcd.release),
+      local: { etcdPath: definition.local.etcdPath },
     };
   }
-  const ports = { clientPort: CLIENT_PORT, peerPort: PEER_PORT, metricsPort: definition.etcd?.metricsPort };
-  const release = definition.etcd?.release ?? DEFAULT_RELEASE;
+  const ports = { clientPort: etcd.clientPort, peerPort: etcd.peerPort, metricsPort: etcd.metricsPort };
+  const release = etcd.release ?? DEFAULT_RELEASE;
   if (target === "ssh") {
     const { members, ssh: { user, port } = {} } = definition;
-    const {
-      clientPort = CLIENT_PORT,
-      peerPort = PEER_PORT,
-      listenOnAllInterfaces = false,
-      dataDir = DEFAULT_DATA_DIR,
-    } = definition.etcd ?? {};
     return {
       ...common,
       target,
       members: (Array.isArray(members) ? members : []).map(
         ({ name, address = "", clientAddress, sshHost, hostKey }, index) => ({
-          ...member(index, name, scheme, { ...ports, clientPort, peerPort, address, clientAddress }),
+          ...member(index, name, scheme, { ...ports, address, clientAddress }),
           clientAddress,
           sshHost,
           hostKey: hostKey?.trim(),
@@ -86,9 +75,9 @@ export function resolve(
       ),
       etcd: { ...resolveEtcdConfig(definition, release), release },
       ssh: { user, port },
-      ports: { client: clientPort, peer: peerPort },
-      listenOnAllInterfaces,
-      dataDir: dataDir.replace(/\/$/, ""),
+      ports: { client: etcd.clientPort, peer: etcd.peerPort },
+      listenOnAllInterfaces: etcd.listenOnAllInterfaces,
+      dataDir: etcd.dataDir.replace(/\/$/, ""),
     };
   }
   const aws = definition.aws;
@@ -102,7 +91,7 @@ export function resolve(
     ...common,
     target,
     members,
-    etcd: { ...resolveEtcdConfig(definition, release), release, source: definition.etcd?.source ?? "bucket" },
+    etcd: { ...resolveEtcdConfig(definition, release), release, source: etcd.source },
     aws: resolveAws(definition.name, aws),
   };
 }
@@ -123,84 +112,51 @@ function member(
   };
 }
 
-function resolveEtcdConfig({ name, etcd = {} }: ParsedDefinition, release: string | undefined): EtcdConfig {
+function resolveEtcdConfig({ name, etcd }: ParsedDefinition, release: string | undefined): EtcdConfig {
   const checksum = (architecture: "amd64" | "arm64") =>
     etcd.sha256?.[architecture] ?? (release === undefined ? undefined : pinnedSha256(release, architecture));
   const [amd64, arm64] = [checksum("amd64"), checksum("arm64")];
   return {
     release,
     sha256: { ...(amd64 === undefined ? {} : { amd64 }), ...(arm64 === undefined ? {} : { arm64 }) },
-    downloadBaseUrl: (etcd.downloadBaseUrl ?? DEFAULT_DOWNLOAD_BASE_URL).replace(/\/+$/, ""),
+    downloadBaseUrl: etcd.downloadBaseUrl.replace(/\/+$/, ""),
     initialClusterToken: etcd.initialClusterToken ?? name,
-    backup:
-      etcd.backup === false
-        ? undefined
-        : {
-            folder: etcd.backup?.folder ?? DEFAULT_BACKUP.folder,
-            maxDiskPercent: etcd.backup?.maxDiskPercent ?? DEFAULT_BACKUP.maxDiskPercent,
-            ...(etcd.backup?.copyCommand === undefined ? {} : { copyCommand: etcd.backup.copyCommand }),
-          },
-    settings: etcd.settings ?? {},
+    backup: etcd.backup === false ? undefined : etcd.backup,
+    settings: etcd.settings,
   };
 }
 
 function resolveAws(clusterName: string, aws: ParsedAws): Aws {
-  const instanceType = aws.instanceType ?? DEFAULT_INSTANCE_TYPE;
-  const architecture = aws.architecture ?? defaultArchitecture(instanceType);
   const cidr = newVpcCidr(aws);
-  const isDefault = (aws.clientAccess?.cidrs ?? aws.clientAccess?.securityGroupIds) === undefined;
-  const cidrs = aws.clientAccess?.cidrs ?? (isDefault && cidr !== undefined ? [cidr] : []);
-  const { size = DATA_VOLUME.sizeBytes, ...volume } = aws.dataVolume ?? {};
+  const isDefault = (aws.clientAccess.cidrs ?? aws.clientAccess.securityGroupIds) === undefined;
+  const cidrs = aws.clientAccess.cidrs ?? (isDefault && cidr !== undefined ? [cidr] : []);
+  const { size, ...volume } = aws.dataVolume;
   return {
-    region: aws.region,
-    instanceType,
-    architecture,
+    ...aws,
+    architecture: aws.architecture ?? defaultArchitecture(aws.instanceType),
     image: aws.image ?? "amazon-linux-2023",
-    amiId: aws.amiId,
-    cloudInit: resolveCloudInit(aws.cloudInit ?? {}),
-    rootVolume: { sizeGiB: (aws.rootVolume?.size ?? ROOT_VOLUME_SIZE_BYTES) / BYTES_PER_GIB },
+    rootVolume: { sizeGiB: aws.rootVolume.size / BYTES_PER_GIB },
     network: {
-      vpcId: aws.network?.vpcId,
+      vpcId: aws.network.vpcId,
       cidr,
       subnets: awsSubnets(aws),
-      hasDefaultSubnets: aws.network?.subnets === undefined,
-      internet: aws.network?.internet ?? "none",
-      routeTableIds: aws.network?.routeTableIds ?? [],
+      hasDefaultSubnets: aws.network.subnets === undefined,
+      internet: aws.network.internet ?? "none",
+      routeTableIds: aws.network.routeTableIds,
       endpoints: interfaceEndpoints(aws),
     },
-    clientAccess: { cidrs, securityGroupIds: aws.clientAccess?.securityGroupIds ?? [], isDefault },
-    metricsAccess: {
-      cidrs: aws.metricsAccess?.cidrs ?? [],
-      securityGroupIds: aws.metricsAccess?.securityGroupIds ?? [],
-    },
-    dataVolume: {
-      sizeGiB: size / BYTES_PER_GIB,
-      iops: volume.iops ?? DATA_VOLUME.iops,
-      throughputMiBps: volume.throughputMiBps ?? DATA_VOLUME.throughputMiBps,
-      kmsKeyId: volume.kmsKeyId,
-      finalSnapshot: volume.finalSnapshot ?? true,
-    },
-    bucket: { name: aws.bucket?.name, kmsKeyId: aws.bucket?.kmsKeyId },
-    permissionsBoundary: aws.permissionsBoundary,
-    rolePath: aws.rolePath ?? "/",
-    rolePolicyArns: aws.rolePolicyArns ?? [],
-    placement: aws.placement ?? "spread",
-    terminationProtection: aws.terminationProtection ?? false,
-    preventDestroy: aws.preventDestroy ?? true,
+    clientAccess: { cidrs, securityGroupIds: aws.clientAccess.securityGroupIds ?? [], isDefault },
+    dataVolume: { ...volume, sizeGiB: size / BYTES_PER_GIB },
     sessionManager: usesSessionManager(aws),
-    dns: aws.dns === undefined ? undefined : { domain: aws.dns.domain, zoneId: aws.dns.zoneId },
-    alarms: aws.alarms,
     state: aws.state === undefined ? undefined : resolveState(clusterName, aws.region, aws.state),
-    tags: aws.tags ?? {},
   };
 }
 
-export function resolveCloudInit(...parts: readonly CloudInitDefinition[]): CloudInit {
-  const files = parts.flatMap((part) => part.write_files ?? []);
+export function resolveCloudInit(...parts: readonly CloudInit[]): CloudInit {
   return {
-    write_files: files.map(({ path, content, permissions = "0644" }) => ({ path, content, permissions })),
-    packages: parts.flatMap((part) => part.packages ?? []),
-    runcmd: parts.flatMap((part) => part.runcmd ?? []),
+    write_files: parts.flatMap((part) => part.write_files),
+    packages: parts.flatMap((part) => part.packages),
+    runcmd: parts.flatMap((part) => part.runcmd),
   };
 }
 
@@ -212,10 +168,10 @@ const SESSION_MANAGER_SERVICES = ["ssm", "ssmmessages"] as const;
 
 /** There is only one NAT gateway. If Session Manager used it, the loss of its zone would cut off all members. */
 function interfaceEndpoints(aws: ParsedAws): string[] {
-  const { network = {} } = aws;
+  const { network } = aws;
   const isPrivate = network.vpcId === undefined && network.internet !== "public";
   const required = usesSessionManager(aws) && isPrivate ? SESSION_MANAGER_SERVICES : [];
-  return [...new Set([...required, ...(network.endpoints ?? [])])];
+  return [...new Set([...required, ...network.endpoints])];
 }
 
 function resolveState(clusterName: string, region: string, state: NonNullable<ParsedAws["state"]>): AwsState {

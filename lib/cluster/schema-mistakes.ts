@@ -1,8 +1,7 @@
 import jsonSchema from "./cluster.schema.json";
 import { distance } from "fastest-levenshtein";
 import type { z } from "zod";
-import { joinAnd, quote } from "../common/messages";
-import { definitionSchema } from "./definition";
+import { quote } from "../common/messages";
 import { etcdNames, SETTING_KEYS } from "./settings";
 import { comparable, DERIVED_FLAG, isDerivedFlag, UNSUPPORTED_FLAG } from "./settings/left-out";
 
@@ -19,62 +18,59 @@ export interface PlacedMistake {
 }
 
 /** All schema errors in `input`. */
-export function schemaMistakes(input: unknown): PlacedMistake[] {
-  const parsed = definitionSchema.safeParse(input);
-  return parsed.success ? [] : parsed.error.issues.flatMap((issue) => describe(issue, input, []));
+export function schemaMistakes(schema: z.ZodType, input: unknown): PlacedMistake[] {
+  const issues = schema.safeParse(input).error?.issues ?? [];
+  return issues.flatMap((issue) => describe(issue, schema, input, []));
 }
 
-function describe(issue: Issue, input: unknown, base: Path): PlacedMistake[] {
+function describe(issue: Issue, schema: z.ZodType, input: unknown, base: Path): PlacedMistake[] {
   const path = [...base, ...issue.path];
   const value = valueAt(input, path);
-  const at = (message: string, remedy?: unknown): PlacedMistake[] => [
-    {
-      path,
-      atKey: false,
-      message,
-      remedy: typeof remedy === "string" ? remedy : value === null ? NO_VALUE : undefined,
-    },
-  ];
-  switch (issue.code) {
-    case "unrecognized_keys":
-      return issue.keys.map((key) => ({
-        path: [...path, key],
-        atKey: true,
-        ...describeUnknownKey(key, placeOf(path)),
-      }));
-    case "invalid_union": {
-      // One alternative has the right type and only invalid keys inside: report those.
-      const inside = issue.errors.find((errors) =>
-        errors.every(({ path: at, code }) => at.length > 0 || code === "unrecognized_keys"),
-      );
-      if (inside !== undefined) return inside.flatMap((error) => describe(error, input, path));
-      return at(`${issue.message}, got ${quote(value)}`);
-    }
-    case "invalid_type":
-      return at(
-        value === undefined
-          ? `is missing; it needs ${joinAnd(keysAt(placeOf(path)))}`
-          : `must be ${KINDS[issue.expected] ?? issue.expected}, got ${quote(value)}`,
-      );
-    default: {
-      const { message } = issue;
-      const isMissing = value === undefined && message.endsWith(GOT_NOTHING);
-      return at(
-        isMissing ? `is missing; it ${message.slice(0, -GOT_NOTHING.length)}` : message,
-        issue.code === "custom" ? issue.params?.["remedy"] : undefined,
-      );
-    }
-  }
+  if (issue.code === "unrecognized_keys")
+    return issue.keys.map((key) => ({
+      path: [...path, key],
+      atKey: true,
+      ...describeUnknownKey(key, placeOf(path)),
+    }));
+  const causes = causesOf(issue);
+  if (causes !== undefined) return causes.flatMap((cause) => describe(cause, schema, input, path));
+
+  const at = (message: string, remedy?: string): PlacedMistake[] => [{ path, atKey: false, message, remedy }];
+  if (issue.code === "custom") return at(issue.message, issue.params?.["remedy"] as string | undefined);
+  const expected = issue.code === "invalid_type" ? issue.expected : "";
+  const demand = COLLECTIONS[expected] ?? issue.message;
+  if (value === undefined) return at(`is missing; it ${demand}`);
+  const message = `${demand}, got ${quote(value)}`;
+  if (value === null) return at(message, "set a value, or remove the key");
+  // YAML parses 2020 as a number and true as a boolean.
+  if (expected === "string" && (typeof value === "number" || typeof value === "boolean"))
+    return at(message, adviceForText(schema, path, String(value)));
+  return at(message);
 }
 
-const NO_VALUE = "set a value, or remove the key";
+/** Of a union, only an alternative that has the right type and invalid keys inside is reported. */
+function causesOf(issue: Issue): readonly Issue[] | undefined {
+  if (issue.code === "invalid_key") return issue.issues;
+  if (issue.code !== "invalid_union") return undefined;
+  return issue.errors.find((errors) =>
+    errors.every(({ path, code }) => path.length > 0 || code === "unrecognized_keys"),
+  );
+}
 
-/** How {@link quote} describes a missing value. */
-const GOT_NOTHING = `, got ${quote(undefined)}`;
+/** Quotes only help if the text is valid at this place. */
+function adviceForText(schema: z.ZodType, path: Path, text: string): string | undefined {
+  const input = path.reduceRight<unknown>(
+    (inner, key) => (typeof key === "number" ? [inner] : { [key]: inner }),
+    text,
+  );
+  const mistake = schemaMistakes(schema, input).find((one) => placeOf(one.path) === placeOf(path));
+  return mistake === undefined ? `write it in quotes: "${text}"` : mistake.remedy;
+}
 
-const KINDS: Readonly<Record<string, string>> = {
-  array: "a list",
-  object: "a mapping (key: value)",
+const COLLECTIONS: Readonly<Record<string, string>> = {
+  array: "must be a list",
+  object: "must be a mapping (key: value)",
+  record: "must be a mapping (key: value)",
 };
 
 export function valueAt(input: unknown, path: Path): unknown {
@@ -169,10 +165,4 @@ export function placeOf(path: Path): string {
       typeof key === "number" ? `${text}[]` : text === "" ? String(key) : `${text}.${String(key)}`,
     "",
   );
-}
-
-/** Whether the two places are the same, or one contains the other. */
-export function overlaps(a: string, b: string): boolean {
-  const [outer, inner] = a.length < b.length ? [a, b] : [b, a];
-  return inner === outer || inner.startsWith(`${outer}.`) || inner.startsWith(`${outer}[`);
 }

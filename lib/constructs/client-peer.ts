@@ -1,7 +1,7 @@
 import type { Construct } from "constructs";
 import { awsId, clientCidr } from "../cluster/aws-value-types";
 import { isWiderThanPrivate } from "../cluster/ipv4";
-import { isRecord } from "../cluster/schema-mistakes";
+import { isRecord, schemaMistakes } from "../cluster/schema-mistakes";
 import { UsageError } from "../common/errors";
 import { quote } from "../common/messages";
 import { resolveTokens } from "./hcl-string";
@@ -61,11 +61,12 @@ export function peerOf(scope: Construct, peer: unknown, port: keyof typeof PORTS
       `${method}: must be a security group, a prefix list or an IPv4 range, got ${expression || quote(given)}`,
       { remedy: "if it is one, pass { securityGroupId: … }, { prefixListId: … } or { cidr: … }" },
     );
-  const parsed = kind.type.parse(isRecord(given) ? given[kind.key] : given);
-  if (!parsed.ok) throw new UsageError(`${method}: ${parsed.message}`, { remedy: parsed.remedy });
-  if (isWiderThanPrivate(parsed.value))
-    throw new UsageError(`${method}: opens the ${port} port to the internet, got "${parsed.value}"`, {
-      remedy,
-    });
-  return { [kind.attribute]: parsed.value } as Peer;
+  const input = isRecord(given) ? given[kind.key] : given;
+  const [mistake] = schemaMistakes(kind.type, input);
+  if (mistake !== undefined)
+    throw new UsageError(`${method}: ${mistake.message}`, { remedy: mistake.remedy });
+  const value = kind.type.parse(input);
+  if (isWiderThanPrivate(value))
+    throw new UsageError(`${method}: opens the ${port} port to the internet, got "${value}"`, { remedy });
+  return { [kind.attribute]: value } as Peer;
 }

@@ -2,10 +2,13 @@ import { DataAwsDefaultTags } from "@cdktf/provider-aws/lib/data-aws-default-tag
 import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
 import { TerraformStack } from "cdktf";
 import type { Construct } from "constructs";
-import { ALLOWED_IN_TAGS, MAX_TAGS_PER_RESOURCE, TAG_CHARACTERS_TEXT } from "../cluster/aws-value-types";
+import { ALLOWED_IN_TAGS, TAG_CHARACTERS_TEXT } from "../cluster/aws-value-types";
 import type { AwsCluster } from "../cluster/cluster";
 import { addLocal } from "./hcl-string";
 import { CAS_TAG, MEMBER_TAG, REPLACES_TAG, tagsFor } from "./tags";
+
+/** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/Using_Tags.html#tag-restrictions */
+const MAX_TAGS_PER_RESOURCE = 50;
 
 /**
  * Fails the plan if IAM would reject the tags that the AWS provider adds to all resources. Otherwise, the deploy would

@@ -1,8 +1,7 @@
 import { Route53Record } from "@cdktf/provider-aws/lib/route53-record";
 import { Route53Zone } from "@cdktf/provider-aws/lib/route53-zone";
 import { Construct } from "constructs";
-import type { AwsCluster } from "../cluster/cluster";
-import { CLIENT_PORT, PEER_PORT } from "../cluster/members";
+import { CLIENT_PORT, PEER_PORT, type AwsCluster } from "../cluster/cluster";
 import { tagsFor } from "./tags";
 
 /** How long clients cache a record after it was removed. The address of a member does not change. */

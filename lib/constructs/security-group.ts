@@ -4,9 +4,8 @@ import { VpcSecurityGroupIngressRule } from "@cdktf/provider-aws/lib/vpc-securit
 import { Token, type Precondition } from "cdktf";
 import { Construct } from "constructs";
 import { createHash } from "node:crypto";
-import type { AwsCluster } from "../cluster/cluster";
+import { CLIENT_PORT, PEER_PORT, type AwsCluster } from "../cluster/cluster";
 import { LARGEST_PRIVATE_NETWORK } from "../cluster/ipv4";
-import { CLIENT_PORT, PEER_PORT } from "../cluster/members";
 import { UsageError } from "../common/errors";
 import type { Peer } from "./client-peer";
 import { addLocal, resolveTokens } from "./hcl-string";

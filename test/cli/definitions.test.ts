@@ -84,7 +84,7 @@ members: 8
 etcd:
   settings:
     heartbeatInterval: 500
-    electionTimeout: 1000
+    electionTimeout: soon
     hartbeatInterval: 5
 `;
 

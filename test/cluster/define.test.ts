@@ -103,6 +103,7 @@ describe("defineCluster: props of the wrong type", () => {
           path: "name",
           message: expect.stringMatching(/^must be a name of at most 32 lowercase letters/) as string,
         },
+        { path: "members" },
         { path: "aws.region", message: 'must be an AWS region like "eu-central-1", got Symbol(x)' },
         { path: "aws.architecture" },
         { path: "onReady", message: "unknown key" },

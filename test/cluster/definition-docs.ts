@@ -19,6 +19,8 @@ export function definitionJsonSchema(source = "lib/cluster/definition.ts"): Json
     // The newest draft that the YAML language server reads in full.
     // https://github.com/redhat-developer/yaml-language-server
     target: "draft-7",
+    // The defaults come from the comments, which users of the constructs see, too. A test compares them with zod's.
+    override: ({ jsonSchema }) => delete jsonSchema.default,
   }) as JsonSchema;
   const program = ts.createProgram([source], {
     strict: true,

@@ -65,9 +65,9 @@ test("settings: documented defaults are valid and match the table", () => {
     const { type, ownDefault } = SETTINGS[key];
     const documented: { readonly [keyword: string]: unknown } = properties[key];
     if (ownDefault !== undefined || documented["default"] !== undefined)
-      expect(type.parse(documented["default"]), key).toEqual({
-        ok: true,
-        value: ownDefault ?? (expect.anything() as unknown),
+      expect(type.safeParse(documented["default"]), key).toEqual({
+        success: true,
+        data: ownDefault ?? (expect.anything() as unknown),
       });
   }
 });

@@ -319,7 +319,7 @@ describe("invalid props", () => {
     const found = mistakes({
       name: "Locks",
       members: 8,
-      etcd: { release: "3.6", settings: { heartbeatInterval: "1s", electionTimeout: "2s" } },
+      etcd: { release: "3.6", settings: { heartbeatInterval: "1s", electionTimeout: "2sec" } },
       aws: { region: "eu-central-1", instancetype: "m7g.large", dataVolume: { size: "4608MiB" } },
     });
     const paths = [

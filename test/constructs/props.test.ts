@@ -120,6 +120,8 @@ describe("references", () => {
     expect(mistakes({ aws }, stack)).toEqual([
       expect.stringMatching(/^aws\.network\.cidr: .*got a reference.*; write the range itself/),
       expect.stringMatching(/^aws\.tags\.owner: must consist of/),
+    ]);
+    expect(mistakes({ aws: { ...aws, network: {}, tags: {} } })).toEqual([
       expect.stringMatching(/^aws\.clientAccess\.cidrs\[0\]: must not contain "\$\{"/),
     ]);
   });

@@ -1,6 +1,7 @@
 import { joinAnd } from "../../common/messages";
 import type { ParsedDefinition } from "../definition";
 import {
+  DEFAULT_DOWNLOAD_BASE_URL,
   DEFAULT_RELEASE,
   OLDEST_SUPPORTED_RELEASE,
   pinnedSha256,
@@ -8,14 +9,15 @@ import {
   releaseLine,
   type Architecture,
 } from "../etcd-release";
-import { DEFAULT_INSTANCE_TYPE, defaultArchitecture } from "../instance-types";
-import { CLIENT_PORT, PEER_PORT } from "../members";
+import { defaultArchitecture } from "../instance-types";
 import { effectiveSettings, isKnownTo, releasesThatKnow, SETTING_KEYS } from "../settings";
 import { formatDuration } from "../units";
 import { mistakeAt, type Rule } from "./rule";
 import { TRAITS } from "../traits";
 
 const HEARTBEATS_PER_ELECTION = 5;
+
+const OWN_FILES = ["client", "peer", "operator"] as const;
 
 /** etcd has no access to these because of ProtectHome= and PrivateTmp= in templates/etcd.service.hbs. */
 const HIDDEN_FROM_ETCD = /^\/(home|root|run\/user|tmp|var\/tmp)(\/|$)/;
@@ -28,7 +30,7 @@ export const etcdRules: readonly Rule[] = [
   {
     id: "release-supported",
     *check({ etcd }) {
-      const release = etcd?.release;
+      const release = etcd.release;
       if (release !== undefined && releaseLine(release) === undefined)
         yield mistakeAt(
           "etcd.release",
@@ -39,9 +41,8 @@ export const etcdRules: readonly Rule[] = [
   },
   {
     id: "sha256-required",
-    needs: ["etcd.sha256", "etcd.downloadBaseUrl", "aws.instanceType", "aws.architecture"],
     *check(definition, target) {
-      const { release, sha256, downloadBaseUrl } = definition.etcd ?? {};
+      const { release, sha256, downloadBaseUrl } = definition.etcd;
       if (release === undefined || releaseLine(release) === undefined || TRAITS[target].isOnThisMachine)
         return;
       const { definesArchitecture } = TRAITS[target];
@@ -59,13 +60,12 @@ export const etcdRules: readonly Rule[] = [
   },
   {
     id: "sha256-matches-release",
-    needs: ["etcd.release", "etcd.downloadBaseUrl"],
     *check({ etcd }) {
       // A custom mirror may have custom builds.
-      if (etcd?.downloadBaseUrl !== undefined) return;
-      const release = etcd?.release ?? DEFAULT_RELEASE;
+      if (etcd.downloadBaseUrl !== DEFAULT_DOWNLOAD_BASE_URL) return;
+      const release = etcd.release ?? DEFAULT_RELEASE;
       for (const architecture of ["amd64", "arm64"] as const) {
-        const given = etcd?.sha256?.[architecture];
+        const given = etcd.sha256?.[architecture];
         const pinned = pinnedSha256(release, architecture);
         if (given !== undefined && pinned !== undefined && given !== pinned)
           yield mistakeAt(
@@ -78,13 +78,12 @@ export const etcdRules: readonly Rule[] = [
   },
   {
     id: "setting-supported-by-release",
-    needs: ["etcd.release"],
     *check({ etcd }, target) {
       // Without a release, the local target uses the installed etcd, which is checked when a member starts.
-      const release = etcd?.release ?? (TRAITS[target].isOnThisMachine ? undefined : DEFAULT_RELEASE);
+      const release = etcd.release ?? (TRAITS[target].isOnThisMachine ? undefined : DEFAULT_RELEASE);
       if (release === undefined || releaseLine(release) === undefined) return;
       for (const key of SETTING_KEYS)
-        if (etcd?.settings?.[key] !== undefined && !isKnownTo(key, release))
+        if (etcd.settings[key] !== undefined && !isKnownTo(key, release))
           yield mistakeAt(
             `etcd.settings.${key}`,
             `is not supported by etcd ${release}, only by ${releasesThatKnow(key)}`,
@@ -94,9 +93,8 @@ export const etcdRules: readonly Rule[] = [
   },
   {
     id: "election-timeout-and-heartbeats",
-    needs: ["etcd.settings.heartbeatInterval", "etcd.settings.electionTimeout"],
     *check({ etcd }) {
-      const given = etcd?.settings ?? {};
+      const given = etcd.settings;
       const { heartbeatInterval = 0, electionTimeout = 0 } = effectiveSettings(given, DEFAULT_RELEASE);
       const least = HEARTBEATS_PER_ELECTION * heartbeatInterval;
       if (electionTimeout < least)
@@ -115,10 +113,8 @@ export const etcdRules: readonly Rule[] = [
   },
   {
     id: "compaction-retention-matches-mode",
-    needs: ["etcd.settings.autoCompactionMode", "etcd.settings.autoCompactionRetention"],
     *check({ etcd }) {
-      const { autoCompactionMode: mode = "periodic", autoCompactionRetention: retention } =
-        etcd?.settings ?? {};
+      const { autoCompactionMode: mode = "periodic", autoCompactionRetention: retention } = etcd.settings;
       const place = "etcd.settings.autoCompactionRetention";
       if (retention === undefined) {
         if (mode === "revision")
@@ -144,10 +140,9 @@ export const etcdRules: readonly Rule[] = [
   },
   {
     id: "tls-settings-need-tls",
-    needs: ["tls"],
     *check({ etcd, tls }) {
       for (const key of ["cipherSuites", "tlsMinVersion", "tlsMaxVersion"] as const)
-        if (tls === false && etcd?.settings?.[key] !== undefined)
+        if (tls === false && etcd.settings[key] !== undefined)
           yield mistakeAt(
             `etcd.settings.${key}`,
             "has no effect with tls: false",
@@ -157,9 +152,8 @@ export const etcdRules: readonly Rule[] = [
   },
   {
     id: "tls-version-range",
-    needs: ["etcd.settings.tlsMinVersion", "etcd.settings.tlsMaxVersion", "etcd.settings.cipherSuites"],
     *check({ etcd }) {
-      const { tlsMinVersion, tlsMaxVersion, cipherSuites } = etcd?.settings ?? {};
+      const { tlsMinVersion, tlsMaxVersion, cipherSuites } = etcd.settings;
       if (tlsMinVersion !== "TLS1.3") return;
       if (tlsMaxVersion === "TLS1.2")
         yield mistakeAt(
@@ -178,9 +172,8 @@ export const etcdRules: readonly Rule[] = [
   {
     // The keys of other certificates are not known here.
     id: "cipher-suites-match-certificates",
-    needs: ["tls"],
     *check({ etcd, tls }) {
-      const suites = etcd?.settings?.cipherSuites;
+      const suites = etcd.settings.cipherSuites;
       // HTTP/2, which gRPC uses, does not allow CBC: https://www.rfc-editor.org/rfc/rfc9113#appendix-A
       if (
         tls !== false &&
@@ -192,6 +185,16 @@ export const etcdRules: readonly Rule[] = [
           `must contain a cipher suite for HTTP/2 and the ECDSA keys of the members, got only ${suites.join(", ")}`,
           "add TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
         );
+    },
+  },
+  {
+    id: "own-files-complete",
+    *check({ tls }) {
+      if (tls === undefined || tls === false) return;
+      const missing = OWN_FILES.filter((key) => tls[key] === undefined);
+      if (missing.length === OWN_FILES.length) return;
+      for (const key of missing)
+        yield mistakeAt(`tls.${key}`, "is missing; it needs caFile, certFile and keyFile");
     },
   },
   {
@@ -239,8 +242,7 @@ export const etcdRules: readonly Rule[] = [
   },
   {
     id: "lease-checkpoint-persist-needs-checkpoint",
-    needs: ["etcd.settings.leaseCheckpoint"],
-    *check({ etcd: { settings = {} } = {} }) {
+    *check({ etcd: { settings } }) {
       if (settings.leaseCheckpointPersist === true && settings.leaseCheckpoint !== true)
         yield mistakeAt(
           "etcd.settings.leaseCheckpointPersist",
@@ -252,7 +254,7 @@ export const etcdRules: readonly Rule[] = [
   {
     id: "metrics-port-conflict",
     *check({ etcd, aws }, target) {
-      const { metricsPort: port, clientPort = CLIENT_PORT, peerPort = PEER_PORT } = etcd ?? {};
+      const { metricsPort: port, clientPort, peerPort } = etcd;
       if (
         (aws !== undefined || !TRAITS[target].isOnThisMachine) &&
         (port === clientPort || port === peerPort)
@@ -272,7 +274,5 @@ function formatMs(ms: number): string {
 }
 
 function architectureOf({ aws }: ParsedDefinition): Architecture | undefined {
-  return aws === undefined
-    ? undefined
-    : (aws.architecture ?? defaultArchitecture(aws.instanceType ?? DEFAULT_INSTANCE_TYPE));
+  return aws === undefined ? undefined : (aws.architecture ?? defaultArchitecture(aws.instanceType));
 }

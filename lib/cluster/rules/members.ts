@@ -1,27 +1,12 @@
-import { MEMBER_COUNTS, type ParsedDefinition } from "../definition";
+import type { ParsedDefinition } from "../definition";
 import { contains, formatIpv4, isReservedByAws, parseIpv4, validRange } from "../ipv4";
-import { DEFAULT_MEMBER_COUNT, localPorts, namedMembers, placedMembers } from "../members";
+import { localPorts, namedMembers, placedMembers } from "../members";
 import { mistakeAt, repeated, type Rule } from "./rule";
-
-/** Keys that determine the members' addresses. An invalid address of a member is replaced by its default. */
-const NETWORK = ["aws.network.vpcId", "aws.network.cidr", "aws.network.subnets[].cidr"];
 
 const LAST_PORT = 65_535;
 
-/** Number, names, addresses and ports of the members. */
+/** Names, addresses and ports of the members. */
 export const memberRules: readonly Rule[] = [
-  {
-    id: "member-count",
-    *check({ members = DEFAULT_MEMBER_COUNT }) {
-      const count = typeof members === "number" ? members : members.length;
-      if (MEMBER_COUNTS.includes(count)) return;
-      yield mistakeAt(
-        "members",
-        `must have 1 to 7 members, got ${count}`,
-        "3 members tolerate one failure, 5 tolerate two",
-      );
-    },
-  },
   {
     id: "unique-member-names",
     *check(definition) {
@@ -35,10 +20,9 @@ export const memberRules: readonly Rule[] = [
   },
   {
     id: "learners-are-not-members",
-    needs: ["members[].name"],
     *check(definition) {
       const names = namesOf(definition);
-      for (const [index, learner] of (definition.learners ?? []).entries())
+      for (const [index, learner] of definition.learners.entries())
         if (names.includes(learner))
           yield mistakeAt(
             `learners.${index}`,
@@ -49,7 +33,6 @@ export const memberRules: readonly Rule[] = [
   },
   {
     id: "address-in-subnet",
-    needs: NETWORK,
     *check(definition) {
       for (const { address, text, subnet, range, place } of givenAddresses(definition))
         if (!contains(range, address))
@@ -62,7 +45,6 @@ export const memberRules: readonly Rule[] = [
   },
   {
     id: "address-not-reserved",
-    needs: NETWORK,
     *check(definition) {
       for (const { address, text, subnet, range, place } of givenAddresses(definition))
         if (isReservedByAws(range, address))
@@ -75,7 +57,6 @@ export const memberRules: readonly Rule[] = [
   },
   {
     id: "unique-addresses",
-    needs: [...NETWORK, "members[].address"],
     *check(definition) {
       const members = namedMembers(definition);
       const given = members.map(({ address }) => address);
@@ -105,20 +86,19 @@ export const memberRules: readonly Rule[] = [
   {
     id: "local-address-is-loopback",
     *check({ local }) {
-      const address = local?.address === undefined ? undefined : parseIpv4(local.address);
-      if (address?.ok !== true || contains(validRange("127.0.0.0/8"), address.value)) return;
+      const address = parseIpv4(local.address);
+      if (!address.ok || contains(validRange("127.0.0.0/8"), address.value)) return;
       yield mistakeAt(
         "local.address",
-        `must be a loopback address (127.0.0.0/8), got "${local?.address}"`,
+        `must be a loopback address (127.0.0.0/8), got "${local.address}"`,
         "local members only accept connections from this machine",
       );
     },
   },
   {
     id: "local-port-range",
-    needs: ["members[].name", "local.clientPort", "local.peerPort", "local.portStep", "etcd.metricsPort"],
     *check(definition, target) {
-      if (target !== "local" && definition.local === undefined) return;
+      if (target !== "local") return;
       const uses = namesOf(definition).flatMap((name, index) => {
         const { clientPort, peerPort, metricsPort } = localPorts(definition, index);
         return [

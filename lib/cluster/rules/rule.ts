@@ -9,11 +9,6 @@ export type DefinedIn = "yaml" | "typescript";
 export interface Rule {
   /** Stable name. */
   readonly id: string;
-  /**
-   * Keys that the rule depends on, e.g. `members[].name`. If one of them is invalid, the rule is skipped. The key that
-   * the rule reports need not be listed: if it is invalid, only that is reported.
-   */
-  readonly needs?: readonly string[];
   /** All violations. */
   check(definition: ParsedDefinition, target: Target, definedIn: DefinedIn): Iterable<PlacedMistake>;
 }

@@ -1,6 +1,5 @@
-import { DEFAULT_DATA_DIR } from "../cluster";
+import { CLIENT_PORT, DEFAULT_DATA_DIR, PEER_PORT } from "../cluster";
 import { parseIpv4 } from "../ipv4";
-import { CLIENT_PORT, PEER_PORT } from "../members";
 import { mistakeAt, type Rule } from "./rule";
 
 /** The keys of `etcd` that only the target `ssh` can change. */
@@ -15,7 +14,6 @@ const SSH_DEFAULTS = {
 export const sshRules: readonly Rule[] = [
   {
     id: "target-ssh-needs-ssh",
-    needs: ["ssh", "target"],
     *check(definition, target) {
       // Otherwise, every list of members for AWS would also be a cluster over SSH.
       if (target === "ssh" && definition.target !== "ssh" && definition.ssh === undefined)
@@ -40,7 +38,6 @@ export const sshRules: readonly Rule[] = [
   },
   {
     id: "ssh-members-need-addresses",
-    needs: ["ssh"],
     *check({ members, ssh, target: own }, target) {
       if (target !== "ssh" || (own !== "ssh" && ssh === undefined)) return;
       if (!Array.isArray(members)) {
@@ -62,17 +59,16 @@ export const sshRules: readonly Rule[] = [
   },
   {
     id: "keys-only-for-ssh",
-    needs: ["ssh", "target"],
-    *check({ members, etcd = {}, ssh, target: own }, target) {
+    *check({ members, etcd, ssh, target: own }, target) {
       // A local trial of a cluster for SSH has addresses, ports and folders of its own.
       if (target === "ssh" || (target === "local" && (own === "ssh" || ssh !== undefined))) return;
       const message = "is only supported for the target ssh";
       for (const [key, value] of Object.entries(SSH_DEFAULTS)) {
-        if ((etcd[key as keyof typeof SSH_DEFAULTS] ?? value) === value) continue;
+        if (etcd[key as keyof typeof SSH_DEFAULTS] === value) continue;
         const remedy = target === "local" && key.endsWith("Port") ? `set local.${key} instead` : "remove it";
         yield mistakeAt(`etcd.${key}`, message, remedy);
       }
-      if (etcd.backup !== false && etcd.backup?.copyCommand !== undefined)
+      if (etcd.backup !== false && etcd.backup.copyCommand !== undefined)
         yield mistakeAt("etcd.backup.copyCommand", message, "remove it");
       for (const [index, { address, clientAddress }] of (Array.isArray(members) ? members : []).entries()) {
         if (clientAddress !== undefined)
@@ -108,12 +104,10 @@ export const sshRules: readonly Rule[] = [
   },
   {
     id: "client-and-peer-port-differ",
-    needs: ["etcd.clientPort", "etcd.peerPort"],
-    *check({ etcd = {} }) {
-      const { clientPort = CLIENT_PORT, peerPort = PEER_PORT } = etcd;
+    *check({ etcd: { clientPort, peerPort } }) {
       if (clientPort === peerPort)
         yield mistakeAt(
-          etcd.peerPort === undefined ? "etcd.clientPort" : "etcd.peerPort",
+          peerPort === PEER_PORT ? "etcd.clientPort" : "etcd.peerPort",
           `the client port and the peer port are both ${peerPort}`,
           "use two different ports",
         );
@@ -122,7 +116,7 @@ export const sshRules: readonly Rule[] = [
   {
     id: "all-interfaces-need-tls",
     *check({ etcd, tls }) {
-      if (etcd?.listenOnAllInterfaces === true && tls === false)
+      if (etcd.listenOnAllInterfaces && tls === false)
         yield mistakeAt(
           "etcd.listenOnAllInterfaces",
           "requires TLS: everyone on any network of the machines could read and write all keys",

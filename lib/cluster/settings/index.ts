@@ -1,8 +1,8 @@
 import type * as z from "zod";
 import type { Target } from "../cluster";
 import { TRAITS } from "../traits";
-import { keys, optional } from "../value-types";
-import { knows, type EtcdName, type SettingRow } from "./row";
+import { keys } from "../value-types";
+import { knows, type EtcdName } from "./row";
 import { SETTINGS, type EtcdSettings } from "./table";
 
 export { SETTINGS };
@@ -21,12 +21,11 @@ export function etcdNames(key: SettingKey): string[] {
 export type SettingsInput = {
   readonly [K in keyof typeof SETTINGS]?: SettingInput<K> | undefined;
 };
-export type SettingInput<K extends SettingKey> =
-  (typeof SETTINGS)[K] extends SettingRow<infer _, infer I> ? I : never;
+export type SettingInput<K extends SettingKey> = z.input<(typeof SETTINGS)[K]["type"]>;
 
 /** Parses {@link SettingsInput} into {@link EtcdSettings}, without defaults. */
 export const settingsSchema = keys(
-  Object.fromEntries(SETTING_KEYS.map((key) => [key, optional<unknown, unknown>(SETTINGS[key].type)])),
+  Object.fromEntries(SETTING_KEYS.map((key) => [key, SETTINGS[key].type.optional()])),
 ) as unknown as z.ZodType<Partial<EtcdSettings>, SettingsInput>;
 
 const FEATURE_GATES = "ETCD_FEATURE_GATES";
@@ -52,7 +51,7 @@ export function settingVariables(
     const value = effective[key];
     const name = nameFor(key, release);
     if (value === undefined || name === undefined) continue;
-    const written = SETTINGS[key].type.toEtcdEnv(value as never);
+    const written = (SETTINGS[key].format ?? String)(value as never);
     if ("gate" in name) gates.push(`${name.gate}=${written}`);
     else variables.push([name.variable, written]);
   }

@@ -1,9 +1,13 @@
+import type * as z from "zod";
 import { compareReleases, OLDEST_SUPPORTED_RELEASE, type ReleaseLine } from "../etcd-release";
-import type { ValueType } from "../value-types";
+import { formatDuration } from "../units";
+import { duration, type Range } from "../value-types";
 
 /** An etcd setting. */
 export interface SettingRow<V, I = V> {
-  readonly type: ValueType<V, I>;
+  readonly type: z.ZodType<V, I>;
+  /** Writes a value for etcd. The default is `String`, which separates the items of a list by commas. */
+  readonly format?: (value: NoInfer<V>) => string;
   /** The default of this package, which is always written. Without it, etcd's default applies. */
   readonly ownDefault?: NoInfer<V>;
   /** The default for local members, if it differs. */
@@ -19,11 +23,16 @@ export interface SettingRow<V, I = V> {
  */
 export function setting<V, I>(
   names: `ETCD_${string}` | EtcdName | readonly EtcdName[],
-  type: ValueType<V, I>,
-  defaults: Pick<SettingRow<V, I>, "ownDefault" | "localDefault"> = {},
+  type: z.ZodType<V, I>,
+  options: Pick<SettingRow<V, I>, "format" | "ownDefault" | "localDefault"> = {},
 ): SettingRow<V, I> {
   const all = typeof names === "string" ? variable(names) : names;
-  return { type, ...defaults, names: [all].flat() };
+  return { type, ...options, names: [all].flat() };
+}
+
+/** A duration that etcd takes in Go's syntax. Its oldest settings take a number instead. */
+export function durationSetting(names: Parameters<typeof setting>[0], range?: Range) {
+  return setting(names, duration(range), { format: formatDuration });
 }
 
 interface KnownFrom {

@@ -1,5 +1,7 @@
+import type * as z from "zod";
+import { formatDuration } from "../units";
 import { boolean, compactionRetention, duration, integer, listOf, oneOf, size, text } from "../value-types";
-import { promotedVariable, setting, variable, variableThenGate, type SettingRow } from "./row";
+import { durationSetting, promotedVariable, setting, variable, variableThenGate } from "./row";
 
 /**
  * The names that etcd accepts, except for RC4 and 3DES. Those of TLS 1.3, at the end, have no effect in Go.
@@ -34,18 +36,10 @@ const suites = listOf(
 );
 
 /** Go's HTTP/2 server does not start without a suite with ECDHE and AES-128-GCM. */
-const cipherSuites: typeof suites = {
-  ...suites,
-  parse: (input) => {
-    const parsed = suites.parse(input);
-    if (!parsed.ok || parsed.value.some((suite) => /_ECDHE_.+_AES_128_GCM_/.test(suite))) return parsed;
-    return {
-      ok: false,
-      message: `must contain a cipher suite that HTTP/2 requires, got only ${parsed.value.join(", ")}`,
-      remedy: "add TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256 or TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
-    };
-  },
-};
+const cipherSuites = suites.refine((names) => names.some((name) => /_ECDHE_.+_AES_128_GCM_/.test(name)), {
+  error: "must contain a cipher suite that HTTP/2 requires",
+  params: { remedy: "add TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256 or TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256" },
+});
 
 const TLS_VERSIONS = ["TLS1.2", "TLS1.3"] as const;
 
@@ -60,18 +54,14 @@ export const SETTINGS = {
   // Raft: elections, membership and the log
 
   /** Time between the leader's heartbeats, about the round trip between members. @default "100ms" */
-  heartbeatInterval: setting("ETCD_HEARTBEAT_INTERVAL", duration({ min: 1 }, "milliseconds"), {
-    ownDefault: 100,
-  }),
+  heartbeatInterval: setting("ETCD_HEARTBEAT_INTERVAL", duration({ min: 1 }), { ownDefault: 100 }),
   /**
    * Time without a heartbeat after which a follower starts an election: at least 5 heartbeats, recommended 10
    * round trips, at most 50 s.
    * @default "1s"
    */
   // maxElectionMs in embed/config.go
-  electionTimeout: setting("ETCD_ELECTION_TIMEOUT", duration({ min: 1, max: 50_000 }, "milliseconds"), {
-    ownDefault: 1000,
-  }),
+  electionTimeout: setting("ETCD_ELECTION_TIMEOUT", duration({ min: 1, max: 50_000 }), { ownDefault: 1000 }),
   /** Shorten the first election after a start. Disable it if members are in different regions. @default true */
   initialElectionTickAdvance: setting("ETCD_INITIAL_ELECTION_TICK_ADVANCE", boolean()),
   /**
@@ -99,7 +89,7 @@ export const SETTINGS = {
   /** WAL files to keep; 0 keeps all. @default 5 */
   maxWals: setting("ETCD_MAX_WALS", integer()),
   /** Time between two checks of the downgrade status; 0 turns them off. @default "5s" */
-  downgradeCheckTime: setting(promotedVariable("DOWNGRADE_CHECK_TIME"), duration()),
+  downgradeCheckTime: durationSetting(promotedVariable("DOWNGRADE_CHECK_TIME")),
 
   // Storage: size, history and corruption checks
 
@@ -119,18 +109,19 @@ export const SETTINGS = {
   /** History to keep: `1h` with mode `periodic`, 1000 with mode `revision`, 0 to keep all of it. @default "1h" */
   // Without compaction, the history grows until the quota stops writes.
   autoCompactionRetention: setting("ETCD_AUTO_COMPACTION_RETENTION", compactionRetention(), {
+    format: (value) => ("revisions" in value ? String(value.revisions) : formatDuration(value.durationMs)),
     ownDefault: { durationMs: 3_600_000 },
   }),
   /** Number of revisions that a compaction deletes in one batch. @default 1000 */
   compactionBatchLimit: setting(promotedVariable("COMPACTION_BATCH_LIMIT"), integer({ min: 1 })),
   /** Pause of a compaction between two batches. @default "10ms" */
-  compactionSleepInterval: setting(promotedVariable("COMPACTION_SLEEP_INTERVAL", "3.5.16"), duration()),
+  compactionSleepInterval: durationSetting(promotedVariable("COMPACTION_SLEEP_INTERVAL", "3.5.16")),
   /**
    * Longest time before the backend commits pending operations.
    * @default "100ms"
    * @see https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/backend/backend.go
    */
-  backendBatchInterval: setting("ETCD_BACKEND_BATCH_INTERVAL", duration({ min: 1 })),
+  backendBatchInterval: durationSetting("ETCD_BACKEND_BATCH_INTERVAL", { min: 1 }),
   /**
    * Operations after which the backend commits.
    * @default 10000
@@ -155,7 +146,7 @@ export const SETTINGS = {
     { ownDefault: true, localDefault: false },
   ),
   /** Interval of full corruption checks between members, which are expensive; 0 disables them. @default "0s" */
-  corruptCheckTime: setting(promotedVariable("CORRUPT_CHECK_TIME"), duration()),
+  corruptCheckTime: durationSetting(promotedVariable("CORRUPT_CHECK_TIME")),
   /**
    * Let the leader compare the members' hashes of compacted revisions, which is cheap.
    * @default true - needs 3.5.5 or newer
@@ -167,7 +158,7 @@ export const SETTINGS = {
   ),
   /** Interval of `compactHashCheck`. @default "1m" */
   // etcd does not start with zero: Validate in embed/config.go.
-  compactHashCheckTime: setting(promotedVariable("COMPACT_HASH_CHECK_TIME", "3.5.5"), duration({ min: 1 })),
+  compactHashCheckTime: durationSetting(promotedVariable("COMPACT_HASH_CHECK_TIME", "3.5.5"), { min: 1 }),
 
   // Requests, connections, watches and leases
 
@@ -185,21 +176,20 @@ export const SETTINGS = {
     integer({ min: 1, max: 2 ** 32 - 1 }),
   ),
   /** Minimum interval of a client's keepalive pings. @default "5s" */
-  grpcKeepaliveMinTime: setting("ETCD_GRPC_KEEPALIVE_MIN_TIME", duration()),
+  grpcKeepaliveMinTime: durationSetting("ETCD_GRPC_KEEPALIVE_MIN_TIME"),
   /** Interval of etcd's keepalive pings to clients; 0 disables them. @default "2h" */
-  grpcKeepaliveInterval: setting("ETCD_GRPC_KEEPALIVE_INTERVAL", duration()),
+  grpcKeepaliveInterval: durationSetting("ETCD_GRPC_KEEPALIVE_INTERVAL"),
   /** Time without a response to a ping after which etcd closes the connection. @default "20s" */
-  grpcKeepaliveTimeout: setting("ETCD_GRPC_KEEPALIVE_TIMEOUT", duration()),
+  grpcKeepaliveTimeout: durationSetting("ETCD_GRPC_KEEPALIVE_TIMEOUT"),
   /**
    * Interval of progress notifications on idle watches, at least 100ms.
    * @default "10m"
    * @see https://github.com/etcd-io/etcd/blob/release-3.5/server/etcdserver/api/v3rpc/watch.go
    */
   // etcd raises lower values to minWatchProgressInterval.
-  watchProgressNotifyInterval: setting(
-    promotedVariable("WATCH_PROGRESS_NOTIFY_INTERVAL"),
-    duration({ min: 100 }),
-  ),
+  watchProgressNotifyInterval: durationSetting(promotedVariable("WATCH_PROGRESS_NOTIFY_INTERVAL"), {
+    min: 100,
+  }),
   /** Keep the remaining TTL of leases when the leader changes. @default false */
   leaseCheckpoint: setting(
     variableThenGate("ETCD_EXPERIMENTAL_ENABLE_LEASE_CHECKPOINT", "LeaseCheckpoint"),
@@ -255,7 +245,9 @@ export const SETTINGS = {
     ),
   ),
   /** TTL of simple tokens, rounded up to seconds. @default "5m" */
-  authTokenTtl: setting("ETCD_AUTH_TOKEN_TTL", duration({ min: 1000 }, "seconds")),
+  authTokenTtl: setting("ETCD_AUTH_TOKEN_TTL", duration({ min: 1000 }), {
+    format: (ms) => String(Math.ceil(ms / 1000)),
+  }),
   /** bcrypt cost of password hashes, 4 to 31. @default 10 */
   bcryptCost: setting("ETCD_BCRYPT_COST", integer({ min: 4, max: 31 })),
   /**
@@ -290,10 +282,10 @@ export const SETTINGS = {
   /** Serve profiles at `/debug/pprof/` on the client URL. @default false */
   enablePprof: setting("ETCD_ENABLE_PPROF", boolean()),
   /** Time after which applying a request is logged as slow. @default "100ms" */
-  warningApplyDuration: setting(promotedVariable("WARNING_APPLY_DURATION"), duration()),
+  warningApplyDuration: durationSetting(promotedVariable("WARNING_APPLY_DURATION")),
   /** Time after which a unary request is logged as slow. @default "300ms" */
   // The upgrade guide lists an experimental name for 3.5, but no 3.5 release has it.
-  warningUnaryRequestDuration: setting(variable("ETCD_WARNING_UNARY_REQUEST_DURATION", "3.6.0"), duration()),
+  warningUnaryRequestDuration: durationSetting(variable("ETCD_WARNING_UNARY_REQUEST_DURATION", "3.6.0")),
   /** Send OpenTelemetry traces. @default false */
   enableDistributedTracing: setting(promotedVariable("ENABLE_DISTRIBUTED_TRACING"), boolean()),
   /** Host and port of the OpenTelemetry collector. @default "localhost:4317" */
@@ -320,7 +312,5 @@ export const SETTINGS = {
 
 /** Validated settings, in bytes and milliseconds. */
 export type EtcdSettings = {
-  readonly [K in keyof typeof SETTINGS]: (typeof SETTINGS)[K] extends SettingRow<infer V, unknown>
-    ? V
-    : never;
+  readonly [K in keyof typeof SETTINGS]: z.output<(typeof SETTINGS)[K]["type"]>;
 };

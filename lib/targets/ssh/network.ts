@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { movedPeerError } from "../../changes/guards";
 import { votersOf, type Situation } from "../../changes/situation";
 import { addressOf } from "../../client";
-import { parseAddress, urlHost, urlOf } from "../../cluster/addresses";
+import { memberAddress, urlHost, urlOf } from "../../cluster/addresses";
 import { quorum, type SshCluster } from "../../cluster/cluster";
 import { quotedCommand } from "../../common/advice";
 import { UsageError } from "../../common/errors";
@@ -17,8 +17,8 @@ const words = (text = ""): string[] => text.split(/\s+/).filter((word) => word !
 /** Leaves out all other words, and addresses on which a member cannot listen. */
 const ipAddressesIn = (texts: readonly string[]): string[] =>
   texts.flatMap((text) => {
-    const parsed = parseAddress(text);
-    return parsed.ok && isIP(text) !== 0 ? parsed.value : [];
+    const parsed = memberAddress.safeParse(text);
+    return parsed.success && isIP(text) !== 0 ? parsed.data : [];
   });
 
 const addressesOf = ({ members }: SshCluster): string[] => [

@@ -5,7 +5,6 @@ import { parseBackupName, type Restore } from "../../backups/backup";
 import { memberAddress } from "../../cluster/addresses";
 import { quorum } from "../../cluster/cluster";
 import { CLUSTER_NAME, dataFolder, HOST_KEY, MEMBER_NAME, SSH_HOST } from "../../cluster/definition";
-import { optional, required } from "../../cluster/value-types";
 
 const backupFile = z.string().refine((name) => parseBackupName(name) !== undefined);
 
@@ -53,13 +52,13 @@ export const recordSchema = identitySchema.extend({
   /** Grows with each change. It is 0 if the record was never saved, or is invalid. */
   serial: z.number().nonnegative(),
   /** `etcd.dataDir`; unknown if the serial is 0. */
-  dataDir: optional(dataFolder),
+  dataDir: dataFolder.optional(),
   /** Including those that are about to join or leave. */
   machines: z.array(
     z.object({
       name: z.string().regex(MEMBER_NAME),
-      address: required(memberAddress),
-      clientAddress: optional(memberAddress),
+      address: memberAddress,
+      clientAddress: memberAddress.optional(),
       sshHost: z.string().regex(SSH_HOST).optional(),
       hostKey: z.string().regex(HOST_KEY).optional(),
     }),
