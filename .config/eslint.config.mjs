@@ -86,6 +86,15 @@ const directWrite = {
   message: "Use lib/common/print.ts, which escapes text from other programs.",
 };
 
+const COMMAND =
+  "/cdktf-etcd (up|down|roll|restore|backup|verify|status|logs|defrag|grant|etcdctl|pki )(?! --help)/";
+
+const bareCommand = {
+  // Help texts are not about a particular cluster.
+  selector: `:matches(Literal[value=${COMMAND}], TemplateElement[value.raw=${COMMAND}]):not(CallExpression[callee.property.name=/^(addHelpText|examples)$/] > TemplateLiteral > *)`,
+  message: "Use lib/common/advice.ts, which adds the options that select the cluster.",
+};
+
 const targetComparison = {
   selector: [
     // `via` is a kind of tunnel, and `path` a key of the definition.
@@ -258,18 +267,20 @@ export default tseslint.config(
     files: ["lib/**/*.ts"],
     ignores: ["lib/common/print.ts", "lib/cli/output/*.ts"],
     rules: {
-      "no-restricted-syntax": ["error", directWrite],
+      "no-restricted-syntax": ["error", bareCommand, directWrite],
     },
   },
   // A later list of a rule replaces the earlier one.
   {
     files: ["lib/{cli,operations,connection}/**/*.ts"],
-    rules: { "no-restricted-syntax": ["error", directWrite, targetComparison] },
+    rules: { "no-restricted-syntax": ["error", bareCommand, directWrite, targetComparison] },
   },
   {
     files: ["lib/cli/output/*.ts"],
-    rules: { "no-restricted-syntax": ["error", targetComparison] },
+    rules: { "no-restricted-syntax": ["error", bareCommand, targetComparison] },
   },
+  // Applications use lib/client, and have no options of the CLI.
+  { files: ["lib/client/*.ts"], rules: { "no-restricted-syntax": ["error", directWrite] } },
   {
     files: ["test/**/*.ts"],
     rules: {

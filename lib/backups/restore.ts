@@ -54,7 +54,7 @@ export function refuseDuringRestore(record: Restore | undefined): void {
 
 export const unfinishedRestoreError = (record: Restore): ExternalError =>
   new ExternalError("a restore of this cluster is not finished", {
-    remedy: `${hasMixedData(record) ? "" : `to cancel it, run ${quotedCommand("up")}; `}to finish it, run \`${commandFor("restore")} --from ${backupName(record.backup)}\``,
+    remedy: `${hasMixedData(record) ? "" : `to cancel it, run ${quotedCommand("up")}; `}to finish it, run ${quotedCommand(`restore --from ${backupName(record.backup)}`)}`,
   });
 
 /**

@@ -1,6 +1,6 @@
 import { commonNameOf, type TlsOptions } from "../client";
 import { OPERATOR } from "../cluster/pki-layout";
-import { AS_OPERATOR, commandFor, quotedCommand, type Selection } from "../common/advice";
+import { AS_OPERATOR, commandFor, type Selection } from "../common/advice";
 import { quoteForShell } from "../common/messages";
 import type { EndpointOptions } from "./endpoint-options";
 
@@ -31,7 +31,7 @@ export function explainDenied(
   }
   return {
     message: `permission denied for user ${name}`,
-    remedy: `${quotedCommand("grant", AS_OPERATOR)} creates users and permissions; to list the permissions of this user, run: ${commandFor("etcdctl")} user get ${quoteForShell(name)} --detail`,
+    remedy: `the command \`grant\` creates users and permissions; to list the permissions of this user, run: ${commandFor("etcdctl")} user get ${quoteForShell(name)} --detail`,
   };
 }
 

@@ -50,7 +50,10 @@ async function findOutputs(options: DeployedOptions): Promise<ClusterOutputs> {
   const deployments = [await targetOf(cluster), ...others];
   for (const { state } of deployments) {
     const outputs = await state.readOutput();
-    if (outputs !== undefined) return outputsFrom(outputs, state.name);
+    if (outputs === undefined) continue;
+    const found = outputsFrom(outputs, state.name);
+    if (found.target !== cluster.target) addToSelection({ target: found.target });
+    return found;
   }
   throw new ExternalError(
     `cluster ${cluster.name} is not deployed (no ${joinOr(deployments.map(({ state }) => state.name))})`,

@@ -6,6 +6,7 @@ import { S3BucketMetric } from "@cdktf/provider-aws/lib/s3-bucket-metric";
 import type { Construct } from "constructs";
 import { BACKUP_KEYS } from "../cluster/bucket";
 import type { AwsCluster } from "../cluster/cluster";
+import { commandFor } from "../common/advice";
 import type { Account } from "./account";
 import type { Storage } from "./bucket";
 import type { MemberInstance } from "./member-instance";
@@ -24,6 +25,10 @@ const REBOOT_AFTER_MINUTES = 5;
 const MAX_BACKUP_AGE_SECONDS = 2 * 3600;
 /** Short, because a failed download in the same period hides a successful upload. */
 const BACKUP_PERIOD_SECONDS = 300;
+
+/** It has no `--cluster`, because a different path to the definition must not change the alarms. */
+const verifyCommand = ({ stackOption }: AwsCluster): string =>
+  commandFor("verify", { cluster: "", stack: stackOption, target: "aws" });
 
 interface AlarmsProps {
   readonly account: Account;
@@ -55,7 +60,7 @@ export function addAlarms(scope: Construct, cluster: AwsCluster, props: AlarmsPr
     };
     new CloudwatchMetricAlarm(parent, "status_alarm", {
       alarmName: `${prefix}${member.name}/status`,
-      alarmDescription: `The instance of ${member.name} is stopped, or fails its status checks. Run: cdktf-etcd verify`,
+      alarmDescription: `The instance of ${member.name} is stopped, or fails its status checks. Run: ${verifyCommand(cluster)}`,
       ...failedCheck,
       metricName: "StatusCheckFailed",
       evaluationPeriods: NOTIFY_AFTER_MINUTES,
@@ -80,7 +85,7 @@ export function addAlarms(scope: Construct, cluster: AwsCluster, props: AlarmsPr
   if (cluster.etcd.backup === undefined) return;
   new CloudwatchMetricAlarm(scope, "backup_alarm", {
     alarmName: `${prefix}backup`,
-    alarmDescription: "No hourly backup was uploaded for two hours. Run: cdktf-etcd verify",
+    alarmDescription: `No hourly backup was uploaded for two hours. Run: ${verifyCommand(cluster)}`,
     ...noUploads(scope, props.storage),
     ...notify,
     tags: tagsFor(cluster, `${cluster.name}-backup`),

@@ -51,7 +51,7 @@ const VERIFY_TIMEOUT_MS = 60_000;
 export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
   if (options.stack !== undefined)
     throw new UsageError("`up` does not deploy your own stack", {
-      remedy: `run ${quotedCommand("up")}`,
+      remedy: `run ${quotedCommand(options.dryRun === true ? "up --dry-run" : "up")}`,
     });
   return deploy(await loadCluster(options, "local"), { command: "up", restart: [] }, options, io);
 }

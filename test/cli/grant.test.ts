@@ -115,7 +115,7 @@ users with full access: operator and root
       const denied = await as("my-app", command.join(" "));
       expect(denied).toMatchObject({ code: EXIT.external, stdout: "" });
       expect(denied.stderr).toMatch(
-        /^error: permission denied for user my-app\n {2}`cdktf-etcd grant` creates users and permissions; to list the permissions of this user, run: cdktf-etcd etcdctl --endpoints .* user get my-app --detail\n$/,
+        /^error: permission denied for user my-app\n {2}the command `grant` creates users and permissions; to list the permissions of this user, run: cdktf-etcd etcdctl --endpoints .* user get my-app --detail\n$/,
       );
     }
   });

@@ -1,3 +1,4 @@
+import { quotedCommand } from "../../common/advice";
 import { joinAnd } from "../../common/messages";
 import type { ParsedDefinition } from "../definition";
 import {
@@ -222,7 +223,7 @@ export const etcdRules: readonly Rule[] = [
         yield mistakeAt(
           "auth",
           `needs the certificates of \`cdktf-etcd pki\`: with ${tls === false ? "tls: false" : "your own certificates"}, no user could log in`,
-          'remove it, then create the users and run `cdktf-etcd etcdctl auth enable`: see "Enable it by hand" in docs/applications.md',
+          `remove it, then create the users and run ${quotedCommand("etcdctl auth enable")}: see "Enable it by hand" in docs/applications.md`,
         );
     },
   },
