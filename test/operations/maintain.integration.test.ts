@@ -182,6 +182,14 @@ test("maintain: defragments all members if it is worth it", async () => {
   expect(Math.abs(Number(freedMb) - (beforeMb - afterMb)), output).toBeLessThan(2);
 });
 
+test("maintain: warns if it has chosen the local cluster, and there are certificates for AWS", async () => {
+  await project.write("both.yaml", `${read("cluster.yaml")}aws: { region: eu-central-1 }\n`);
+  await project.succeeds("pki", "init", "--cluster", "both.yaml");
+  const { stderr } = await project.run(["maintain", "--cluster", "both.yaml"]);
+  await shell("rm -r pki/e2e pki/.gitignore");
+  expect(stderr).toContain("does not check pki/e2e; for that cluster, add --target aws");
+});
+
 test("maintain.sh: saves renewed files and reports the failure if a later task fails", async () => {
   const page = readFileSync(join(packageRoot(), "docs", "maintenance.md"), "utf8");
   await project.write("maintain.sh", /```sh\n(#!\/bin\/sh\n.*?)```/s.exec(page)![1]!);

@@ -154,12 +154,12 @@ test.each([
     ...["-days", "3650", "-subj", "/O=Example/CN=CA by hand", "-addext", "keyUsage=critical,keyCertSign"],
   );
   const before = project.read(clientCa.certFile);
-  const steps = await project.ensure();
+  const steps = await project.ensure(CLUSTER);
   expect(steps.slice(0, 2).map(({ kind, certFile }) => [kind, certFile])).toEqual([
     ["kept", clientCa.certFile],
     ["created", peerCa.certFile],
   ]);
   expect(project.read(clientCa.certFile)).toBe(before);
   expect(await verify(project, clientCa, server("etcd-0"))).toBe(`${server("etcd-0").certFile}: OK`);
-  expect(project.mistakes()).toEqual([]);
+  expect(project.mistakes(CLUSTER)).toEqual([]);
 });
