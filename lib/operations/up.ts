@@ -81,7 +81,6 @@ async function deploy(
   io: UpIo,
 ): Promise<UpResult> {
   const { dryRun = false } = options;
-  io.onLine(headline(cluster));
   const result = await withCluster(cluster, { ...options, ...request }, io, change);
   // Only the check waits for the last member of a roll, and compares the data of members that have started together.
   if (cluster.postDeployCheck || dryRun || request.command === "roll" || result.hasChangedMembers === true)
@@ -104,6 +103,7 @@ export async function withCluster<T>(
   const open = openOptions(given, io, stepTimeoutMs);
   const { dryRun = false, allowDowntime = false } = given;
   const options = { ...given, dryRun, allowDowntime: allowDowntime || !asks, timeoutMs: open.timeoutMs };
+  io.onLine(headline(cluster));
   const target = await targetOf(cluster);
   return trackChanges((onChange) =>
     target.open(dryRun ? "read" : "change", open, (deployment) => {
