@@ -55,6 +55,8 @@ async function findOutputs(options: DeployedOptions): Promise<ClusterOutputs> {
     if (found.target !== cluster.target) addToSelection({ target: found.target });
     return found;
   }
+  // A definition that is invalid only on AWS or over SSH hides the cluster there, so its errors are the answer.
+  await loadCluster(options, "remote-first");
   throw new ExternalError(
     `cluster ${cluster.name} is not deployed (no ${joinOr(deployments.map(({ state }) => state.name))})`,
     {
