@@ -1,4 +1,4 @@
-import { reportError, withMissingChecksums } from "../lib/cli/report-error";
+import { reportError } from "../lib/cli/report-error";
 import { loadCluster } from "../lib/project/definition-file";
 
 /** The CDKTF app (cdktf.json): reads the definition and writes the Terraform configuration of one stack. */
@@ -9,7 +9,7 @@ async function synthesize(): Promise<void> {
     const app = await buildApp(cluster);
     app.synth();
   } catch (error) {
-    process.exitCode = reportError(await withMissingChecksums(error));
+    process.exitCode = reportError(error);
   }
 }
 

@@ -51,7 +51,7 @@ async function checksumOf({ release, name }: Archive, search: EtcdSearch): Promi
   if (process.platform === "linux") return expectedSha256(search, release);
   const { downloadBaseUrl, signal } = search;
   const url = checksumsUrl(release, downloadBaseUrl);
-  return (await fetchChecksums(url, { signal, timeoutMs: 10_000 })).get(name);
+  return (await fetchChecksums(url, signal)).get(name);
 }
 
 async function fetchRelease(search: EtcdSearch, archive: Archive, sha256: string): Promise<FoundEtcd> {

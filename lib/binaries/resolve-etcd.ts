@@ -12,7 +12,6 @@ import { ExternalError } from "../common/errors";
 import { explainSystemError, joinOr } from "../common/messages";
 import { findOnPath } from "../common/run-program";
 import { defaultCacheDir } from "../downloads/cache";
-import { fillInChecksums } from "../downloads/download";
 import {
   hostArchitecture,
   readRelease,
@@ -137,7 +136,7 @@ async function searchSources(search: EtcdSearch, options: ResolveEtcdOptions): P
       `${search.program} ${wanted} not found${isKept ? " (the release that the members run)" : ""}:`,
       ...tried.map((miss) => `  - ${miss}`),
     ].join("\n"),
-    { remedy: await remedyFor(search, options) },
+    { remedy: remedyFor(search, options) },
   );
 }
 
@@ -146,7 +145,7 @@ function downloadableRelease(wanted: string | undefined): string | undefined {
   return PINNED_RELEASES.find((release) => minorVersion(release) === wanted) ?? wanted;
 }
 
-async function remedyFor(search: EtcdSearch, options: ResolveEtcdOptions): Promise<string> {
+function remedyFor(search: EtcdSearch, options: ResolveEtcdOptions): string {
   const { release, members, offline } = options;
   if (offline)
     return `run ${quotedCommand("up")}, which downloads it before it stops a member, or install it in PATH`;
@@ -160,15 +159,15 @@ async function remedyFor(search: EtcdSearch, options: ResolveEtcdOptions): Promi
   if (!isEtcd) return joinOr(ways);
   if (members !== undefined) ways.push("set etcd.release to upgrade all members");
   else if (release !== undefined) ways.push("remove etcd.release to use any supported release");
-  const advice = release === undefined ? "" : await adviceToPin(search, release);
+  const advice = release === undefined ? "" : adviceToPin(search, release);
   return `${joinOr(ways)}${advice}`;
 }
 
 /** Advice for a release that can only be downloaded with a checksum. */
-async function adviceToPin(search: EtcdSearch, release: string): Promise<string> {
-  const { architecture, downloadBaseUrl, signal } = search;
+function adviceToPin(search: EtcdSearch, release: string): string {
+  const { architecture, downloadBaseUrl } = search;
   if (process.platform !== "linux" || architecture === undefined) return "";
   if (expectedSha256(search, release) !== undefined) return "";
   const advice = pinningAdvice(release, [architecture], downloadBaseUrl);
-  return `\nto download etcd ${release}, ${await fillInChecksums(advice, { signal })}`;
+  return `\nto download etcd ${release}, ${advice}`;
 }

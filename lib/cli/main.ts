@@ -4,7 +4,7 @@ import { ExternalError } from "../common/errors";
 import type { DefinitionOptions } from "../project/definition-file";
 import { writeStepError } from "../terraform/step-error";
 import { EXIT } from "./exit-codes";
-import { reportError, withMissingChecksums } from "./report-error";
+import { reportError } from "./report-error";
 
 /**
  * Runs the CLI, then exits explicitly: half-open etcd3 connections would otherwise keep the process alive for minutes.
@@ -39,7 +39,7 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
     return result;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
-    const code = reportError(await withMissingChecksums(error, signal));
+    const code = reportError(error);
     const [message = ""] = (error instanceof Error ? error.message : String(error)).split("\n");
     writeStepError(message);
     return signal.aborted ? EXIT.interrupted : code;

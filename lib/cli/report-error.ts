@@ -2,7 +2,6 @@ import { EndpointProblem, isOutOfReach } from "../client";
 import { CdktfEtcdError, DefinitionError, ExternalError, UsageError } from "../common/errors";
 import { counted, reasonOf } from "../common/messages";
 import { printNotice } from "../common/print";
-import { fillInChecksums } from "../downloads/download";
 import { EXIT, type ExitCode } from "./exit-codes";
 
 const UNCHANGED = {
@@ -38,17 +37,6 @@ export function reportError(error: unknown): ExitCode {
     `internal error in cdktf-etcd, please report it:\n${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,
   );
   return EXIT.bug;
-}
-
-/** Adds the published checksums of an unpinned release to the advice of a definition error. */
-export async function withMissingChecksums(error: unknown, signal?: AbortSignal): Promise<unknown> {
-  if (!(error instanceof DefinitionError)) return error;
-  const mistakes = error.mistakes.map(async (mistake) =>
-    mistake.remedy === undefined
-      ? mistake
-      : { ...mistake, remedy: await fillInChecksums(mistake.remedy, { signal }) },
-  );
-  return new DefinitionError(await Promise.all(mistakes));
 }
 
 /** Explains a missing peer dependency. They are optional, because only deploys need them, and they take 400 MB. */

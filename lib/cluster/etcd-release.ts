@@ -231,11 +231,7 @@ function defaultRelease(): string {
   return newest;
 }
 
-/**
- * How to use a release that is not pinned: the lines for the definition, each checksum as the placeholder `<sha256 of
- * FILE>`. This layer does no I/O; `fillInChecksums` in `lib/downloads` replaces the placeholders when the URL is
- * reachable.
- */
+/** How to use a release that is not pinned: the lines for the definition, with a placeholder for each checksum. */
 export function pinningAdvice(
   release: string,
   architectures: readonly Architecture[],

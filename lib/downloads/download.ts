@@ -126,12 +126,6 @@ function dispatcherFor(server: URL, requested: URL): Undici.Dispatcher {
 
 const MAX_CHECKSUMS_BYTES = 1_000_000;
 
-export interface ChecksumsOptions {
-  /** Limit for the whole download. Short, because an error message waits for it. @default 3000 */
-  readonly timeoutMs?: number;
-  readonly signal?: AbortSignal | undefined;
-}
-
 /**
  * Reads a `SHA256SUMS` file, as sha256sum(1) writes it.
  * @returns SHA-256 in lowercase hexadecimal digits by file name
@@ -139,24 +133,12 @@ export interface ChecksumsOptions {
  */
 export async function fetchChecksums(
   url: string,
-  { timeoutMs = 3_000, signal }: ChecksumsOptions = {},
+  signal?: AbortSignal,
 ): Promise<ReadonlyMap<string, string>> {
-  const limits = { answerTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs, maxBytes: MAX_CHECKSUMS_BYTES };
-  const text = await readText(get({ url, signal, attempts: 1, ...limits }));
+  const text = await readText(get({ url, signal, maxBytes: MAX_CHECKSUMS_BYTES }));
   const checksums = new Map(
     [...text.matchAll(/^([0-9a-f]{64}) [ *](\S+)$/gim)].map(([, sum, file]) => [file!, sum!.toLowerCase()]),
   );
   if (checksums.size === 0) throw new ExternalError(`${url} is not a list of SHA-256 checksums`);
   return checksums;
-}
-
-/** Replaces `<sha256 of FILE>` in advice that contains the URL of a `SHA256SUMS` file, if that can be downloaded. */
-export async function fillInChecksums(advice: string, options?: ChecksumsOptions): Promise<string> {
-  const url = /https?:\/\/\S+\/SHA256SUMS/.exec(advice)?.[0];
-  if (url === undefined) return advice;
-  const checksums = await fetchChecksums(url, options).catch(() => new Map<string, string>());
-  return advice.replace(
-    /<sha256 of (\S+)>/g,
-    (placeholder, file: string) => checksums.get(file) ?? placeholder,
-  );
 }

@@ -190,12 +190,11 @@ test("resolveEtcd: never replaces a pinned release, and the error lists all sour
 
 test("resolveEtcd: does not download an unpinned release, and the error contains the lines that pin it", async () => {
   const tarball = `etcd-v3.9.1-linux-${ARCHITECTURE}.tar.gz`;
-  server.answerWith((_, response) => response.end(`${server.sha256}  ${tarball}\n`));
   const error = await failureOf(resolve({ release: "3.9.1" }));
   expect(error.message).toContain(`release: no checksum for ${tarball}`);
-  expect(server.requests).toEqual(["/v3.9.1/SHA256SUMS"]);
+  expect(server.requests).toEqual([]);
   expect(error.remedy).toContain(
-    `\n  etcd:\n    release: 3.9.1\n    sha256:\n      ${ARCHITECTURE}: ${server.sha256}\n`,
+    `\n  etcd:\n    release: 3.9.1\n    sha256:\n      ${ARCHITECTURE}: <sha256 of ${tarball}>\n`,
   );
 });
 
