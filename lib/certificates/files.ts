@@ -16,10 +16,15 @@ export interface PemFile {
   readonly content: Buffer;
 }
 
-export interface FileProblem {
+export interface FileProblem extends Advice {
   readonly kind: "missing" | "unreadable" | "encrypted" | "unusable" | "wrong-key" | Fault["kind"];
-  readonly message: string;
-  readonly remedy: string;
+  /** The parts of a message that begins with the title of a file. */
+  readonly about?: { readonly title: string; readonly fault: string };
+}
+
+/** @param fault continues the title of the file: `does not exist` */
+export function problemOf(kind: FileProblem["kind"], title: string, fault: string, remedy = ""): FileProblem {
+  return { kind, message: `${title} ${fault}`, about: { title, fault }, remedy };
 }
 
 export interface Advice {
@@ -47,7 +52,7 @@ export function readPemFile(path: string, origin?: string, folder = ""): PemFile
     const { code } = error as NodeJS.ErrnoException;
     const remedy = readingRemedy(path, code);
     return code === "ENOENT"
-      ? { kind: "missing", message: `${title} does not exist`, remedy }
+      ? problemOf("missing", title, "does not exist", remedy)
       : { kind: "unreadable", message: `cannot read ${title}: ${reasonOf(error)}`, remedy };
   }
 }
@@ -98,12 +103,12 @@ function fileProblems(
   if (isUsable) return [];
   if (expected === "private key" && content.includes("ENCRYPTED")) {
     const [from, to] = [path, newFile(path, ".key")].map(quoteForShell);
-    const message = `${title} is encrypted with a passphrase, which etcd does not support`;
+    const fault = "is encrypted with a passphrase, which etcd does not support";
     const remedy = `remove the passphrase, and use the new file: openssl pkey -in ${from} -out ${to}`;
-    return [{ kind: "encrypted", message, remedy }];
+    return [problemOf("encrypted", title, fault, remedy)];
   }
   const remedy = 'see "File formats" in docs/certificates.md';
-  return [{ kind: "unusable", message: `${title} is not a PEM ${expected}`, remedy }];
+  return [problemOf("unusable", title, `is not a PEM ${expected}`, remedy)];
 }
 
 /** Like etcd, expects the certificate of the key first, followed by those of its CAs. */
@@ -111,20 +116,14 @@ function matchProblems(cert: PemFile, key: PemFile): FileProblem[] {
   const [first, ...others] = certificatesIn(cert.content);
   const privateKey = privateKeyIn(key.content);
   if (first === undefined || privateKey === undefined || first.checkPrivateKey(privateKey)) return [];
+  if (others.some((other) => other.checkPrivateKey(privateKey))) {
+    const fault = `begins with the certificate of "${subjectOf(first)}", which does not belong to the key`;
+    const remedy = "move the certificate of the key to the beginning of the file";
+    return [problemOf("wrong-key", cert.title, fault, remedy)];
+  }
   const [certPath, keyPath] = [cert.path, key.path].map(quoteForShell);
-  return [
-    others.some((other) => other.checkPrivateKey(privateKey))
-      ? {
-          kind: "wrong-key",
-          message: `${cert.title} begins with the certificate of "${subjectOf(first)}", which does not belong to the key`,
-          remedy: "move the certificate of the key to the beginning of the file",
-        }
-      : {
-          kind: "wrong-key",
-          message: `${key.title} does not belong to ${cert.title}`,
-          remedy: `use the key of the certificate. Both commands must print the same: openssl x509 -noout -pubkey -in ${certPath}; openssl pkey -pubout -in ${keyPath}`,
-        },
-  ];
+  const remedy = `use the key of the certificate. Both commands must print the same: openssl x509 -noout -pubkey -in ${certPath}; openssl pkey -pubout -in ${keyPath}`;
+  return [problemOf("wrong-key", key.title, `does not belong to ${cert.title}`, remedy)];
 }
 
 /** Why the other side of a connection would reject a certificate. */
@@ -140,13 +139,12 @@ export function certificateProblems(
       "replace the certificate of this CA with a new one with the same key, here and in the files of the members",
     "not-yet-valid": "correct the clock of this machine",
   };
-  return faultsOf(chain, requirements, now).map(({ kind, message }) => ({
-    kind,
-    message: `${title} ${message}`,
-    remedy:
+  return faultsOf(chain, requirements, now).map(({ kind, message }) => {
+    const remedy =
       remedies[kind] ??
-      `create a request, and have your CA sign it: ${requestCommand(chain[0]!, path, requirements)}`,
-  }));
+      `create a request, and have your CA sign it: ${requestCommand(chain[0]!, path, requirements)}`;
+    return problemOf(kind, title, message, remedy);
+  });
 }
 
 /** Keeps the subject, which is the name of an etcd user for client certificates. */

@@ -5,6 +5,7 @@ import { canonicalName, endOf, isSignedBy, namesOf } from "../certificates/facts
 import {
   certificateProblems,
   isPemFile,
+  problemOf,
   readPemFile,
   tlsProblems,
   type FileProblem,
@@ -49,19 +50,11 @@ export function examineAuthority(plan: AuthorityPlan, { projectDir, now }: Pki):
   if (keyProblem?.kind === "unreadable" || keyProblem?.kind === "unusable") problems.push(keyProblem);
   if (isPemFile(ca) && certificate !== undefined) {
     if (!certificate.ca || !certificate.checkIssued(certificate))
-      problems.push({
-        kind: "unsuitable",
-        message: `${certFile} is not a self-signed CA certificate`,
-        remedy: "",
-      });
+      problems.push(problemOf("unsuitable", certFile, "is not a self-signed CA certificate"));
     const faults = certificateProblems(ca, {}, now, [certificate]);
     problems.push(...faults.filter(({ kind }) => kind !== "unsuitable"));
     if (key !== undefined && signing === undefined)
-      problems.push({
-        kind: "wrong-key",
-        message: `${keyFile} does not belong to ${certFile}`,
-        remedy: "",
-      });
+      problems.push(problemOf("wrong-key", keyFile, `does not belong to ${certFile}`));
   }
   return {
     plan,
@@ -87,7 +80,7 @@ export function examineLeaf(plan: LeafPlan, authority: Authority, { projectDir, 
   const faults = certificateProblems(cert, requirements, now);
   const [certificate] = certificatesIn(cert.content);
   if (!plan.hasCommonName && /^CN=/m.test(certificate?.subject ?? ""))
-    faults.push({ kind: "unsuitable", message: `${plan.certFile} had a common name`, remedy: "" });
+    faults.push(problemOf("unsuitable", plan.certFile, "had a common name"));
   return {
     plan,
     certificate,
@@ -105,8 +98,8 @@ export function droppedNames({ plan, certificate }: Leaf): string[] {
 /** Reports a server certificate with names that were removed from the definition. */
 export function withRemovedNames(leaf: Leaf): Leaf {
   if (droppedNames(leaf).length === 0 || leaf.problems.length > 0) return leaf;
-  const message = `${leaf.plan.certFile} has names that are not in the definition`;
-  return { ...leaf, problems: [{ kind: "unsuitable", message, remedy: "" }] };
+  const fault = "has names that are not in the definition";
+  return { ...leaf, problems: [problemOf("unsuitable", leaf.plan.certFile, fault)] };
 }
 
 /** Reports a certificate from before an edit of `tls.lifetime`. It is still valid, so this needs no missing CA key. */
@@ -120,8 +113,8 @@ export function withOtherLifetime(leaf: Leaf, authority: Authority, { lifetimeMs
     (actualMs < lifetimeMs && endsWithItsCa(certificate, authority))
   )
     return leaf;
-  const message = `${plan.certFile} has a lifetime of ${formatDays(actualMs)}, not ${formatDays(lifetimeMs)}`;
-  return { ...leaf, problems: [{ kind: "unsuitable", message, remedy: "" }] };
+  const fault = `has a lifetime of ${formatDays(actualMs)}, not ${formatDays(lifetimeMs)}`;
+  return { ...leaf, problems: [problemOf("unsuitable", plan.certFile, fault)] };
 }
 
 /** Whether the certificate ends with its CA, so that a new one would not last longer. */
@@ -133,12 +126,11 @@ export function endsWithItsCa(certificate: X509Certificate, { trusted, signer }:
 
 /** All problems of a certificate and its key in one line: `does not exist; is not valid for …`. */
 export function reasons(certFile: string, problems: readonly FileProblem[]): string {
-  return problems.map(({ message }) => message.replace(`${certFile} `, "")).join("; ");
+  return problems.map(({ about, message }) => (about?.title === certFile ? about.fault : message)).join("; ");
 }
 
 /** Keys that other users can read. `up` and `pki init` restrict them; plans and lists only report them. */
 export function modeProblems({ keyFile }: AuthorityPlan | LeafPlan, { projectDir }: Pki): FileProblem[] {
   if (!isOpenToOthers(join(projectDir, keyFile))) return [];
-  const message = `${keyFile} is accessible to other users`;
-  return [{ kind: "unsuitable", message, remedy: `run chmod 600 ${keyFile}` }];
+  return [problemOf("unsuitable", keyFile, "is accessible to other users", `run chmod 600 ${keyFile}`)];
 }

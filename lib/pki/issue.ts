@@ -299,7 +299,7 @@ function missingSigner(
   );
   return [
     {
-      ...keyProblem,
+      kind: keyProblem.kind,
       message: `${keyProblem.message}, but is needed to sign ${files.join(", ")}`,
       remedy:
         keyProblem.kind === "missing"

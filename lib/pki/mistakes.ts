@@ -1,5 +1,5 @@
 import { formatDay, timeUntil } from "../certificates/facts";
-import { isPemFile, readPemFile, type FileProblem } from "../certificates/files";
+import { isPemFile, readPemFile, type Advice, type FileProblem } from "../certificates/files";
 import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import { pkiAdvice } from "./advice";
 import { examineLeaf, modeProblems, type Authority, type Leaf } from "./examine";
@@ -74,10 +74,7 @@ export function leafProblems({ problems }: Leaf, { advice }: Pki): FileProblem[]
 }
 
 /** Valid certificates that expire soon: in the last third of their life, at most 30 days; CAs, 180 days. */
-export function pkiWarnings(
-  cluster: Cluster,
-  options: PkiOptions = {},
-): Pick<FileProblem, "message" | "remedy">[] {
+export function pkiWarnings(cluster: Cluster, options: PkiOptions = {}): Advice[] {
   if (!hasManagedPki(cluster)) return [];
   return listCertificates(cluster, options).flatMap(({ certificate, certFile, purpose, owner }) => {
     if (certificate?.endsSoon !== true || certificate.daysLeft < 0) return [];

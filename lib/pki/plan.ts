@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import type { Cluster, Target } from "../cluster/cluster";
+import type { Cluster, Member, Target } from "../cluster/cluster";
 import {
   MEMBER_CERTIFICATES,
   OPERATOR,
@@ -64,7 +64,6 @@ export function planPki(cluster: Cluster, options: PkiOptions = {}): Pki {
   assertManagedPki(cluster);
   const { name: clusterName, target } = cluster;
   const layout = pkiLayout(cluster);
-  const memberNames = cluster.members.map(({ name }) => name);
   return {
     projectDir,
     now,
@@ -73,16 +72,16 @@ export function planPki(cluster: Cluster, options: PkiOptions = {}): Pki {
     target,
     advice: pkiAdvice(cluster),
     layout,
-    memberNames,
+    memberNames: cluster.members.map(({ name }) => name),
     authorities: {
       client: authority(clusterName, "client", layout.clientCa),
       peer: authority(clusterName, "peer", layout.peerCa),
     },
     leaves: [
-      ...memberNames.flatMap((owner): LeafPlan[] => {
-        const names = subjectNames(cluster, owner);
+      ...cluster.members.flatMap((member): LeafPlan[] => {
+        const names = subjectNames(cluster, member);
         const serverNames = [...new Set([...names, ...(cluster.tls?.extraNames ?? [])])];
-        return memberPlans(layout, owner, { server: serverNames, peer: names });
+        return memberPlans(layout, member.name, { server: serverNames, peer: names });
       }),
       clientPlan(layout, OPERATOR),
     ],
@@ -128,19 +127,18 @@ function assertManagedPki(cluster: Cluster): void {
 }
 
 /** The subject alternative names of a member: IP addresses first, then DNS names. */
-function subjectNames(cluster: Cluster, memberName: string): string[] {
+function subjectNames(cluster: Cluster, { name, address, clientAddress = address }: Member): string[] {
   const domain = cluster.target === "aws" ? cluster.aws.dns?.domain : undefined;
   const names = [
-    ...cluster.members
-      .filter(({ name }) => name === memberName)
-      .flatMap(({ address, clientAddress = address }) => [address, clientAddress]),
+    address,
+    clientAddress,
     // For etcd's HTTP gateway, and for users on the machine.
-    ...["127.0.0.1", "localhost", memberName],
+    ...["127.0.0.1", "localhost", name],
     // etcd checks the domain itself in SRV discovery.
-    ...(domain === undefined ? [] : [`${memberName}.${domain}`, domain]),
+    ...(domain === undefined ? [] : [`${name}.${domain}`, domain]),
   ];
   return [...new Set(names)]
-    .filter((name) => isIP(name) !== 0 || isDnsName(name))
+    .filter((each) => isIP(each) !== 0 || isDnsName(each))
     .toSorted((a, b) => Math.sign(isIP(b)) - Math.sign(isIP(a)));
 }
 

@@ -3,6 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { endOf, isSignedBy } from "../certificates/facts";
+import { problemOf } from "../certificates/files";
 import { privateKeyIn } from "../certificates/pem";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
@@ -161,11 +162,8 @@ function refuseOldCertificates(newCas: NewCas, pki: Pki): void {
     allLeaves(pki).flatMap((leaf) => {
       const { certificate } = examineLeaf(leaf, authorities[leaf.plane], pki);
       if (certificate === undefined || isSignedBy(certificate, newCas[leaf.plane])) return [];
-      return {
-        kind: "unknown-ca",
-        message: `${leaf.certFile} still needs the old CA`,
-        remedy: `${pki.advice.renew(leaf.owner)}, deploy the new certificate, then try again`,
-      };
+      const remedy = `${pki.advice.renew(leaf.owner)}, deploy the new certificate, then try again`;
+      return problemOf("unknown-ca", leaf.certFile, "still needs the old CA", remedy);
     }),
   );
 }

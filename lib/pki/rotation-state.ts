@@ -2,6 +2,7 @@ import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isSignedBy } from "../certificates/facts";
+import { problemOf } from "../certificates/files";
 import { certificatesIn } from "../certificates/pem";
 import type { Authority, Leaf } from "./examine";
 import { authoritiesOf, fileExists } from "./inventory";
@@ -46,6 +47,6 @@ export function withOldCaProblem(leaf: Leaf, { signer }: Authority): Leaf {
   const { plan, certificate, problems } = leaf;
   if (plan.purpose === "client" || !certificate || !signer || isSignedBy(certificate, signer.certificate))
     return leaf;
-  const message = `${plan.certFile} needs the old CA`;
-  return { ...leaf, problems: [...problems, { kind: "unknown-ca", message, remedy: "renew it" }] };
+  const problem = problemOf("unknown-ca", plan.certFile, "needs the old CA", "renew it");
+  return { ...leaf, problems: [...problems, problem] };
 }
