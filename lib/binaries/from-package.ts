@@ -68,15 +68,13 @@ async function takePackage(
 ): Promise<SuiteAnswer> {
   const { onProgress } = search;
   onProgress(`searching for the etcd package in ${suite}`);
-  const packages = await etcdPackages(apt);
-  const offer = releaseMismatch(packages.release, search.release);
-  if (offer !== undefined) {
-    return { misses: [`package: ${packages.names[0]} of ${suite} ${offer}`], offered: packages.release };
-  }
-  onProgress(`downloading ${joinAnd(packages.names)} ${packages.release}`);
+  const offered = await packagedRelease(apt);
+  const mismatch = releaseMismatch(offered, search.release);
+  if (mismatch !== undefined) return { misses: [`package: ${PACKAGES[0]} of ${suite} ${mismatch}`], offered };
+  onProgress(`downloading ${joinAnd(PACKAGES)} ${offered}`);
   const unpacked = join(work, "etcd");
   await mkdir(unpacked, { recursive: true });
-  await unpackEtcdPackages(apt, packages, work, unpacked);
+  await unpackEtcdPackages(apt, work, unpacked);
   const { release, problem } = await matchingRelease(join(unpacked, "etcd"), search);
   if (release === undefined) return { misses: [`package: the etcd of ${suite} ${problem}`] };
   const folder = cacheEntry(search, "package", release);
@@ -91,38 +89,23 @@ function hasApt(): boolean {
   return ["apt-get", "dpkg-deb"].every((program) => findOnPath(program).length > 0);
 }
 
-// Since Debian buster and Ubuntu focal, server and client are separate packages.
-const PACKAGE_SETS: readonly (readonly [string, ...string[]])[] = [["etcd-server", "etcd-client"], ["etcd"]];
-
-interface EtcdPackages {
-  readonly names: readonly [string, ...string[]];
-  /** The upstream version of the package. */
-  readonly release: string;
-}
+const PACKAGES = ["etcd-server", "etcd-client"] as const;
 
 /**
- * Finds the etcd packages and their release.
+ * Finds the upstream version of the etcd packages.
  *
  * @throws ExternalError if the archive is not reachable or has no etcd
  */
-export async function etcdPackages(apt: PrivateApt): Promise<EtcdPackages> {
+async function packagedRelease(apt: PrivateApt): Promise<string> {
   // If one of several mirrors is down, the others may still have etcd.
-  let firstError = await apt.update().then(() => undefined, asError);
-  for (const names of PACKAGE_SETS) {
-    try {
-      const version = await apt.newestVersion(names[0]);
-      // A package version is "<upstream>-<revision>", sometimes with an epoch and "+dfsg": deb-version(7).
-      const release = /^(?:\d+:)?(\d+\.\d+\.\d+)/.exec(version)?.[1];
-      if (release !== undefined) return { names, release };
-    } catch (error) {
-      firstError ??= asError(error);
-    }
-  }
-  throw firstError ?? new ExternalError("the distribution has no etcd package");
-}
-
-function asError(error: unknown): Error {
-  return error instanceof Error ? error : new Error(String(error));
+  const updateError = await apt.update().catch((error: unknown) => error as Error);
+  const version = await apt.newestVersion(PACKAGES[0]).catch((error: unknown) => {
+    throw updateError ?? error;
+  });
+  // A package version is "<upstream>-<revision>", sometimes with an epoch and "+dfsg": deb-version(7).
+  const release = /^(?:\d+:)?(\d+\.\d+\.\d+)/.exec(version)?.[1];
+  if (release !== undefined) return release;
+  throw updateError ?? new ExternalError("the distribution has no etcd package");
 }
 
 /**
@@ -131,18 +114,13 @@ function asError(error: unknown): Error {
  * @param work folder for temporary files
  * @param into target folder of `etcd` and `etcdctl`
  */
-export async function unpackEtcdPackages(
-  apt: PrivateApt,
-  packages: EtcdPackages,
-  work: string,
-  into: string,
-): Promise<void> {
+export async function unpackEtcdPackages(apt: PrivateApt, work: string, into: string): Promise<void> {
   const root = join(work, "root");
-  for (const file of await apt.download(packages.names, join(work, "debs"))) await apt.unpack(file, root);
+  for (const file of await apt.download(PACKAGES, join(work, "debs"))) await apt.unpack(file, root);
   for (const program of ["etcd", "etcdctl"]) {
     const file = join(root, "usr", "bin", program);
     await access(file).catch(() => {
-      throw new ExternalError(`the distribution's ${joinAnd(packages.names)} have no ${program}`);
+      throw new ExternalError(`the distribution's ${joinAnd(PACKAGES)} have no ${program}`);
     });
     await copyFile(file, join(into, program));
     await chmod(join(into, program), 0o755);

@@ -7,7 +7,7 @@ import { basename, join } from "node:path";
 import { distributionCodename, readAptSources, sourceForSuite } from "../../lib/binaries/debian/apt-sources";
 import { PrivateApt } from "../../lib/binaries/debian/private-apt";
 import { hostArchitecture, readRelease } from "../../lib/binaries/etcd-source";
-import { etcdPackages, unpackEtcdPackages } from "../../lib/binaries/from-package";
+import { unpackEtcdPackages } from "../../lib/binaries/from-package";
 import { checksumsUrl, pinnedSha256, tarballName, tarballUrl } from "../../lib/cluster/etcd-release";
 import { runProgram } from "../../lib/common/run-program";
 import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/downloads/cache";
@@ -142,8 +142,8 @@ async function fetchSuite(suite: string, folder: string): Promise<void> {
     await mkdir(aptRoot);
     try {
       const apt = await PrivateApt.create(aptRoot, [source]);
-      const packages = await etcdPackages(apt);
-      await publishFolder(folder, (into) => unpackEtcdPackages(apt, packages, join(scratch, "work"), into));
+      await apt.update();
+      await publishFolder(folder, (into) => unpackEtcdPackages(apt, join(scratch, "work"), into));
     } catch (error) {
       throw new Error(`cannot download etcd from Debian ${suite}: ${String(error)}`, { cause: error });
     }
