@@ -124,10 +124,10 @@ export interface TarballRequest {
   readonly file: string;
 }
 
-/** Undefined if the sha256 is unknown, which the definition's rules prevent. */
-export function tarballRequest({ etcd, aws }: Pick<AwsCluster, "etcd" | "aws">): TarballRequest | undefined {
+/** @throws {TypeError} if the sha256 is unknown, which the definition's rules prevent. */
+export function tarballRequest({ etcd, aws }: Pick<AwsCluster, "etcd" | "aws">): TarballRequest {
   const sha256 = etcd.sha256[aws.architecture];
-  if (sha256 === undefined) return undefined;
+  if (sha256 === undefined) throw new TypeError("the definition was not validated: no SHA-256");
   return {
     url: tarballUrl(etcd.release, aws.architecture, etcd.downloadBaseUrl),
     sha256,

@@ -20,12 +20,15 @@ export function defineCluster(
   target: Target = targetOf(definition) ?? "aws",
 ): Cluster {
   const { cluster, mistakes } = examine(definition, target, "typescript");
-  if (cluster === undefined) {
-    throw new DefinitionError(
-      mistakes.map(({ path, message, remedy }) => ({ path: formatPath(path), message, remedy })),
-    );
-  }
+  if (cluster === undefined) throw definitionError(mistakes);
   return cluster;
+}
+
+/** The error for a definition that is not in a file. */
+export function definitionError(mistakes: readonly PlacedMistake[]): DefinitionError {
+  return new DefinitionError(
+    mistakes.map(({ path, message, remedy }) => ({ path: formatPath(path), message, remedy })),
+  );
 }
 
 /**
@@ -36,11 +39,8 @@ export function defineCluster(
 export function withCloudInit(cluster: AwsCluster, cloudInit: CloudInitDefinition = {}): AwsCluster {
   const { name, aws } = cluster;
   const mistakes = schemaMistakes(definitionSchema, { name, aws: { region: aws.region, cloudInit } });
-  if (mistakes.length > 0) {
-    throw new DefinitionError(
-      mistakes.map(({ path, message, remedy }) => ({ path: formatPath(path.slice(2)), message, remedy })),
-    );
-  }
+  if (mistakes.length > 0)
+    throw definitionError(mistakes.map((one) => ({ ...one, path: one.path.slice(2) })));
   return {
     ...cluster,
     aws: { ...aws, cloudInit: resolveCloudInit(aws.cloudInit, cloudInitKeys.parse(cloudInit)) },
@@ -94,7 +94,7 @@ export function examine(
 ): { cluster: Cluster | undefined; mistakes: PlacedMistake[] } {
   const { success, data } = definitionSchema.safeParse(input);
   if (!success) return { cluster: undefined, mistakes: schemaMistakes(definitionSchema, input) };
-  const mistakes = RULES.flatMap((rule) => [...rule.check(data, target, definedIn)]);
+  const mistakes = RULES.flatMap((rule) => [...rule(data, target, definedIn)]);
   return { cluster: mistakes.length === 0 ? resolve(data, target, localMembers) : undefined, mistakes };
 }
 

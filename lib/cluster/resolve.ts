@@ -82,7 +82,7 @@ export function resolve(
   }
   const aws = definition.aws;
   if (aws === undefined)
-    throw new TypeError("the rule target-aws-needs-aws should have rejected a definition without aws");
+    throw new TypeError("the rule targetAwsNeedsAws should have rejected a definition without aws");
   const members = placedMembers(definition, aws).map((placed, index): AwsMember => ({
     ...member(index, placed.name, scheme, { ...ports, address: placed.resolvedAddress }),
     subnet: placed.subnet,

@@ -95,8 +95,6 @@ const MAX_LISTED = 12;
 /** Valid keys by place, e.g. `etcd.settings`. */
 export const VALID_KEYS: ReadonlyMap<string, readonly string[]> = new Map(keysByPlace(jsonSchema));
 
-const keysAt = (place: string, valid = VALID_KEYS): readonly string[] => valid.get(place) ?? [];
-
 /** What is wrong with an unknown key at `place`, and what to write instead. */
 export function describeUnknownKey(
   key: string,
@@ -104,20 +102,20 @@ export function describeUnknownKey(
   valid = VALID_KEYS,
 ): Pick<PlacedMistake, "message" | "remedy"> {
   if (place === "etcd.settings" && isDerivedFlag(key)) return DERIVED_FLAG;
-  const similar = similarKey(key, place, valid);
+  const known = valid.get(place) ?? [];
+  const similar = similarKey(key, known, valid);
   if (similar !== undefined) return { message: "unknown key", remedy: similar };
   if (place === "etcd.settings") return UNSUPPORTED_FLAG;
   if (place === "tls")
     return { message: "unknown key", remedy: "for plain HTTP, write `tls: false`; for mutual TLS, omit tls" };
-  const known = keysAt(place, valid);
   return {
     message: "unknown key",
     remedy: known.length <= MAX_LISTED ? `valid keys: ${known.join(", ")}` : undefined,
   };
 }
 
-function nearestKey(key: string, place: string, valid = VALID_KEYS): string | undefined {
-  const [nearest] = keysAt(place, valid)
+function nearestKey(key: string, known: readonly string[]): string | undefined {
+  const [nearest] = known
     .map((candidate) => ({ candidate, difference: distance(comparable(key), comparable(candidate)) }))
     .toSorted((a, b) => a.difference - b.difference);
   return nearest !== undefined &&
@@ -126,8 +124,8 @@ function nearestKey(key: string, place: string, valid = VALID_KEYS): string | un
     : undefined;
 }
 
-function similarKey(key: string, place: string, valid: typeof VALID_KEYS): string | undefined {
-  const nearest = nearestKey(key, place, valid);
+function similarKey(key: string, known: readonly string[], valid: typeof VALID_KEYS): string | undefined {
+  const nearest = nearestKey(key, known);
   if (nearest !== undefined) return `did you mean ${quote(nearest)}?`;
   const home = [...valid].find(([, keys]) => keys.includes(key))?.[0];
   if (home !== undefined) return `it belongs ${home === "" ? "at the top level" : `under ${home}`}`;

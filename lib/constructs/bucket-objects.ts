@@ -129,7 +129,6 @@ export function tarballObjects(
   { storage, deployedKeys }: { storage: Storage; deployedKeys: string },
 ): S3Object {
   const request = tarballRequest(cluster);
-  if (request === undefined) throw new TypeError("the definition was not validated: no SHA-256");
   const next = cluster.etcd.source === "bucket" ? [tarballKey(cluster)] : [];
   const keys = new TerraformLocal(scope, "tarballs", `\${concat(${JSON.stringify(next)}, ${deployedKeys})}`);
   const forEach = TerraformIterator.fromList(keys.asList);

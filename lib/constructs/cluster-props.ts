@@ -8,7 +8,7 @@ import {
 } from "cdktf";
 import type { Construct } from "constructs";
 import type { AwsCluster } from "../cluster/cluster";
-import { examine } from "../cluster/define";
+import { definitionError, examine } from "../cluster/define";
 import type {
   AwsDefinition,
   ClusterDefinition,
@@ -18,7 +18,6 @@ import type {
 import { mistakeAt } from "../cluster/rules/rule";
 import {
   describeUnknownKey,
-  formatPath,
   isRecord,
   placeOf,
   VALID_KEYS,
@@ -96,9 +95,7 @@ export function clusterOf(scope: Construct, props: EtcdClusterProps | ValidatedC
   for (const key of "cluster" in definition ? Object.keys(definition) : [])
     if (key !== "cluster") mistakes.push(mistakeAt(key, "cannot be combined with cluster", "remove it"));
   if (cluster !== undefined && mistakes.length === 0) return cluster;
-  throw new DefinitionError(
-    mistakes.map(({ path, message, remedy }) => ({ path: formatPath(path), message, remedy })),
-  );
+  throw definitionError(mistakes);
 }
 
 /** Validates a definition with the provider's region, and adds its errors to `mistakes`. */

@@ -30,7 +30,8 @@ export async function publishFolder(target: string, fill: (folder: string) => Pr
     for (const entry of await readdir(fresh, { withFileTypes: true }))
       if (entry.isFile()) flushToDisk(join(fresh, entry.name));
     await rename(fresh, target).catch((error: unknown) => {
-      if (!isCode(error, "ENOTEMPTY", "EEXIST")) throw error;
+      const { code } = error as NodeJS.ErrnoException;
+      if (code !== "ENOTEMPTY" && code !== "EEXIST") throw error;
     });
   });
 }
@@ -61,10 +62,6 @@ async function removeAbandoned(parent: string): Promise<void> {
       await rm(folder, { recursive: true, force: true });
     }
   }
-}
-
-function isCode(error: unknown, ...codes: string[]): boolean {
-  return error instanceof Error && "code" in error && codes.includes(String(error.code));
 }
 
 /** Creates a file in one step, as a hard link, or as a copy on another file system. */

@@ -7,12 +7,8 @@ import { humanizeBytes } from "../common/messages";
 import { withScratchFolder } from "./cache";
 import { download, type DownloadOptions } from "./download";
 
-interface CachedTarballOptions {
-  readonly url: string;
-  /** 64 hexadecimal digits. */
-  readonly sha256: string;
+interface CachedTarballOptions extends Pick<DownloadOptions, "url" | "sha256" | "signal"> {
   readonly cacheDir: string;
-  readonly signal?: AbortSignal | undefined;
   /** Called with a line for the user, e.g. about the progress. */
   readonly say: (line: string) => void;
 }

@@ -16,12 +16,21 @@ export function readOutputsFile(option: string): ClusterOutputs {
   if (file === "") throw new UsageError("--outputs-file is empty", { remedy: "use --outputs-file FILE" });
   const origin = file === "-" ? "standard input" : file;
   const json = parseOutputJson(readText(file), origin, "write it with `terraform output -json`");
-  const value = selectCluster(json, name, origin, file);
-  if (value === undefined)
+  const clusters = withUniqueNames(clustersIn(json));
+  const [first, ...others] = clusters;
+  if (first === undefined)
     throw new UsageError(`no output of an etcd cluster found in ${origin}`, {
       remedy:
         "write it with `terraform output -json` after the deploy, or with `cdktf deploy --outputs-file FILE --outputs-file-include-sensitive-outputs`",
     });
+  const names = joinAnd([...clusters.keys()]);
+  if (name === undefined && others.length > 0)
+    throw new UsageError(`${origin} contains several clusters: ${names}`, {
+      remedy: `select one, for example with --outputs-file ${first[0]}=${file}`,
+    });
+  const value = name === undefined ? first[1] : clusters.get(name);
+  if (value === undefined)
+    throw new UsageError(`cluster ${name} not found in ${origin}, which contains ${names}`);
   return outputsFrom(value, origin);
 }
 
@@ -54,32 +63,6 @@ export function readMembers(file: string): unknown {
 export function splitClusterName(option: string): { name: string | undefined; path: string } {
   const [, name, path = ""] = /^(?:([\w.-]+)=)?(.*)$/s.exec(option) ?? [];
   return { name, path };
-}
-
-/**
- * Finds a cluster in Terraform's outputs.
- *
- * @returns undefined if they contain no cluster
- * @throws {UsageError} if they contain several, or none with this name
- */
-function selectCluster(
-  json: unknown,
-  name: string | undefined,
-  origin: string,
-  file: string,
-): object | undefined {
-  const clusters = withUniqueNames(clustersIn(json));
-  const names = joinAnd([...clusters.keys()]);
-  const [first, ...others] = clusters;
-  if (first === undefined) return undefined;
-  if (name === undefined && others.length > 0)
-    throw new UsageError(`${origin} contains several clusters: ${names}`, {
-      remedy: `select one, for example with --outputs-file ${first[0]}=${file}`,
-    });
-  const value = name === undefined ? first[1] : clusters.get(name);
-  if (value === undefined)
-    throw new UsageError(`cluster ${name} not found in ${origin}, which contains ${names}`);
-  return value;
 }
 
 function readText(file: string, origin = "--outputs-file", remedy?: string): string {

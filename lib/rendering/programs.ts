@@ -8,11 +8,10 @@ import {
   RESTORE_KEYS,
   RESTORE_POLL_SECONDS,
   tarballKey,
+  tarballRequest,
 } from "../cluster/bucket";
 import { MEMBER_TLS_FILES } from "../cluster/pki-layout";
 import { hasManagedPki, type AwsCluster } from "../cluster/cluster";
-import { tarballName, tarballUrl } from "../cluster/etcd-release";
-import { DefinitionError } from "../common/errors";
 import { renderBackupFiles } from "./backup-files";
 import { MACHINE, type MachineFile } from "./machine-layout";
 import { pythonText, quoteValue } from "./quoting";
@@ -120,26 +119,10 @@ export function renderSetupScript(
   });
 }
 
-/**
- * The arguments of `etcd-install` for a shell: the tarball's key or URL, and its sha256.
- *
- * @throws DefinitionError if the sha256 of the tarball is unknown
- */
+/** The arguments of `etcd-install` for a shell: the tarball's key or URL, and its sha256. */
 export function installArguments(cluster: AwsCluster): string {
-  const { release, downloadBaseUrl, source } = cluster.etcd;
-  const { architecture } = cluster.aws;
-  const tarball = tarballName(release, architecture);
-  const sha256 = cluster.etcd.sha256[architecture];
-  if (sha256 === undefined) {
-    throw new DefinitionError([
-      {
-        path: `etcd.sha256.${architecture}`,
-        message: `is missing; it must be the sha256 of ${tarball}`,
-        remedy: "copy it from the SHA256SUMS file of the release",
-      },
-    ]);
-  }
-  const from = source === "bucket" ? tarballKey(cluster) : tarballUrl(release, architecture, downloadBaseUrl);
+  const { url, sha256 } = tarballRequest(cluster);
+  const from = cluster.etcd.source === "bucket" ? tarballKey(cluster) : url;
   return [from, sha256].map(quoteValue).join(" ");
 }
 

@@ -93,10 +93,8 @@ describe("values", () => {
     const broken = definitions.flatMap((definition) => {
       const { data } = definitionSchema.safeParse(definition);
       if (data === undefined) return [];
-      return RULES.filter((rule) =>
-        TARGETS.some((target) => [...rule.check(data, target, "yaml")].length > 0),
-      );
+      return RULES.filter((rule) => TARGETS.some((target) => [...rule(data, target, "yaml")].length > 0));
     });
-    expect(RULES.filter((rule) => !broken.includes(rule)).map(({ id }) => id)).toEqual([]);
+    expect(RULES.filter((rule) => !broken.includes(rule)).map(({ name }) => name)).toEqual([]);
   });
 });

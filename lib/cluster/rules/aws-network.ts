@@ -8,218 +8,172 @@ const SMALLEST_NEW_VPC = 24;
 
 /** VPC, subnets, routes and client access. */
 export const awsNetworkRules: readonly Rule[] = [
-  {
-    id: "target-aws-needs-aws",
-    *check({ aws }, target) {
-      if (target === "aws" && aws === undefined)
-        yield mistakeAt(
-          "aws",
-          "is required for the target aws",
-          "add at least aws: { region: eu-central-1 }, or set target: local",
-        );
-    },
+  function* targetAwsNeedsAws({ aws }, target) {
+    if (target === "aws" && aws === undefined)
+      yield mistakeAt(
+        "aws",
+        "is required for the target aws",
+        "add at least aws: { region: eu-central-1 }, or set target: local",
+      );
   },
-  {
-    id: "vpc-size",
-    *check({ aws }) {
-      const { cidr, vpcId } = aws?.network ?? {};
-      if (cidr === undefined) return;
+  function* vpcSize({ aws }) {
+    const { cidr, vpcId } = aws?.network ?? {};
+    if (cidr === undefined) return;
+    const at = (message: string, remedy?: string) =>
+      mistakeAt("aws.network.cidr", `${message}, got "${cidr}"`, remedy);
+    if (vpcId !== undefined)
+      yield at("must not be set together with vpcId", "remove it: the existing VPC has its own range");
+    else if (validRange(cidr).prefixLength > SMALLEST_NEW_VPC)
+      yield at(`must be a /${SMALLEST_NEW_VPC} or larger, to have room for the subnets`);
+  },
+  // A member's address determines its subnet.
+  function* subnetsDoNotOverlap({ aws }) {
+    if (aws === undefined) return;
+    const vpcCidr = newVpcCidr(aws);
+    const vpc = vpcCidr === undefined ? undefined : validRange(vpcCidr);
+    const nat =
+      aws.network.internet === "nat" && vpc !== undefined && vpc.prefixLength <= SMALLEST_NEW_VPC
+        ? validRange(natSubnetCidr(formatCidr(vpc)))
+        : undefined;
+    const subnets = aws.network.subnets ?? [];
+    const ranges = subnets.map(({ cidr }) => validRange(cidr));
+    for (const [index, { cidr }] of subnets.entries()) {
+      const range = validRange(cidr);
       const at = (message: string, remedy?: string) =>
-        mistakeAt("aws.network.cidr", `${message}, got "${cidr}"`, remedy);
-      if (vpcId !== undefined)
-        yield at("must not be set together with vpcId", "remove it: the existing VPC has its own range");
-      else if (validRange(cidr).prefixLength > SMALLEST_NEW_VPC)
-        yield at(`must be a /${SMALLEST_NEW_VPC} or larger, to have room for the subnets`);
-    },
-  },
-  {
-    // A member's address determines its subnet.
-    id: "subnets-do-not-overlap",
-    *check({ aws }) {
-      if (aws === undefined) return;
-      const vpcCidr = newVpcCidr(aws);
-      const vpc = vpcCidr === undefined ? undefined : validRange(vpcCidr);
-      const nat =
-        aws.network.internet === "nat" && vpc !== undefined && vpc.prefixLength <= SMALLEST_NEW_VPC
-          ? validRange(natSubnetCidr(formatCidr(vpc)))
-          : undefined;
-      const subnets = aws.network.subnets ?? [];
-      const ranges = subnets.map(({ cidr }) => validRange(cidr));
-      for (const [index, { cidr }] of subnets.entries()) {
-        const range = validRange(cidr);
-        const at = (message: string, remedy?: string) =>
-          mistakeAt(`aws.network.subnets.${index}.cidr`, `${message}, got "${cidr}"`, remedy);
-        if (nat !== undefined && overlap(nat, range))
-          yield at(
-            `overlaps the NAT gateway's subnet ${formatCidr(nat)}`,
-            "leave the last /28 of the VPC free",
-          );
-        const other = ranges.findIndex((candidate, before) => before < index && overlap(candidate, range));
-        if (other >= 0) yield at(`overlaps subnets[${other}] (${subnets[other]?.cidr})`);
-      }
-    },
-  },
-  {
-    id: "subnet-ids-need-vpc-id",
-    *check({ aws }) {
-      const { vpcId, subnets } = aws?.network ?? {};
-      if (vpcId !== undefined && subnets === undefined)
-        yield mistakeAt(
-          "aws.network.subnets",
-          "is required with vpcId",
-          "list existing subnets with id, cidr and availabilityZone",
+        mistakeAt(`aws.network.subnets.${index}.cidr`, `${message}, got "${cidr}"`, remedy);
+      if (nat !== undefined && overlap(nat, range))
+        yield at(
+          `overlaps the NAT gateway's subnet ${formatCidr(nat)}`,
+          "leave the last /28 of the VPC free",
         );
-      const ids = (subnets ?? []).map(({ id }) => id);
-      for (const [index, id] of ids.entries()) {
-        const place = `aws.network.subnets.${index}.id`;
-        if (vpcId !== undefined && id === undefined)
-          yield mistakeAt(place, "is required with vpcId", "add the ID of the existing subnet");
-        if (vpcId === undefined && id !== undefined)
-          yield mistakeAt(
-            place,
-            `requires vpcId, got "${id}"`,
-            "set aws.network.vpcId, or remove the ID to create a new subnet",
-          );
-      }
-      for (const { index, item, first } of repeated(ids))
-        if (item !== undefined)
-          yield mistakeAt(
-            `aws.network.subnets.${index}.id`,
-            `is already used by subnets[${first}], got "${item}"`,
-            "list each subnet once",
-          );
-    },
+      const other = ranges.findIndex((candidate, before) => before < index && overlap(candidate, range));
+      if (other >= 0) yield at(`overlaps subnets[${other}] (${subnets[other]?.cidr})`);
+    }
   },
-  {
-    id: "internet-only-in-new-vpc",
-    *check({ aws }) {
-      const { vpcId, internet } = aws?.network ?? {};
-      if (vpcId !== undefined && internet !== undefined)
+  function* subnetIdsNeedVpcId({ aws }) {
+    const { vpcId, subnets } = aws?.network ?? {};
+    if (vpcId !== undefined && subnets === undefined)
+      yield mistakeAt(
+        "aws.network.subnets",
+        "is required with vpcId",
+        "list existing subnets with id, cidr and availabilityZone",
+      );
+    const ids = (subnets ?? []).map(({ id }) => id);
+    for (const [index, id] of ids.entries()) {
+      const place = `aws.network.subnets.${index}.id`;
+      if (vpcId !== undefined && id === undefined)
+        yield mistakeAt(place, "is required with vpcId", "add the ID of the existing subnet");
+      if (vpcId === undefined && id !== undefined)
         yield mistakeAt(
-          "aws.network.internet",
-          `must not be set together with vpcId, got "${internet}"`,
-          "remove it: existing subnets keep their route tables",
+          place,
+          `requires vpcId, got "${id}"`,
+          "set aws.network.vpcId, or remove the ID to create a new subnet",
         );
-    },
+    }
+    for (const { index, item, first } of repeated(ids))
+      if (item !== undefined)
+        yield mistakeAt(
+          `aws.network.subnets.${index}.id`,
+          `is already used by subnets[${first}], got "${item}"`,
+          "list each subnet once",
+        );
   },
-  {
-    id: "route-tables-only-in-existing-vpc",
-    *check({ aws }) {
-      const { vpcId, routeTableIds = [] } = aws?.network ?? {};
-      if (vpcId === undefined && routeTableIds.length > 0)
-        yield mistakeAt(
-          "aws.network.routeTableIds",
-          "applies only to an existing VPC",
-          "remove routeTableIds, or set aws.network.vpcId",
-        );
-      else yield* duplicatesAt("aws.network.routeTableIds", routeTableIds, "list each route table once");
-    },
+  function* internetOnlyInNewVpc({ aws }) {
+    const { vpcId, internet } = aws?.network ?? {};
+    if (vpcId !== undefined && internet !== undefined)
+      yield mistakeAt(
+        "aws.network.internet",
+        `must not be set together with vpcId, got "${internet}"`,
+        "remove it: existing subnets keep their route tables",
+      );
   },
-  {
-    id: "endpoints-only-in-new-vpc",
-    *check({ aws }) {
-      const { vpcId, endpoints = [] } = aws?.network ?? {};
-      if (vpcId !== undefined && endpoints.length > 0)
-        yield mistakeAt(
-          "aws.network.endpoints",
-          "applies only to a new VPC",
-          "remove it, and add the endpoints to the existing VPC",
-        );
-      const s3 = endpoints.indexOf("s3");
-      if (vpcId === undefined && s3 >= 0)
-        yield mistakeAt(
-          `aws.network.endpoints.${s3}`,
-          "is not needed: a new VPC has an endpoint for S3",
-          "remove it",
-        );
-    },
+  function* routeTablesOnlyInExistingVpc({ aws }) {
+    const { vpcId, routeTableIds = [] } = aws?.network ?? {};
+    if (vpcId === undefined && routeTableIds.length > 0)
+      yield mistakeAt(
+        "aws.network.routeTableIds",
+        "applies only to an existing VPC",
+        "remove routeTableIds, or set aws.network.vpcId",
+      );
+    else yield* duplicatesAt("aws.network.routeTableIds", routeTableIds, "list each route table once");
   },
-  {
-    id: "download-needs-internet",
-    *check({ etcd, aws }, target) {
-      // The default VPC only has routes inside the VPC and to S3.
-      const { vpcId, internet = "none" } = aws?.network ?? {};
-      if (target !== "aws" || aws === undefined || etcd.source !== "download") return;
-      if (vpcId === undefined && internet === "none" && !isNear(etcd.downloadBaseUrl))
-        yield mistakeAt(
-          "etcd.source",
-          '"download" requires internet access',
-          "use source: bucket, set aws.network.internet to nat or public, or set downloadBaseUrl to a mirror with a private IPv4 address",
-        );
-    },
+  function* endpointsOnlyInNewVpc({ aws }) {
+    const { vpcId, endpoints = [] } = aws?.network ?? {};
+    if (vpcId !== undefined && endpoints.length > 0)
+      yield mistakeAt(
+        "aws.network.endpoints",
+        "applies only to a new VPC",
+        "remove it, and add the endpoints to the existing VPC",
+      );
+    const s3 = endpoints.indexOf("s3");
+    if (vpcId === undefined && s3 >= 0)
+      yield mistakeAt(
+        `aws.network.endpoints.${s3}`,
+        "is not needed: a new VPC has an endpoint for S3",
+        "remove it",
+      );
   },
-  {
-    id: "client-access-required",
-    *check({ aws }, _target, definedIn) {
-      // In TypeScript, `allowFrom` can add the clients later.
-      if (definedIn === "typescript") return;
-      const { cidrs = [], securityGroupIds = [] } = aws?.clientAccess ?? {};
-      if (aws?.network.vpcId !== undefined && cidrs.length + securityGroupIds.length === 0)
-        yield mistakeAt(
-          "aws.clientAccess",
-          "is required with vpcId",
-          "list the clients' cidrs, securityGroupIds or both",
-        );
-    },
+  function* downloadNeedsInternet({ etcd, aws }, target) {
+    // The default VPC only has routes inside the VPC and to S3.
+    const { vpcId, internet = "none" } = aws?.network ?? {};
+    if (target !== "aws" || aws === undefined || etcd.source !== "download") return;
+    if (vpcId === undefined && internet === "none" && !isNear(etcd.downloadBaseUrl))
+      yield mistakeAt(
+        "etcd.source",
+        '"download" requires internet access',
+        "use source: bucket, set aws.network.internet to nat or public, or set downloadBaseUrl to a mirror with a private IPv4 address",
+      );
   },
-  {
-    id: "metrics-access-needs-port",
-    *check({ aws, etcd }) {
-      const { cidrs = [], securityGroupIds = [] } = aws?.metricsAccess ?? {};
-      if (cidrs.length + securityGroupIds.length > 0 && etcd.metricsPort === undefined)
-        yield mistakeAt(
-          "aws.metricsAccess",
-          "requires etcd.metricsPort",
-          "set etcd.metricsPort, e.g. to 2381",
-        );
-    },
+  function* clientAccessRequired({ aws }, _target, definedIn) {
+    // In TypeScript, `allowFrom` can add the clients later.
+    if (definedIn === "typescript") return;
+    const { cidrs = [], securityGroupIds = [] } = aws?.clientAccess ?? {};
+    if (aws?.network.vpcId !== undefined && cidrs.length + securityGroupIds.length === 0)
+      yield mistakeAt(
+        "aws.clientAccess",
+        "is required with vpcId",
+        "list the clients' cidrs, securityGroupIds or both",
+      );
   },
-  {
-    id: "metrics-not-open-to-everyone",
-    *check({ aws }) {
-      for (const [index, cidr] of (aws?.metricsAccess.cidrs ?? []).entries())
-        if (isWiderThanPrivate(cidr))
-          yield mistakeAt(
-            `aws.metricsAccess.cidrs.${index}`,
-            `opens the metrics port to the internet, got "${cidr}"`,
-            "list the scrapers' ranges: this port has no TLS and no authentication",
-          );
-    },
+  function* metricsAccessNeedsPort({ aws, etcd }) {
+    const { cidrs = [], securityGroupIds = [] } = aws?.metricsAccess ?? {};
+    if (cidrs.length + securityGroupIds.length > 0 && etcd.metricsPort === undefined)
+      yield mistakeAt("aws.metricsAccess", "requires etcd.metricsPort", "set etcd.metricsPort, e.g. to 2381");
   },
-  {
-    id: "open-to-everyone-required",
-    *check(definition) {
-      if (definition.aws?.clientAccess.openToEveryone === true) return;
-      for (const { index, cidr } of openCidrs(definition))
+  function* metricsNotOpenToEveryone({ aws }) {
+    for (const [index, cidr] of (aws?.metricsAccess.cidrs ?? []).entries())
+      if (isWiderThanPrivate(cidr))
         yield mistakeAt(
-          `aws.clientAccess.cidrs.${index}`,
-          `opens the client port to the internet, got "${cidr}"`,
-          "list the clients' ranges, or confirm with openToEveryone: true",
+          `aws.metricsAccess.cidrs.${index}`,
+          `opens the metrics port to the internet, got "${cidr}"`,
+          "list the scrapers' ranges: this port has no TLS and no authentication",
         );
-    },
   },
-  {
-    id: "open-to-everyone-unused",
-    *check(definition) {
-      if (definition.aws?.clientAccess.openToEveryone === true && openCidrs(definition).length === 0)
-        yield mistakeAt(
-          "aws.clientAccess.openToEveryone",
-          "has no effect without a range like 0.0.0.0/0 in cidrs",
-          "remove it",
-        );
-    },
+  function* openToEveryoneRequired(definition) {
+    if (definition.aws?.clientAccess.openToEveryone === true) return;
+    for (const { index, cidr } of openCidrs(definition))
+      yield mistakeAt(
+        `aws.clientAccess.cidrs.${index}`,
+        `opens the client port to the internet, got "${cidr}"`,
+        "list the clients' ranges, or confirm with openToEveryone: true",
+      );
   },
-  {
-    id: "open-to-everyone-needs-tls",
-    *check(definition) {
-      const isOpen = definition.aws?.clientAccess.openToEveryone === true && openCidrs(definition).length > 0;
-      if (isOpen && definition.tls === false)
-        yield mistakeAt(
-          "aws.clientAccess.openToEveryone",
-          "must not be true if tls is false, because anyone could read and write all keys",
-          "remove tls: false, or list the clients' ranges in cidrs",
-        );
-    },
+  function* openToEveryoneUnused(definition) {
+    if (definition.aws?.clientAccess.openToEveryone === true && openCidrs(definition).length === 0)
+      yield mistakeAt(
+        "aws.clientAccess.openToEveryone",
+        "has no effect without a range like 0.0.0.0/0 in cidrs",
+        "remove it",
+      );
+  },
+  function* openToEveryoneNeedsTls(definition) {
+    const isOpen = definition.aws?.clientAccess.openToEveryone === true && openCidrs(definition).length > 0;
+    if (isOpen && definition.tls === false)
+      yield mistakeAt(
+        "aws.clientAccess.openToEveryone",
+        "must not be true if tls is false, because anyone could read and write all keys",
+        "remove tls: false, or list the clients' ranges in cidrs",
+      );
   },
 ];
 

@@ -9,82 +9,63 @@ const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
 /** Instances, buckets, IAM and DNS names. */
 export const awsRules: readonly Rule[] = [
-  {
-    id: "member-names-as-dns-labels",
-    *check(definition) {
-      if (definition.aws?.dns === undefined) return;
-      for (const [index, { name }] of namedMembers(definition).entries())
-        if (!LABEL.test(name))
-          yield mistakeAt(
-            `members.${index}.name`,
-            `must be a DNS label if aws.dns is set (lowercase letters, digits and hyphens), got "${name}"`,
-            `use e.g. "${likeLabel(name)}", or remove aws.dns`,
-          );
-    },
-  },
-  {
-    id: "separate-state-bucket",
-    *check({ name, aws }) {
-      if (aws?.state === undefined) return;
-      const { bucket, state, region } = aws;
-      const remedy =
-        "use a separate bucket for the state: the cluster's bucket is destroyed with the cluster";
-      const ours = ownBucketName(name, `\\d{${ACCOUNT_ID_LENGTH}}`, region);
-      if (bucket.name === state.bucket)
+  function* memberNamesAsDnsLabels(definition) {
+    if (definition.aws?.dns === undefined) return;
+    for (const [index, { name }] of namedMembers(definition).entries())
+      if (!LABEL.test(name))
         yield mistakeAt(
-          "aws.bucket.name",
-          `must not be the bucket of Terraform's state, got "${state.bucket}"`,
-          remedy,
+          `members.${index}.name`,
+          `must be a DNS label if aws.dns is set (lowercase letters, digits and hyphens), got "${name}"`,
+          `use e.g. "${likeLabel(name)}", or remove aws.dns`,
         );
-      else if (bucket.name === undefined && new RegExp(`^${ours}$`).test(state.bucket))
-        yield mistakeAt(
-          "aws.state.bucket",
-          `must not be the cluster's own bucket, got "${state.bucket}"`,
-          remedy,
-        );
-    },
   },
-  {
-    id: "unique-policies",
-    *check({ aws }) {
-      yield* duplicatesAt("aws.rolePolicyArns", aws?.rolePolicyArns, "list each policy once");
-    },
+  function* separateStateBucket({ name, aws }) {
+    if (aws?.state === undefined) return;
+    const { bucket, state, region } = aws;
+    const remedy = "use a separate bucket for the state: the cluster's bucket is destroyed with the cluster";
+    const ours = ownBucketName(name, `\\d{${ACCOUNT_ID_LENGTH}}`, region);
+    if (bucket.name === state.bucket)
+      yield mistakeAt(
+        "aws.bucket.name",
+        `must not be the bucket of Terraform's state, got "${state.bucket}"`,
+        remedy,
+      );
+    else if (bucket.name === undefined && new RegExp(`^${ours}$`).test(state.bucket))
+      yield mistakeAt(
+        "aws.state.bucket",
+        `must not be the cluster's own bucket, got "${state.bucket}"`,
+        remedy,
+      );
   },
-  {
-    id: "image-or-ami",
-    *check({ aws }) {
-      if (aws?.image !== undefined && aws.amiId !== undefined)
-        yield mistakeAt(
-          "aws.amiId",
-          `must not be set together with image ("${aws.image}")`,
-          "remove image to use this AMI, or remove amiId to use the latest AMI of the image",
-        );
-    },
+  function* uniquePolicies({ aws }) {
+    yield* duplicatesAt("aws.rolePolicyArns", aws?.rolePolicyArns, "list each policy once");
   },
-  {
-    // https://docs.aws.amazon.com/systems-manager/latest/userguide/ami-preinstalled-agent.html
-    id: "session-manager-agent-in-image",
-    *check({ aws }) {
-      if (aws?.image?.startsWith("debian-") === true && aws.amiId === undefined && usesSessionManager(aws))
-        yield mistakeAt(
-          "aws.sessionManager",
-          `must be false with image "${aws.image}", which does not contain the SSM Agent`,
-          "set sessionManager: false and deploy with a route to the members, or use an image of Amazon Linux or Ubuntu",
-        );
-    },
+  function* imageOrAmi({ aws }) {
+    if (aws?.image !== undefined && aws.amiId !== undefined)
+      yield mistakeAt(
+        "aws.amiId",
+        `must not be set together with image ("${aws.image}")`,
+        "remove image to use this AMI, or remove amiId to use the latest AMI of the image",
+      );
   },
-  {
-    // EC2 would only refuse the new instance, after the old one is gone.
-    id: "root-volume-holds-image",
-    *check({ aws }) {
-      // The size of a custom AMI is unknown here.
-      if (aws !== undefined && aws.amiId === undefined && aws.rootVolume.size < ROOT_VOLUME_SIZE_BYTES)
-        yield mistakeAt(
-          "aws.rootVolume.size",
-          `must be at least ${formatSize(ROOT_VOLUME_SIZE_BYTES)}, got ${formatSize(aws.rootVolume.size)}`,
-          "the AMI needs this much; etcd's data is on the data volume",
-        );
-    },
+  // https://docs.aws.amazon.com/systems-manager/latest/userguide/ami-preinstalled-agent.html
+  function* sessionManagerAgentInImage({ aws }) {
+    if (aws?.image?.startsWith("debian-") === true && aws.amiId === undefined && usesSessionManager(aws))
+      yield mistakeAt(
+        "aws.sessionManager",
+        `must be false with image "${aws.image}", which does not contain the SSM Agent`,
+        "set sessionManager: false and deploy with a route to the members, or use an image of Amazon Linux or Ubuntu",
+      );
+  },
+  // EC2 would only refuse the new instance, after the old one is gone.
+  function* rootVolumeHoldsImage({ aws }) {
+    // The size of a custom AMI is unknown here.
+    if (aws !== undefined && aws.amiId === undefined && aws.rootVolume.size < ROOT_VOLUME_SIZE_BYTES)
+      yield mistakeAt(
+        "aws.rootVolume.size",
+        `must be at least ${formatSize(ROOT_VOLUME_SIZE_BYTES)}, got ${formatSize(aws.rootVolume.size)}`,
+        "the AMI needs this much; etcd's data is on the data volume",
+      );
   },
 ];
 

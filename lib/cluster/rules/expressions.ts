@@ -13,24 +13,21 @@ const MIXED_TEXTS = /^aws\.(tags|(client|metrics)Access\.cidrs)\./;
  * user who deploys it.
  */
 export const expressionRules: readonly Rule[] = [
-  {
-    id: "no-terraform-expressions",
-    *check(definition, _target, definedIn) {
-      for (const [place, text] of textsIn(definition)) {
-        // They are only in user data, which is escaped, and shell commands need `${NAME}`.
-        if (place.startsWith("aws.cloudInit.")) continue;
-        // This shell command is never part of a stack.
-        if (place === "etcd.backup.copyCommand") continue;
-        const hasTokens = definedIn === "typescript" && (CDKTF_TOKEN.test(text) || MIXED_TEXTS.test(place));
-        const [found] = TEMPLATE.exec(hasTokens ? withoutTokens(text) : text) ?? [];
-        if (found === undefined) continue;
-        yield mistakeAt(
-          place,
-          `must not contain "${found}", which starts an expression in Terraform, got ${quote(text)}`,
-          "write the value itself: the definition cannot contain variables",
-        );
-      }
-    },
+  function* noTerraformExpressions(definition, _target, definedIn) {
+    for (const [place, text] of textsIn(definition)) {
+      // They are only in user data, which is escaped, and shell commands need `${NAME}`.
+      if (place.startsWith("aws.cloudInit.")) continue;
+      // This shell command is never part of a stack.
+      if (place === "etcd.backup.copyCommand") continue;
+      const hasTokens = definedIn === "typescript" && (CDKTF_TOKEN.test(text) || MIXED_TEXTS.test(place));
+      const [found] = TEMPLATE.exec(hasTokens ? withoutTokens(text) : text) ?? [];
+      if (found === undefined) continue;
+      yield mistakeAt(
+        place,
+        `must not contain "${found}", which starts an expression in Terraform, got ${quote(text)}`,
+        "write the value itself: the definition cannot contain variables",
+      );
+    }
   },
 ];
 

@@ -7,124 +7,103 @@ const LAST_PORT = 65_535;
 
 /** Names, addresses and ports of the members. */
 export const memberRules: readonly Rule[] = [
-  {
-    id: "unique-member-names",
-    *check(definition) {
-      for (const { index, item, first } of repeated(namesOf(definition)))
-        yield mistakeAt(
-          `members.${index}.name`,
-          `is already used by members[${first}], got "${item}"`,
-          "use a unique name for each member",
-        );
-    },
-  },
-  {
-    id: "learners-are-not-members",
-    *check(definition) {
-      const names = namesOf(definition);
-      for (const [index, learner] of definition.learners.entries())
-        if (names.includes(learner))
-          yield mistakeAt(
-            `learners.${index}`,
-            `must not be a voting member, got "${learner}"`,
-            "use a name that is not in members",
-          );
-    },
-  },
-  {
-    id: "address-in-subnet",
-    *check(definition) {
-      for (const { address, text, subnet, range, place } of givenAddresses(definition))
-        if (!contains(range, address))
-          yield mistakeAt(
-            place,
-            `must be in one of the subnets, got "${text}"`,
-            `use an address in ${subnet}, or remove it`,
-          );
-    },
-  },
-  {
-    id: "address-not-reserved",
-    *check(definition) {
-      for (const { address, text, subnet, range, place } of givenAddresses(definition))
-        if (isReservedByAws(range, address))
-          yield mistakeAt(
-            place,
-            `must not be an address that AWS reserves in ${subnet}, got "${text}"`,
-            `use an address from ${formatIpv4(range.first + 4)} to ${formatIpv4(range.last - 1)}`,
-          );
-    },
-  },
-  {
-    id: "unique-addresses",
-    *check(definition) {
-      const members = namedMembers(definition);
-      const given = members.map(({ address }) => address);
-      const addresses =
-        definition.aws === undefined
-          ? given
-          : placedMembers(definition, definition.aws).map(({ resolvedAddress }) => resolvedAddress);
-      for (const { index, item, first } of repeated(addresses)) {
-        if (item === undefined) continue;
-        // If the other address is a default, report the one in the definition.
-        const [at, other] = given[index] === undefined ? [first, index] : [index, first];
-        const otherName = members[other]?.name;
-        yield given[other] === undefined
-          ? mistakeAt(
-              `members.${at}.address`,
-              `${item} is the default address of members[${other}] (${otherName})`,
-              `use another address, or also set one for ${otherName}`,
-            )
-          : mistakeAt(
-              `members.${at}.address`,
-              `is already used by members[${other}], got "${item}"`,
-              "use a unique address, or remove it",
-            );
-      }
-    },
-  },
-  {
-    id: "local-address-is-loopback",
-    *check({ local }) {
-      const address = parseIpv4(local.address);
-      if (!address.ok || contains(validRange("127.0.0.0/8"), address.value)) return;
+  function* uniqueMemberNames(definition) {
+    for (const { index, item, first } of repeated(namesOf(definition)))
       yield mistakeAt(
-        "local.address",
-        `must be a loopback address (127.0.0.0/8), got "${local.address}"`,
-        "local members only accept connections from this machine",
+        `members.${index}.name`,
+        `is already used by members[${first}], got "${item}"`,
+        "use a unique name for each member",
       );
-    },
   },
-  {
-    id: "local-port-range",
-    *check(definition, target) {
-      if (target !== "local") return;
-      const uses = namesOf(definition).flatMap((name, index) => {
-        const { clientPort, peerPort, metricsPort } = localPorts(definition, index);
-        return [
-          { place: "local.clientPort", user: `${name}'s client port`, port: clientPort },
-          { place: "local.peerPort", user: `${name}'s peer port`, port: peerPort },
-          ...(metricsPort === undefined
-            ? []
-            : [{ place: "etcd.metricsPort", user: `${name}'s metrics port`, port: metricsPort }]),
-        ];
-      });
-      // One conflict usually causes many, so only the first one is reported.
-      const tooHigh = uses.find(({ port }) => port > LAST_PORT);
-      if (tooHigh !== undefined)
+  function* learnersAreNotMembers(definition) {
+    const names = namesOf(definition);
+    for (const [index, learner] of definition.learners.entries())
+      if (names.includes(learner))
         yield mistakeAt(
-          tooHigh.place,
-          `is too high: ${tooHigh.user} would be ${tooHigh.port}, and the highest port is ${LAST_PORT}`,
-          "use a lower port, or a smaller local.portStep",
+          `learners.${index}`,
+          `must not be a voting member, got "${learner}"`,
+          "use a name that is not in members",
         );
-      const [taken] = repeated(uses.map(({ port }) => port));
-      if (taken !== undefined)
+  },
+  function* addressInSubnet(definition) {
+    for (const { address, text, subnet, range, place } of givenAddresses(definition))
+      if (!contains(range, address))
         yield mistakeAt(
-          uses[taken.index]?.place === "etcd.metricsPort" ? "etcd.metricsPort" : "local",
-          `${uses[taken.first]?.user} and ${uses[taken.index]?.user} are both ${taken.item}`,
-          "change clientPort, peerPort, portStep or etcd.metricsPort",
+          place,
+          `must be in one of the subnets, got "${text}"`,
+          `use an address in ${subnet}, or remove it`,
         );
-    },
+  },
+  function* addressNotReserved(definition) {
+    for (const { address, text, subnet, range, place } of givenAddresses(definition))
+      if (isReservedByAws(range, address))
+        yield mistakeAt(
+          place,
+          `must not be an address that AWS reserves in ${subnet}, got "${text}"`,
+          `use an address from ${formatIpv4(range.first + 4)} to ${formatIpv4(range.last - 1)}`,
+        );
+  },
+  function* uniqueAddresses(definition) {
+    const members = namedMembers(definition);
+    const given = members.map(({ address }) => address);
+    const addresses =
+      definition.aws === undefined
+        ? given
+        : placedMembers(definition, definition.aws).map(({ resolvedAddress }) => resolvedAddress);
+    for (const { index, item, first } of repeated(addresses)) {
+      if (item === undefined) continue;
+      // If the other address is a default, report the one in the definition.
+      const [at, other] = given[index] === undefined ? [first, index] : [index, first];
+      const otherName = members[other]?.name;
+      yield given[other] === undefined
+        ? mistakeAt(
+            `members.${at}.address`,
+            `${item} is the default address of members[${other}] (${otherName})`,
+            `use another address, or also set one for ${otherName}`,
+          )
+        : mistakeAt(
+            `members.${at}.address`,
+            `is already used by members[${other}], got "${item}"`,
+            "use a unique address, or remove it",
+          );
+    }
+  },
+  function* localAddressIsLoopback({ local }) {
+    const address = parseIpv4(local.address);
+    if (!address.ok || contains(validRange("127.0.0.0/8"), address.value)) return;
+    yield mistakeAt(
+      "local.address",
+      `must be a loopback address (127.0.0.0/8), got "${local.address}"`,
+      "local members only accept connections from this machine",
+    );
+  },
+  function* localPortRange(definition, target) {
+    if (target !== "local") return;
+    const uses = namesOf(definition).flatMap((name, index) => {
+      const { clientPort, peerPort, metricsPort } = localPorts(definition, index);
+      return [
+        { place: "local.clientPort", user: `${name}'s client port`, port: clientPort },
+        { place: "local.peerPort", user: `${name}'s peer port`, port: peerPort },
+        ...(metricsPort === undefined
+          ? []
+          : [{ place: "etcd.metricsPort", user: `${name}'s metrics port`, port: metricsPort }]),
+      ];
+    });
+    // One conflict usually causes many, so only the first one is reported.
+    const tooHigh = uses.find(({ port }) => port > LAST_PORT);
+    if (tooHigh !== undefined)
+      yield mistakeAt(
+        tooHigh.place,
+        `is too high: ${tooHigh.user} would be ${tooHigh.port}, and the highest port is ${LAST_PORT}`,
+        "use a lower port, or a smaller local.portStep",
+      );
+    const [taken] = repeated(uses.map(({ port }) => port));
+    if (taken !== undefined)
+      yield mistakeAt(
+        uses[taken.index]?.place === "etcd.metricsPort" ? "etcd.metricsPort" : "local",
+        `${uses[taken.first]?.user} and ${uses[taken.index]?.user} are both ${taken.item}`,
+        "change clientPort, peerPort, portStep or etcd.metricsPort",
+      );
   },
 ];
 

@@ -5,13 +5,12 @@ import type { PlacedMistake } from "../schema-mistakes";
 /** Only TypeScript can have tokens of CDKTF. */
 export type DefinedIn = "yaml" | "typescript";
 
-/** A condition between several keys, each of which is valid. */
-export interface Rule {
-  /** Stable name. */
-  readonly id: string;
-  /** All violations. */
-  check(definition: ParsedDefinition, target: Target, definedIn: DefinedIn): Iterable<PlacedMistake>;
-}
+/** A condition between several keys, each of which is valid. It yields all violations. */
+export type Rule = (
+  definition: ParsedDefinition,
+  target: Target,
+  definedIn: DefinedIn,
+) => Iterable<PlacedMistake>;
 
 /** @param place e.g. `members.1.name` */
 export function mistakeAt(place: string, message: string, remedy?: string): PlacedMistake {

@@ -12,116 +12,91 @@ const SSH_DEFAULTS = {
 
 /** The machines of the target `ssh`. */
 export const sshRules: readonly Rule[] = [
-  {
-    id: "target-ssh-needs-ssh",
-    *check(definition, target) {
-      // Otherwise, every list of members for AWS would also be a cluster over SSH.
-      if (target === "ssh" && definition.target !== "ssh" && definition.ssh === undefined)
+  function* targetSshNeedsSsh(definition, target) {
+    // Otherwise, every list of members for AWS would also be a cluster over SSH.
+    if (target === "ssh" && definition.target !== "ssh" && definition.ssh === undefined)
+      yield mistakeAt("ssh", "is required for the target ssh", "add ssh: { user: NAME }, or set target: ssh");
+  },
+  function* awsOrSsh({ name, aws, ssh, target: own }, _target, definedIn) {
+    // EtcdCluster has its own error for `ssh`.
+    if (definedIn === "yaml" && aws !== undefined && (own === "ssh" || ssh !== undefined))
+      yield mistakeAt(
+        "aws",
+        `cannot be combined with ssh: the name ${name} and its certificates belong to one cluster`,
+        "remove one of them, or move it to a definition with a different name",
+      );
+  },
+  function* sshMembersNeedAddresses({ members, ssh, target: own }, target) {
+    if (target !== "ssh" || (own !== "ssh" && ssh === undefined)) return;
+    if (!Array.isArray(members)) {
+      yield mistakeAt(
+        "members",
+        "must be a list of machines for the target ssh",
+        "list them like this: - { name: etcd01, address: 192.168.1.11 }",
+      );
+      return;
+    }
+    for (const [index, { address }] of members.entries())
+      if (address === undefined)
         yield mistakeAt(
-          "ssh",
+          `members.${index}.address`,
           "is required for the target ssh",
-          "add ssh: { user: NAME }, or set target: ssh",
+          "add the IP address or DNS name at which the other members reach this machine",
         );
-    },
   },
-  {
-    id: "aws-or-ssh",
-    *check({ name, aws, ssh, target: own }, _target, definedIn) {
-      // EtcdCluster has its own error for `ssh`.
-      if (definedIn === "yaml" && aws !== undefined && (own === "ssh" || ssh !== undefined))
+  function* keysOnlyForSsh({ members, etcd, ssh, target: own }, target) {
+    // A local trial of a cluster for SSH has addresses, ports and folders of its own.
+    if (target === "ssh" || (target === "local" && (own === "ssh" || ssh !== undefined))) return;
+    const message = "is only supported for the target ssh";
+    for (const [key, value] of Object.entries(SSH_DEFAULTS)) {
+      if (etcd[key as keyof typeof SSH_DEFAULTS] === value) continue;
+      const remedy = target === "local" && key.endsWith("Port") ? `set local.${key} instead` : "remove it";
+      yield mistakeAt(`etcd.${key}`, message, remedy);
+    }
+    if (etcd.backup !== false && etcd.backup.copyCommand !== undefined)
+      yield mistakeAt("etcd.backup.copyCommand", message, "remove it");
+    for (const [index, { address, clientAddress }] of (Array.isArray(members) ? members : []).entries()) {
+      if (clientAddress !== undefined)
+        yield mistakeAt(`members.${index}.clientAddress`, message, "remove it");
+      const parsed = address === undefined ? undefined : parseIpv4(address);
+      if (parsed?.ok === false)
         yield mistakeAt(
-          "aws",
-          `cannot be combined with ssh: the name ${name} and its certificates belong to one cluster`,
-          "remove one of them, or move it to a definition with a different name",
+          `members.${index}.address`,
+          parsed.message,
+          "only the target ssh supports DNS names and IPv6",
         );
-    },
+    }
   },
-  {
-    id: "ssh-members-need-addresses",
-    *check({ members, ssh, target: own }, target) {
-      if (target !== "ssh" || (own !== "ssh" && ssh === undefined)) return;
-      if (!Array.isArray(members)) {
+  function* uniqueClientAddresses({ members }) {
+    if (!Array.isArray(members)) return;
+    for (const [index, { clientAddress }] of members.entries()) {
+      const other = members.findIndex(
+        (one, at) =>
+          (at !== index && one.address === clientAddress) ||
+          (at < index && one.clientAddress === clientAddress),
+      );
+      if (clientAddress !== undefined && other >= 0)
         yield mistakeAt(
-          "members",
-          "must be a list of machines for the target ssh",
-          "list them like this: - { name: etcd01, address: 192.168.1.11 }",
+          `members.${index}.clientAddress`,
+          `is already used by members[${other}], got "${clientAddress}"`,
+          "use an address of this machine; for a shared one, set etcd.listenOnAllInterfaces and tls.extraNames",
         );
-        return;
-      }
-      for (const [index, { address }] of members.entries())
-        if (address === undefined)
-          yield mistakeAt(
-            `members.${index}.address`,
-            "is required for the target ssh",
-            "add the IP address or DNS name at which the other members reach this machine",
-          );
-    },
+    }
   },
-  {
-    id: "keys-only-for-ssh",
-    *check({ members, etcd, ssh, target: own }, target) {
-      // A local trial of a cluster for SSH has addresses, ports and folders of its own.
-      if (target === "ssh" || (target === "local" && (own === "ssh" || ssh !== undefined))) return;
-      const message = "is only supported for the target ssh";
-      for (const [key, value] of Object.entries(SSH_DEFAULTS)) {
-        if (etcd[key as keyof typeof SSH_DEFAULTS] === value) continue;
-        const remedy = target === "local" && key.endsWith("Port") ? `set local.${key} instead` : "remove it";
-        yield mistakeAt(`etcd.${key}`, message, remedy);
-      }
-      if (etcd.backup !== false && etcd.backup.copyCommand !== undefined)
-        yield mistakeAt("etcd.backup.copyCommand", message, "remove it");
-      for (const [index, { address, clientAddress }] of (Array.isArray(members) ? members : []).entries()) {
-        if (clientAddress !== undefined)
-          yield mistakeAt(`members.${index}.clientAddress`, message, "remove it");
-        const parsed = address === undefined ? undefined : parseIpv4(address);
-        if (parsed?.ok === false)
-          yield mistakeAt(
-            `members.${index}.address`,
-            parsed.message,
-            "only the target ssh supports DNS names and IPv6",
-          );
-      }
-    },
+  function* clientAndPeerPortDiffer({ etcd: { clientPort, peerPort } }) {
+    if (clientPort === peerPort)
+      yield mistakeAt(
+        peerPort === PEER_PORT ? "etcd.clientPort" : "etcd.peerPort",
+        `the client port and the peer port are both ${peerPort}`,
+        "use two different ports",
+      );
   },
-  {
-    id: "unique-client-addresses",
-    *check({ members }) {
-      if (!Array.isArray(members)) return;
-      for (const [index, { clientAddress }] of members.entries()) {
-        const other = members.findIndex(
-          (one, at) =>
-            (at !== index && one.address === clientAddress) ||
-            (at < index && one.clientAddress === clientAddress),
-        );
-        if (clientAddress !== undefined && other >= 0)
-          yield mistakeAt(
-            `members.${index}.clientAddress`,
-            `is already used by members[${other}], got "${clientAddress}"`,
-            "use an address of this machine; for a shared one, set etcd.listenOnAllInterfaces and tls.extraNames",
-          );
-      }
-    },
-  },
-  {
-    id: "client-and-peer-port-differ",
-    *check({ etcd: { clientPort, peerPort } }) {
-      if (clientPort === peerPort)
-        yield mistakeAt(
-          peerPort === PEER_PORT ? "etcd.clientPort" : "etcd.peerPort",
-          `the client port and the peer port are both ${peerPort}`,
-          "use two different ports",
-        );
-    },
-  },
-  {
-    id: "all-interfaces-need-tls",
-    *check({ etcd, tls }) {
-      if (etcd.listenOnAllInterfaces && tls === false)
-        yield mistakeAt(
-          "etcd.listenOnAllInterfaces",
-          "requires TLS: everyone on any network of the machines could read and write all keys",
-          "remove it, or remove tls: false",
-        );
-    },
+  function* allInterfacesNeedTls({ etcd, tls }) {
+    if (etcd.listenOnAllInterfaces && tls === false)
+      yield mistakeAt(
+        "etcd.listenOnAllInterfaces",
+        "requires TLS: everyone on any network of the machines could read and write all keys",
+        "remove it, or remove tls: false",
+      );
   },
 ];

@@ -133,8 +133,7 @@ export class AwsDeployment implements Deployment {
   private async fetchUploads(changes: readonly PlannedChange[]): Promise<void> {
     const key = tarballKey(this.cluster);
     const isUploaded = changes.some(({ action, address }) => action !== "delete" && address.includes(key));
-    const request = tarballRequest(this.cluster);
-    if (isUploaded && request !== undefined) await fetchTarball(request, this.options);
+    if (isUploaded) await fetchTarball(tarballRequest(this.cluster), this.options);
   }
 
   /** Creates the instances and volumes that no longer exist. */
