@@ -2,7 +2,7 @@
 import { pause, settle, type MemberClient } from "../client";
 import { MAX_HASHED_BYTES } from "../cluster/bucket";
 import { quorum } from "../cluster/cluster";
-import { hashKv } from "../verification/checks/same-data";
+import { hashKv, lowestRevision } from "../verification/checks/same-data";
 import { getStatus, listMembers, type MemberStatus } from "../verification/probes/member-status";
 import type { Corruption } from "./situation";
 
@@ -64,9 +64,7 @@ async function hashAll(
 ): Promise<{ members: HashedMember[]; isSettled: boolean }> {
   // A member that is cut off may be at a revision that the others have compacted.
   const connected = voters.filter(({ status }) => status.leaderId !== undefined);
-  const revision = (connected.length > 0 ? connected : voters)
-    .map(({ status }) => status.revision)
-    .reduce((lowest, value) => (value < lowest ? value : lowest));
+  const revision = lowestRevision(connected.length > 0 ? connected : voters);
   const answers = await Promise.all(
     voters.map(({ client, status }) =>
       settle(hashKv(client, revision, { callTimeoutMs: hashTimeoutMs(status) })),

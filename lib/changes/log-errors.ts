@@ -1,5 +1,6 @@
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
-import { isJson } from "../common/parse-json";
+import { orUndefined } from "../common/errors";
+import { jsonIn } from "../common/parse-json";
 
 const TAIL_BYTES = 256 * 1024;
 const MAX_LINES = 5;
@@ -39,12 +40,8 @@ export const exitCauseIn = (errors: readonly string[]): ExitCause | undefined =>
   (Object.keys(CAUSES) as ExitCause[]).find((cause) => errors.some((line) => CAUSES[cause].test(line)));
 
 function readTail(file: string, offset: number): string {
-  let descriptor: number;
-  try {
-    descriptor = openSync(file, "r");
-  } catch {
-    return "";
-  }
+  const descriptor = orUndefined(() => openSync(file, "r"));
+  if (descriptor === undefined) return "";
   try {
     const { size } = fstatSync(descriptor);
     const from = Math.max(offset, size - TAIL_BYTES);
@@ -87,6 +84,6 @@ function parseEntry(line: string): Record<string, unknown> | undefined {
 }
 
 function parseJson(line: string): Record<string, unknown> | undefined {
-  const value: unknown = isJson(line) ? JSON.parse(line) : undefined;
+  const value = jsonIn(line);
   return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : undefined;
 }

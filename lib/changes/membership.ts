@@ -1,5 +1,5 @@
 /** Changes of etcd's member list. Each request can be repeated. */
-import { ClusterClient, EndpointProblem, isAboutUser, pause, settle } from "../client";
+import { ClusterClient, EndpointProblem, isAboutUser, pause, settle, type MemberRequest } from "../client";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
@@ -18,17 +18,13 @@ const RETRY_MS = 200;
 export const needsRoot = (): string =>
   `the cluster has authentication: use --user with a user who has the role root, and set ETCDCTL_PASSWORD\nif the user operator has lost this role, ${quotedCommand("grant")} prints how to get it back`;
 
-/** Makes a call with the client of one member. */
-type Call<T> = (etcd: EtcdClient, options: { deadline: number }) => Promise<T>;
-type EtcdClient = Parameters<Parameters<ClusterClient["all"][number]["call"]>[0]>[0];
-
 /** IDs in `ListedMember` are hexadecimal. */
 export const decimal = (id: string): string => BigInt(`0x${id}`).toString();
 
 export interface EtcdRequest {
   /** Follows `cannot` in the error message. */
   readonly purpose: string;
-  readonly call: Call<unknown>;
+  readonly call: MemberRequest<unknown>;
   /** The error if an earlier attempt has already carried it out, without a response in time. */
   readonly done?: RegExp;
   /** Is called before the request is repeated. Can throw to stop waiting. */
@@ -105,7 +101,7 @@ export async function send(client: ClusterClient, request: EtcdRequest, signal: 
 }
 
 /** Sends a request to any member that answers. */
-async function ask<T>(client: ClusterClient, request: Call<T>): Promise<T> {
+async function ask<T>(client: ClusterClient, request: MemberRequest<T>): Promise<T> {
   return (await client.hedged((member) => member.call(request))).value;
 }
 
@@ -137,4 +133,4 @@ export async function untilAccepted<T>(
 }
 
 const isAbout = (error: unknown, pattern: RegExp): boolean =>
-  error instanceof EndpointProblem && pattern.test(`${error.message} ${error.detail}`);
+  error instanceof EndpointProblem && pattern.test(error.detail);

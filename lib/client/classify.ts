@@ -5,7 +5,8 @@ interface Row {
   readonly pattern: RegExp;
   /** Only for calls that need a quorum, or only for others. @default - all calls */
   readonly needsQuorum?: boolean;
-  readonly message: string;
+  /** A function gets the call's timeout, which is 0 if it is unknown. */
+  readonly message: string | ((timeoutMs: number) => string);
   readonly remedy: string;
 }
 
@@ -25,14 +26,14 @@ const NOT_COMMITTED: Row = {
   kind: "no-quorum",
   needsQuorum: true,
   pattern: DEADLINE,
-  message: "timed out after {callTimeoutMs} ms: no quorum, an election, or slow disks",
+  message: (ms) => `timed out${ms === 0 ? "" : ` after ${ms} ms`}: no quorum, an election, or slow disks`,
   remedy: `${restoreQuorum} If all members are running, check their disks and load.`,
 };
 
 const TIMED_OUT: Row = {
   kind: "timed-out",
   pattern: DEADLINE,
-  message: "no response within {callTimeoutMs} ms",
+  message: (ms) => (ms === 0 ? "no response" : `no response within ${ms} ms`),
   remedy:
     "Check whether the member is frozen, overloaded or waiting for a disk. On a slow network, raise the call timeout.",
 };
@@ -280,10 +281,7 @@ function fromRow(
   callTimeoutMs = 0,
   cause?: unknown,
 ): EndpointProblem {
-  const text =
-    callTimeoutMs === 0
-      ? message.replace(/ \w+ \{callTimeoutMs\} ms/, "")
-      : message.replace("{callTimeoutMs}", String(Math.round(callTimeoutMs)));
+  const text = typeof message === "string" ? message : message(Math.round(callTimeoutMs));
   return new EndpointProblem(kind, text, { remedy, detail, cause });
 }
 

@@ -20,12 +20,10 @@ export interface ClusterClientOptions {
   readonly callTimeoutMs: number;
 }
 
+/** After this time without a response, a request is also sent to the next member. */
+const HEDGE_AFTER_MS = 300;
+
 export interface HedgeOptions {
-  /**
-   * After this time without a response, the request is also sent to the next member.
-   * @default 300
-   */
-  readonly hedgeAfterMs?: number;
   /** Member to ask first. @default - one whose last call succeeded */
   readonly first?: MemberClient | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -76,7 +74,7 @@ export class ClusterClient {
    */
   async hedged<T>(
     ask: (member: MemberClient) => Promise<T>,
-    { hedgeAfterMs = 300, first, signal }: HedgeOptions = {},
+    { first, signal }: HedgeOptions = {},
   ): Promise<{ readonly member: MemberClient; readonly value: T }> {
     signal?.throwIfAborted();
     return new Promise((resolve, reject) => {
@@ -100,7 +98,7 @@ export class ClusterClient {
         if (member === undefined) return;
         pending += 1;
         clearTimeout(timer);
-        timer = setTimeout(next, hedgeAfterMs);
+        timer = setTimeout(next, HEDGE_AFTER_MS);
         ask(member).then(
           (value) => {
             if (isSettled) return;

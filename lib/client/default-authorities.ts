@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as tls from "node:tls";
 import { encodedCertificatesIn } from "../certificates/pem";
+import { orUndefined } from "../common/errors";
 
 /**
  * The first file that exists has the system's CAs. Go, and therefore etcdctl, reads the same ones (`root_linux.go` in
@@ -41,20 +42,11 @@ function systemAuthorities(): Buffer[] {
 }
 
 function filesIn(folder: string): Buffer[] {
-  try {
-    return readdirSync(folder)
-      .map((name) => join(folder, name))
-      .flatMap(contentOf);
-  } catch {
-    return [];
-  }
+  const names = orUndefined(() => readdirSync(folder)) ?? [];
+  return names.flatMap((name) => contentOf(join(folder, name)));
 }
 
 /** Empty if the file does not exist or cannot be read. */
 function contentOf(file: string): Buffer[] {
-  try {
-    return [readFileSync(file)];
-  } catch {
-    return [];
-  }
+  return orUndefined(() => [readFileSync(file)]) ?? [];
 }

@@ -2,6 +2,7 @@ import type { Etcd3, ICallable, IStatusResponse } from "etcd3";
 import { isIP, type Socket } from "node:net";
 import type { Readable } from "node:stream";
 import { checkServerIdentity, type SecureContext } from "node:tls";
+import { lazyRequire } from "../common/lazy-require";
 import { inText } from "./classify";
 import { withDeadline } from "./deadline";
 
@@ -178,21 +179,13 @@ export function requestStatus(etcd: Etcd3, options: { deadline: number }): Promi
   } as typeof options) as Promise<Status>;
 }
 
-/** A text or a nested message, in a message that otherwise has only integers: https://protobuf.dev/programming-guides/encoding/ */
+/** A field with a text or a nested message: https://protobuf.dev/programming-guides/encoding/ */
 function fieldOf(message: Buffer = Buffer.alloc(0), number: number): Buffer | undefined {
-  let offset = 0;
-  const readInteger = (): number => {
-    for (let [value, factor] = [0, 1]; ; factor *= 128) {
-      const byte = message[offset++] ?? 0;
-      value += (byte % 128) * factor;
-      if (byte < 128) return value;
-    }
-  };
-  while (offset < message.length) {
-    const [tag, value] = [readInteger(), readInteger()];
-    const hasLength = tag % 8 === 2;
-    if (hasLength && tag >> 3 === number) return message.subarray(offset, offset + value);
-    if (hasLength) offset += value;
+  const { Reader } = lazyRequire("protobufjs/minimal") as typeof import("protobufjs/minimal");
+  for (const reader = Reader.create(message); reader.pos < reader.len;) {
+    const tag = reader.uint32();
+    if (tag >>> 3 === number) return Buffer.from(reader.bytes());
+    reader.skipType(tag % 8);
   }
   return undefined;
 }

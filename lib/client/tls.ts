@@ -4,6 +4,7 @@ import type { Trust } from "../certificates/faults";
 import { summarize, tlsProblems, type PemFile } from "../certificates/files";
 import { certificateOf, certificatesIn, encodedCertificatesIn, privateKeyIn } from "../certificates/pem";
 import { UsageError } from "../common/errors";
+import { reasonOf } from "../common/messages";
 import { defaultAuthorities } from "./default-authorities";
 
 /** TLS material for `https://` endpoints, as PEM. */
@@ -88,13 +89,10 @@ function createContext({ ca, cert, key }: TlsOptions): SecureContext {
       }),
     });
   } catch (error) {
-    throw new UsageError(
-      `the client certificate cannot be used: ${error instanceof Error ? error.message : String(error)}`,
-      {
-        remedy: "issue a new one, with a P-256 or RSA 2048 key and a SHA-256 signature",
-        cause: error,
-      },
-    );
+    throw new UsageError(`the client certificate cannot be used: ${reasonOf(error)}`, {
+      remedy: "issue a new one, with a P-256 or RSA 2048 key and a SHA-256 signature",
+      cause: error,
+    });
   }
 }
 

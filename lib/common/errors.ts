@@ -86,6 +86,15 @@ export class ExternalError extends CdktfEtcdError {
   readonly code = "ERR_EXTERNAL";
 }
 
+/** For reading something that may be missing or invalid, if the reason does not matter. */
+export function orUndefined<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
+
 /** One line per error. It starts with `file:line:column`, so that editors and CI systems can link to it. */
 export function formatMistakes(mistakes: readonly Mistake[]): string {
   return mistakes

@@ -24,10 +24,8 @@ export function watchForRejection(socket: TLSSocket): (code: string | undefined)
   return (code = "") => isServerDone || ABOUT_CERTIFICATE.test(code);
 }
 
-export interface VersionReply {
-  /** `silent`: the request timed out. `closed`: the connection ended earlier, without an HTTP response. */
-  readonly server: "etcd" | "other" | "silent" | "closed";
-}
+/** `silent`: the request timed out. `closed`: the connection ended earlier, without an HTTP response. */
+export type VersionReply = "etcd" | "other" | "silent" | "closed";
 
 export interface VersionOptions {
   /** @default - plain text */
@@ -48,7 +46,7 @@ export function getVersion(
   const options = { host, port, localAddress, path: "/version", agent: false } as const;
   const overTls: ConnectionOptions = { secureContext: tls, rejectUnauthorized: false };
   return new Promise((resolve) => {
-    let server: VersionReply["server"] | undefined;
+    let server: VersionReply | undefined;
     let isRejection: ReturnType<typeof watchForRejection> = () => false;
     const receive = (response: IncomingMessage): void => {
       server = "other";
@@ -58,7 +56,7 @@ export function getVersion(
         text += chunk;
         if (text.length > MAX_REPLY_BYTES) call.destroy();
       });
-      response.on("end", () => resolve({ server: /"etcdserver"\s*:/.test(text) ? "etcd" : "other" }));
+      response.on("end", () => resolve(/"etcdserver"\s*:/.test(text) ? "etcd" : "other"));
     };
     const call =
       tls === undefined
@@ -73,11 +71,11 @@ export function getVersion(
       call.destroy();
     }, timeoutMs);
     call.on("error", ({ code }: NodeJS.ErrnoException) => {
-      if (isRejection(code)) resolve({ server: "etcd" });
+      if (isRejection(code)) resolve("etcd");
     });
     call.on("close", () => {
       clearTimeout(timer);
-      resolve({ server: server ?? "closed" });
+      resolve(server ?? "closed");
     });
     call.end();
   });

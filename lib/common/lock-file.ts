@@ -1,5 +1,5 @@
 import { linkSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { ExternalError } from "./errors";
+import { ExternalError, orUndefined } from "./errors";
 import { startTimeOf } from "./process-identity";
 
 const ATTEMPTS = 4;
@@ -34,10 +34,5 @@ export function tryLock(lockFile: string): number | undefined {
   }
 }
 
-function readHolder(lockFile: string): string | undefined {
-  try {
-    return readFileSync(lockFile, "utf8");
-  } catch {
-    return undefined;
-  }
-}
+const readHolder = (lockFile: string): string | undefined =>
+  orUndefined(() => readFileSync(lockFile, "utf8"));

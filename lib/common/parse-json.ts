@@ -1,4 +1,4 @@
-import { ExternalError } from "./errors";
+import { ExternalError, orUndefined } from "./errors";
 
 /** @throws {ExternalError} if `text` is not JSON */
 export function parseJson(text: string, origin: string, remedy: string): unknown {
@@ -10,11 +10,5 @@ export function parseJson(text: string, origin: string, remedy: string): unknown
   }
 }
 
-export function isJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
-}
+/** @returns undefined if `text` is not JSON */
+export const jsonIn = (text: string): unknown => orUndefined<unknown>(() => JSON.parse(text));

@@ -23,14 +23,10 @@ export function printStyled(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
-/**
- * Prints data to stdout: unchanged for programs, and escaped on a terminal.
- *
- * @returns whether the caller can print more at once
- */
-export function printData(data: string | Buffer): boolean {
+/** Prints data to stdout: unchanged for programs, and escaped on a terminal. */
+export function printData(data: string): void {
   const isTerminal = (process.stdout.isTTY as boolean | undefined) === true;
-  return process.stdout.write(isTerminal ? escapeText(data.toString()) : data);
+  process.stdout.write(isTerminal ? escapeText(data) : data);
 }
 
 /** How long work reports its progress, and is interrupted. */

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { spawnSync } from "node:child_process";
+import { orUndefined } from "./errors";
 
 /**
  * Returns the start time of a process, which identifies it together with its PID, because the system reuses PIDs.
@@ -48,12 +49,4 @@ export function unrecordedProcesses(parent: string): { pid: number; startTime: s
     const startTime = startTimeOf(pid);
     return isEtcd && startTime !== undefined ? { pid, startTime } : [];
   });
-}
-
-function orUndefined<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
 }

@@ -79,10 +79,10 @@ function startFailure(code: string | undefined): string {
   }
 }
 
-function lastLine(text: string): string | undefined {
+/** The last line of a program's output that is not empty. */
+export function lastLine(text: string): string | undefined {
   return text
     .split("\n")
     .map((line) => line.trim())
-    .filter((line) => line !== "")
-    .at(-1);
+    .findLast((line) => line !== "");
 }

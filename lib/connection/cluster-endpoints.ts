@@ -9,7 +9,7 @@ import { TRAITS } from "../cluster/traits";
 import { quotedCommand } from "../common/advice";
 import { clientFiles, readTlsFiles } from "../project/credentials";
 import { clusterOn } from "../project/definition-file";
-import type { ClusterExpectation, ExpectedMember, TlsOptions } from "../verification";
+import type { ClusterExpectation, TlsOptions } from "../verification";
 import { deployedOutputs } from "./deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
 
@@ -24,13 +24,16 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
     cluster: {
       expectation: {
         clusterName: name,
-        members: members.map((member) => ({
-          ...expectedMember(member.name, member.endpoint, member.peerUrl),
-          installedAt: member.aws?.installedAt,
+        members: members.map(({ name, endpoint, peerUrl, aws }) => ({
+          name,
+          endpoint,
+          peerUrls: [peerUrl],
+          clientUrls: [endpoint],
+          installedAt: aws?.installedAt,
         })),
         release,
         learners,
-        certificateRemedies: defined && certificateRemedies(options, defined, tls),
+        certificateRemedies: defined && certificateRemedies(defined, tls),
         memberUsers: memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]),
         auth: defined?.auth,
         ...pkiFacts(outputs, outputs.tls),
@@ -61,12 +64,11 @@ function pkiFacts(
 
 /** The commands that replace certificates, if `pki` has issued them. */
 function certificateRemedies(
-  { cluster, stack }: EndpointOptions,
   { target, tls }: Cluster,
   client: TlsOptions | undefined,
 ): ClusterExpectation["certificateRemedies"] {
   if (tls?.pkiFolder === undefined) return undefined;
-  const onTarget = (words: string): string => quotedCommand(words, { cluster, stack, target });
+  const onTarget = (words: string): string => quotedCommand(words, { target });
   const install = {
     local: ". Members use the new certificates without a restart.",
     ssh: `, then ${onTarget("up")}.`,
@@ -93,8 +95,4 @@ function readClusterTls(options: EndpointOptions, outputs: ClusterOutputs): TlsO
   const { clientCa, peerCa } = pkiLayout(outputs);
   const hasPeerCa = outputs.tls?.caFile === clientCa.certFile && existsSync(peerCa.certFile);
   return tls && hasPeerCa ? { ...tls, peerCa: readFileSync(peerCa.certFile) } : tls;
-}
-
-function expectedMember(name: string, endpoint: string, peerUrl: string): ExpectedMember {
-  return { name, endpoint, peerUrls: [peerUrl], clientUrls: [endpoint] };
 }

@@ -3,13 +3,12 @@ import { TARGETS } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { TRAITS } from "../cluster/traits";
 import { UsageError } from "../common/errors";
-import { printNotice } from "../common/print";
 import { parseUser } from "../project/credentials";
 import { durationMs } from "../project/options";
 import { deployedOn } from "../targets";
 import type { Tunnels } from "../targets/deployed";
 import { status } from "../verification";
-import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
+import { defaultCallTimeoutMs, longestCallTimeoutMs, type ClusterConnection } from "../verification/options";
 import { explainDenied } from "./denied";
 import type { EndpointOptions } from "./endpoint-options";
 import { resolveEndpoints } from "./endpoints";
@@ -24,9 +23,6 @@ export interface ConnectionOptions extends EndpointOptions {
    */
   readonly afterDeploy?: boolean | undefined;
 }
-
-/** Upper bound that catches typos. Node's timers fire immediately if the time is too long. */
-const MAX_CALL_TIMEOUT_MS = 60 * 60 * 1000;
 
 /**
  * Resolves endpoints and credentials. With `--via`, or if the members can only be reached through AWS Session Manager,
@@ -48,7 +44,6 @@ export async function withEndpoints<T>(
     parseCallTimeout("--call-timeout", options.callTimeout) ??
     parseCallTimeout("ETCDCTL_COMMAND_TIMEOUT", variables.commandTimeout);
   const resolved = await resolveEndpoints(options, variables);
-  if (resolved.notice !== undefined) printNotice(resolved.notice);
   const { cluster, tls, privateNetwork, outputs } = resolved;
   const user = resolved.user && parseUser(resolved.user, variables.password);
   const connection: ClusterConnection = { ...cluster, tls, user, privateNetwork, callTimeoutMs, signal };
@@ -156,6 +151,6 @@ export function clientUrls(connection: ClusterConnection): readonly string[] {
 export function parseCallTimeout(origin: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const ms = durationMs(origin, text);
-  if (ms > 0 && ms <= MAX_CALL_TIMEOUT_MS) return ms;
+  if (ms > 0 && ms <= longestCallTimeoutMs) return ms;
   throw new UsageError(`${origin} must be greater than 0 and at most 1h, got "${text}"`);
 }

@@ -21,6 +21,4 @@ export interface ResolvedEndpoints {
   readonly privateNetwork: boolean;
   /** Terraform outputs of the deployed cluster. @default - the endpoints have another source */
   readonly outputs?: ClusterOutputs;
-  /** Message that names the endpoints, if they come from a variable. */
-  readonly notice?: string | undefined;
 }

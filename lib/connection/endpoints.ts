@@ -26,7 +26,7 @@ export async function resolveEndpoints(
 ): Promise<ResolvedEndpoints> {
   checkConflicts(options);
   const { endpoints } = options;
-  if (endpoints !== undefined) return fromList(splitEndpoints(endpoints), undefined, options, variables);
+  if (endpoints !== undefined) return fromList(splitEndpoints(endpoints), options, variables);
   if (!selectsCluster(options)) {
     // etcdctl prefers this variable, so ignoring it could select a different cluster.
     if (variables.discoverySrv !== undefined)
@@ -35,7 +35,9 @@ export async function resolveEndpoints(
       });
     if (variables.endpoints !== undefined) {
       const list = splitEndpoints(variables.endpoints);
-      return fromList(list, `using ETCDCTL_ENDPOINTS: ${list.join(", ")}`, options, variables);
+      const listed = fromList(list, options, variables);
+      printNotice(`using ETCDCTL_ENDPOINTS: ${list.join(", ")}`);
+      return listed;
     }
   }
   // Imported only if needed, because loading zod takes as long as the requests to three members.
@@ -148,7 +150,6 @@ const IGNORED_VARIABLES = [
 
 function fromList(
   endpoints: readonly string[],
-  notice: string | undefined,
   options: EndpointOptions,
   variables: EtcdctlVariables,
 ): ResolvedEndpoints {
@@ -163,7 +164,6 @@ function fromList(
     tls,
     user: userOf(options, variables),
     privateNetwork: false,
-    notice,
   };
 }
 

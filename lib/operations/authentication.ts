@@ -21,13 +21,6 @@ import type { Progress } from "../common/print";
 import { applicationLeaves } from "../pki/inventory";
 import { planPki, type LeafPlan } from "../pki/plan";
 
-export interface AuthPlan {
-  /** Whether authentication is turned on or off, which needs the user's consent on every target. */
-  readonly switches: boolean;
-  /** Lines for the plan. */
-  readonly summary: readonly string[];
-}
-
 /** The applications in `pki/` that cannot log in. Without a common name, they need a user with a password. */
 export const lockedOut = (
   cluster: Cluster,
@@ -44,6 +37,7 @@ export const lockoutWarning = (leaves: readonly LeafPlan[]): string =>
 /**
  * Compares the cluster with `auth`, which must be set. Changes nothing.
  *
+ * @returns `summary` has lines for the plan, and `switches` is whether authentication is turned on or off
  * @throws {UsageError} if a user that would get the role root may belong to an application
  * @throws EndpointProblem
  */

@@ -28,14 +28,7 @@ export function backupsToVerify(
     if (cluster?.name !== name || cluster.etcd.backup === undefined) return undefined;
     const signal = AbortSignal.any([interruption, AbortSignal.timeout(TIMEOUT_MS)]);
     const io = { signal, onLine: () => undefined, ask: () => Promise.resolve() };
-    const open = {
-      ...io,
-      cluster: options.cluster,
-      stack: options.stack,
-      target,
-      deployed,
-      timeoutMs: TIMEOUT_MS,
-    };
+    const open = { ...io, deployed, timeoutMs: TIMEOUT_MS };
     return untilAborted(
       (await targetOf(cluster)).withBackups(open, (store) =>
         reportBackups(store, TRAITS[target].hasHourlyBackups, signal),

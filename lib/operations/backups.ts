@@ -47,7 +47,7 @@ export interface BackupOptions extends Pick<
   readonly name?: string | undefined;
   /** Selects the latest backup up to this time, e.g. `2026-12-25T14:05`; UTC unless it has an offset. */
   readonly at?: string | undefined;
-  /** Over SSH, the machine whose copy of the backup is used. @default - those of the majority */
+  /** Over SSH, the machine whose copy of the backup is used. @default - any, if they agree */
   readonly machine?: string | undefined;
 }
 

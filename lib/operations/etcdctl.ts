@@ -59,8 +59,7 @@ export async function runEtcdctl(
   }
 
   const members = await resolveMembers(options);
-  const { cluster, tls, user, outputs, notice } = members;
-  if (notice !== undefined) printNotice(notice);
+  const { cluster, tls, user, outputs } = members;
   const isDefined = cluster.expectation !== undefined;
   const { file } = await findProgram("etcdctl", isDefined ? options : undefined, signal, outputs);
   const tunnels = await tunnelsIfNeeded(

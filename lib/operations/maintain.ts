@@ -5,6 +5,7 @@ import { formatCount, formatTime } from "../backups/select";
 import { formatDay } from "../certificates/facts";
 import type { Advice } from "../certificates/files";
 import { defragment } from "../changes/defragment";
+import { seeVerify } from "../changes/health";
 import { votersOf } from "../changes/situation";
 import { failureTolerance, hasManagedPki, type Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
@@ -197,7 +198,6 @@ async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
  */
 async function verify(dueBy: Date | undefined, options: Options, io: Io): Promise<Result> {
   const { report, isHealthy } = await verifyCluster(options, io);
-  const seeVerify = `run ${quotedCommand("verify")}, and follow its advice`;
   const problems = report.checks.flatMap(({ id, title, results }) =>
     groupResults(
       // A warning about the quota ends in an outage if it is ignored.
@@ -213,8 +213,8 @@ async function verify(dueBy: Date | undefined, options: Options, io: Io): Promis
     if (dueBy !== undefined && renewAt < dueBy)
       problems.push({
         message: `the ${purpose} certificate of ${oneLine(owner)} is valid only until ${formatDay(expiresAt)}`,
-        remedy: purpose.endsWith("CA") ? "replace the CA before then" : seeVerify,
+        remedy: purpose.endsWith("CA") ? "replace the CA before then" : seeVerify(),
       });
-  if (!isHealthy && problems.length === 0) problems.push({ message: verdictOf(report), remedy: seeVerify });
+  if (!isHealthy && problems.length === 0) problems.push({ message: verdictOf(report), remedy: seeVerify() });
   return { summary: `${verdictOf(report)}: ${countsOf(report)}`, problems };
 }

@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { DEFAULT_TARGET, failureTolerance } from "../cluster/cluster";
+import { DEFAULT_TARGET, failureTolerance, type Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
 import { commandFor } from "../common/advice";
 import { allOf, UsageError } from "../common/errors";
@@ -23,6 +23,7 @@ export interface Monitoring {
   readonly cluster: MonitoredCluster;
   /** The command that checks the same cluster. */
   readonly verifyCommand: string;
+  readonly files: readonly { readonly path: string; readonly purpose: string }[];
 }
 
 /**
@@ -31,16 +32,16 @@ export interface Monitoring {
  * @throws {UsageError} for invalid options, or a definition without `etcd.metricsPort`
  * @throws {ExternalError} if a file cannot be written
  */
-export async function writeMonitoring(
-  options: MonitoringOptions,
-): Promise<Monitoring & { readonly files: readonly { path: string; purpose: string }[] }> {
+export async function writeMonitoring(options: MonitoringOptions): Promise<Monitoring> {
   const { to: folder } = options;
   const { nodeExporter, runbookUrl } = allOf({
     nodeExporter: () => parseAddress(options.nodeExporter),
     runbookUrl: () => parseUrl(options.runbookUrl ?? pathToFileURL(join(folder, RUNBOOK_FILE)).href),
   });
-  const monitoring = await fromDefinition(options);
-  const files = monitoringFiles(monitoring.cluster, nodeExporter, runbookUrl).map((file) => ({
+  const defined = await loadCluster(options, DEFAULT_TARGET);
+  const selection = defined.target === DEFAULT_TARGET ? {} : { target: defined.target };
+  const cluster = monitored(defined, commandFor("up", selection));
+  const files = monitoringFiles(cluster, nodeExporter, runbookUrl).map((file) => ({
     ...file,
     path: join(folder, file.name),
   }));
@@ -50,29 +51,24 @@ export async function writeMonitoring(
   } catch (error) {
     throw explainSystemError(`cannot write to ${folder}`, error);
   }
-  return { ...monitoring, files };
+  return { cluster, files, verifyCommand: commandFor("verify", selection) };
 }
 
-async function fromDefinition(options: DefinitionOptions): Promise<Monitoring> {
-  const cluster = await loadCluster(options, DEFAULT_TARGET);
+function monitored(cluster: Cluster, up: string): MonitoredCluster {
   const { name, target, etcd } = cluster;
   const members = cluster.members.map((member) => {
     if (member.metricsUrl !== undefined)
       return { name: member.name, address: member.metricsUrl.replace("http://", "") };
-    const up = commandFor("up", target === DEFAULT_TARGET ? {} : { target });
     throw new UsageError(`cluster ${name} has no port for metrics`, {
       remedy: `set etcd.metricsPort to 2381 in the definition, run \`${up}\`, then this command again`,
     });
   });
   const { hasHourlyBackups, stepTimeoutMs } = TRAITS[target];
   return {
-    cluster: {
-      name,
-      members,
-      hasHourlyBackups: hasHourlyBackups && etcd.backup !== undefined,
-      plannedOutageMs: failureTolerance(members.length) === 0 ? stepTimeoutMs : 0,
-    },
-    verifyCommand: commandFor("verify", target === DEFAULT_TARGET ? {} : { target }),
+    name,
+    members,
+    hasHourlyBackups: hasHourlyBackups && etcd.backup !== undefined,
+    plannedOutageMs: failureTolerance(members.length) === 0 ? stepTimeoutMs : 0,
   };
 }
 

@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { isAboutUser } from "../client";
 import { clientUrls, explainFailure, withEndpoints, type ConnectionOptions } from "../connection/connect";
 import {
   ServiceRegistry,
@@ -80,19 +81,13 @@ export async function followServices(
   return discovery.snapshot;
 }
 
-/** Problems that a member reports itself. With the others, no member responds. */
-const REPORTED_BY_MEMBERS: readonly ProblemKind[] = [
-  "user-required",
-  "wrong-password",
-  "permission-denied",
-  "invalid-token",
-  "no-leader",
-  "no-quorum",
-  "corrupt",
-];
+/** Members report these themselves, like problems with the user. With the others, no member responds. */
+const REPORTED_BY_MEMBERS: readonly ProblemKind[] = ["no-leader", "no-quorum", "corrupt"];
 
 export function staleReason(problem: EndpointProblem | undefined): string {
   if (problem === undefined) return "no member responds";
   const { kind, message } = problem;
-  return REPORTED_BY_MEMBERS.includes(kind) ? message : `no member responds (${message})`;
+  return isAboutUser(kind) || REPORTED_BY_MEMBERS.includes(kind)
+    ? message
+    : `no member responds (${message})`;
 }

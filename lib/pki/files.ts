@@ -12,7 +12,7 @@ import {
 import { access } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { KeyPairFiles } from "../cluster/pki-layout";
-import { ExternalError } from "../common/errors";
+import { ExternalError, orUndefined } from "../common/errors";
 import { tryLock } from "../common/lock-file";
 import { explainSystemError } from "../common/messages";
 import { pollUntil } from "../common/poll";
@@ -126,11 +126,7 @@ function makeFolder(folder: string): void {
 
 /** Sorted; empty if the folder cannot be read. */
 export function namesIn(folder: string): string[] {
-  try {
-    return readdirSync(folder).toSorted();
-  } catch {
-    return [];
-  }
+  return orUndefined(() => readdirSync(folder).toSorted()) ?? [];
 }
 
 /** Explains errors of the operating system. */

@@ -4,7 +4,8 @@ import { isDeepStrictEqual } from "node:util";
 import type { MemberIndex } from "../cluster/members";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { quotedCommand } from "../common/advice";
-import { parseJson } from "../common/parse-json";
+import { orUndefined } from "../common/errors";
+import { jsonIn, parseJson } from "../common/parse-json";
 import { makePrivateFolder } from "../common/private-folder";
 import { replaceFile } from "../common/replace-file";
 import type { ListedMember } from "../verification/probes/member-status";
@@ -26,12 +27,9 @@ export const outputsFile = (stateDir: string): string => join(stateDir, "outputs
 
 /** @returns undefined if the cluster is new, or the file was lost */
 export function readLocalRecord(stateDir: string): LocalRecord | undefined {
-  try {
-    const value = JSON.parse(readFileSync(recordFile(stateDir), "utf8")) as Partial<LocalRecord> | null;
-    return Array.isArray(value?.members) && Array.isArray(value.indexes) ? (value as LocalRecord) : undefined;
-  } catch {
-    return undefined;
-  }
+  const text = orUndefined(() => readFileSync(recordFile(stateDir), "utf8")) ?? "";
+  const value = jsonIn(text) as Partial<LocalRecord> | null | undefined;
+  return Array.isArray(value?.members) && Array.isArray(value.indexes) ? (value as LocalRecord) : undefined;
 }
 
 /** Does nothing if the record is the same. */

@@ -10,7 +10,6 @@ import { authoritiesOf } from "../pki/inventory";
 import { planPki, type PkiOptions } from "../pki/plan";
 import { BACKDATED_MS } from "../pki/profile";
 import { rotationOf } from "../pki/rotation-state";
-import type { DefinitionOptions } from "./definition-file";
 
 /** A certificate that a member has. It is untrusted input. */
 export interface DeployedCertificate {
@@ -32,7 +31,7 @@ export interface DeployedCertificate {
 export function refuseOutdatedFolder(
   cluster: Cluster,
   deployed: readonly DeployedCertificate[],
-  options: DefinitionOptions & PkiOptions,
+  options: PkiOptions = {},
 ): void {
   if (!hasManagedPki(cluster)) return;
   const pki = planPki(cluster, options);

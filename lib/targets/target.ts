@@ -74,7 +74,7 @@ export interface OpenOptions extends DefinitionOptions, Io {
   readonly allowDowntime?: boolean | undefined;
   /** If false, go on without a lock that needs credentials of its own. @default true */
   readonly lock?: boolean | undefined;
-  /** The machine whose copy of a backup is used. @default - those of the majority */
+  /** The machine whose copy of a backup is used. @default - any, if they agree */
   readonly machine?: string | undefined;
   /** Print the output of Terraform. @default false */
   readonly verbose?: boolean | undefined;

@@ -1,5 +1,5 @@
 /** The output of Terraform with the option `-json`. */
-import { isJson } from "../common/parse-json";
+import { jsonIn } from "../common/parse-json";
 
 /**
  * A line of `terraform plan -json` and `apply -json`:
@@ -70,7 +70,7 @@ export interface Diagnostic {
 
 /** @returns undefined for a line that is not JSON */
 export function parseMessage(line: string): Message | undefined {
-  return line.startsWith("{") && isJson(line) ? (JSON.parse(line) as Message) : undefined;
+  return line.startsWith("{") ? (jsonIn(line) as Message | undefined) : undefined;
 }
 
 export function plannedChange({ type, change }: Message): PlannedChange[] {

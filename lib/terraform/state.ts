@@ -6,7 +6,7 @@ import type { AwsState } from "../cluster/cluster";
 import { CLUSTER_OUTPUT } from "../cluster/outputs";
 import { ExternalError } from "../common/errors";
 import { quoteForShell } from "../common/messages";
-import { isJson, parseJson } from "../common/parse-json";
+import { jsonIn, parseJson } from "../common/parse-json";
 import { pollUntil } from "../common/poll";
 import { runProgram, type ProgramResult } from "../common/run-program";
 import { failureAdvice } from "./failure-advice";
@@ -55,7 +55,7 @@ async function readStateFile(file: string): Promise<{ readonly outputs?: Outputs
   let text = "";
   const isComplete = (): boolean => {
     text = existsSync(file) ? readText(file) : "null";
-    return isJson(text);
+    return jsonIn(text) !== undefined;
   };
   await pollUntil(isComplete, { timeoutMs: WRITE_TIMEOUT_MS, intervalMs: 50 });
   const remedy = `to restore the state before the last change, use ${file}.backup`;

@@ -68,12 +68,7 @@ export const unfinished = (
   remedy = "Check again, with a longer --call-timeout.",
 ): Finding => ({ ...skipped(`could not be checked: ${reason}`), kind: "unfinished", remedy });
 
-export const warned = (reason: string, remedy?: string, endpoint?: Endpoint): Finding => ({
-  outcome: "warned",
-  endpoint,
-  reason,
-  remedy,
-});
+export const warned = (reason: string, remedy?: string): Finding => ({ outcome: "warned", reason, remedy });
 
 export const failed = (reason: string, remedy?: string, endpoint?: Endpoint): Finding => ({
   outcome: "failed",
@@ -150,10 +145,10 @@ export const areInDifferentClusters = (members: readonly RespondingMember[]): bo
 export const differentClusters: Finding = skipped("the endpoints belong to different clusters");
 
 /** The finding for a failed request. Only `authentication` reports problems with the user. */
-export function requestFailure(what: string, problem: EndpointProblem, endpoint?: Endpoint): Finding {
+export function requestFailure(what: string, problem: EndpointProblem): Finding {
   const { message, remedy, kind } = problem;
   const reason = `${what}: ${message}`;
-  return { ...(isAboutUser(kind) ? skipped(reason, endpoint) : failed(reason, remedy, endpoint)), kind };
+  return { ...(isAboutUser(kind) ? skipped(reason) : failed(reason, remedy)), kind };
 }
 
 /** The labels of the members, grouped by `key`. */

@@ -89,7 +89,7 @@ export const defaultCallTimeoutMs = 5000;
  * Upper bound that catches typos; beyond 2^31 ms Node's timers fire at once:
  * https://nodejs.org/api/timers.html#settimeoutcallback-delay-args
  */
-const longestCallTimeoutMs = 60 * 60 * 1000;
+export const longestCallTimeoutMs = 60 * 60 * 1000;
 
 /** @throws UsageError */
 export function callTimeoutOf(options: { readonly callTimeoutMs?: number | undefined }): number {

@@ -20,12 +20,10 @@ afterAll(async () => {
 });
 
 const put = (key: string, value: string): Promise<unknown> =>
-  client.hedged(
-    (member) =>
-      member.call((etcd, options) =>
-        etcd.kv.put({ key: Buffer.from(key), value: Buffer.from(value) }, options),
-      ),
-    { hedgeAfterMs: 300 },
+  client.hedged((member) =>
+    member.call((etcd, options) =>
+      etcd.kv.put({ key: Buffer.from(key), value: Buffer.from(value) }, options),
+    ),
   );
 
 describe("Members.hedged", () => {
@@ -40,22 +38,18 @@ describe("Members.hedged", () => {
       }
       await member.ready();
     }
-    const { value } = await client.hedged(
-      (member) => member.call((etcd, options) => etcd.kv.range({ ...prefixRange("frozen/") }, options)),
-      { hedgeAfterMs: 300 },
+    const { value } = await client.hedged((member) =>
+      member.call((etcd, options) => etcd.kv.range({ ...prefixRange("frozen/") }, options)),
     );
     expect(value.kvs).toHaveLength(3);
   });
 
   test("asks one member after the other until one responds", async () => {
     const asked = new Set<string>();
-    const { member } = await client.hedged(
-      (candidate) => {
-        asked.add(candidate.endpoint.url);
-        return asked.size < cluster.members.length ? new Promise(() => undefined) : Promise.resolve();
-      },
-      { hedgeAfterMs: 10 },
-    );
+    const { member } = await client.hedged((candidate) => {
+      asked.add(candidate.endpoint.url);
+      return asked.size < cluster.members.length ? new Promise(() => undefined) : Promise.resolve();
+    });
     expect(asked).toEqual(new Set(cluster.endpoints));
     expect([...asked].at(-1)).toBe(member.endpoint.url);
   });
@@ -63,7 +57,7 @@ describe("Members.hedged", () => {
   test("reports the endpoint and the cause if all members are down", async () => {
     const problem = async (...endpoints: string[]): Promise<unknown> => {
       const lost = ClusterClient.open({ endpoints, callTimeoutMs: 500 });
-      const asked = lost.hedged((member) => member.keepAlive("1"), { hedgeAfterMs: 100 });
+      const asked = lost.hedged((member) => member.keepAlive("1"));
       return asked.catch((error: unknown) => error).finally(() => lost.close());
     };
     expect(await problem("http://127.0.0.1:1")).toMatchObject({
@@ -87,9 +81,8 @@ describe("Members.hedged", () => {
         });
         // This member is now asked last.
         left.all.find(({ endpoint }) => endpoint.url === suspect.endpoint)!.suspect();
-        const read = left.hedged(
-          (member) => member.call((etcd, options) => etcd.kv.range({ key: Buffer.from("a") }, options)),
-          { hedgeAfterMs: 100 },
+        const read = left.hedged((member) =>
+          member.call((etcd, options) => etcd.kv.range({ key: Buffer.from("a") }, options)),
         );
         await expect(read).rejects.toMatchObject({
           kind: expect.stringMatching(/^no-(quorum|leader)$/) as string,

@@ -83,11 +83,11 @@ describe.each(kinds)("$title:", ({ index }) => {
     for (const revision of [0, 12]) {
       const theirs = parseExactly(
         await cluster.etcdctl(["endpoint", "hashkv", `--rev=${revision}`, "-w", "json"]),
-      ) as { HashKV: { hash: string; compact_revision: string; header: { revision: string } } }[];
+      ) as { HashKV: { hash: string; compact_revision: string } }[];
       const ours = await ofEach((member) => hashKv(member, BigInt(revision)));
-      expect(
-        ours.map(({ hash, compactRevision, revision: at }) => [hash, compactRevision, at].map(String)),
-      ).toEqual(theirs.map(({ HashKV }) => [HashKV.hash, HashKV.compact_revision, HashKV.header.revision]));
+      expect(ours.map(({ hash, compactRevision }) => [hash, compactRevision].map(String))).toEqual(
+        theirs.map(({ HashKV }) => [HashKV.hash, HashKV.compact_revision]),
+      );
     }
   });
 

@@ -1,5 +1,6 @@
 /** Terraform's part of a change of a deployed cluster, and what it refuses. */
 import { compare, describe, type Step } from "../../changes/compare";
+import { downtimeError } from "../../changes/guards";
 import type { Situation } from "../../changes/situation";
 import { failureTolerance } from "../../cluster/cluster";
 import { quotedCommand } from "../../common/advice";
@@ -122,8 +123,7 @@ export function checkFeasible(change: AwsChange, allowDowntime: boolean): void {
     });
   // The shared guard misses that the others leave first, and that a member that does not respond may be running.
   if (names.length > 0 && failureTolerance(wanted.length) === 0 && !allowDowntime)
-    throw new UsageError(
+    throw downtimeError(
       `with fewer than three members, the cluster is down for minutes while the instance of ${joinAnd(names)} is replaced`,
-      { remedy: "to accept this, run the same command with --allow-downtime" },
     );
 }

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import type { BackupStore, Restore, RestoreMachines } from "../../backups/backup";
+import type { BackupStore, Restore } from "../../backups/backup";
 import { fetchTarball } from "../../binaries/fetch-tarball";
 import { tarballKey, tarballRequest } from "../../cluster/bucket";
 import type { AwsCluster } from "../../cluster/cluster";
@@ -44,7 +44,8 @@ export class AwsDeployment implements Deployment {
   /** @throws {ExternalError} if the cluster is not deployed */
   backups(): BackupStore {
     const { cluster, session } = this;
-    if (session.output !== undefined) return session.backups();
+    if (session.output !== undefined)
+      return new BucketStore(new BucketClient(session.outputs.aws!, this.options.signal));
     throw new ExternalError(`cluster ${cluster.name} is not deployed (no ${stateOf(cluster).name})`, {
       remedy: `run ${quotedCommand("up", { target: "aws" })}, or go to the folder where you ran it`,
     });
@@ -56,7 +57,7 @@ export class AwsDeployment implements Deployment {
 
   cancelRestore(restore: Restore): Work {
     const summary = ["cancel the unfinished restore, and start the members with their present data"];
-    return { ...NO_WORK, summary, run: () => this.session.cancelRestore(restore) };
+    return { ...NO_WORK, summary, run: () => this.restoreMachines().cancel(restore) };
   }
 
   /** Without the certificates, e.g. in a new checkout, `up` would create a CA that the members do not trust. */
@@ -95,7 +96,7 @@ export class AwsDeployment implements Deployment {
     };
   }
 
-  restoreMachines(findLeader: () => Promise<string | undefined>): RestoreMachines {
+  restoreMachines(findLeader?: () => Promise<string | undefined>): AwsRestoreMachines {
     return new AwsRestoreMachines(this.session.outputs, {
       ...this.options,
       checkLock: this.session.checkLock,

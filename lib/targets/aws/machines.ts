@@ -9,7 +9,6 @@ import type { ClusterOutputs } from "../../cluster/outputs";
 import { commandFor } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
-import type { DefinitionOptions } from "../../project/definition-file";
 import { status, type EndpointStatus } from "../../verification";
 import type { ListedMember } from "../../verification/probes/member-status";
 import { humanizeDuration } from "../../verification/printers/text";
@@ -20,11 +19,7 @@ import { refuseOtherChanges, type PlannedMember, type PlannedMembers } from "./p
 import type { Stack } from "./run-terraform";
 
 interface AwsMachinesOptions
-  extends
-    Progress,
-    Omit<Stack, "output">,
-    DefinitionOptions,
-    Pick<OpenOptions, "timeoutMs" | "allowDowntime"> {
+  extends Progress, Pick<Stack, "terraform">, Pick<OpenOptions, "timeoutMs" | "allowDowntime"> {
   readonly access: AwsAccess;
   readonly checkLock: () => Promise<void>;
   /** Names of members whose instances are replaced even if they are up to date. */

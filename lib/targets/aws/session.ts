@@ -1,12 +1,10 @@
-import type { BackupStore, Restore } from "../../backups/backup";
+import type { Restore } from "../../backups/backup";
 import { RESTORE_KEYS } from "../../cluster/bucket";
 import { parseOutputs, type ClusterOutputs } from "../../cluster/outputs";
 import { ExternalError } from "../../common/errors";
 import { outputsFrom } from "../../project/outputs-file";
 import type { OpenOptions } from "../target";
 import { BucketClient, type BucketAddress } from "./backups/bucket-client";
-import { BucketStore } from "./backups/bucket-store";
-import { AwsRestoreMachines } from "./backups/restore-machines";
 import { BucketLock } from "./lock";
 
 /** What an open cluster on AWS holds: its lock, Terraform's folders, and tunnels. */
@@ -55,12 +53,6 @@ export class AwsSession {
       remedy: "deploy it first, or go to the folder where you deployed it",
     });
   }
-
-  readonly backups = (): BackupStore =>
-    new BucketStore(new BucketClient(this.outputs.aws!, this.options.signal));
-
-  readonly cancelRestore = (restore: Restore): Promise<void> =>
-    new AwsRestoreMachines(this.outputs, { ...this.options, checkLock: this.checkLock }).cancel(restore);
 
   readonly readRestore = async (): Promise<Restore | undefined> => {
     const { bucket, options } = this;

@@ -55,7 +55,7 @@ export async function surveyStack(
   const served = (await access.servedCertificates()).filter(
     ({ member }) => !plannedCertificates.includes(pkiLayout(cluster).server(member).certFile),
   );
-  refuseOutdatedFolder(cluster, served, options);
+  refuseOutdatedFolder(cluster, served);
   const plan = await terraform.plan([...planOptions, ALLOW_REMOVALS]);
   const json = await terraform.planJson();
   const output = json.output_changes?.[stack.output]?.after as PlannedOutput | undefined;

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { stackId, type AwsCluster } from "../../cluster/cluster";
-import { ExternalError } from "../../common/errors";
+import { ExternalError, orUndefined } from "../../common/errors";
 import { ignoreInGit, makePrivateFolder } from "../../common/private-folder";
 import { PLANNED_FILES } from "../../constructs/bucket-objects";
 import { AwsStack } from "./aws-stack";
@@ -46,12 +46,8 @@ export async function synthesizeRun(
 
 /** Reads the optional `cdktf.json`. */
 function readProject(): { readonly output?: string; readonly context?: Record<string, unknown> } {
-  let text: string;
-  try {
-    text = readFileSync("cdktf.json", "utf8");
-  } catch {
-    return {};
-  }
+  const text = orUndefined(() => readFileSync("cdktf.json", "utf8"));
+  if (text === undefined) return {};
   try {
     const { output, context } = JSON.parse(text) as ReturnType<typeof readProject>;
     return { ...(typeof output === "string" && { output }), ...(context && { context }) };

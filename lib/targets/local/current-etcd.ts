@@ -9,8 +9,8 @@ import { readRecord, readRecords } from "./process/record";
 export interface CurrentEtcd {
   /** The oldest release of the running members, or of all members if none is running. */
   readonly release: string;
-  /** Path of the binary, which may no longer exist; undefined if unknown. */
-  readonly etcd: string | undefined;
+  /** Path of the binary, which may no longer exist. */
+  readonly etcd: string;
   /** Whether a member runs this file, and it has not changed since. */
   readonly isUnchanged: boolean;
   /** Oldest release that last used a member's data. etcd keeps the whole cluster at its minor version. */
@@ -20,10 +20,9 @@ export interface CurrentEtcd {
 
 interface LastRun {
   readonly release: string;
-  readonly etcd: string | undefined;
+  readonly etcd: string;
   /** ISO 8601; undefined if it is not running. */
   readonly startedAt?: string | undefined;
-  readonly isRunning: boolean;
 }
 
 /** @returns undefined if the cluster has no data */
@@ -37,7 +36,7 @@ export function currentEtcd(cluster: LocalCluster, stateDir: string): CurrentEtc
   const known = runs.filter((run) => run !== undefined).sort((a, b) => compareReleases(a.release, b.release));
   const [oldest] = known;
   if (oldest === undefined) return undefined;
-  const running = known.filter(({ isRunning }) => isRunning);
+  const running = known.filter((run) => run.startedAt !== undefined);
   const { release, etcd, startedAt } = running[0] ?? oldest;
   return {
     release,
@@ -49,13 +48,13 @@ export function currentEtcd(cluster: LocalCluster, stateDir: string): CurrentEtc
 }
 
 /** @returns Infinity if there is no such file */
-const changedAtMs = (file = ""): number => statSync(file, { throwIfNoEntry: false })?.ctimeMs ?? Infinity;
+const changedAtMs = (file: string): number => statSync(file, { throwIfNoEntry: false })?.ctimeMs ?? Infinity;
 
 export function lastRunOf(folder: MemberFolder): LastRun | undefined {
   const state = readRecord(folder);
-  if (state.kind === "running") return { ...state.record, isRunning: true };
+  if (state.kind === "running") return state.record;
   if (!hasData(folder)) return undefined;
   // A run that was killed during the start has only recorded the process.
   const last = state.kind === "stale" ? state.record : dataReleaseOf(folder);
-  return last && { release: last.release, etcd: last.etcd, isRunning: false };
+  return last && { release: last.release, etcd: last.etcd };
 }

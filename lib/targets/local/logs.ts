@@ -1,5 +1,6 @@
 import { createReadStream, existsSync, statSync } from "node:fs";
 import { relative } from "node:path";
+import { readBytes } from "../../backups/database-format";
 import { pause } from "../../client";
 import { ExternalError } from "../../common/errors";
 import { explainSystemError } from "../../common/messages";
@@ -39,11 +40,7 @@ export async function* readLog(
 /** The offset of the last lines in bytes. */
 async function startOfLast(count: number, file: string): Promise<number> {
   const start = Math.max(0, statSync(file).size - TAIL_BYTES);
-  const chunks = await createReadStream(file, {
-    start,
-    end: start + TAIL_BYTES,
-    encoding: "latin1",
-  }).toArray();
-  const lines = chunks.join("").split(/(?<=\n)/);
+  const tail = await readBytes(file, start, TAIL_BYTES);
+  const lines = tail.toString("latin1").split(/(?<=\n)/);
   return start + lines.slice(0, -count).join("").length;
 }

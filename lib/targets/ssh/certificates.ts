@@ -20,7 +20,7 @@ import { hasFile, wantedTrust } from "./installation";
 /** @throws {UsageError} if `pki/` has different CAs from the members, or older certificates */
 export function checkPki(fleet: Fleet, options: OpenOptions, command = "this command"): void {
   checkCas(fleet, options, command);
-  refuseOutdatedFolder(fleet.cluster, installedCertificates(fleet), options);
+  refuseOutdatedFolder(fleet.cluster, installedCertificates(fleet));
 }
 
 /** New CAs lock out all clients. So they must come from `pki init`, not from a checkout without `pki/`. */

@@ -84,6 +84,11 @@ export class Fleet {
     return this.hosts.filter((host) => this.isOwn(host));
   }
 
+  /** Those of {@link own} on which etcd was running at the last {@link inspect}. */
+  get running(): Host[] {
+    return this.own.filter((host) => this.installedOn(host).isRunning);
+  }
+
   /** The members in the definition whose machines do not respond, if the cluster is on any other machine. */
   get unreachable(): (UnreachableMember & { readonly host: Host })[] {
     return this.wanted.flatMap((host) => {

@@ -5,6 +5,7 @@ import { createReadStream, createWriteStream } from "node:fs";
 import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
+import type { Advice } from "../../certificates/files";
 import { DEFAULT_DATA_DIR, type SshMachine } from "../../cluster/cluster";
 import { ExternalError } from "../../common/errors";
 import { singleQuoted } from "../../common/messages";
@@ -245,9 +246,7 @@ const lastLine = (output: string): string =>
     .findLast((line) => line !== "" && line !== IS_ROOT && !line.startsWith("tar: Exiting")) ?? "";
 
 /** What a preflight check has found in the facts of a machine. */
-export interface Problem {
-  readonly message: string;
-  readonly remedy: string;
+export interface Problem extends Advice {
   /** etcd can run despite it. @default false */
   readonly isWarning?: boolean;
   /** It reports an etcd that `up` has not installed. @default false */

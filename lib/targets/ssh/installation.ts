@@ -6,6 +6,7 @@ import type { Member, SshCluster } from "../../cluster/cluster";
 import { parseRelease, type Architecture } from "../../cluster/etcd-release";
 import { memberTlsFiles, pkiLayout, type MemberPurpose } from "../../cluster/pki-layout";
 import { namedSettings } from "../../cluster/settings/named";
+import { orUndefined } from "../../common/errors";
 import { trustInFiles } from "../../project/trust";
 import { dataPaths, MACHINE, type MachineFile } from "../../rendering/machine-layout";
 import { parseEnvFile } from "../../rendering/parse-env-file";
@@ -89,15 +90,8 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
 
 /** A line that was edited by hand must not hide the others. */
 function variablesIn(env: string): Map<string, string> {
-  return new Map(
-    env.split("\n").flatMap((line) => {
-      try {
-        return [...parseEnvFile(line, MACHINE.envFile)];
-      } catch {
-        return [];
-      }
-    }),
-  );
+  const parse = (line: string) => orUndefined(() => [...parseEnvFile(line, MACHINE.envFile)]) ?? [];
+  return new Map(env.split("\n").flatMap(parse));
 }
 
 /** What a member has to be restarted for. */

@@ -78,10 +78,7 @@ export class SshMachines implements Machines {
 
   /** Client URLs of the running members. */
   private get endpoints(): string[] {
-    const { fleet } = this;
-    return fleet.own.flatMap((host) =>
-      fleet.installedOn(host).isRunning ? [clientUrlOf(fleet.cluster, host)] : [],
-    );
+    return this.fleet.running.map((host) => clientUrlOf(this.fleet.cluster, host));
   }
 
   /** With authentication, members need users to take backups. The certificates of former members are still valid. */
@@ -113,7 +110,7 @@ export class SshMachines implements Machines {
   /** Asks the members that were running when the machines were last inspected. Changes nothing. */
   async situation(): Promise<Situation> {
     const { fleet } = this;
-    const running = fleet.own.filter((host) => fleet.installedOn(host).isRunning);
+    const { running } = fleet;
     await Promise.all(running.map((host) => this.findWay(host)));
     const answer = await askMembers(this.endpoints, this.connection);
     for (const { label, connection } of running.filter((host) => !this.direct.has(host))) {
@@ -266,8 +263,7 @@ export class SshMachines implements Machines {
   /** Stops all members, so that they stay stopped after a reboot. */
   async stopAll(onStopped: (host: Host) => void): Promise<Facts[]> {
     const { fleet } = this;
-    const running = fleet.own.filter((host) => fleet.installedOn(host).isRunning);
-    await Promise.allSettled(running.map((host) => this.findWay(host)));
+    await Promise.allSettled(fleet.running.map((host) => this.findWay(host)));
     const leader = this.hostAt(await findLeader(this.endpoints, this.connection));
     const stop = async (host: Host): Promise<Facts> => {
       const facts = await fleet.stop(host);
@@ -296,7 +292,7 @@ export class SshMachines implements Machines {
   /** The running members with new certificates that all running members accept. */
   get renewals(): [Host, Pair[]][] {
     const { fleet } = this;
-    const running = fleet.own.filter((host) => fleet.installedOn(host).isRunning);
+    const { running } = fleet;
     return [...this.installations].flatMap(([host, { member }]) => {
       if (!hasManagedPki(fleet.cluster) || !running.includes(host)) return [];
       const pairs = changedPairs(fleet, host, member.name, running).filter(({ isUsable }) => isUsable);

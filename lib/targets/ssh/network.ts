@@ -123,7 +123,7 @@ export const clientUrlOf = ({ tls, ports }: SshCluster, { machine }: Host): stri
 
 /** A member that runs at a different client URL would count as failed. */
 export function refuseMovedClients(fleet: Fleet): void {
-  const running = fleet.own.filter((one) => fleet.installedOn(one).isRunning);
+  const { running } = fleet;
   const moved = running.flatMap((host) => {
     const wanted = clientUrlOf(fleet.cluster, host);
     const [old, now] = [

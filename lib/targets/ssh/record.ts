@@ -5,6 +5,8 @@ import { parseBackupName, type Restore } from "../../backups/backup";
 import { memberAddress } from "../../cluster/addresses";
 import { quorum } from "../../cluster/cluster";
 import { CLUSTER_NAME, dataFolder, HOST_KEY, MEMBER_NAME, SSH_HOST } from "../../cluster/definition";
+import { orUndefined } from "../../common/errors";
+import { jsonIn } from "../../common/parse-json";
 
 const backupFile = z.string().refine((name) => parseBackupName(name) !== undefined);
 
@@ -82,12 +84,8 @@ export const emptyRecord = ({ name, id }: Pick<SshRecord, "name" | "id">): SshRe
 
 /** @returns an empty record if only the name and the ID are valid, so that `up` can repair it */
 export function parseRecord(text = ""): SshRecord | undefined {
-  try {
-    const value: unknown = JSON.parse(text);
-    return recordSchema.safeParse(value).data ?? emptyRecord(identitySchema.parse(value));
-  } catch {
-    return undefined;
-  }
+  const value = jsonIn(text);
+  return orUndefined(() => recordSchema.safeParse(value).data ?? emptyRecord(identitySchema.parse(value)));
 }
 
 export interface ChosenRecord {

@@ -40,7 +40,7 @@ async function tryClientPort(context: CheckContext, member: CheckedMember): Prom
     getVersion(endpoint.address, callTimeoutMs),
   ]);
   const findings: Finding[] = [];
-  if (inTheClear.server === "etcd") {
+  if (inTheClear === "etcd") {
     findings.push(failed("also accepts plain text", "Remove the http:// URL from --listen-client-urls."));
   }
   if (bare.answer === "accepted") {
@@ -110,7 +110,7 @@ async function checkPeerPort(context: CheckContext, port: PeerPort): Promise<Fin
     context.tlsContexts,
     context.callTimeoutMs,
   );
-  if (inTheClear.server === "etcd") {
+  if (inTheClear === "etcd") {
     return openToPeers(`${url} also accepts plain text`, "Remove the http:// URL from --listen-peer-urls.");
   }
   if (tls.answer === "accepted") {

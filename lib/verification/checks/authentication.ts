@@ -299,8 +299,7 @@ async function allSupportAuthStatus({ facts, expectation }: CheckContext): Promi
  * @throws EndpointProblem if not
  */
 async function requireAccess(client: CheckedMember["client"], context: CheckContext): Promise<void> {
-  const { keyPrefix: prefix } = context;
-  const { key, range_end } = prefixRange(prefix);
+  const { key, range_end } = prefixRange(context.keyPrefix);
   const transaction = {
     // Never true. etcd checks the permissions of both branches first: `checkTxnAuth` in its apply_auth.go.
     compare: [{ key, target: "Version" as const, result: "Less" as const, version: 0 }],
@@ -308,7 +307,7 @@ async function requireAccess(client: CheckedMember["client"], context: CheckCont
       { request_put: { key, value: key } },
       { request_range: { key, range_end } },
       // The range starts after the key, because etcd rejects transactions that write a key twice.
-      { request_delete_range: { key: Buffer.from(`${prefix}\0`), range_end } },
+      { request_delete_range: { key: Buffer.from(`${context.keyPrefix}\0`), range_end } },
     ],
     failure: [],
   };

@@ -28,10 +28,9 @@ export const latestBackup: Check = {
 };
 
 async function checkBackups(context: CheckContext): Promise<Finding[]> {
-  const { backups } = context;
   let report: BackupReport | undefined;
   try {
-    report = await backups?.();
+    report = await context.backups?.();
   } catch (error) {
     return [
       warned(

@@ -63,7 +63,7 @@ export const fullAccess: Check = {
     const accepted = [...expected, ...known.filter((user) => !invalid.value.includes(user))];
     const others = found.value.filter(({ user }) => !accepted.includes(user));
     const lacking = memberUsers.filter((user) => invalid.value.includes(user));
-    const missing = lacking.length === 0 ? [] : [missingUsers(lacking, quotedCommand("up"))];
+    const missing = lacking.length === 0 ? [] : [missingUsers(lacking)];
     const all = joinAnd(found.value.map(({ user }) => user));
     if (others.length === 0) return missing.length > 0 ? missing : [passed(all === "" ? "none" : all)];
     const revoke = others.flatMap(({ user, roles }) =>
@@ -95,8 +95,8 @@ async function invalidRootUsers(
   return (await Promise.all(invalid)).flat();
 }
 
-const missingUsers = (names: readonly string[], up: string): Finding =>
+const missingUsers = (names: readonly string[]): Finding =>
   warned(
     `no member user for ${joinAnd(names)}: a member needs one to take backups, and on AWS to join`,
-    `Run ${up}.`,
+    `Run ${quotedCommand("up")}.`,
   );

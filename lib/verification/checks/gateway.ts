@@ -47,7 +47,6 @@ async function checkGateway(context: CheckContext, member: CheckedMember, versio
   const status = await gatewayStatus(member.endpoint, tls, callTimeoutMs);
   if (status === undefined) return unfinished("no response over HTTP", `Check again. ${OR_SKIP}`);
   if (status === 404) return passed("the gateway is off");
-  const up = quotedCommand("up");
   const turnOff = turnOffGateway(expectation);
   if (version.startsWith("3.4.")) return warned(`with etcd 3.4, ${RISK}`, turnOff);
   if (expectation?.hasManagedPki === false) return warned(`with your own certificates, ${RISK}`, turnOff);
@@ -59,5 +58,5 @@ async function checkGateway(context: CheckContext, member: CheckedMember, versio
     return unfinished("the gateway did not serve the request", `Check again. ${OR_SKIP}`);
   if (!hasUser)
     return { ...passed("rejects requests without a password"), kind: "gateway-rejects-anonymous" };
-  return failed(RISK, expectation?.hasManagedPki === true ? `Run ${up}.` : turnOff);
+  return failed(RISK, expectation?.hasManagedPki === true ? `Run ${quotedCommand("up")}.` : turnOff);
 }

@@ -95,9 +95,7 @@ async function hashAgain(members: readonly ComparedMember[]): Promise<Round> {
 }
 
 async function hashAll(members: readonly ComparedMember[]): Promise<Round> {
-  const revision = members
-    .map(({ status }) => status.revision)
-    .reduce((lowest, value) => (value < lowest ? value : lowest));
+  const revision = lowestRevision(members);
   const answers = await Promise.all(
     members.map(async (member) => ({ ...member, answer: await settle(hashKv(member.client, revision)) })),
   );
@@ -113,6 +111,10 @@ async function hashAll(members: readonly ComparedMember[]): Promise<Round> {
   }
   return { revision, hashed, notHashed };
 }
+
+/** The latest revision that all of these members have. */
+export const lowestRevision = (members: readonly { readonly status: MemberStatus }[]): bigint =>
+  members.map(({ status }) => status.revision).reduce((lowest, value) => (value < lowest ? value : lowest));
 
 /** Whether the hashes differ, or a compaction made them incomparable. */
 const needsRepeat = ({ hashed, notHashed }: Round): boolean =>
@@ -195,7 +197,7 @@ export async function hashKv(
   client: CheckedMember["client"],
   revision: bigint,
   call: CallOptions = {},
-): Promise<{ hash: number; revision: bigint; compactRevision: bigint }> {
+): Promise<{ hash: number; compactRevision: bigint }> {
   const reply = await client.call(
     (etcd, options) => {
       // hashKV() of etcd3 fails with a TypeError, because it calls a method that does not exist.
@@ -204,15 +206,10 @@ export async function hashKv(
     },
     { ...call, needsQuorum: false },
   );
-  return {
-    hash: reply.hash,
-    revision: BigInt(reply.header.revision),
-    compactRevision: BigInt(reply.compact_revision),
-  };
+  return { hash: reply.hash, compactRevision: BigInt(reply.compact_revision) };
 }
 
 interface HashKvReply {
-  readonly header: { readonly revision: string };
   readonly hash: number;
   /** -1 if nothing has been compacted yet. */
   readonly compact_revision: string;

@@ -1,14 +1,13 @@
 import { isSignedByAny, issuerOf, subjectOf } from "../../certificates/facts";
 import { faultsOf, type Fault, type Requirements } from "../../certificates/faults";
+import type { Advice } from "../../certificates/files";
 import { certificatesIn } from "../../certificates/pem";
 import { trustOf, type ProblemKind, type TlsOptions } from "../../client";
 import type { CertificateRemedies } from "../options";
 import type { TlsHandshake } from "./tls-handshake";
 
-export interface CertificateFault {
+export interface CertificateFault extends Advice {
   readonly kind: ProblemKind;
-  readonly message: string;
-  readonly remedy: string;
 }
 
 const checkClocks = "Check the clocks of this machine and of the machine that issued the certificate.";

@@ -114,12 +114,12 @@ function diagnoseTls(evidence: Evidence): EndpointProblem {
   const { problem, probe, endpoint, privateNetwork } = evidence;
   const { tls } = probe;
   if (tls.chain.length === 0) {
-    if (probe.inTheClear.server === "etcd") {
+    if (probe.inTheClear === "etcd") {
       return restate(problem, "speaks-plain-text", "the member does not use TLS on this port", {
         remedy: "Use http:// for this endpoint, or enable TLS on the member.",
       });
     }
-    if (probe.inTheClear.server === "other") return notEtcd(problem);
+    if (probe.inTheClear === "other") return notEtcd(problem);
     if (tls.error === undefined && problem.kind !== "speaks-plain-text") return diagnoseSilence(evidence);
     return privateNetwork ? notEtcd(problem) : (closedConnection(problem, probe) ?? problem);
   }
@@ -132,7 +132,7 @@ function diagnoseTls(evidence: Evidence): EndpointProblem {
   }).find(({ kind }) => kind !== "server-certificate-invalid" || tls.chainError !== undefined);
   if (
     tls.answer !== "refused" &&
-    (probe.overTls.server === "other" || (privateNetwork && isUnknownServer(probe, faultOfServer?.kind)))
+    (probe.overTls === "other" || (privateNetwork && isUnknownServer(probe, faultOfServer?.kind)))
   ) {
     return notEtcd(problem);
   }
@@ -155,20 +155,20 @@ function diagnoseTls(evidence: Evidence): EndpointProblem {
 
 /** A server with a certificate of an unknown CA that does not answer may be anything. */
 const isUnknownServer = (probe: EndpointProbe, fault: ProblemKind | undefined): boolean =>
-  probe.overTls.server !== "etcd" && fault === "server-certificate-unknown-ca";
+  probe.overTls !== "etcd" && fault === "server-certificate-unknown-ca";
 
 function diagnosePlainText(evidence: Evidence): EndpointProblem {
   const { problem, probe, privateNetwork } = evidence;
   const { tls } = probe;
-  if (probe.inTheClear.server === "etcd") return problem;
+  if (probe.inTheClear === "etcd") return problem;
   if (tls.chain.length > 0) {
-    const isEtcd = tls.answer === "refused" || probe.overTls.server === "etcd";
-    if (!isEtcd && (privateNetwork || probe.overTls.server === "other")) return notEtcd(problem);
+    const isEtcd = tls.answer === "refused" || probe.overTls === "etcd";
+    if (!isEtcd && (privateNetwork || probe.overTls === "other")) return notEtcd(problem);
     return restate(problem, "speaks-tls", "the member requires TLS", {
       remedy: "Use https:// for this endpoint.",
     });
   }
-  if (probe.inTheClear.server === "other") return notEtcd(problem);
+  if (probe.inTheClear === "other") return notEtcd(problem);
   if (problem.kind === "timed-out") return diagnoseSilence(evidence);
   return privateNetwork ? notEtcd(problem) : (closedConnection(problem, probe) ?? problem);
 }
@@ -178,7 +178,7 @@ function closedConnection(
   problem: EndpointProblem,
   { tls, inTheClear }: EndpointProbe,
 ): EndpointProblem | undefined {
-  if (inTheClear.server !== "closed" || !["ECONNRESET", "EPIPE"].includes(tls.error ?? "")) return undefined;
+  if (inTheClear !== "closed" || !["ECONNRESET", "EPIPE"].includes(tls.error ?? "")) return undefined;
   return restate(problem, "disconnected", "accepts connections, and closes them without a response", {
     remedy: "If this is a load balancer or a proxy, check the members behind it, or use their client URLs.",
   });

@@ -1,11 +1,10 @@
 import type { Endpoint, TlsOptions } from "../../client";
 import { httpGet } from "./member-http";
 
-type Labels = Readonly<Record<string, string>>;
-
 interface Sample {
   readonly name: string;
-  readonly labels: Labels;
+  /** The label `le`, which only the buckets of a histogram have. */
+  readonly upperBound: number;
   readonly value: number;
 }
 
@@ -28,7 +27,10 @@ export class Metrics {
 
   /** `undefined` if this release does not have it. */
   histogram(name: string): Histogram | undefined {
-    return histogramOf(name, this.family(name));
+    const buckets = this.family(name)
+      .filter((sample) => sample.name === `${name}_bucket`)
+      .map(({ upperBound, value }) => ({ upperBound, count: value }));
+    return buckets.length === 0 ? undefined : new Histogram(buckets);
   }
 
   /**
@@ -50,25 +52,12 @@ function parseSample(line: string): Sample[] {
   const [, name, labels = "", text = ""] = /^(\w+)(?:\{(.*)\})? (\S+)/.exec(line) ?? [];
   const value = numberOf(text);
   if (name === undefined || Number.isNaN(value)) return [];
-  const pairs = labels.matchAll(/(\w+)="((?:[^"\\]|\\.)*)"/g);
-  return [
-    {
-      name,
-      labels: Object.fromEntries([...pairs].map(([, key = "", label = ""]) => [key, label])),
-      value,
-    },
-  ];
+  const upperBound = numberOf(/\ble="([^"]*)"/.exec(labels)?.[1] ?? "");
+  return [{ name, upperBound, value }];
 }
 
 /** Parses numbers in Go's format: `+Inf`, `1e-05`. */
 const numberOf = (text: string): number => Number(text.replace("Inf", "Infinity"));
-
-function histogramOf(name: string, samples: readonly Sample[]): Histogram | undefined {
-  const buckets: Bucket[] = samples
-    .filter((sample) => sample.name === `${name}_bucket`)
-    .map(({ labels, value }) => ({ upperBound: numberOf(labels["le"] ?? ""), count: value }));
-  return buckets.length === 0 ? undefined : new Histogram(buckets);
-}
 
 /**
  * Requests the metrics of a member.

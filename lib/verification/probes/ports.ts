@@ -6,7 +6,7 @@ import { getVersion, type VersionReply } from "../../common/etcd-version";
 import { isLoopback, isPlainText, isUnspecified } from "../addresses";
 import type { ClusterExpectation } from "../options";
 import type { ListedMember, StatusAnswer } from "./member-status";
-import { probeTls, type TlsContexts, type TlsHandshake } from "./tls-handshake";
+import { NO_HANDSHAKE, probeTls, type TlsContexts, type TlsHandshake } from "./tls-handshake";
 
 /** How an endpoint without a status responds to other requests. */
 export interface EndpointProbe {
@@ -70,14 +70,6 @@ interface PeerAnswers {
   readonly inTheClear: VersionReply;
 }
 
-const unseen: TlsHandshake = {
-  connected: false,
-  chain: [],
-  chainError: undefined,
-  answer: "undecided",
-  error: undefined,
-};
-
 /** The peer URLs of a member, from the definition or its own member list. */
 export async function peerUrlsOf(
   { label }: Endpoint,
@@ -100,7 +92,7 @@ export async function probePeerPort(
   timeoutMs: number,
 ): Promise<PeerPort> {
   const why = whyUnreachable(endpoint, url);
-  if (why !== undefined) return { url, host: "", unreached: why, tls: unseen };
+  if (why !== undefined) return { url, host: "", unreached: why, tls: NO_HANDSHAKE };
   const address = addressOf(url);
   const { host } = address;
   const tls = await probeTls({ address, serverName: host }, contexts.peer(), timeoutMs);

@@ -27,6 +27,14 @@ export interface TlsHandshake {
   readonly error: string | undefined;
 }
 
+export const NO_HANDSHAKE: TlsHandshake = {
+  connected: false,
+  chain: [],
+  chainError: undefined,
+  answer: "undecided",
+  error: undefined,
+};
+
 /**
  * Does a TLS handshake and waits until the server accepts or rejects the client certificate. In TLS 1.3, the server
  * checks it after the client's handshake has finished: the next message (a session ticket, HTTP/2 settings or an alert)
@@ -38,13 +46,7 @@ export function probeTls(
   timeoutMs: number,
 ): Promise<TlsHandshake> {
   return new Promise((resolve) => {
-    let result: TlsHandshake = {
-      connected: false,
-      chain: [],
-      chainError: undefined,
-      answer: "undecided",
-      error: undefined,
-    };
+    let result = NO_HANDSHAKE;
     const add = (seen: Partial<TlsHandshake>): void => void (result = { ...result, ...seen });
     const socket = connect({
       ...address,

@@ -20,9 +20,9 @@ import { objectOf } from "./bucket-store";
 interface AwsRestoreOptions extends OpenOptions {
   readonly checkLock: () => Promise<void>;
   /** Creates the instances and volumes that no longer exist. */
-  readonly recreateLost?: () => Promise<ClusterOutputs>;
+  readonly recreateLost: () => Promise<ClusterOutputs>;
   /** Finds the endpoint of the leader. */
-  readonly findLeader?: () => Promise<string | undefined>;
+  readonly findLeader?: (() => Promise<string | undefined>) | undefined;
 }
 
 /** What templates/scripts/etcd-restore.py.hbs does on a machine, and how it is reported. */
@@ -153,7 +153,7 @@ export class AwsRestoreMachines implements RestoreMachines {
     const { silent } = await this.collect(await this.send("ping", restore), PING_TIMEOUT_MS);
     if (silent.length > 0) {
       onLine(`no response from ${joinAnd(silent)}; checking for lost instances and volumes`);
-      this.outputs = (await recreateLost?.()) ?? this.outputs;
+      this.outputs = await recreateLost();
       onLine(`waiting for ${joinAnd(silent)}`);
       await this.complete(await this.send("ping", restore, { members: silent }));
     }

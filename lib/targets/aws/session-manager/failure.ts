@@ -1,4 +1,5 @@
 import { ExternalError } from "../../../common/errors";
+import { lastLine } from "../../../common/run-program";
 import type { TunnelFailure } from "../../../verification/options";
 
 /** Why a tunnel through AWS Session Manager cannot be opened or was closed. */
@@ -115,10 +116,7 @@ const KNOWN: readonly (readonly [pattern: RegExp, failure: SsmFailure])[] = [
 export function failureIn(output: string): SsmFailure {
   const known = KNOWN.find(([pattern]) => pattern.test(output));
   if (known !== undefined) return known[1];
-  const last = output
-    .split("\n")
-    .map((line) => line.trim())
-    .findLast((line) => line !== "");
+  const last = lastLine(output);
   return {
     message: last === undefined ? "the tunnel was closed" : `the tunnel was closed: ${last}`,
     remedy: "to see the cause, run: aws ssm start-session --target INSTANCE_ID",

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Address } from "../../../client";
+import { addressOf, untilAborted, type Address } from "../../../client";
 import type { TunnelFailure } from "../../../verification/options";
 import { asError, type SsmFailure } from "./failure";
 import { SsmTunnel, type TunnelRoute } from "./tunnel";
@@ -40,7 +40,7 @@ export class SsmTunnels {
     const ports = await freePorts(members.length);
     const lines = members.map(({ endpoint, instanceId }, index): [string, Line] => [
       endpoint,
-      { route: { region, instanceId, remotePort: portOf(endpoint), localPort: ports[index] ?? 0 } },
+      { route: { region, instanceId, remotePort: addressOf(endpoint).port, localPort: ports[index] ?? 0 } },
     ]);
     const tunnels = new SsmTunnels(new Map(lines));
     try {
@@ -71,10 +71,6 @@ export class SsmTunnels {
 
   private async openAll(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    const listening = new AbortController();
-    const interrupted = once(signal, "abort", { signal: listening.signal }).then(() =>
-      signal.throwIfAborted(),
-    );
     const opened = Promise.all(
       [...this.lines.values()].map(async (line) => {
         const failure = await this.open(line);
@@ -82,12 +78,7 @@ export class SsmTunnels {
         void this.keepOpen(line);
       }),
     );
-    try {
-      await Promise.race([opened, interrupted]);
-    } finally {
-      for (const left of [opened, interrupted]) left.catch(() => undefined);
-      listening.abort();
-    }
+    await untilAborted(opened, signal);
   }
 
   /** Replaces the previous tunnel only when the new one is open or has failed. */
@@ -115,12 +106,6 @@ export class SsmTunnels {
 interface Line {
   readonly route: TunnelRoute;
   tunnel?: SsmTunnel;
-}
-
-function portOf(endpoint: string): number {
-  const { port, protocol } = new URL(endpoint);
-  // URL omits the default port of the scheme.
-  return port === "" ? (protocol === "https:" ? 443 : 80) : Number(port);
 }
 
 /** Returns different free ports on the loopback address. */

@@ -13,7 +13,7 @@ import {
 import { basename, join, relative, resolve } from "node:path";
 import type { ActualMember } from "../../../changes/situation";
 import { parseRelease } from "../../../cluster/etcd-release";
-import { ExternalError } from "../../../common/errors";
+import { ExternalError, orUndefined } from "../../../common/errors";
 import { reasonOf } from "../../../common/messages";
 
 /** Files of a local member. */
@@ -63,12 +63,9 @@ export const OWNER_REMEDY =
 /** @returns undefined if there is no data, or its release is unknown */
 export function dataReleaseOf(folder: MemberFolder): DataRelease | undefined {
   if (!hasData(folder)) return undefined;
-  try {
-    const [release = "", etcd = ""] = readFileSync(folder.dataReleaseFile, "utf8").split("\n");
-    return parseRelease(release) === undefined ? undefined : { release, etcd };
-  } catch {
-    return undefined;
-  }
+  const text = orUndefined(() => readFileSync(folder.dataReleaseFile, "utf8")) ?? "";
+  const [release = "", etcd = ""] = text.split("\n");
+  return parseRelease(release) === undefined ? undefined : { release, etcd };
 }
 
 /**

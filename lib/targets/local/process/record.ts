@@ -1,27 +1,31 @@
 /** Records of the members' processes. */
 import { readdirSync, readFileSync, rmSync } from "node:fs";
-import { isJson } from "../../../common/parse-json";
+import * as z from "zod";
+import { orUndefined } from "../../../common/errors";
+import { jsonIn } from "../../../common/parse-json";
 import { replaceFile } from "../../../common/replace-file";
 import { memberFolder, membersFolder, type MemberFolder } from "./member-folder";
 import { startTimeOf } from "../../../common/process-identity";
 
-export interface ProcessRecord {
-  readonly member: string;
-  readonly pid: number;
+const recordSchema = z.object({
+  member: z.string(),
+  pid: z.int().positive(),
   /** Identifies the process together with `pid`; see `startTimeOf`. */
-  readonly startTime: string;
+  startTime: z.string(),
   /** Path of the binary. */
-  readonly etcd: string;
-  readonly release: string;
+  etcd: z.string(),
+  release: z.string(),
   /** Hash of the CAs that the process has loaded; see `trustOf`. */
-  readonly trust: string;
+  trust: z.string(),
   /** ISO 8601. */
-  readonly startedAt: string;
-  readonly clientUrl: string;
-  readonly peerUrl: string;
+  startedAt: z.string(),
+  clientUrl: z.string(),
+  peerUrl: z.string(),
   /** Where the log of this process begins, in bytes. */
-  readonly logOffset: number;
-}
+  logOffset: z.int(),
+});
+
+export type ProcessRecord = Readonly<z.infer<typeof recordSchema>>;
 
 export type ProcessIdentity = Pick<ProcessRecord, "pid" | "startTime">;
 
@@ -34,19 +38,6 @@ export type RecordState =
   /** The file is invalid. */
   | { readonly kind: "unknown"; readonly problem: string };
 
-/** The record of a process that has these `ETCD_*` variables. */
-export function recordOf(
-  known: Omit<ProcessRecord, "startedAt" | "clientUrl" | "peerUrl">,
-  variables: ReadonlyMap<string, string>,
-): ProcessRecord {
-  return {
-    ...known,
-    startedAt: new Date().toISOString(),
-    clientUrl: variables.get("ETCD_ADVERTISE_CLIENT_URLS") ?? "",
-    peerUrl: variables.get("ETCD_INITIAL_ADVERTISE_PEER_URLS") ?? "",
-  };
-}
-
 /** Reads a member's record and checks if the process is running. */
 export function readRecord(folder: MemberFolder): RecordState {
   let text: string;
@@ -58,7 +49,7 @@ export function readRecord(folder: MemberFolder): RecordState {
     if (code === "ENOENT" || code === "ENOTDIR") return { kind: "none" };
     return { kind: "unknown", problem: `${folder.recordFile} cannot be read (${code})` };
   }
-  const record = parseRecord(text);
+  const record = recordSchema.safeParse(jsonIn(text)).data;
   if (record === undefined) {
     return { kind: "unknown", problem: `${folder.recordFile} is not a record of an etcd process` };
   }
@@ -67,15 +58,8 @@ export function readRecord(folder: MemberFolder): RecordState {
 
 /** Reads the records of all members in `stateDir`, by name. */
 export function readRecords(stateDir: string): Map<string, RecordState> {
-  let names: string[];
-  try {
-    names = readdirSync(membersFolder(stateDir), { withFileTypes: true })
-      .filter((entry) => entry.isDirectory())
-      .map((entry) => entry.name)
-      .sort();
-  } catch {
-    names = [];
-  }
+  const entries = orUndefined(() => readdirSync(membersFolder(stateDir), { withFileTypes: true })) ?? [];
+  const names = entries.flatMap((entry) => (entry.isDirectory() ? entry.name : [])).sort();
   return new Map(names.map((name) => [name, readRecord(memberFolder(stateDir, name))]));
 }
 
@@ -97,27 +81,4 @@ export function writeRecord(folder: MemberFolder, record: ProcessRecord): void {
 
 export function removeRecord(folder: MemberFolder): void {
   rmSync(folder.recordFile, { force: true });
-}
-
-const TEXT_FIELDS = [
-  "member",
-  "startTime",
-  "etcd",
-  "release",
-  "trust",
-  "startedAt",
-  "clientUrl",
-  "peerUrl",
-] as const satisfies readonly (keyof ProcessRecord)[];
-
-function parseRecord(text: string): ProcessRecord | undefined {
-  const value: unknown = isJson(text) ? JSON.parse(text) : undefined;
-  if (typeof value !== "object" || value === null) return undefined;
-  const fields = value as Record<string, unknown>;
-  const positive = (field: unknown): boolean => Number.isSafeInteger(field) && (field as number) > 0;
-  const isValid =
-    TEXT_FIELDS.every((name) => typeof fields[name] === "string") &&
-    positive(fields["pid"]) &&
-    Number.isSafeInteger(fields["logOffset"]);
-  return isValid ? (value as ProcessRecord) : undefined;
 }

@@ -16,7 +16,7 @@ import {
 import { relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { lastErrors } from "../../../changes/log-errors";
-import { secureContextOf } from "../../../client";
+import { addressOf, secureContextOf } from "../../../client";
 import { quotedCommand } from "../../../common/advice";
 import { ExternalError } from "../../../common/errors";
 import { getVersion, type VersionOptions } from "../../../common/etcd-version";
@@ -28,7 +28,7 @@ import { parseEnvFile } from "../../../rendering/parse-env-file";
 import { exitError, upgradedFrom } from "./exit";
 import { hasData, hasLog, writeDataRelease, type MemberFolder } from "./member-folder";
 import { startTimeOf } from "../../../common/process-identity";
-import { isRunning, readRecord, recordOf, removeRecord, writeRecord, type ProcessRecord } from "./record";
+import { isRunning, readRecord, removeRecord, writeRecord, type ProcessRecord } from "./record";
 import { stopProcess } from "./stop";
 
 const READY_TIMEOUT_MS = 30_000;
@@ -92,7 +92,10 @@ async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
     const pid = child.pid!;
     // If etcd has already exited, waiting for it reports the error.
     const startTime = startTimeOf(pid) ?? "ended";
-    const record = recordOf({ member, pid, startTime, etcd, release, trust, logOffset }, environment);
+    const startedAt = new Date().toISOString();
+    const clientUrl = environment.get("ETCD_ADVERTISE_CLIENT_URLS") ?? "";
+    const peerUrl = environment.get("ETCD_INITIAL_ADVERTISE_PEER_URLS") ?? "";
+    const record = { member, pid, startTime, etcd, release, trust, logOffset, startedAt, clientUrl, peerUrl };
     writeRecord(folder, record);
     child.stdin?.on("error", () => undefined).end("\n");
     await waitUntilServing(record, child, options);
@@ -115,7 +118,7 @@ async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
   }
 }
 
-/** Writes the file and reads it back, so that etcd gets the same variables as on a server. */
+/** Writes the file and parses its content, so that etcd gets the same variables as on a server. */
 function writeEnvironment({
   folder,
   env,
@@ -124,9 +127,8 @@ function writeEnvironment({
 }: ProcessOptions): Map<string, string> {
   writeFileSync(folder.envFile, env, { mode: 0o600 });
   chmodSync(folder.envFile, 0o600);
-  const text = readFileSync(folder.envFile, "utf8");
   const variables = parseEnvFile(
-    skipCorruptCheck === true ? text.replace(new RegExp(MACHINE.corruptCheckPattern), "$1=false") : text,
+    skipCorruptCheck === true ? env.replace(new RegExp(MACHINE.corruptCheckPattern), "$1=false") : env,
     folder.envFile,
   );
   if (variables.get("ETCD_DATA_DIR") !== folder.dataDir) {
@@ -226,6 +228,5 @@ function peerConnection(peerUrl: string, { env, folder }: ProcessOptions): Versi
  * data, which may fail. The response does not need a quorum.
  */
 async function servesPeers(peerUrl: string, connection: VersionOptions): Promise<boolean> {
-  const { hostname: host, port } = new URL(peerUrl);
-  return (await getVersion({ host, port: Number(port) }, VERSION_TIMEOUT_MS, connection)).server === "etcd";
+  return (await getVersion(addressOf(peerUrl), VERSION_TIMEOUT_MS, connection)) === "etcd";
 }
