@@ -4,7 +4,7 @@ import { text as readText } from "node:stream/consumers";
 import type * as Undici from "undici";
 import { ExternalError } from "../common/errors";
 import { lazyRequire } from "../common/lazy-require";
-import { humanizeBytes } from "../common/messages";
+import { humanizeBytes, reasonOf } from "../common/messages";
 import { proxyFor } from "./proxy";
 
 interface RequestOptions {
@@ -118,10 +118,19 @@ function dispatcherFor(server: URL, requested: URL): Undici.Dispatcher {
     throw new Error(`${requested.origin} redirects to ${server.origin}, which is not encrypted`);
   const { Pool, ProxyAgent } = lazyRequire("undici") as typeof Undici;
   const proxy = proxyFor(server);
+  // After its own socket error, undici 6 asks for a new tunnel at once, without end. Other errors count as attempts.
+  const clientFactory = (origin: URL, options: object): Undici.Dispatcher => {
+    const pool = new Pool(origin, options);
+    const connect = pool.connect.bind(pool);
+    const fail = (cause: unknown) => Promise.reject(new Error(reasonOf(cause), { cause }));
+    return Object.assign(pool, {
+      connect: (to: Undici.Dispatcher.ConnectOptions) => connect(to).catch(fail),
+    });
+  };
   // Many proxies allow tunnels only for https.
   return proxy === undefined
     ? new Pool(server)
-    : new ProxyAgent({ uri: proxy.url.href, headers: proxy.headers, proxyTunnel: false });
+    : new ProxyAgent({ uri: proxy.url.href, headers: proxy.headers, proxyTunnel: false, clientFactory });
 }
 
 const MAX_CHECKSUMS_BYTES = 1_000_000;

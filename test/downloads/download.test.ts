@@ -71,6 +71,19 @@ test("download: fails if the proxy does not respond", async () => {
   );
 });
 
+test("download: fails after three attempts if the proxy closes the connection", async () => {
+  vi.stubEnv("https_proxy", new URL(options().url).origin);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  server.on("connect", (_, socket) => {
+    requests += 1;
+    socket.end();
+  });
+  await expect(download(options({ url: "https://mirror.example/" }))).rejects.toThrow(
+    /proxy .*: other side closed$/,
+  );
+  expect(requests).toBe(3);
+});
+
 test("download: fails after three server errors", async () => {
   handler = (_, response) => response.writeHead(502).end();
   await expect(download(options())).rejects.toThrow(/etcd\.tar\.gz: HTTP status 502$/);
