@@ -110,7 +110,10 @@ export function describeUnknownKey(
     return { message: "unknown key", remedy: "for plain HTTP, write `tls: false`; for mutual TLS, omit tls" };
   return {
     message: "unknown key",
-    remedy: known.length <= MAX_LISTED ? `valid keys: ${known.join(", ")}` : undefined,
+    remedy:
+      known.length <= MAX_LISTED
+        ? `valid keys: ${known.join(", ")}`
+        : "examples/cluster-full.yaml of cdktf-etcd lists all keys",
   };
 }
 

@@ -93,12 +93,13 @@ export const SETTINGS = {
 
   // Storage: size, history and corruption checks
 
+  // The minimum catches a forgotten unit.
   /**
    * Database size at which the NOSPACE alarm stops writes. It must fit in memory. etcd logs a warning above 8GiB.
    * @default "2GiB"
    * @see https://etcd.io/docs/v3.6/dev-guide/limit/
    */
-  quotaBackendBytes: setting("ETCD_QUOTA_BACKEND_BYTES", size({ min: 1 }), { ownDefault: 2 * 2 ** 30 }),
+  quotaBackendBytes: setting("ETCD_QUOTA_BACKEND_BYTES", size({ min: 2 ** 20 }), { ownDefault: 2 * 2 ** 30 }),
   /**
    * Whether `autoCompactionRetention` is a duration (`periodic`) or a number of revisions (`revision`).
    * @default "periodic"
