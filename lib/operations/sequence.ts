@@ -11,7 +11,7 @@ import { leavingMembers } from "./phases/leaving-members";
 import { members } from "./phases/members";
 import type { ChangeContext, Outcome, Phase, RunState } from "./phases/phase";
 import { isEmpty, needsConsent, planPhases, showPlan, type ChangePlan, type Changes } from "./phases/plan";
-import { release } from "./phases/release";
+import { etcdVersion } from "./phases/etcd-version";
 import { withRestoreAdvice } from "./phases/restore-advice";
 import { surveyCluster } from "./phases/survey";
 import { issueCertificates } from "./track-changes";
@@ -19,10 +19,10 @@ import { issueCertificates } from "./track-changes";
 /** The order protects the data and the quorum. */
 const PHASES: readonly Phase[] = [
   backupFirst, // before a change of the minor version, or if members run with deleted files
-  leavingMembers, // leave etcd before Terraform destroys their instances
+  leavingMembers, // on AWS, they leave etcd before Terraform destroys their instances
   infrastructure, // Terraform applies its plan; over SSH, the machines get etcd and certificates
-  release, // enables or cancels a downgrade
-  members, // start, join, restart and leave, one at a time
+  etcdVersion, // enables or cancels a downgrade
+  members, // all other steps: start, join, restart and leave, one member at a time
   cleanUp, // former members, and files that need no restart
   authentication, // needs a quorum, and the certificates that the members now have
 ];
@@ -38,6 +38,7 @@ export interface ChangeResult extends Changes, Outcome {}
  */
 export async function change(context: ChangeContext): Promise<ChangeResult> {
   const { deployment, cluster, options, io, onChange } = context;
+  // An interrupted restore can be canceled if it has replaced no data. This has its own question and dry run.
   await cancelRestore(context);
   const plan = await planChange(context);
   showPlan(plan, options, io);
@@ -46,6 +47,7 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
     return plan.changes;
   }
   if (needsConsent(plan, cluster)) await io.ask(APPLY_QUESTION);
+  // From here on, an error no longer ends with "nothing was changed".
   onChange("cluster");
   const { situation, outcome } = await withRestoreAdvice(deployment, plan.survey, options, () =>
     runPhases(plan),
@@ -68,7 +70,6 @@ async function runPhases({ phases, survey, changes }: ChangePlan): Promise<RunSt
   const state: RunState = {
     hasChanges: !isEmpty(changes),
     situation: survey.situation,
-    isBackupDue: false,
     outcome: {},
   };
   for (const phase of phases) await phase.run(state);

@@ -3,7 +3,7 @@ import { isUpgrade } from "../../changes/releases";
 import { hasUnreachable } from "../../changes/unreachable";
 import { NO_WORK } from "../../targets/target";
 import type { Phase, PhaseWork } from "./phase";
-import { releaseChangeOf } from "./release";
+import { releaseChangeOf } from "./etcd-version";
 
 /** Takes a backup before changes that only a restore could undo. */
 export const backupFirst: Phase = (survey, { backUp }) => {

@@ -45,7 +45,7 @@ export interface RunState {
   /** That of the survey, and after the steps the last one. */
   situation: Situation;
   /** Whether the backup before an upgrade is waiting for a quorum. */
-  isBackupDue: boolean;
+  isBackupDue?: true;
   readonly outcome: Outcome;
 }
 

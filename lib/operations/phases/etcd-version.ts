@@ -4,7 +4,7 @@ import { NO_WORK, type Survey } from "../../targets/target";
 import type { Phase } from "./phase";
 
 /** Prepares the cluster for members with a different minor version of etcd. */
-export const release: Phase = (survey, { options: { timeoutMs }, io }) => {
+export const etcdVersion: Phase = (survey, { options: { timeoutMs }, io }) => {
   const change = releaseChangeOf(survey);
   if (change === undefined || survey.scope !== "all") return NO_WORK;
   return {
