@@ -1,5 +1,4 @@
 /** The command `maintain`: what is safe without a person. It never applies the definition, and starts no member. */
-import { existsSync } from "node:fs";
 import { unfinishedRestoreError } from "../backups/restore";
 import { formatCount, formatTime } from "../backups/select";
 import { formatDay } from "../certificates/facts";
@@ -19,7 +18,8 @@ import { authoritiesOf, listCertificates } from "../pki/inventory";
 import { reissue } from "../pki/issue";
 import { planPki } from "../pki/plan";
 import { rotationOf } from "../pki/rotation-state";
-import { ignoreOwnError, loadCluster } from "../project/definition-file";
+import { checkOtherCertificates } from "../project/certificates";
+import { loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { Deployment } from "../targets/target";
@@ -70,7 +70,7 @@ export async function maintain(given: MaintainOptions, io: MaintainIo): Promise<
   // With a target, the connections ignore ETCDCTL_ENDPOINTS.
   const options = { ...given, deployed, target: deployed.target };
   const cluster = await loadCluster(options, deployed.target);
-  await warnAboutOtherCluster(cluster, given, io);
+  await checkOtherCertificates(cluster, given, io.onLine);
   const tasks: MaintenanceTask[] = [];
   const run = async (task: MaintenanceTask["task"], work: () => Promise<Result>): Promise<void> => {
     const result = await work().catch((error: unknown) => failure(error, io));
@@ -94,17 +94,6 @@ export async function maintain(given: MaintainOptions, io: MaintainIo): Promise<
     verify(tasks[0]?.outcome === "failed" ? undefined : startedAt, options, io),
   );
   return tasks;
-}
-
-/** Without a target, a forgotten local cluster would be maintained while the real certificates expire. */
-async function warnAboutOtherCluster(
-  found: Cluster,
-  options: MaintainOptions,
-  { onLine }: Io,
-): Promise<void> {
-  const { target, tls } = (await loadCluster(options, "remote-first").catch(ignoreOwnError)) ?? found;
-  if (target !== found.target && tls?.pkiFolder !== undefined && existsSync(tls.pkiFolder))
-    onLine(`warning: this run does not check ${tls.pkiFolder}; for that cluster, add --target ${target}`);
 }
 
 function failure(cause: unknown, { signal }: Io): Result {

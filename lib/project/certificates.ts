@@ -4,11 +4,12 @@ import type { Cluster } from "../cluster/cluster";
 import { pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
 import { addToSelection } from "../common/advice";
+import { UsageError } from "../common/errors";
 import { counted } from "../common/messages";
 import type { Progress } from "../common/print";
 import type { PkiChange } from "../pki/issue";
 import { humanizeDuration } from "../verification/printers/text";
-import { loadCluster, type DefinitionOptions } from "./definition-file";
+import { clusterOn, loadCluster, selectedTarget, type DefinitionOptions } from "./definition-file";
 
 /** Its last third has two nights. */
 const MIN_NIGHTLY_LIFETIME_MS = 6 * DAY_MS;
@@ -82,4 +83,27 @@ export async function loadForPki(options: DefinitionOptions, onLine: Progress["o
   addToSelection({ target });
   if (tls?.pkiFolder !== undefined) onLine(`using ${tls.pkiFolder} (target ${target})`);
   return cluster;
+}
+
+/**
+ * Without a target, a job that renews certificates could get the local cluster, and succeed while the real ones expire.
+ *
+ * @throws {UsageError} if it has got the local cluster, and the certificates of the real one are due
+ */
+export async function checkOtherCertificates(
+  found: Cluster,
+  options: DefinitionOptions,
+  onLine: Progress["onLine"],
+): Promise<void> {
+  if (!TRAITS[found.target].isOnThisMachine || selectedTarget(options) !== undefined) return;
+  const other = (await clusterOn("aws", options)) ?? (await clusterOn("ssh", options));
+  const folder = other?.tls?.pkiFolder;
+  if (other === undefined || folder === undefined || !existsSync(folder)) return;
+  const { listCertificates } = await import("../pki/inventory.js");
+  const remedy = `for that cluster, add --target ${other.target}; for the local one, add --target local`;
+  if (listCertificates(other).some(({ certificate }) => certificate?.endsSoon))
+    throw new UsageError(`certificates in ${folder} are due, but this run is for the local cluster`, {
+      remedy,
+    });
+  onLine(`warning: this run does not renew ${folder}; ${remedy}`);
 }

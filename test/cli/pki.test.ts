@@ -286,3 +286,17 @@ describe("pki rotate-ca", () => {
     expect(existsSync("pki/demo.local/new-cas.crt")).toBe(false);
   });
 });
+
+test("pki renew: refuses the target local of the definition while the certificates for AWS are due", async () => {
+  define(`${ON_BOTH}target: local\n`);
+  await ensurePki(onAws({ members: 1 }), { now: daysFromNow(-360) });
+  await cli("pki", "init");
+
+  const { code, stderr } = await cli("pki", "renew");
+
+  expect(code).toBe(EXIT.usage);
+  expect(stderr).toMatch(/certificates in pki\/demo are due[^]*add --target aws/);
+  expect((await cli("pki", "renew", "--target", "local")).code).toBe(EXIT.ok);
+  expect((await cli("pki", "renew", "--target", "aws")).stdout).toContain("renewed pki/demo/");
+  expect((await cli("pki", "renew")).code).toBe(EXIT.ok);
+});

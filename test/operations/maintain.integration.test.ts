@@ -187,7 +187,7 @@ test("maintain: warns if it has chosen the local cluster, and there are certific
   await project.succeeds("pki", "init", "--cluster", "both.yaml");
   const { stderr } = await project.run(["maintain", "--cluster", "both.yaml"]);
   await shell("rm -r pki/e2e pki/.gitignore");
-  expect(stderr).toContain("does not check pki/e2e; for that cluster, add --target aws");
+  expect(stderr).toContain("does not renew pki/e2e; for that cluster, add --target aws");
 });
 
 test("maintain.sh: saves renewed files and reports the failure if a later task fails", async () => {

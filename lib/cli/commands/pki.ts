@@ -12,7 +12,7 @@ import { reasons } from "../../pki/examine";
 import { listCertificates, type ListedCertificate } from "../../pki/inventory";
 import { ensurePki, issueCertificates, renewCertificates, type PkiStep } from "../../pki/issue";
 import { pkiWarnings } from "../../pki/mistakes";
-import { loadForPki } from "../../project/certificates";
+import { checkOtherCertificates, loadForPki } from "../../project/certificates";
 import type { DefinitionOptions } from "../../project/definition-file";
 import { oneOf } from "../../project/options";
 import { OPTIONS, repeated, type CliCommand } from "../common-options";
@@ -198,6 +198,7 @@ async function renew(names: readonly string[], options: RenewOptions, signal: Ab
     throw new UsageError(`--all cannot be combined with names (${names.join(", ")})`);
   const withinMs = within === undefined ? undefined : parseWithin(within);
   const cluster = await loadForPki(options, printLine);
+  await checkOtherCertificates(cluster, options, printNotice);
   // Certificates end with their CA, so a cron job must not succeed.
   const endingCas = listCertificates(cluster)
     .flatMap(({ purpose, certFile, certificate }) =>
