@@ -39,11 +39,11 @@ function startTimeFromPs(pid: number): string | undefined {
 const readProc = (path: string): string | undefined =>
   orUndefined(() => readFileSync(`/proc/${path}`, "utf8"));
 
-/** The members whose folders in `parent` were deleted, and with them their records. Only Linux shows them. */
-export function unrecordedProcesses(parent: string): { pid: number; startTime: string }[] {
+/** The members that run in the folders of `parent`, even if their records were deleted. Only Linux shows them. */
+export function memberProcesses(parent: string): { pid: number; startTime: string }[] {
   return (orUndefined(() => readdirSync("/proc")) ?? []).map(Number).flatMap((pid) => {
     const link = orUndefined(() => readlinkSync(`/proc/${pid}/cwd`));
-    if (!link?.startsWith(`${parent}/`) || !link.endsWith(" (deleted)")) return [];
+    if (!link?.startsWith(`${parent}/`)) return [];
     // The user's shell may work in such a folder, too.
     const isEtcd = readProc(`${pid}/environ`)?.includes(`ETCD_DATA_DIR=${parent}/`) === true;
     const startTime = startTimeOf(pid);

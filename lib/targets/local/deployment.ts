@@ -9,7 +9,7 @@ import { evenCountWarning } from "../../cluster/members";
 import { outputsOf } from "../../cluster/outputs";
 import { plainHttpWarning } from "../../cluster/plain-http";
 import { ExternalError } from "../../common/errors";
-import { unrecordedProcesses } from "../../common/process-identity";
+import { memberProcesses } from "../../common/process-identity";
 import { backupsDirOf, stateDirOf } from "../../project/folders";
 import { outputsFile } from "../../project/local-record";
 import { TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
@@ -150,7 +150,7 @@ export class LocalDeployment implements Deployment {
       await stopMembers(cluster, (name, { message, data }) =>
         onLine(`${name}: ${message}${deleteData || data === undefined ? "" : `, ${data}`}`),
       );
-      for (const lost of unrecordedProcesses(membersFolder(stateDir)))
+      for (const lost of memberProcesses(membersFolder(stateDir)))
         onLine(`process ${lost.pid} ${await stopProcess(lost)}; its files were deleted`);
       rmSync(outputsFile(stateDir), { force: true });
       if (deleteData && readdirSync(stateDir).some((name) => name !== LOCK_FILE)) {

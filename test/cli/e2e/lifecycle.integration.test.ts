@@ -119,9 +119,19 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     const failed = await project.run(["up"]);
     other.close();
     expect(failed.code, failed.output).toBe(EXIT.external);
-    const problem = `etcd-2: port ${project.firstPort + 5} is in use\n  stop the program that uses it, or change local.peerPort`;
+    const problem = `etcd-2: port ${project.firstPort + 5} is in use\n  stop the program that uses it; local.peerPort of an existing cluster cannot be changed`;
     expect(failed.output.split(problem)).toHaveLength(2);
     expect(project.running()).toEqual({});
+    await up();
+    expect(await kept(), "lost write").toBe("yes\n");
+  });
+
+  test("up: advises down if a member runs without its record, which down then stops", async () => {
+    await project.shell("rm .cdktf-etcd/demo/members/etcd-1/process.json");
+    expect((await project.run(["up"])).stderr).toContain(
+      "run `cdktf-etcd down`, then the same command again",
+    );
+    await project.succeeds("down");
     await up();
     expect(await kept(), "lost write").toBe("yes\n");
   });

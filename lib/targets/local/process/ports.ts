@@ -1,8 +1,10 @@
 import { createServer } from "node:net";
 import type { Member } from "../../../cluster/cluster";
+import { quotedCommand } from "../../../common/advice";
 import { ExternalError } from "../../../common/errors";
+import { memberProcesses } from "../../../common/process-identity";
 import { readEnvFile } from "../../../rendering/parse-env-file";
-import { memberFolder } from "./member-folder";
+import { dataStateOf, memberFolder, membersFolder } from "./member-folder";
 import { runningMembers } from "./record";
 
 /**
@@ -30,12 +32,20 @@ export async function checkPorts(
       const error = await listenError(new URL(url));
       if (error?.code === "EADDRINUSE")
         throw new ExternalError(`${name}: port ${new URL(url).port} is in use`, {
-          remedy: `stop the program that uses it, or change ${key}`,
+          remedy: inUseRemedy(stateDir, name, key),
         });
       if (error !== undefined)
         throw new ExternalError(`${name}: ${error.message}`, { remedy: `change local.address or ${key}` });
     }
   }
+}
+
+function inUseRemedy(stateDir: string, name: string, key: string): string {
+  if (memberProcesses(membersFolder(stateDir)).length > runningMembers(stateDir).length)
+    return `a member still runs with deleted files: run ${quotedCommand("down")}, then the same command again`;
+  return key === "local.peerPort" && dataStateOf(memberFolder(stateDir, name), false) !== "none"
+    ? `stop the program that uses it; ${key} of an existing cluster cannot be changed`
+    : `stop the program that uses it, or change ${key}`;
 }
 
 function listenError({ hostname: host, port }: URL): Promise<NodeJS.ErrnoException | undefined> {
