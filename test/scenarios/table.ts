@@ -166,7 +166,7 @@ export const REFUSALS: readonly Scenario[] = [
     from: ONE,
     isNew: true,
     async run(bed) {
-      const { steps, resources = [] } = await bed.changesNothing(() => bed.plan());
+      const { steps, resources } = await bed.changesNothing(() => bed.plan());
       expect([...steps, ...resources]).not.toEqual([]);
       expect(bed.pki()).toBeUndefined();
     },
