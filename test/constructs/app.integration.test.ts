@@ -73,7 +73,7 @@ describe("loaded packages", () => {
   test("verify: etcd3, but not CDKTF and zod", async () => {
     const args = ["verify", "--endpoints", "http://127.0.0.1:1"];
     const { loaded } = await project.runNode([join(build, "bin", "cdktf-etcd.js"), ...args]);
-    expect(loaded).toContain(join(build, "lib", "client", "etcd3.js"));
+    expect(packagesOf(loaded)).toContain("etcd3");
     for (const name of ["cdktf", "constructs", PROVIDER, "zod", "yaml"])
       expect(packagesOf(loaded)).not.toContain(name);
   });
