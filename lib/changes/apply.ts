@@ -74,7 +74,7 @@ class Rollout {
     this.corruption = options.corruption;
   }
 
-  /** Also cancels an abandoned downgrade, which the plan cannot know about if the members were stopped. */
+  /** It also cancels an abandoned downgrade, which the plan cannot know about if the members were stopped. */
   async observe(): Promise<Situation> {
     const observed = await this.machines.observe();
     const downgrade = abandonedDowngradeIn(observed);

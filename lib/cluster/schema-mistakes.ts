@@ -48,7 +48,7 @@ function describe(issue: Issue, schema: z.ZodType, input: unknown, base: Path): 
   return at(message);
 }
 
-/** Of a union, only an alternative that has the right type and invalid keys inside is reported. */
+/** A union reports only the alternative that has the right type, but invalid keys. */
 function causesOf(issue: Issue): readonly Issue[] | undefined {
   if (issue.code === "invalid_key") return issue.issues;
   if (issue.code !== "invalid_union") return undefined;
