@@ -99,10 +99,8 @@ describe("one member", OPTIONS, () => {
     );
     await lab.define({ members: [{ name: "etcd01", address, hostKey }] });
     expect(await refuses(lab, UP, ["spare"])).toContain("run `cdktf-etcd restore`, and then the undo");
-    const [, undo = ""] = /to undo this, run: cdktf-etcd restore --from (\S+)/.exec(
-      await succeeds(lab, ...RESTORE),
-    )!;
-    await succeeds(lab, ...RESTORE, "--from", undo);
+    const [, undo = ""] = /to undo this, run: cdktf-etcd restore (.*)/.exec(await succeeds(lab, ...RESTORE))!;
+    await succeeds(lab, ...RESTORE, ...undo.split(" "));
     expect(await colour()).toContain("blue");
   });
 
