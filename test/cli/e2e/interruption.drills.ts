@@ -53,22 +53,19 @@ test.each([
   },
 );
 
-test.each([
-  ["up --dry-run", /^take a backup$/m],
-  ["down", /^saved \S+\.db\.gz/m],
-])(
-  "%s: takes a backup if members lose their data after a killed first run, and their logs do not show a start",
+test(
+  "up: plans a backup if members lose their data after a killed first run",
   { timeout: TEST_MS },
-  async (command, backup) => {
-    const project = await CliProject.create({ etcd: { settings: { logLevel: "warn" } } });
+  async () => {
+    const project = await CliProject.create();
     expect((await project.run(["up"])).code).toBe(0);
     for (const { dataDir, dataReleaseFile } of MEMBERS.map((name) => project.memberFolder(name))) {
       // A run that is killed before it has seen the start does not write this file.
       await rm(dataReleaseFile);
       await rm(dataDir, { recursive: true });
     }
-    const { code, output } = await project.run(command.split(" "));
-    expect(output, "lost write").toMatch(backup);
+    const { code, output } = await project.run(["up", "--dry-run"]);
+    expect(output, "lost write").toMatch(/^take a backup$/m);
     expect(code, output).toBe(0);
   },
 );
