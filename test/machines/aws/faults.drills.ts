@@ -76,7 +76,11 @@ describe("faults on AWS", IN_LAB, () => {
 
   test("corruption: backups avoid the member, and up replaces it", async () => {
     await etcdctl(lab, "put a original");
-    await shell(lab, "etcd-0", corruptOnMachine(MACHINE.dataDir, "original", "modified"));
+    // A commit can copy the page before it is changed.
+    await vi.waitFor(async () => {
+      await shell(lab, "etcd-0", corruptOnMachine(MACHINE.dataDir, "original", "modified"));
+      expect(await etcdctl(lab, "get a --consistency=s")).toContain("modified");
+    }, WAIT);
     expect(await hourlyBackup(lab)).not.toContain("etcd-0");
     expect((await lab.project.run(["verify"])).output).toMatch(/Run\s+`cdktf-etcd\s+up\s/);
     await succeeds(lab.change("up"));
