@@ -84,8 +84,11 @@ describe("keys", () => {
       { members: [{ name: "a", sshHots: "a" }] },
       "members[0].sshHots: unknown key; valid keys: name, address",
     ],
-    [{ aws: { stat: {} } }, "aws.stat: unknown key; "],
-    [{ aws: { portStep: 1 } }, "aws.portStep: unknown key; "],
+    [{ aws: { stat: {} } }, "aws.stat: unknown key; examples/cluster-full.yaml of cdktf-etcd lists all keys"],
+    [
+      { aws: { portStep: 1 } },
+      "aws.portStep: unknown key; examples/cluster-full.yaml of cdktf-etcd lists all keys",
+    ],
     [{ region: REGION }, "region: unknown key; it belongs under aws"],
     [{ etcd: { backup: true } }, "etcd.backup: must be false (no backups) or omitted (hourly backups); "],
     [{ dependsOn: ["aws_vpc.main"] }, "dependsOn: must be a list of resources, data sources or modules; "],
