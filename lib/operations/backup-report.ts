@@ -28,9 +28,9 @@ export function backupsToVerify(
     if (cluster?.name !== name || cluster.etcd.backup === undefined) return undefined;
     const signal = AbortSignal.any([interruption, AbortSignal.timeout(TIMEOUT_MS)]);
     const io = { signal, onLine: () => undefined, ask: () => Promise.resolve() };
-    const open = { ...io, deployed, timeoutMs: TIMEOUT_MS };
+    const open = { deployed, timeoutMs: TIMEOUT_MS };
     return untilAborted(
-      (await targetOf(cluster)).withBackups(open, (store) =>
+      (await targetOf(cluster)).withBackups(open, io, (store) =>
         reportBackups(store, TRAITS[target].hasHourlyBackups, signal),
       ),
       signal,

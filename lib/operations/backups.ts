@@ -80,7 +80,7 @@ async function withStore<T>(
   use: (store: BackupStore) => Promise<T>,
 ): Promise<T> {
   return (await targetOf(cluster))
-    .withBackups(backupOpenOptions(cluster, options, io), use)
+    .withBackups(backupOpenOptions(cluster, options, io), io, use)
     .catch(explainAccess);
 }
 
@@ -306,7 +306,7 @@ async function withRestore<T>(
   const target = await targetOf(cluster);
   // A restore stops all members in any case.
   return trackChanges((onChange) =>
-    target.open(mode, { ...open, allowDowntime: true }, (deployment) => run(deployment, onChange)),
+    target.open(mode, { ...open, allowDowntime: true }, io, (deployment) => run(deployment, onChange)),
   ).catch(explainAccess);
 }
 

@@ -30,11 +30,11 @@ export function defrag(options: DefragOptions, io: Io): Promise<DefragmentedMemb
       return defragment(client, connection, { ...io, timeoutMs, allowDowntime });
     };
     if (connection.expectation === undefined) return run();
-    const open = { ...options, ...io, user: connection.user, timeoutMs, deployed };
+    const open = { ...options, user: connection.user, timeoutMs, deployed };
     const { withLock } = deployed === undefined ? {} : await deployedOn(deployed.target);
-    if (deployed !== undefined && withLock !== undefined) return withLock(deployed, open, () => run());
+    if (deployed !== undefined && withLock !== undefined) return withLock(deployed, open, io, () => run());
     if (options.outputsFile !== undefined) return run();
     const cluster = await loadCluster({ ...options, target: deployed?.target ?? options.target });
-    return (await targetOf(cluster)).open("change", open, () => run(cluster.target));
+    return (await targetOf(cluster)).open("change", open, io, () => run(cluster.target));
   });
 }

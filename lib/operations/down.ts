@@ -36,7 +36,7 @@ export async function down(options: DownOptions, io: Io): Promise<DownResult> {
   const [target, traits] = [await targetOf(cluster), TRAITS[cluster.target]];
   const open = openOptions(options, io, traits.stepTimeoutMs);
   const result = await trackChanges((onChange) =>
-    target.open("change", open, async (deployment) => {
+    target.open("change", open, io, async (deployment) => {
       const teardown = await deployment.teardown({ deleteData, deleteBackups });
       const { isDeployed, notes, resources, summary } = teardown;
       if (!isDeployed) await reportNotDeployed(cluster, target, options, io);

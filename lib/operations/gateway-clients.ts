@@ -60,12 +60,9 @@ async function unconfirmedMembers(cluster: Cluster, options: DefinitionOptions, 
   const isTested = results.every(({ kind }) => kind === "gateway-rejects-anonymous");
   if (verdict === "healthy" && isTested && cluster.learners.length === 0) return [];
   // Without authentication, no request shows the gateway's user, but the members' settings do.
-  const quiet = openOptions(
-    options,
-    { ...io, onLine: () => undefined },
-    TRAITS[cluster.target].stepTimeoutMs,
-  );
-  return (await targetOf(cluster)).open("read", quiet, async (deployment) => {
+  const settings = openOptions(options, io, TRAITS[cluster.target].stepTimeoutMs);
+  const quiet = { ...io, onLine: () => undefined };
+  return (await targetOf(cluster)).open("read", settings, quiet, async (deployment) => {
     await deployment.preflight();
     const request = { command: "up", restart: [], dryRun: true, plannedCertificates: [] } as const;
     const { situation, machines } = await deployment.survey(request);

@@ -83,7 +83,7 @@ export async function maintain(given: MaintainOptions, io: MaintainIo): Promise<
   const startedAt = new Date();
   const target = await targetOf(cluster);
   // Only these two tasks hold the lock: the others change nothing, and must not delay a repair.
-  await target.open("change", open, async (deployment) => {
+  await target.open("change", open, io, async (deployment) => {
     const restore = await deployment.readRestore();
     if (restore !== undefined && restore.phase !== "done") throw unfinishedRestoreError(restore);
     await run("certificates", () => renewCertificates(cluster, deployment, options, io));

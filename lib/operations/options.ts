@@ -21,11 +21,10 @@ export const timeoutOf = ({ timeout }: ClusterOptions, defaultMs: number): numbe
   timeout === undefined ? defaultMs : durationMs("--timeout", timeout);
 
 /** @throws {UsageError} if an option is invalid; the signal's reason if it is aborted */
-export function openOptions(options: ClusterOptions, io: Io, defaultTimeoutMs: number): OpenOptions {
-  io.signal.throwIfAborted();
+export function openOptions(options: ClusterOptions, { signal }: Io, defaultTimeoutMs: number): OpenOptions {
+  signal.throwIfAborted();
   return {
     ...options,
-    ...io,
     user: userOption(options.user),
     timeoutMs: timeoutOf(options, defaultTimeoutMs),
   };

@@ -106,7 +106,7 @@ export async function withCluster<T>(
   io.onLine(headline(cluster));
   const target = await targetOf(cluster);
   return trackChanges((onChange) =>
-    target.open(dryRun ? "read" : "change", open, (deployment) => {
+    target.open(dryRun ? "read" : "change", open, io, (deployment) => {
       const backUp: ChangeContext["backUp"] = async (kind, etcd, { listed }) => {
         const context = { ...io, tools: await target.findTools(io.signal), store: deployment.backups() };
         const { backUpFirst } = await import("../backups/take.js");

@@ -2,6 +2,7 @@
 import type { ResolveEtcdOptions } from "../binaries/resolve-etcd";
 import type { Cluster } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
+import type { Progress } from "../common/print";
 import type { ClusterConnection } from "../verification";
 import type { OpenOptions } from "./target";
 
@@ -26,7 +27,8 @@ export interface DeployedTarget {
     ((outputs: ClusterOutputs, options: RouteOptions) => Promise<Tunnels | undefined>) | undefined;
   /** Holds the cluster's lock without its definition. Undefined if the outputs are not enough for that. */
   readonly withLock:
-    (<T>(outputs: ClusterOutputs, options: OpenOptions, use: () => Promise<T>) => Promise<T>) | undefined;
+    | (<T>(outputs: ClusterOutputs, options: OpenOptions, io: Progress, use: () => Promise<T>) => Promise<T>)
+    | undefined;
   /** A command that shows why a member did not start. Undefined if the machines have no console. */
   readonly consoleCommand: ((outputs: ClusterOutputs, memberName: string) => string) | undefined;
   /** Where the members' own etcd is on this machine, so that its etcdctl and etcdutl are used. */

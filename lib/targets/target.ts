@@ -31,10 +31,11 @@ export interface DeploymentTarget {
   open<T>(
     mode: "read" | "change",
     options: OpenOptions,
+    io: Io,
     use: (deployment: Deployment) => Promise<T>,
   ): Promise<T>;
   /** Opens only the backups, without a lock. `verify` calls this too, so it must be cheap. */
-  withBackups<T>(options: OpenOptions, use: (store: BackupStore) => Promise<T>): Promise<T>;
+  withBackups<T>(options: OpenOptions, io: Io, use: (store: BackupStore) => Promise<T>): Promise<T>;
   /**
    * The members' logs, without a lock or a quorum; or the commands that show them.
    *
@@ -65,7 +66,7 @@ export interface MemberFile {
   readonly content: string;
 }
 
-export interface OpenOptions extends DefinitionOptions, Io {
+export interface OpenOptions extends DefinitionOptions {
   /** For a cluster with authentication: a user with the role `root`. */
   readonly user?: UserCredentials | undefined;
   /** How long to wait for a member. */

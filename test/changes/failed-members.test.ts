@@ -53,7 +53,6 @@ function replaceFirst({ planned = ["etcd-1"], duringPlan = () => Promise.resolve
     action: "replace",
   }));
   const options = {
-    ...progress,
     requested: ["etcd-1"],
     checkLock: () => Promise.resolve(),
     access: { connection: { expectation }, outputs: { members } },
@@ -65,6 +64,7 @@ function replaceFirst({ planned = ["etcd-1"], duringPlan = () => Promise.resolve
   const machines = new AwsMachines(
     { wanted, learners: [], staying: [], leaving: [], instanceCount: 3 },
     options,
+    progress,
   );
   return machines.start({ kind: "restart", member: "etcd-1", reason: "as requested" });
 }

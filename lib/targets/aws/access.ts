@@ -10,7 +10,8 @@ import type { OpenOptions } from "../target";
 import { openTunnels } from "./deployed";
 import type { SsmTunnels } from "./session-manager/tunnels";
 
-interface AwsAccessOptions extends Pick<OpenOptions, "user" | "signal"> {
+interface AwsAccessOptions extends Pick<OpenOptions, "user"> {
+  readonly signal: AbortSignal;
   /** Reads the outputs from Terraform's state. */
   readonly readOutputs: () => Promise<ClusterOutputs | undefined>;
 }

@@ -16,9 +16,9 @@ export const deployed: DeployedTarget = {
     }
     return openTunnels(outputs, { signal, isOptional: !isForced });
   },
-  async withLock(outputs, options, use) {
+  async withLock(outputs, options, io, use) {
     const { BucketLock } = await import("./lock.js");
-    const lock = options.lock === false ? undefined : await BucketLock.take(outputs.aws!, options);
+    const lock = options.lock === false ? undefined : await BucketLock.take(outputs.aws!, io);
     return use().finally(() => lock?.release());
   },
   consoleCommand,

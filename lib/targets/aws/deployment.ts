@@ -10,12 +10,12 @@ import { ExternalError, UsageError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
 import { CLUSTER_TAG } from "../../constructs/tags";
 import { APPLY_QUESTION } from "../../project/io";
+import type { Io } from "../../project/io";
 import type { PlanJson, PlannedChange } from "../../terraform/json-output";
 import { terraformBinary } from "../../terraform/terraform-binary";
 import {
   NO_WORK,
   type Deployment,
-  type OpenOptions,
   type Survey,
   type SurveyRequest,
   type Teardown,
@@ -38,14 +38,14 @@ export class AwsDeployment implements Deployment {
   constructor(
     private readonly cluster: AwsCluster,
     private readonly session: AwsSession,
-    private readonly options: OpenOptions,
+    private readonly io: Io,
   ) {}
 
   /** @throws {ExternalError} if the cluster is not deployed */
   backups(): BackupStore {
     const { cluster, session } = this;
     if (session.output !== undefined)
-      return new BucketStore(new BucketClient(session.outputs.aws!, this.options.signal));
+      return new BucketStore(new BucketClient(session.outputs.aws!, this.io.signal));
     throw new ExternalError(`cluster ${cluster.name} is not deployed (no ${stateOf(cluster).name})`, {
       remedy: `run ${quotedCommand("up", { target: "aws" })}, or go to the folder where you ran it`,
     });
@@ -79,7 +79,7 @@ export class AwsDeployment implements Deployment {
   async survey(request: SurveyRequest): Promise<Survey> {
     const { dryRun, plannedCertificates } = request;
     const { warnings, ...stack } = await initStack(this.cluster, this.session, plannedCertificates);
-    for (const warning of warnings) this.options.onLine(`warning: ${warning}`);
+    for (const warning of warnings) this.io.onLine(`warning: ${warning}`);
     const survey = await surveyStack(this.cluster, stack, request, this.session);
     return {
       ...survey,
@@ -97,12 +97,9 @@ export class AwsDeployment implements Deployment {
   }
 
   restoreMachines(findLeader?: () => Promise<string | undefined>): AwsRestoreMachines {
-    return new AwsRestoreMachines(this.session.outputs, {
-      ...this.options,
-      checkLock: this.session.checkLock,
-      recreateLost: () => this.recreateLost(),
-      findLeader,
-    });
+    const { outputs, options, checkLock } = this.session;
+    const recreateLost = (): Promise<ClusterOutputs> => this.recreateLost();
+    return new AwsRestoreMachines(outputs, { ...options, checkLock, recreateLost, findLeader }, this.io);
   }
 
   async teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {
@@ -134,12 +131,12 @@ export class AwsDeployment implements Deployment {
   private async fetchUploads(changes: readonly PlannedChange[]): Promise<void> {
     const key = tarballKey(this.cluster);
     const isUploaded = changes.some(({ action, address }) => action !== "delete" && address.includes(key));
-    if (isUploaded) await fetchTarball(tarballRequest(this.cluster), this.options);
+    if (isUploaded) await fetchTarball(tarballRequest(this.cluster), this.io);
   }
 
   /** Creates the instances and volumes that no longer exist. */
   private async recreateLost(): Promise<ClusterOutputs> {
-    const { outputs, options } = this.session;
+    const { outputs, io } = this.session;
     const [defined, deployed] = [this.cluster, outputs].map(({ members }) =>
       joinAnd(members.map(({ name }) => name).toSorted()),
     );
@@ -161,8 +158,8 @@ export class AwsDeployment implements Deployment {
       members: outputs.members.map((member) => ({ ...member, aws: {} })),
     });
     refuseOutsideChanges(json, stack.ownResources);
-    options.onResources?.(resources);
-    await options.ask(APPLY_QUESTION);
+    io.onResources?.(resources);
+    await io.ask(APPLY_QUESTION);
     await this.session.checkLock();
     await stack.terraform.apply();
     return (await readOutputs(stack)) ?? outputs;
@@ -182,7 +179,7 @@ export class AwsDeployment implements Deployment {
     const bucket = plan.resource_changes?.find(({ type }) => type === "aws_s3_bucket")?.change.before?.bucket;
     if (bucket === undefined) return;
     const { region } = this.cluster.aws;
-    const store = new BucketStore(new BucketClient({ bucket, region }, this.options.signal));
+    const store = new BucketStore(new BucketClient({ bucket, region }, this.io.signal));
     const { length } = await store.list();
     if (length === 0) return;
     throw new UsageError(`this would delete ${counted(length, "backup")} in ${store.location}`, {
@@ -197,7 +194,7 @@ export class AwsDeployment implements Deployment {
       ({ action, type }) => type === "aws_ebs_volume" && (action === "delete" || action === "replace"),
     );
     if (!isDeleted || !aws.dataVolume.finalSnapshot) return;
-    this.options.onLine(
+    this.io.onLine(
       `kept a snapshot of each deleted data volume; to list them, run \`aws ec2 describe-snapshots --owner-ids self --region ${aws.region} --filters Name=tag:${CLUSTER_TAG},Values=${name}\``,
     );
   }

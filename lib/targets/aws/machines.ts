@@ -19,7 +19,7 @@ import { refuseOtherChanges, type PlannedMember, type PlannedMembers } from "./p
 import type { Stack } from "./run-terraform";
 
 interface AwsMachinesOptions
-  extends Progress, Pick<Stack, "terraform">, Pick<OpenOptions, "timeoutMs" | "allowDowntime"> {
+  extends Pick<Stack, "terraform">, Pick<OpenOptions, "timeoutMs" | "allowDowntime"> {
   readonly access: AwsAccess;
   readonly checkLock: () => Promise<void>;
   /** Names of members whose instances are replaced even if they are up to date. */
@@ -50,8 +50,9 @@ export class AwsMachines implements Machines {
   constructor(
     private readonly planned: PlannedMembers,
     private readonly options: AwsMachinesOptions,
+    private readonly io: Progress,
   ) {
-    this.etcd = etcdApi(() => options.access.connection, options);
+    this.etcd = etcdApi(() => options.access.connection, io);
     this.deployed = options.access.outputs.members;
     this.listed = this.deployed.map(({ name, peerUrl, endpoint }) => ({
       ...unaskedMember(name, peerUrl),
@@ -156,7 +157,7 @@ export class AwsMachines implements Machines {
       return performance.now() - healthySince >= STABLE_MS;
     });
     if (isReplaced) this.replacementMs = performance.now() - began;
-    this.options.onLine(`${name}: healthy after ${humanizeDuration(performance.now() - began)}`);
+    this.io.onLine(`${name}: healthy after ${humanizeDuration(performance.now() - began)}`);
   }
 
   async untilJoined(step: Step): Promise<void> {
@@ -182,7 +183,8 @@ export class AwsMachines implements Machines {
   }
 
   private async replace({ name, resource }: PlannedMember, step: Step): Promise<boolean> {
-    const { terraform, access, onLine } = this.options;
+    const { terraform, access } = this.options;
+    const { onLine } = this.io;
     const isSafe = async (): Promise<boolean> => {
       const situation = await this.observe();
       if (this.canSpare(step, situation)) return true;
@@ -226,7 +228,8 @@ export class AwsMachines implements Machines {
     goal: string,
     isReached: (situation: Situation) => boolean,
   ): Promise<void> {
-    const { signal, onLine, timeoutMs } = this.options;
+    const { signal, onLine } = this.io;
+    const { timeoutMs } = this.options;
     const until = performance.now() + timeoutMs;
     let reported: string | undefined;
     for (let situation = await this.observe(); !isReached(situation); situation = await this.observe()) {

@@ -60,7 +60,7 @@ export async function initStack(
   session: AwsSession,
   plannedFiles: readonly string[] = [],
 ): Promise<Stack & { warnings: readonly string[] }> {
-  const { options, defer } = session;
+  const { options, io, defer } = session;
   if (cluster.stack !== undefined) {
     const terraform = await initOwnStack(cluster, session);
     return {
@@ -75,7 +75,8 @@ export async function initStack(
     throw new UsageError(`TF_WORKSPACE is ${workspace}, but cdktf-etcd only uses the workspace "default"`, {
       remedy: "unset TF_WORKSPACE. For another environment, use a definition with another name",
     });
-  const { verbose = false, signal, onLine } = options;
+  const { verbose = false } = options;
+  const { signal, onLine } = io;
   const { synthesizeRun } = await import("./synthesize-run.js");
   const { folder, sharedFolder, warnings } = await synthesizeRun(cluster, plannedFiles);
   defer(() => {
@@ -101,8 +102,9 @@ export async function initStack(
 }
 
 /** @throws {UsageError} if the stack would ignore or reject certificates that are valid by now */
-async function initOwnStack(cluster: AwsCluster, { options, defer }: AwsSession): Promise<Terraform> {
-  const { verbose = false, signal, onLine } = options;
+async function initOwnStack(cluster: AwsCluster, { options, io, defer }: AwsSession): Promise<Terraform> {
+  const { verbose = false } = options;
+  const { signal, onLine } = io;
   const folder = folderOf(cluster);
   const { pkiMistakes } = await import("../../pki/mistakes.js");
   if (pkiMistakes(cluster).length < cluster.stack!.certificateProblems)

@@ -2,6 +2,7 @@ import type { Restore } from "../../backups/backup";
 import { RESTORE_KEYS } from "../../cluster/bucket";
 import { parseOutputs, type ClusterOutputs } from "../../cluster/outputs";
 import { ExternalError } from "../../common/errors";
+import type { Io } from "../../project/io";
 import { outputsFrom } from "../../project/outputs-file";
 import type { OpenOptions } from "../target";
 import { BucketClient, type BucketAddress } from "./backups/bucket-client";
@@ -16,10 +17,13 @@ export class AwsSession {
   private hasWarned = false;
   private readonly cleanUps: (() => void | Promise<void>)[] = [];
 
-  private constructor(readonly options: OpenOptions) {}
+  private constructor(
+    readonly options: OpenOptions,
+    readonly io: Io,
+  ) {}
 
-  static async with<T>(options: OpenOptions, use: (session: AwsSession) => Promise<T>): Promise<T> {
-    const session = new AwsSession(options);
+  static async with<T>(options: OpenOptions, io: Io, use: (session: AwsSession) => Promise<T>): Promise<T> {
+    const session = new AwsSession(options, io);
     try {
       return await use(session);
     } finally {
@@ -33,7 +37,7 @@ export class AwsSession {
     this.output = output;
     this.bucket = parseOutputs(output)?.aws;
     if (mode === "change" && this.options.lock !== false && this.bucket !== undefined)
-      this.lock = await BucketLock.take(this.bucket, this.options);
+      this.lock = await BucketLock.take(this.bucket, this.io);
   }
 
   /** Registers work for the end of the session. */
@@ -55,16 +59,15 @@ export class AwsSession {
   }
 
   readonly readRestore = async (): Promise<Restore | undefined> => {
-    const { bucket, options } = this;
+    const { bucket, io } = this;
     if (bucket === undefined) return undefined;
     try {
-      const found = await new BucketClient(bucket, options.signal).readJson(RESTORE_KEYS.record);
+      const found = await new BucketClient(bucket, io.signal).readJson(RESTORE_KEYS.record);
       return found?.value as Restore | undefined;
     } catch (error) {
       // A run without the lock may have no bucket, or no credentials for it.
       if (!(error instanceof ExternalError) || this.lock !== undefined) throw error;
-      if (!this.hasWarned)
-        options.onLine(`warning: cannot check for an unfinished restore: ${error.message}`);
+      if (!this.hasWarned) io.onLine(`warning: cannot check for an unfinished restore: ${error.message}`);
       this.hasWarned = true;
       return undefined;
     }

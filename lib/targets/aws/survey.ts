@@ -41,7 +41,7 @@ export async function surveyStack(
   session: AwsSession,
 ): Promise<Survey> {
   const { terraform } = stack;
-  const { options, checkLock } = session;
+  const { options, io, checkLock } = session;
   // A dry run must not make another run fail, which needs Terraform's lock for each member.
   const planOptions = dryRun ? ["-lock=false"] : [];
   const deployed = await readOutputs(stack);
@@ -49,7 +49,11 @@ export async function surveyStack(
     if (command === "up") return surveyFirstDeploy(stack, await terraform.plan(planOptions));
     throw new ExternalError("the cluster is not deployed on AWS", { remedy: "deploy it first" });
   }
-  const access = new AwsAccess(deployed, { ...options, readOutputs: () => readOutputs(stack) });
+  const access = new AwsAccess(deployed, {
+    user: options.user,
+    signal: io.signal,
+    readOutputs: () => readOutputs(stack),
+  });
   session.defer(() => access.close());
   await access.connect();
   const served = (await access.servedCertificates()).filter(
@@ -65,8 +69,8 @@ export async function surveyStack(
   const requested = selectMembers(output, restart);
 
   const kind = kindOf(command, access, planned);
-  const machines = new AwsMachines(planned, { ...options, terraform, access, checkLock, requested });
-  const change = { kind, terraform, plan, planned, machines, access, onLine: options.onLine };
+  const machines = new AwsMachines(planned, { ...options, terraform, access, checkLock, requested }, io);
+  const change = { kind, terraform, plan, planned, machines, access, onLine: io.onLine };
   // A removal applies only its own part of the plan.
   if (kind !== "removal") refuseOutsideChanges(json, stack.ownResources);
   const users = memberUsers(deployed, deployed.tls, planned.wanted);

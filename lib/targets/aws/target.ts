@@ -3,6 +3,7 @@ import type { BackupStore } from "../../backups/backup";
 import { findTools, type EtcdTools } from "../../binaries/tools";
 import type { AwsCluster } from "../../cluster/cluster";
 import { ExternalError } from "../../common/errors";
+import type { Io } from "../../project/io";
 import { selectMembers } from "../../project/options";
 import { outputsFrom } from "../../project/outputs-file";
 import { renderMemberFiles, renderUserData } from "../../rendering/user-data";
@@ -62,20 +63,21 @@ export class AwsTarget implements DeploymentTarget {
     return findTools(this.cluster.etcd, signal);
   }
 
-  withBackups<T>(options: OpenOptions, use: (store: BackupStore) => Promise<T>): Promise<T> {
-    return this.open("read", options, (deployment) => use(deployment.backups()));
+  withBackups<T>(options: OpenOptions, io: Io, use: (store: BackupStore) => Promise<T>): Promise<T> {
+    return this.open("read", options, io, (deployment) => use(deployment.backups()));
   }
 
   async open<T>(
     mode: "read" | "change",
     options: OpenOptions,
+    io: Io,
     use: (deployment: Deployment) => Promise<T>,
   ): Promise<T> {
     const { AwsDeployment } = await import("./deployment.js");
     const { AwsSession } = await import("./session.js");
-    return AwsSession.with(options, async (session) => {
+    return AwsSession.with(options, io, async (session) => {
       await session.open(mode, options.deployed ?? (await this.state.readOutput()));
-      return use(new AwsDeployment(this.cluster, session, options));
+      return use(new AwsDeployment(this.cluster, session, io));
     });
   }
 }

@@ -9,6 +9,7 @@ import { evenCountWarning } from "../../cluster/members";
 import { outputsOf } from "../../cluster/outputs";
 import { plainHttpWarning } from "../../cluster/plain-http";
 import { ExternalError } from "../../common/errors";
+import type { Progress } from "../../common/print";
 import { memberProcesses } from "../../common/process-identity";
 import { backupsDirOf, stateDirOf } from "../../project/folders";
 import { outputsFile } from "../../project/local-record";
@@ -42,6 +43,7 @@ export class LocalDeployment implements Deployment {
   constructor(
     private readonly cluster: LocalCluster,
     private readonly options: OpenOptions,
+    private readonly io: Progress,
   ) {
     this.stateDir = stateDirOf(cluster.name);
   }
@@ -56,7 +58,7 @@ export class LocalDeployment implements Deployment {
 
   preflight(): Promise<void> {
     const { cluster, stateDir } = this;
-    const { onLine } = this.options;
+    const { onLine } = this.io;
     for (const warning of [plainHttpWarning(cluster), evenCountWarning(cluster)])
       if (warning !== undefined) onLine(`warning: ${warning}`);
     checkOwnFiles(cluster);
@@ -74,11 +76,11 @@ export class LocalDeployment implements Deployment {
 
   async survey(): Promise<Survey> {
     const { cluster, stateDir } = this;
-    const { signal, onLine } = this.options;
+    const { signal, onLine } = this.io;
     const current = currentEtcd(cluster, stateDir);
     const etcd = await findEtcd(cluster, { current, signal, onProgress: onLine });
     onLine(etcd.detail);
-    const machines = new LocalMachines(cluster, { ...this.options, etcd });
+    const machines = new LocalMachines(cluster, { ...this.options, etcd }, this.io);
     const situation = await machines.look();
     return {
       scope: "all",
@@ -139,12 +141,12 @@ export class LocalDeployment implements Deployment {
   }
 
   restoreMachines(): RestoreMachines {
-    return new LocalRestoreMachines(this.cluster, this.options);
+    return new LocalRestoreMachines(this.cluster, this.options, this.io);
   }
 
   teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {
     const { cluster, stateDir } = this;
-    const { onLine } = this.options;
+    const { onLine } = this.io;
     const folder = backupsDirOf(stateDir);
     const run = async (): Promise<void> => {
       await stopMembers(cluster, (name, { message, data }) =>

@@ -12,6 +12,7 @@ import type { LocalCluster, Member } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
 import { namedSettings } from "../../cluster/settings/named";
 import { ExternalError } from "../../common/errors";
+import type { Progress } from "../../common/print";
 import { stateDirOf } from "../../project/folders";
 import {
   readLocalRecord,
@@ -40,7 +41,7 @@ import { readRecord, readRecords, runningMembers } from "./process/record";
 import { startMember } from "./process/start";
 import { stopMember, type StopResult } from "./process/stop";
 
-interface LocalMachinesOptions extends Pick<OpenOptions, "signal" | "onLine" | "user"> {
+interface LocalMachinesOptions extends Pick<OpenOptions, "user"> {
   /** The etcd to run. */
   readonly etcd: FoundEtcd;
 }
@@ -56,10 +57,11 @@ export class LocalMachines implements Machines {
   constructor(
     private readonly cluster: LocalCluster,
     private readonly options: LocalMachinesOptions,
+    private readonly io: Progress,
   ) {
     this.stateDir = stateDirOf(cluster.name);
     this.credentials = { tls: operatorTls(cluster), user: options.user };
-    this.etcd = etcdApi(() => this.credentials, options);
+    this.etcd = etcdApi(() => this.credentials, io);
   }
 
   async observe(): Promise<Situation> {
@@ -170,7 +172,7 @@ export class LocalMachines implements Machines {
     { existingCluster, withAllOthers = false }: StartOptions = {},
   ): Promise<void> {
     const { cluster, stateDir } = this;
-    const { signal, onLine } = this.options;
+    const { signal, onLine } = this.io;
     const onProgress = (line: string): void => onLine(`${name}: ${line}`);
     const folder = memberFolder(stateDir, name);
     // It may have voted, so it must not start without its data under the same ID.
@@ -200,14 +202,14 @@ export class LocalMachines implements Machines {
     const folder = memberFolder(this.stateDir, memberName);
     if (readRecord(folder).kind === "none") return;
     const { message } = await stopMember({ folder, memberName });
-    this.options.onLine(`${memberName}: ${message}`);
+    this.io.onLine(`${memberName}: ${message}`);
   }
 
   setDataAside(memberName: string): void {
     const path = setDataAside(memberFolder(this.stateDir, memberName));
     if (path === undefined) return;
     this.oldDataDirs.push(path);
-    this.options.onLine(`${memberName}: moved its data to ${path}`);
+    this.io.onLine(`${memberName}: moved its data to ${path}`);
   }
 
   /** Saves what cannot be observed while the members are stopped, and the endpoints for the other commands. */

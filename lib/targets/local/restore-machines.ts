@@ -9,6 +9,7 @@ import { allDone } from "../../changes/stop-all";
 import type { LocalCluster } from "../../cluster/cluster";
 import { ExternalError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
+import type { Progress } from "../../common/print";
 import { makePrivateFolder } from "../../common/private-folder";
 import { flushToDisk } from "../../common/replace-file";
 import { stateDirOf } from "../../project/folders";
@@ -29,6 +30,7 @@ export class LocalRestoreMachines implements RestoreMachines {
   constructor(
     private readonly cluster: LocalCluster,
     private readonly options: OpenOptions,
+    private readonly io: Progress,
   ) {
     this.stateDir = stateDirOf(cluster.name);
     this.staging = preparedDirOf(this.stateDir);
@@ -43,7 +45,7 @@ export class LocalRestoreMachines implements RestoreMachines {
   }
 
   async prepare(restore: Restore, snapshot: Snapshot): Promise<void> {
-    const { cluster, stateDir, options } = this;
+    const { cluster, stateDir, io } = this;
     discardPrepared(this.stateDir);
     await checkPorts(stateDir, cluster.members, "all at once");
     const folder = join(this.staging, restore.token);
@@ -56,8 +58,8 @@ export class LocalRestoreMachines implements RestoreMachines {
           `--data-dir=${join(folder, name)}`,
           ...restoreFlags(member, cluster.members, restore),
         ];
-        await createDataDir(name, args, { tools: await this.tools(), signal: options.signal });
-        options.onLine(`${name}: prepared the restored data`);
+        await createDataDir(name, args, { tools: await this.tools(), signal: io.signal });
+        io.onLine(`${name}: prepared the restored data`);
       }
       [folder, this.staging].forEach(flushToDisk);
     } catch (error) {
@@ -68,8 +70,8 @@ export class LocalRestoreMachines implements RestoreMachines {
   }
 
   async stop(): Promise<StopState[]> {
-    const { cluster, stateDir, options } = this;
-    await stopMembers(cluster, (name, { message }) => options.onLine(`${name}: ${message}`));
+    const { cluster, stateDir, io } = this;
+    await stopMembers(cluster, (name, { message }) => io.onLine(`${name}: ${message}`));
     return [...readRecords(stateDir).keys()].map((name) =>
       stopStateOf(logFilesOf(memberFolder(stateDir, name))),
     );
@@ -112,10 +114,10 @@ export class LocalRestoreMachines implements RestoreMachines {
   }
 
   private tools(): Promise<EtcdTools & FoundEtcd> {
-    return (this.found ??= findLocalTools(this.cluster, this.options.signal));
+    return (this.found ??= findLocalTools(this.cluster, this.io.signal));
   }
 
   private async machines(): Promise<LocalMachines> {
-    return new LocalMachines(this.cluster, { ...this.options, etcd: await this.tools() });
+    return new LocalMachines(this.cluster, { ...this.options, etcd: await this.tools() }, this.io);
   }
 }

@@ -9,6 +9,7 @@ import { DEFAULT_RELEASE } from "../../cluster/etcd-release";
 import { CdktfEtcdError } from "../../common/errors";
 import { protectFolder } from "../../common/private-folder";
 import { backupsDirOf, stateDirOf } from "../../project/folders";
+import type { Io } from "../../project/io";
 import { outputsFile, readLocalRecord, readOutputs } from "../../project/local-record";
 import { selectMembers } from "../../project/options";
 import { withAbsoluteTls } from "../../project/trust";
@@ -41,15 +42,16 @@ export class LocalTarget implements DeploymentTarget {
   open<T>(
     mode: "read" | "change",
     options: OpenOptions,
+    io: Io,
     use: (deployment: Deployment) => Promise<T>,
   ): Promise<T> {
     // The records in it name the etcd to run.
     protectFolder(dirname(this.stateDir));
-    const run = (): Promise<T> => use(new LocalDeployment(this.cluster, options));
+    const run = (): Promise<T> => use(new LocalDeployment(this.cluster, options, io));
     return mode === "read" ? run() : withClusterLock(this.stateDir, run);
   }
 
-  withBackups<T>(_: OpenOptions, use: (store: BackupStore) => Promise<T>): Promise<T> {
+  withBackups<T>(_options: OpenOptions, _io: Io, use: (store: BackupStore) => Promise<T>): Promise<T> {
     return use(new LocalBackupStore(backupsDirOf(this.stateDir)));
   }
 
@@ -89,7 +91,7 @@ export class LocalTarget implements DeploymentTarget {
     const { signal } = new AbortController();
     try {
       const etcd = await findEtcd(cluster, { current: currentEtcd(cluster, stateDir), offline: true });
-      const machines = new LocalMachines(cluster, { etcd, signal, onLine: () => undefined });
+      const machines = new LocalMachines(cluster, { etcd }, { signal, onLine: () => undefined });
       return compare(await machines.look()).length > 0;
     } catch (error) {
       // `up` reports it.

@@ -11,6 +11,7 @@ import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { joinAnd, joinOr } from "../../common/messages";
 import { printNotice } from "../../common/print";
+import type { Progress } from "../../common/print";
 import { sha256OfFile } from "../../downloads/tarball";
 import { backupFolderOf } from "../../rendering/backup-files";
 import { ignoreOwnError } from "../../project/definition-file";
@@ -48,6 +49,7 @@ export class SshBackupStore implements BackupStore {
   constructor(
     private readonly fleet: Fleet,
     private readonly options: OpenOptions,
+    private readonly io: Progress,
   ) {
     ({ folder: this.folder, maxDiskPercent: this.maxDiskPercent } = backupFolderOf(fleet.cluster));
     this.location = `${this.folder} on the members' machines`;
@@ -147,7 +149,7 @@ export class SshBackupStore implements BackupStore {
         });
     if (errors.length === hosts.length)
       throw errors[0] ?? new ExternalError("cannot use any machine of this cluster");
-    for (const { message } of errors) this.options.onLine(`warning: no copy of the backup on ${message}`);
+    for (const { message } of errors) this.io.onLine(`warning: no copy of the backup on ${message}`);
     return backup;
   }
 

@@ -8,6 +8,7 @@ import { certificatesIn } from "../../certificates/pem";
 import { MACHINE_TLS_FOLDER, MEMBER_CERTIFICATES, pkiLayout } from "../../cluster/pki-layout";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
+import type { Progress } from "../../common/print";
 import { PLANES } from "../../pki/plan";
 import { lifetimeOf } from "../../pki/profile";
 import { refuseOutdatedFolder, type DeployedCertificate } from "../../project/outdated-pki";
@@ -18,13 +19,18 @@ import type { Host } from "./host";
 import { hasFile, wantedTrust } from "./installation";
 
 /** @throws {UsageError} if `pki/` has different CAs from the members, or older certificates */
-export function checkPki(fleet: Fleet, options: OpenOptions, command = "this command"): void {
-  checkCas(fleet, options, command);
+export function checkPki(fleet: Fleet, options: OpenOptions, io: Progress, command = "this command"): void {
+  checkCas(fleet, options, io, command);
   refuseOutdatedFolder(fleet.cluster, installedCertificates(fleet));
 }
 
 /** New CAs lock out all clients. So they must come from `pki init`, not from a checkout without `pki/`. */
-function checkCas(fleet: Fleet, { allowDowntime = false, onLine }: OpenOptions, command: string): void {
+function checkCas(
+  fleet: Fleet,
+  { allowDowntime = false }: OpenOptions,
+  { onLine }: Progress,
+  command: string,
+): void {
   const { tls } = fleet.cluster;
   if (tls?.pkiFolder === undefined) return;
   const wanted = wantedTrust(fleet.cluster) ?? "";
@@ -93,8 +99,8 @@ export const installPairs = (host: Host, pairs: readonly Pair[]): Promise<unknow
   host.change(["put_tls", ...pairs.flatMap(({ files }) => files.flat())]);
 
 /** The members are those in the record, under the names that they have there: the definition may have been edited. */
-export function memberCertificates(fleet: Fleet, options: OpenOptions): MemberCertificates {
-  checkPki(fleet, options, quotedCommand("up"));
+export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progress): MemberCertificates {
+  checkPki(fleet, options, io, quotedCommand("up"));
   const members = fleet.record.machines.flatMap(({ name, address }) => {
     const host = fleet.hosts.find(({ machine }) => machine.address === address);
     return host !== undefined && fleet.isRecordedMember(host) ? { name, host } : [];

@@ -8,6 +8,7 @@ import { plainHttpWarning } from "../../cluster/plain-http";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
+import type { Progress } from "../../common/print";
 import { dataPaths } from "../../rendering/machine-layout";
 import {
   NO_WORK,
@@ -37,8 +38,9 @@ export class SshDeployment implements Deployment {
   constructor(
     private readonly fleet: Fleet,
     private readonly options: OpenOptions,
+    private readonly io: Progress,
   ) {
-    this.machines = new SshMachines(fleet, options);
+    this.machines = new SshMachines(fleet, options, io);
   }
 
   get unreachable(): readonly UnreachableMember[] {
@@ -46,7 +48,7 @@ export class SshDeployment implements Deployment {
   }
 
   backups(): SshBackupStore {
-    return new SshBackupStore(this.fleet, this.options);
+    return new SshBackupStore(this.fleet, this.options, this.io);
   }
 
   readRestore(): Promise<Restore | undefined> {
@@ -54,11 +56,11 @@ export class SshDeployment implements Deployment {
   }
 
   async preflight(isRehearsal = false): Promise<void> {
-    const { fleet, options } = this;
+    const { fleet, options, io } = this;
     for (const warning of [plainHttpWarning(fleet.cluster), evenCountWarning(fleet.cluster)])
-      if (warning !== undefined) options.onLine(`warning: ${warning}`);
-    this.machines = new SshMachines(fleet, options, await preflight(fleet, options.onLine, isRehearsal));
-    checkPki(fleet, options);
+      if (warning !== undefined) io.onLine(`warning: ${warning}`);
+    this.machines = new SshMachines(fleet, options, io, await preflight(fleet, io.onLine, isRehearsal));
+    checkPki(fleet, options, io);
     if (isRehearsal) await this.machines.downloadEtcd();
   }
 
@@ -121,23 +123,23 @@ export class SshDeployment implements Deployment {
   }
 
   certificates(): MemberCertificates {
-    return memberCertificates(this.fleet, this.options);
+    return memberCertificates(this.fleet, this.options, this.io);
   }
 
   restoreMachines(): RestoreMachines {
-    const { fleet, machines, options } = this;
+    const { fleet, machines, io } = this;
     const outside = fleet.unconfirmed.map(({ name }) => name);
     for (const label of [...unusable(fleet.former).map(({ host }) => host.label), ...outside])
-      options.onLine(
+      io.onLine(
         `warning: cannot stop ${label}; make sure that it stays off, or clients may use its old data`,
       );
-    return new SshRestore(fleet, machines, options);
+    return new SshRestore(fleet, machines, io);
   }
 
   /** Stops the members, or removes everything that `up` has installed. It fails at the end if it skips a machine. */
   teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {
     const { fleet, machines } = this;
-    const { onLine } = this.options;
+    const { onLine } = this.io;
     const { own } = fleet;
     const problems = unusable(fleet.hosts);
     const backups = this.backups();

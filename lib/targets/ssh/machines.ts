@@ -17,6 +17,7 @@ import { failureTolerance, hasManagedPki } from "../../cluster/cluster";
 import { tarballUrl, type Architecture } from "../../cluster/etcd-release";
 import { commandFor, quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
+import type { Progress } from "../../common/print";
 import { keepsTrust, operatorTls } from "../../project/trust";
 import type { ListedMember } from "../../verification/probes/member-status";
 import type { OpenOptions } from "../target";
@@ -48,10 +49,11 @@ export class SshMachines implements Machines {
   constructor(
     private readonly fleet: Fleet,
     private readonly options: OpenOptions,
+    private readonly io: Progress,
     architectures: ReadonlyMap<Host, Architecture> = new Map(),
   ) {
     const { cluster, wanted } = fleet;
-    this.etcd = etcdApi(() => this.connection, options);
+    this.etcd = etcdApi(() => this.connection, io);
     this.emptied = wanted.filter(
       (host) => host.failure === undefined && !fleet.isOwn(host) && fleet.isRecordedMember(host),
     );
@@ -181,26 +183,26 @@ export class SshMachines implements Machines {
 
   /** @returns the tarballs that the machines need, in the cache, by their checksums */
   async downloadEtcd(): Promise<Map<string, string>> {
-    const { fleet, options, unstaged } = this;
+    const { fleet, io, unstaged } = this;
     const { release, downloadBaseUrl } = fleet.cluster.etcd;
     const files = new Map<string, string>();
     for (const [, { architecture, sha256 }] of unstaged) {
       const url = tarballUrl(release, architecture, downloadBaseUrl);
-      if (!files.has(sha256)) files.set(sha256, (await downloadTarball({ url, sha256 }, options)).file);
+      if (!files.has(sha256)) files.set(sha256, (await downloadTarball({ url, sha256 }, io)).file);
     }
     return files;
   }
 
   /** Copies etcd to all machines that need it, before any member stops. */
   async stageEtcd(): Promise<void> {
-    const { fleet, options, unstaged } = this;
+    const { fleet, io, unstaged } = this;
     if (unstaged.length === 0) return;
     const files = await this.downloadEtcd();
     // From here on, `down` finds what is on the machines.
     await fleet.save();
     await Promise.all(
       unstaged.map(async ([host, { sha256 }]) => {
-        options.onLine(`${host.label}: installing etcd ${fleet.cluster.etcd.release}`);
+        io.onLine(`${host.label}: installing etcd ${fleet.cluster.etcd.release}`);
         await host.run([["stage", sha256]], files.get(sha256));
         this.staged.add(host);
       }),
@@ -212,7 +214,7 @@ export class SshMachines implements Machines {
     { existingCluster, withAllOthers = false }: StartOptions = {},
   ): Promise<void> {
     const { fleet } = this;
-    const { onLine, signal } = this.options;
+    const { onLine, signal } = this.io;
     const host = fleet.hosts.find(({ label }) => label === name)!;
     const installed = fleet.installedOn(host);
     const timeoutMs = Math.max(this.options.timeoutMs, kind === "add" ? CATCH_UP_TIMEOUT_MS : 0);
@@ -277,14 +279,14 @@ export class SshMachines implements Machines {
     const host = this.fleet.own.find(({ label }) => label === memberName);
     if (host === undefined) return;
     const { moved } = (await this.fleet.unlessBroken(host, host.change(["set_data_aside"]))) ?? {};
-    if (moved !== undefined) this.options.onLine(`${memberName}: stopped, and moved its data to ${moved}`);
+    if (moved !== undefined) this.io.onLine(`${memberName}: stopped, and moved its data to ${moved}`);
   }
 
   /** Needs no quorum, and brings it back if the certificates have expired. */
   async renewCertificates(): Promise<void> {
     for (const [host, pairs] of this.renewals) {
       await installPairs(host, pairs);
-      this.options.onLine(`${host.label}: updated its certificates without a restart`);
+      this.io.onLine(`${host.label}: updated its certificates without a restart`);
       await this.fleet.inspect([host]);
     }
   }
@@ -307,7 +309,7 @@ export class SshMachines implements Machines {
    */
   async finish(waiting: readonly Step[] = []): Promise<void> {
     const { fleet } = this;
-    const { onLine } = this.options;
+    const { onLine } = this.io;
     for (const [host, installation] of this.installations) {
       const installed = fleet.installedOn(host);
       const outdated = installation.outdated(installed);
@@ -345,7 +347,7 @@ export class SshMachines implements Machines {
   private warnAboutKeys(lost: readonly Host[]): void {
     const { tls, members } = this.fleet.cluster;
     if (tls === undefined || lost.length === 0) return;
-    const { onLine } = this.options;
+    const { onLine } = this.io;
     for (const { name, address } of lost.map(({ machine }) => machine)) {
       const role = members.some((member) => member.name === name)
         ? " (with authentication, the role root)"

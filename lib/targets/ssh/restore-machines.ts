@@ -15,7 +15,7 @@ export class SshRestore implements RestoreMachines {
   constructor(
     private readonly fleet: Fleet,
     private readonly machines: SshMachines,
-    private readonly options: Progress,
+    private readonly io: Progress,
   ) {}
 
   async write(restore: Restore): Promise<void> {
@@ -29,12 +29,12 @@ export class SshRestore implements RestoreMachines {
     } catch (error) {
       // The backup may have different users.
       if (!(error instanceof CdktfEtcdError)) throw error;
-      this.options.onLine(`warning: ${error.message}; run ${quotedCommand("up")} after the restore`);
+      this.io.onLine(`warning: ${error.message}; run ${quotedCommand("up")} after the restore`);
     }
   }
 
   async prepare(restore: Restore, { file: snapshot }: Snapshot): Promise<void> {
-    const { machines, fleet, options } = this;
+    const { machines, fleet, io } = this;
     await machines.stageEtcd();
     const steps = [...machines.installations].map(async ([host, { member, build }]) => {
       const folder = fleet.installedOn(host).build === build ? MACHINE.binFolder : MACHINE.stageFolder;
@@ -43,7 +43,7 @@ export class SshRestore implements RestoreMachines {
         [["prepare"], ["prepare_restore", restore.token, statSync(snapshot).size, folder, ...flags]],
         snapshot,
       );
-      options.onLine(`${member.name}: prepared the restored data`);
+      io.onLine(`${member.name}: prepared the restored data`);
     });
     // The running members need the disk space.
     if ((await Promise.allSettled(steps)).some(({ status }) => status === "rejected"))
@@ -53,7 +53,7 @@ export class SshRestore implements RestoreMachines {
 
   async stop(): Promise<StopState[]> {
     const facts = await this.machines.stopAll((host) => {
-      if (this.fleet.installedOn(host).isRunning) this.options.onLine(`${host.label}: stopped`);
+      if (this.fleet.installedOn(host).isRunning) this.io.onLine(`${host.label}: stopped`);
     });
     return facts.map(({ logFiles = "" }) => stopStateOf(logFiles.split("\n")));
   }
@@ -70,7 +70,7 @@ export class SshRestore implements RestoreMachines {
   }
 
   async start({ token }: Restore): Promise<string[]> {
-    const { machines, fleet, options } = this;
+    const { machines, fleet, io } = this;
     await machines.stageEtcd();
     // No member starts before all have the new data.
     const oldData = await Promise.all(
@@ -79,7 +79,7 @@ export class SshRestore implements RestoreMachines {
           fleet.wanted.includes(host) ? ["switch_data", token] : ["set_data_aside"],
         );
         if (moved === undefined) return [];
-        options.onLine(`${host.label}: moved its data to ${moved}`);
+        io.onLine(`${host.label}: moved its data to ${moved}`);
         return [`${moved} on ${host.label}`];
       }),
     );

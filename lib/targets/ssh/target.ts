@@ -5,6 +5,7 @@ import { outputsOf } from "../../cluster/outputs";
 import { quotedCommand } from "../../common/advice";
 import { UsageError } from "../../common/errors";
 import { printNotice } from "../../common/print";
+import type { Io } from "../../project/io";
 import { selectMembers } from "../../project/options";
 import { renderSshFiles } from "../../rendering/user-data";
 import type { StateLocation } from "../../terraform/state";
@@ -33,21 +34,22 @@ export class SshTarget implements DeploymentTarget {
   open<T>(
     mode: "read" | "change",
     options: OpenOptions,
+    io: Io,
     use: (deployment: Deployment) => Promise<T>,
   ): Promise<T> {
-    return Fleet.with(this.cluster, { ...options, withoutLock: mode === "read" }, (fleet) => {
-      fleet.warnings.forEach((line) => options.onLine(line));
+    return Fleet.with(this.cluster, { ...io, withoutLock: mode === "read" }, (fleet) => {
+      fleet.warnings.forEach((line) => io.onLine(line));
       refuseOtherDataFolder(fleet);
-      return use(new SshDeployment(fleet, options));
+      return use(new SshDeployment(fleet, options, io));
     });
   }
 
-  withBackups<T>(options: OpenOptions, use: (store: BackupStore) => Promise<T>): Promise<T> {
-    return Fleet.with(this.cluster, { ...options, withoutLock: true }, (fleet) => {
+  withBackups<T>(options: OpenOptions, io: Io, use: (store: BackupStore) => Promise<T>): Promise<T> {
+    return Fleet.with(this.cluster, { ...io, withoutLock: true }, (fleet) => {
       fleet.warnings.forEach((line) => printNotice(line));
       for (const { host, message } of unusable(fleet.hosts))
         printNotice(`warning: cannot read the backups on ${host.label}: ${message}`);
-      return use(new SshBackupStore(fleet, options));
+      return use(new SshBackupStore(fleet, options, io));
     });
   }
 

@@ -13,16 +13,11 @@ import { plannedMembers, type PlannedOutput } from "../../../lib/targets/aws/pla
 import { Terraform } from "../../../lib/terraform/terraform";
 
 async function main(before: ClusterOutputs, after: ClusterOutputs): Promise<void> {
-  const options = { signal: new AbortController().signal, onLine: printNotice, user: undefined };
-  const access = new AwsAccess(before, { ...options, readOutputs: () => Promise.resolve(after) });
-  const machines = new AwsMachines(plannedMembers({}, before as PlannedOutput), {
-    ...{ ...options, access, checkLock: () => Promise.resolve() },
-    ...{
-      terraform: new Terraform({ ...options, folder: "." }),
-      requested: [],
-      timeoutMs: 0,
-    },
-  });
+  const io = { signal: new AbortController().signal, onLine: printNotice };
+  const access = new AwsAccess(before, { ...io, readOutputs: () => Promise.resolve(after) });
+  const terraform = new Terraform({ ...io, folder: "." });
+  const options = { access, terraform, checkLock: () => Promise.resolve(), requested: [], timeoutMs: 0 };
+  const machines = new AwsMachines(plannedMembers({}, before as PlannedOutput), options, io);
   const observe = async (): Promise<object> => {
     const { hasQuorum, actual } = await machines.observe();
     // The requests of the steps go through the same tunnels. These members advertise other URLs than the outputs have.

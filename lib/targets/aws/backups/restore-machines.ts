@@ -10,6 +10,7 @@ import type { ClusterOutputs } from "../../../cluster/outputs";
 import { ExternalError } from "../../../common/errors";
 import { joinAnd } from "../../../common/messages";
 import { pollUntil } from "../../../common/poll";
+import type { Progress } from "../../../common/print";
 import { MACHINE } from "../../../rendering/machine-layout";
 import { humanizeDuration } from "../../../verification/printers/text";
 import type { OpenOptions } from "../../target";
@@ -17,7 +18,7 @@ import { consoleCommand } from "../deployed";
 import { BucketClient } from "./bucket-client";
 import { objectOf } from "./bucket-store";
 
-interface AwsRestoreOptions extends OpenOptions {
+interface AwsRestoreOptions extends Pick<OpenOptions, "timeoutMs"> {
   readonly checkLock: () => Promise<void>;
   /** Creates the instances and volumes that no longer exist. */
   readonly recreateLost: () => Promise<ClusterOutputs>;
@@ -63,8 +64,9 @@ export class AwsRestoreMachines implements RestoreMachines {
   constructor(
     private outputs: ClusterOutputs,
     private readonly options: AwsRestoreOptions,
+    private readonly io: Progress,
   ) {
-    this.bucket = new BucketClient(outputs.aws!, options.signal);
+    this.bucket = new BucketClient(outputs.aws!, io.signal);
   }
 
   get members(): ClusterOutputs["members"] {
@@ -82,7 +84,7 @@ export class AwsRestoreMachines implements RestoreMachines {
     await this.options.checkLock();
     // Members cannot read the backups, which contain keys that have been deleted since.
     if (snapshot.isDefragmented === true)
-      await this.bucket.upload(await compress(snapshot, this.options.signal), RESTORE_KEYS.backup);
+      await this.bucket.upload(await compress(snapshot, this.io.signal), RESTORE_KEYS.backup);
     else await this.bucket.copy(objectOf(restore.backup), RESTORE_KEYS.backup);
     try {
       await this.complete(await this.send("prepare", restore, { sizeBytes: statSync(snapshot.file).size }));
@@ -148,12 +150,12 @@ export class AwsRestoreMachines implements RestoreMachines {
 
   private async ensureMachines(restore: Restore): Promise<void> {
     if (this.haveResponded) return;
-    const { onLine, recreateLost } = this.options;
+    const { onLine } = this.io;
     onLine(`waiting for the machines, which check the bucket every ${RESTORE_POLL_SECONDS} s`);
     const { silent } = await this.collect(await this.send("ping", restore), PING_TIMEOUT_MS);
     if (silent.length > 0) {
       onLine(`no response from ${joinAnd(silent)}; checking for lost instances and volumes`);
-      this.outputs = await recreateLost();
+      this.outputs = await this.options.recreateLost();
       onLine(`waiting for ${joinAnd(silent)}`);
       await this.complete(await this.send("ping", restore, { members: silent }));
     }
@@ -201,7 +203,7 @@ export class AwsRestoreMachines implements RestoreMachines {
 
   /** @throws {ExternalError} if the step fails on a machine */
   private async collect({ id, step, members }: Request, timeoutMs: number) {
-    const { signal, onLine } = this.options;
+    const { signal, onLine } = this.io;
     const replies = new Map<string, Reply>();
     const silent = (): string[] => members.filter((name) => !replies.has(name));
     const haveAllReplied = async (): Promise<boolean> => {
