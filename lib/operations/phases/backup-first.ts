@@ -1,5 +1,6 @@
 import type { BackupKind } from "../../backups/backup";
 import { isUpgrade } from "../../changes/releases";
+import type { Situation } from "../../changes/situation";
 import { hasUnreachable } from "../../changes/unreachable";
 import { NO_WORK } from "../../targets/target";
 import type { Phase, PhaseWork } from "./phase";
@@ -22,9 +23,17 @@ export const backupFirst: Phase = (survey, { backUp }) => {
   }
   if (releaseChangeOf(survey)?.needsBackup === true) return backUpNow("before-upgrade");
   // Members that run with deleted files may have the only copy of the data.
-  const hasDeletedFiles = situation.actual.some(({ isRunning, data }) => isRunning && data === "lost");
-  return hasDeletedFiles ? backUpNow("regular") : NO_WORK;
+  return hasDeletedFiles(situation) ? backUpNow("regular") : NO_WORK;
 };
+
+function hasDeletedFiles({ actual, listed }: Situation): boolean {
+  // After a killed first run, only etcd may know that a member has had data: it has published its client URLs.
+  const started = listed.filter(({ clientUrls }) => clientUrls.length > 0).map(({ name }) => name);
+  return actual.some(
+    ({ name, isRunning, data }) =>
+      isRunning && (data === "lost" || (data === "none" && started.includes(name))),
+  );
+}
 
 /** The phase `members` takes the backup as soon as the stopped members have brought the quorum back. */
 const BACK_UP_LATER: PhaseWork = {

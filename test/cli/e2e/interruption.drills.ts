@@ -54,10 +54,10 @@ test.each([
 );
 
 test(
-  "up: plans a backup if members lose their data after a killed first run",
+  "up: plans a backup if members lose their data after a killed first run, and their logs do not show a start",
   { timeout: TEST_MS },
   async () => {
-    const project = await CliProject.create();
+    const project = await CliProject.create({ etcd: { settings: { logLevel: "warn" } } });
     expect((await project.run(["up"])).code).toBe(0);
     for (const { dataDir, dataReleaseFile } of MEMBERS.map((name) => project.memberFolder(name))) {
       // A run that is killed before it has seen the start does not write this file.
