@@ -1,5 +1,6 @@
 import type * as Sdk from "@aws-sdk/client-s3";
 import type * as ProxyAgent from "https-proxy-agent";
+import { setMaxListeners } from "node:events";
 import { createReadStream, createWriteStream, statSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
@@ -37,6 +38,8 @@ export class BucketClient {
       requestHandler: { connectionTimeout: 10_000, socketTimeout: 120_000, ...agent },
     });
     this.name = bucket;
+    // Each request listens to the signal, and the list of backups sends one for each hour at once.
+    if (signal !== undefined) setMaxListeners(0, signal);
     this.options = signal === undefined ? {} : { abortSignal: signal };
   }
 
