@@ -7,7 +7,13 @@ import { isRoot, OPEN_ACL, PrivateMachine } from "./support/private-machine";
 import { traceTo, unsyncedFiles } from "./support/sync-trace";
 
 const { mountPoint } = MACHINE;
-const VALUES = { ...dataPaths(mountPoint), packageFolder: mountPoint, holdSeconds: 1, tag: "tag" };
+const VALUES = {
+  ...dataPaths(mountPoint),
+  packageFolder: mountPoint,
+  holdSeconds: 1,
+  lockedExitCode: 75,
+  tag: "tag",
+};
 const STORE = "echo secret | gzip | store_backup /var/lib/backups a.db.gz 30 100";
 
 describe.skipIf(!isRoot)("scripts of the ssh target", () => {

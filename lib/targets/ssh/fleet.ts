@@ -14,7 +14,7 @@ import { sshRecordFile } from "../../project/folders";
 import { MACHINE } from "../../rendering/machine-layout";
 import { lockedBy, runName } from "../lock";
 import { SshConnection } from "./connection";
-import { HOLD_SECONDS, Host, type Facts, type Held } from "./host";
+import { HOLD_SECONDS, Host, HostLockedError, type Facts, type Held } from "./host";
 import { BACKUP_TIMER, installedPaths, parseInstalled, tlsSources, type Installed } from "./installation";
 import { chooseRecord, emptyRecord, parseRecord, recordSchema, type SshRecord } from "./record";
 import { sudoPassword } from "./sudo-password";
@@ -232,9 +232,8 @@ export class Fleet {
       host.lock = await host.hold(["lock", waitSeconds, RUN_NAME]);
       this.locks.push(host.lock);
     } catch (error) {
-      if (!(error instanceof ExternalError)) throw error;
-      const [, holder] = error.message.split(": locked by ");
-      if (holder === undefined) throw error;
+      if (!(error instanceof HostLockedError)) throw error;
+      const { holder } = error;
       if (holder === RUN_NAME && waitSeconds > HOLD_SECONDS)
         throw new ExternalError(`${host.label}: another address of the cluster leads to the same machine`, {
           remedy: `give each member a machine of its own\nto change an address, remove the member, run ${quotedCommand("up")}, and add it with the new one; the only member needs a second machine meanwhile`,

@@ -24,6 +24,8 @@ export type Facts = Readonly<Partial<Record<string, string>>>;
 export const HOLD_SECONDS = 30;
 const HEARTBEAT_MS = 5000;
 const SSH_FAILED = 255;
+/** The exit code of `lock` if another run has the lock: `EX_TEMPFAIL` in sysexits.h. */
+const LOCKED = 75;
 const IS_ROOT = `@root-${randomUUID()}`;
 /** Starts each fact. It is never part of a command line, which other users of a machine could read. */
 const TAG = randomUUID();
@@ -33,6 +35,16 @@ const WRONG_PASSWORD = /, try again\.?$/m;
 export interface Held {
   readonly isHeld: () => boolean;
   readonly release: () => Promise<void>;
+}
+
+/** Another run has the lock of a machine. */
+export class HostLockedError extends ExternalError {
+  constructor(
+    label: string,
+    readonly holder: string,
+  ) {
+    super(`${label}: locked by ${holder}`);
+  }
 }
 
 /** Runs commands as root on a machine. */
@@ -138,7 +150,9 @@ export class Host {
     const child = this.start([call]);
     const stderr = text(child.stderr);
     if ((await untilPrinted(child, new RegExp(`${TAG} ready`), this.signal)) === undefined)
-      throw this.error(child.exitCode, await stderr);
+      throw child.exitCode === LOCKED
+        ? new HostLockedError(this.label, lastLine(await stderr))
+        : this.error(child.exitCode, await stderr);
     const heartbeat = setInterval(() => child.stdin.write("\n"), HEARTBEAT_MS).unref();
     const ended = stderr.then(() => clearInterval(heartbeat));
     return {
@@ -157,6 +171,7 @@ export class Host {
       ...dataPaths(this.dataDir),
       packageFolder: DEFAULT_DATA_DIR,
       holdSeconds: HOLD_SECONDS,
+      lockedExitCode: LOCKED,
       tag: TAG,
     };
     const functions =
