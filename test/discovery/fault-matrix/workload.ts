@@ -64,6 +64,7 @@ export class Workload {
     const workload = new Workload(testbed, name, user);
     testbed.log = () => workload.log();
     await Promise.all(testbed.members.map((_, index) => workload.addRegistration(index)));
+    await workload.waitForEntries();
     workload.firstRevision = testbed.recorder.history.at(-1)?.revision ?? 0;
     await Promise.all(testbed.members.map((_, index) => workload.addWatcher(index)));
     return workload;
@@ -212,6 +213,18 @@ export class Workload {
     );
   }
 
+  /** Waits until the recorder has the entries of all registrations. */
+  private async waitForEntries(): Promise<void> {
+    await vi.waitFor(
+      () => {
+        const keys = keysAt(this.testbed.recorder.history, Infinity);
+        for (const { key } of this.registrations)
+          if (!keys.has(key)) throw new Error(`${key} does not exist`);
+      },
+      { timeout: recoveryTimeoutMs, interval: 20 },
+    );
+  }
+
   /** Waits until all watchers are stale, or none. @returns when the last one changed */
   async waitForWatchers({ isStale }: { readonly isStale: boolean }): Promise<number> {
     return vi.waitFor(
@@ -226,6 +239,11 @@ export class Workload {
 
   /** Waits until all registrations and watchers are up to date, and checks everything that they reported. */
   async check({ mayBeDeleted = [], mayLag = [], leaderless = [] }: AllowedEffects = {}): Promise<Outcome> {
+    if (mayBeDeleted.length > 0) {
+      // A registration only notices a revoked lease at its next renewal.
+      await this.catchUp();
+      await this.waitForEntries();
+    }
     await this.waitUntilRegistered();
     await this.catchUp();
     const problems = await this.entryProblems(mayBeDeleted);
