@@ -1,5 +1,5 @@
 /** Each alert fires for its real fault, and ends with the fix in docs/runbook.md. */
-import { readdirSync, truncateSync } from "node:fs";
+import { readdirSync, statfsSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { WriteLoad } from "../machines/load/write-load";
@@ -44,10 +44,19 @@ async function overwrite({ project }: WatchedCluster, times: number): Promise<vo
       return;
 }
 
+/** With shortened delays, EtcdSlowDisk fires if another drill stalls the shared disk once. */
+function keepDataInMemory(): void {
+  const { bavail, bsize } = statfsSync("/dev/shm");
+  if (bavail * bsize < 2 * 2 ** 30) return;
+  vi.stubEnv("TMPDIR", "/dev/shm");
+  onTestFinished(() => void vi.unstubAllEnvs());
+}
+
 describe("alerts", { timeout: 600_000 }, () => {
   test.for([1, 3, 5])(
     "none fires for a roll and a defragmentation under load (members: %i)",
     async (members) => {
+      keepDataInMemory();
       const cluster = await WatchedCluster.create({ members });
       // The first one counts all elections and restarts, the second one reacts to short events.
       await cluster.watch({ speedUp: 15, keepRanges: true });
