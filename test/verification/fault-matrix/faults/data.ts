@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { vi } from "vitest";
+import { onTestFailed, vi } from "vitest";
 import { replaceInDatabase } from "../../../support/corruption";
 import type { RawMember } from "../../../support/raw-cluster";
 import type { Fault } from "../fault";
@@ -93,6 +93,7 @@ export const dataFaults: readonly Fault[] = [
     transport: "plain text",
     inject: async (setup) => {
       const cluster = await setup.startCluster({ size: 1 });
+      onTestFailed(() => cluster.stop());
       await writeBytes(cluster.endpoints[0]!, undefined, 104 * MIB);
       await cluster.etcdctl(["del", "filler/", "--prefix"]);
       const revision = /"revision":(\d+)/.exec(
@@ -101,6 +102,8 @@ export const dataFaults: readonly Fault[] = [
       await cluster.etcdctl(["compact", "--physical", revision ?? ""]);
       await vi.waitFor(
         async () => {
+          // An idle member can keep reporting the old size.
+          await cluster.etcdctl(["put", "tick", "1"]);
           const [inUse] =
             /"dbSizeInUse":\d+/.exec(await cluster.etcdctl(["endpoint", "status", "-w", "json"])) ?? [];
           if (Number(inUse?.split(":")[1]) > 50 * MIB) throw new Error(`still ${inUse}`);
