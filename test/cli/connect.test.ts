@@ -40,7 +40,7 @@ function deployed(scheme: "http" | "https", tls?: ClusterOutputs["tls"]): void {
 
 async function connect(...options: string[]): Promise<string> {
   const { code, stdout, stderr } = await cli("connect", ...options);
-  expect({ code, stderr }).toEqual({ code: EXIT.ok, stderr: "" });
+  expect(code, stderr).toBe(EXIT.ok);
   return stdout.replaceAll(folder, "/srv");
 }
 
@@ -126,6 +126,18 @@ describe("connect: for a cluster that was deployed elsewhere", () => {
     const text = await connect("--cert", "app.crt", "--key", "app.key", "--output", "json");
     expect(JSON.parse(text)).toMatchObject({ clusterName: "demo", tls: { caFile: "/srv/ca.crt", ...pair } });
   });
+});
+
+test.each([
+  [["--output", "json"], true],
+  [["--output", "json", "--user", "app"], true],
+  [["--output", "json", "--cert", TLS.certFile, "--key", TLS.keyFile], false],
+  [["--output", "shell"], false],
+])("connect %j: warns about the operator's key: %s", async (options, warns) => {
+  deployed("https", TLS);
+  const { code, stderr } = await cli("connect", ...options);
+  expect(code).toBe(EXIT.ok);
+  expect(stderr).toMatch(warns ? /uses the operator's key/ : /^$/);
 });
 
 test("docs/applications.md: describes all fields of the JSON", async () => {

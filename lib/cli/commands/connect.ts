@@ -1,5 +1,5 @@
 import { UsageError } from "../../common/errors";
-import { printLine } from "../../common/print";
+import { printLine, printWarning } from "../../common/print";
 import type { EndpointOptions } from "../../connection/endpoint-options";
 import { readPassword } from "../../project/credentials";
 import { oneOf } from "../../project/options";
@@ -47,7 +47,14 @@ async function connect(
     throw new UsageError("--password-file requires --output patroni");
   if (format === undefined) {
     const { clientConfiguration } = await import("../../connection/client-configuration.js");
-    printLine(clientFormats[output as ClientFormat](await clientConfiguration(options)));
+    const configuration = await clientConfiguration(options);
+    printLine(clientFormats[output as ClientFormat](configuration));
+    const isOperator = (options.client ?? options.cert ?? options.endpoints) === undefined;
+    if (output === "json" && isOperator && configuration.tls?.keyFile !== undefined)
+      printWarning({
+        message: "this configuration uses the operator's key, which has full access to the cluster",
+        remedy: "for an application, use --client NAME, or --cert and --key",
+      });
     return;
   }
   if (format !== "patroni" && options.user !== undefined)
