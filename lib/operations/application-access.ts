@@ -15,7 +15,7 @@ import type { LeafPlan } from "../pki/plan";
 import { clusterOn } from "../project/definition-file";
 import { listMembers } from "../verification/probes/member-status";
 import { usersWithPassword } from "./authentication";
-import { listPermissions, passwordCommands, prefixOf } from "./grant";
+import { listPermissions, passwordCommands, passwordFileOf, prefixOf } from "./grant";
 
 export interface ApplicationConfiguration extends ClientConfiguration {
   /** The prefixes that its user can read and write. @default - unknown */
@@ -128,7 +128,7 @@ function readUser(
 }
 
 function missingAccess(
-  { name, exists, isRoot, lacksPassword, prefixes }: FoundUser,
+  { name, isAuthEnabled, exists, isRoot, lacksPassword, prefixes }: FoundUser,
   leaf: LeafPlan,
   needsPassword: boolean,
 ): { what: string; commands: string[] }[] {
@@ -140,7 +140,9 @@ function missingAccess(
   const keys = hasKeys
     ? []
     : [{ what: "access to its keys (SCOPE is the scope in patroni.yml)", commands: [] }];
-  if (exists && !lacksPassword) return keys.map(({ what }) => ({ what, commands: [`${grant} ${access}`] }));
+  const login = isAuthEnabled ? "" : ` --password-file ${passwordFileOf(leaf.keyFile)}`;
+  if (exists && !lacksPassword)
+    return keys.map(({ what }) => ({ what, commands: [`${grant} ${access}${login}`] }));
   if (isRoot)
     throw new UsageError(`${name} has the role root and no password, so it is not Patroni's user`, {
       remedy: "use a different name",

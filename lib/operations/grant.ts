@@ -13,7 +13,7 @@ import {
 } from "../client";
 import { AS_OPERATOR, commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
-import { quoteForShell } from "../common/messages";
+import { joinAnd, quoteForShell } from "../common/messages";
 
 export interface Access {
   readonly canRead: boolean;
@@ -35,7 +35,7 @@ export interface GrantRequest {
   readonly permissions: readonly Permission[];
   /** Grant the role root, instead of a role with permissions. @default false */
   readonly isRoot?: boolean | undefined;
-  /** For a new user. @default - the user logs in with a client certificate */
+  /** For a new user, or any user while authentication is off. @default - the user logs in with a client certificate */
   readonly password?: string | undefined;
 }
 
@@ -44,6 +44,7 @@ export type GrantStep = { readonly isNeeded: boolean } & (
   | { readonly kind: "role" }
   | { readonly kind: "user-role"; readonly role: string }
   | { readonly kind: "user"; readonly password: string | undefined }
+  | { readonly kind: "password"; readonly password: string }
   | {
       readonly kind: "grant" | "revoke";
       readonly requested: Permission;
@@ -61,9 +62,9 @@ export interface GrantReport {
 }
 
 /**
- * Grants or revokes permissions. Creates the role and the user if they are missing. A second run changes nothing.
+ * Grants or revokes permissions. Creates the role and the user if they are missing.
  *
- * @throws {UsageError} for a new user without a password or TLS, or the role root for an existing one with a password
+ * @throws {UsageError} for a new user without a password or TLS, or if a different client could get the access
  * @throws {ExternalError} if the user does not exist
  * @throws EndpointProblem
  */
@@ -83,13 +84,8 @@ export async function changePermissions(
     throw new UsageError(`the cluster does not use TLS, so ${name} needs a password to log in`, {
       remedy: "use --password-file FILE, or - for standard input",
     });
-  if (request.isRoot === true && before.isUser && !before.roles.some((role) => role.name === ROOT)) {
-    const { usersWithPassword } = await import("./authentication.js");
-    if ((await usersWithPassword(member, [name], signal)).length > 0)
-      throw new UsageError(`the user ${name} already has a password, which an application may have set`, {
-        remedy: `to replace the user, run \`${commandFor("etcdctl")} user delete ${quoteForShell(name)}\`, then this command again`,
-      });
-  }
+  if (kind === "grant" && before.isRole && request.isRoot !== true) await refuseSharedRole(member, name);
+  if (kind === "grant" && before.isUser) await checkPassword(member, before, request, signal);
   const steps = planSteps(before, request);
   for (const step of steps) {
     signal.throwIfAborted();
@@ -97,6 +93,46 @@ export async function changePermissions(
   }
   return { ...(await readReport(member, await readNames(member), name)), steps };
 }
+
+/** Before authentication was enabled, any client could create the role for itself. */
+async function refuseSharedRole(member: MemberClient, role: string): Promise<void> {
+  const others = (await readNames(member)).users.filter((user) => user !== role);
+  const roles = await Promise.all(others.map((user) => rolesOf(member, user)));
+  const holders = others.filter((_, index) => roles[index]?.includes(role));
+  if (holders.length === 0) return;
+  const commands = holders.map((user) => `\n  ${userCommand("revoke-role", user, role)}`);
+  throw new UsageError(
+    `the role ${role} would also give this access to ${joinAnd(holders.map(quoteForShell))}`,
+    {
+      remedy: `use a different name, or first run:${commands.join("")}`,
+    },
+  );
+}
+
+/** While authentication is off, any client can set a password, and no login can test it. */
+async function checkPassword(
+  member: MemberClient,
+  { isAuthEnabled, roles }: UserState,
+  { name, password, isRoot }: GrantRequest,
+  signal: AbortSignal,
+): Promise<void> {
+  const { usersWithPassword } = await import("./authentication.js");
+  const hasPassword = (await usersWithPassword(member, [name], signal)).length > 0;
+  const remedy = `to replace the user, run \`${userCommand("delete", name)}\`, then this command again`;
+  if (!hasPassword && password !== undefined)
+    throw new UsageError(`the user ${name} was created without a password, and etcd cannot add one`, {
+      remedy,
+    });
+  const becomesRoot = isRoot === true && !roles.some((role) => role.name === ROOT);
+  if (hasPassword && (isAuthEnabled ? becomesRoot : password === undefined))
+    throw new UsageError(`the user ${name} already has a password, which an application may have set`, {
+      remedy: isAuthEnabled ? remedy : `to set the password, add --password-file FILE\n${remedy}`,
+    });
+}
+
+/** Names from etcd can contain any character, and can look like options. */
+export const userCommand = (verb: "delete" | "revoke-role", ...names: string[]): string =>
+  `${commandFor("etcdctl")} user ${verb} -- ${names.map(quoteForShell).join(" ")}`;
 
 /**
  * Returns the permissions of one user, or of all users.
@@ -151,8 +187,11 @@ export function grantOptionsFor(roles: readonly Role[]): string[] {
   return known.length > 0 ? known : ["--prefix PREFIX --read --write"];
 }
 
+/** A password is kept beside the client's key, where Git ignores it. */
+export const passwordFileOf = (keyFile: string): string => keyFile.replace(/\.key$/, ".password");
+
 /**
- * The commands that create a user with a password. They keep it beside the client's key, where Git ignores it.
+ * The commands that create a user with a password.
  *
  * @param user `exists` is whether it exists without a password; `access` has the options of `grant`
  */
@@ -160,7 +199,7 @@ export function passwordCommands(
   { name, exists, access }: { name: string; exists: boolean; access: string },
   keyFile: string,
 ): string[] {
-  const file = keyFile.replace(/\.key$/, ".password");
+  const file = passwordFileOf(keyFile);
   return [
     ...(existsSync(file) ? [] : [`(umask 077; openssl rand -hex 24 > ${file})`]),
     // etcd cannot add a password to a user that was created without one.
@@ -210,6 +249,7 @@ async function readPermissions(member: MemberClient, role: string): Promise<read
 }
 
 interface UserState {
+  readonly isAuthEnabled: boolean;
   readonly isUser: boolean;
   /** Whether a role with the user's name exists. */
   readonly isRole: boolean;
@@ -224,6 +264,7 @@ async function readUser(member: MemberClient, name: string): Promise<UserState> 
   const isUser = names.users.includes(name);
   const isRole = names.roles.includes(name);
   return {
+    isAuthEnabled: names.isAuthEnabled,
     isUser,
     isRole,
     roles: isUser ? await readRoles(member, names, name) : [],
@@ -246,10 +287,12 @@ function planSteps(state: UserState, request: GrantRequest): GrantStep[] {
   });
   if (kind === "revoke") return changes;
   const role = isRoot ? ROOT : name;
+  const setsPassword = state.isUser && !state.isAuthEnabled && password !== undefined;
   return [
+    ...(setsPassword ? [{ kind: "password", isNeeded: true, password } as const] : []),
     ...(isRoot ? [] : [{ kind: "role", isNeeded: !state.isRole } as const]),
     ...changes,
-    { kind: "user", isNeeded: !state.isUser, password },
+    ...(setsPassword ? [] : [{ kind: "user", isNeeded: !state.isUser, password } as const]),
     { kind: "user-role", role, isNeeded: !state.roles.some((one) => one.name === role) },
   ];
 }
@@ -275,6 +318,9 @@ async function applyStep(member: MemberClient, name: string, step: GrantStep): P
       await member.call(({ auth }, options) => auth.userAdd({ name, ...login }, options));
       return;
     }
+    case "password":
+      await member.call(({ auth }, call) => auth.userChangePassword({ name, password: step.password }, call));
+      return;
     case "user-role":
       await member.call(({ auth }, options) => auth.userGrantRole({ user: name, role: step.role }, options));
       return;

@@ -33,9 +33,10 @@ function useNewProject(): void {
   beforeEach(({ onTestFailed }) => onTestFailed(() => console.log(patroni.log())));
 }
 
-async function giveAccess(): Promise<void> {
-  await page.follow("Give Patroni access");
-  printed = page.configuration(await page.follow("Configure Patroni"));
+async function giveAccess(name = "patroni"): Promise<void> {
+  const rename = (block: string): string => block.replaceAll(/(?<!--output )patroni/g, name);
+  await page.follow("Give Patroni access", rename);
+  printed = page.configuration(await page.follow("Configure Patroni", rename));
   printed.copyFiles();
 }
 
@@ -121,6 +122,17 @@ describe("Patroni with auth: true", { timeout: 600_000 }, () => {
     await page.follow("Renew the certificate");
     printed.copyFiles(/\/clients\//);
     await expectUndisturbed(() => page.roll());
+  });
+
+  test("Patroni: keeps its leader and timeline when a second user replaces its password", async () => {
+    await expectUndisturbed(async () => {
+      await giveAccess("patroni-2");
+      await patroni.reload(printed.section);
+      await page.follow("Change the password");
+    });
+    expect((await page.etcdctl("user", "list")).match(/patroni.*/g)).toEqual(["patroni-2"]);
+    await page.run("backup", "take");
+    expect((await page.run("restore", "--dry-run")).output).not.toContain("locked out");
   });
 
   test("Patroni: keeps its leader and timeline during a CA rotation, without a restart", async () => {

@@ -89,6 +89,28 @@ unchanged user my-app
 unchanged role my-app to user my-app`);
   });
 
+  test("refuses a password and a role that an application has created, and its advice takes them away", async () => {
+    const intruder = "it's $(me)";
+    await cluster.etcdctl(["user", "add", "victim:hunter2"]);
+    await cluster.etcdctl(["role", "add", "billing"]);
+    await cluster.etcdctl(["user", "add", "--no-password", intruder]);
+    await cluster.etcdctl(["user", "grant-role", intruder, "billing"]);
+    writeFileSync("password", "secret");
+    for (const [line, message] of [
+      ["victim --prefix /victim/ --read", "already has a password"],
+      ["victim --prefix /victim/ --write --password-file password", "etcd cannot add one"],
+      ["billing --prefix /billing/ --read", `would also give this access to 'it'\\''s $(me)'`],
+    ] as const) {
+      const before = await grant();
+      const { code, stderr } = await grant(...line.split(" "));
+      expect(stderr).toContain(message);
+      expect(code).toBe(EXIT.usage);
+      expect(await grant()).toEqual(before);
+      await runInShell(stderr.match(/etcdctl [^`\n]+/g) ?? []);
+      expect(await grant(...line.split(" "))).toMatchObject({ code: EXIT.ok });
+    }
+  });
+
   test("limits users to their keys after the printed commands have enabled authentication", async () => {
     const { stderr } = await grant("dashboard", "--prefix", "/micro/", "--read");
     await runInShell(remedyLines(stderr));
@@ -208,18 +230,30 @@ describe("grant with passwords", () => {
     expect(await cluster.etcdctl(["role", "list"])).toBe("");
   });
 
-  test("creates a user with a password, and does not change the password later", async () => {
+  test("creates a user with a password, and replaces it only while authentication is off", async () => {
     const created = await grant("my-app", "--prefix", "/a/", "--write", "--password-file", passwordFile);
     expect(created.stdout).toContain("created   user my-app with a password");
     expect(created.stderr).not.toContain("secret");
-    const again = await grant("my-app", "--prefix", "/a/", "--write", "--password-file", passwordFile);
-    expect(again.stderr).toContain("already exists; its password was not changed");
+    await cluster.etcdctl(["user", "add", "victim:hunter2"]);
+    const victim = ["victim", "--prefix", "/v/", "--read"];
+    expect((await grant(...victim)).stderr).toContain("add --password-file FILE");
+    expect((await grant(...victim, "--password-file", passwordFile)).stdout).toMatch(
+      /^set +password of user victim/,
+    );
 
     await cluster.etcdctl(["user", "add", "root:root's"]);
     await runInShell(remedyLines(created.stderr).slice(1));
     const credentials = ["--user=my-app", "--password=it's: secret "];
     await cluster.etcdctl(["put", "/a/b", "c", ...credentials]);
     await expect(cluster.etcdctl(["get", "/a/b", ...credentials])).rejects.toThrow("permission denied");
+
+    writeFileSync("other", "hunter2");
+    const later = await grant(...victim, "--password-file", "other", "--user", "root:root's");
+    expect(later.stderr).toMatch(/its password was not changed\n.*a second user/);
+    await expect(cluster.etcdctl(["get", "/v/a", "--user=victim:hunter2"])).rejects.toThrow(
+      "authentication failed",
+    );
+    await cluster.etcdctl(["get", "/v/a", "--user=victim", "--password=it's: secret "]);
   });
 
   test("works if the client logs in with a password", async () => {

@@ -1,9 +1,8 @@
 import { Option } from "commander";
-import { prefixRange, ROOT, type KeyRange } from "../../client";
+import { prefixRange, ROOT } from "../../client";
 import { commandFor } from "../../common/advice";
-import { renderColumns } from "../../common/columns";
 import { allOf, UsageError } from "../../common/errors";
-import { joinAnd, oneLine, quoteForShell } from "../../common/messages";
+import { joinAnd, oneLine } from "../../common/messages";
 import { printLine, printWarning } from "../../common/print";
 import { withMembers, type ConnectionOptions } from "../../connection/connect";
 import {
@@ -15,8 +14,8 @@ import {
   type GrantRequest,
   type GrantStep,
   type Permission,
-  type Role,
 } from "../../operations/grant";
+import { accessWords, permissionTable, rangeWords, textOf } from "../../operations/permission-table";
 import { readPassword } from "../../project/credentials";
 import { oneOf } from "../../project/options";
 import { repeated, type CliCommand } from "../common-options";
@@ -34,7 +33,7 @@ export function declare(program: CliCommand, run: Run): void {
     .option("--revoke", "revoke instead of grant; without --read or --write, revokes both")
     .option(
       "--password-file <file>",
-      "file with the new user's password, or - for stdin (default: no password; the user logs in with a certificate)",
+      "file with the user's password, or - for stdin (default: no password; the user logs in with a certificate)",
     )
     .addOption(
       new Option("--root", "grant the role root, which Kubernetes needs to compact the history").conflicts([
@@ -152,29 +151,19 @@ function warnAboutRequest({ name, permissions, password }: GrantRequest, { steps
   if (password !== undefined && steps.some(({ kind, isNeeded }) => kind === "user" && !isNeeded))
     printWarning({
       message: `the user ${name} already exists; its password was not changed`,
-      remedy: `to change it, run: ${commandFor("etcdctl")} user passwd ${quoteForShell(name)}\n  if it was created without one, run \`${commandFor("etcdctl")} user delete ${quoteForShell(name)}\`, then this command again`,
+      // `user passwd` invalidates the user's tokens at once, and Patroni then demotes its primary.
+      remedy: `to change it without an outage, grant the same access to a second user, reload the application with that user, then delete ${name}; see docs/patroni.md`,
     });
 }
 
 function renderText({ steps, users, fullAccess }: GrantReport, name = ""): string {
-  const rows = users.flatMap(({ user, roles }) => {
-    const own = roles.flatMap((role) => rowsOf(role).map((row) => [user, ...row]));
-    return own.length === 0 ? [[user, "", "none", ""]] : own;
-  });
-  const table = renderColumns(["USER", "ROLE", "ACCESS", "KEYS"], rows);
   const withFullAccess = joinAnd(fullAccess.map(({ user }) => oneLine(user)));
   return [
     ...steps.map((step) => stepLine(name, step)),
     ...(steps.length === 0 ? [] : [""]),
-    table,
+    permissionTable(users),
     ...(withFullAccess === "" ? [] : ["", `users with full access: ${withFullAccess}`]),
   ].join("\n");
-}
-
-function rowsOf({ name, permissions }: Role): string[][] {
-  if (name === ROOT) return [[name, "read and write", "all keys"]];
-  if (permissions.length === 0) return [[name, "none", ""]];
-  return permissions.map((permission) => [name, accessWords(permission), rangeWords(permission)]);
 }
 
 function stepLine(name: string, step: GrantStep): string {
@@ -190,6 +179,8 @@ function stepLine(name: string, step: GrantStep): string {
           : " with a password";
       return line("created", `user ${name}${step.isNeeded ? login : ""}`);
     }
+    case "password":
+      return line("set", `password of user ${name}`);
     case "user-role":
       return line("granted", `role ${step.role} to user ${name}`);
     case "grant":
@@ -204,38 +195,6 @@ function stepLine(name: string, step: GrantStep): string {
         : `nothing to revoke: role ${name} has no permission to ${access} ${keys}`;
     }
   }
-}
-
-function accessWords({ canRead, canWrite }: Access): string {
-  return joinAnd([...(canRead ? ["read"] : []), ...(canWrite ? ["write"] : [])]);
-}
-
-/** `/micro/*`, `all keys`, `/a`, `/a up to /b` or `/a and all greater keys`. */
-function rangeWords(range: KeyRange): string {
-  const prefix = prefixOf(range);
-  if (prefix !== undefined) return prefix.length === 0 ? "all keys" : `${keyText(prefix)}*`;
-  const { key, range_end: end } = range;
-  if (end === undefined) return keyText(key);
-  const isToTheEnd = end.equals(Buffer.of(0));
-  return isToTheEnd ? `${keyText(key)} and all greater keys` : `${keyText(key)} up to ${keyText(end)}`;
-}
-
-/** Keys that are not printable text are quoted and escaped like Go's `%q`. */
-function keyText(key: Buffer): string {
-  const text = textOf(key);
-  if (text !== null && /^[^\s"\\\p{C}]+$/u.test(text)) return text;
-  const escaped = Array.from(key, (byte) =>
-    byte >= 0x20 && byte < 0x7f && byte !== 0x22 && byte !== 0x5c
-      ? String.fromCharCode(byte)
-      : `\\x${byte.toString(16).padStart(2, "0")}`,
-  );
-  return `"${escaped.join("")}"`;
-}
-
-/** @returns null if the bytes are not UTF-8 */
-function textOf(bytes: Buffer | undefined): string | null {
-  const text = bytes?.toString();
-  return text !== undefined && bytes?.equals(Buffer.from(text)) === true ? text : null;
 }
 
 /** `schemaVersion` increases when a field is removed or changes its meaning. */

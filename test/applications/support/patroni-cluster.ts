@@ -48,6 +48,18 @@ export class PatroniCluster implements Store {
     for (const node of [this.primary, 1 - this.primary]) await this.startNode(node, etcdSection);
   }
 
+  /** Replaces the section `etcd3`, and waits until both nodes have reloaded it. */
+  async reload(etcdSection: string): Promise<void> {
+    const lengths = this.running.map((program) => program.output().length);
+    for (const node of NODES) await this.configure(node, etcdSection);
+    await this.patronictl("reload", "main", "--force");
+    for (const [node, program] of this.running.entries())
+      await vi.waitFor(
+        () => expect(program.output().slice(lengths[node])).toContain("Reloading PostgreSQL configuration"),
+        WAIT,
+      );
+  }
+
   /** Pauses the cluster, so that PostgreSQL keeps running, and stops Patroni on both nodes. */
   async pauseAndStopPatroni(): Promise<void> {
     await this.patronictl("pause", "--wait");
@@ -135,7 +147,7 @@ export class PatroniCluster implements Store {
     return (await this.sql("SELECT name FROM names")).split("\n");
   }
 
-  private async startNode(node: number, etcdSection: string): Promise<void> {
+  private async configure(node: number, etcdSection: string): Promise<void> {
     const name = `pg${node}`;
     const { api, database } = this.addresses(node);
     const configuration = {
@@ -160,7 +172,12 @@ export class PatroniCluster implements Store {
       },
     };
     await this.project.write(`${name}.yml`, `${stringify(configuration)}${etcdSection}\n`);
-    const command = [...UNPRIVILEGED, await pythonWithPatroni(), "-m", "patroni", `${name}.yml`];
+  }
+
+  private async startNode(node: number, etcdSection: string): Promise<void> {
+    await this.configure(node, etcdSection);
+    const { api } = this.addresses(node);
+    const command = [...UNPRIVILEGED, await pythonWithPatroni(), "-m", "patroni", `pg${node}.yml`];
     this.running[node] = this.project.startProgram(command, { timeoutMs: LIFETIME_MS });
     const health = `http://${api}/${node === this.primary ? "primary" : "replica"}`;
     await vi.waitFor(async () => expect((await fetch(health, { method: "HEAD" })).status).toBe(200), WAIT);

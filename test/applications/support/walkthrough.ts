@@ -43,8 +43,8 @@ export class Walkthrough {
   }
 
   /** Runs the first shell block below a heading. */
-  async follow(heading: string): Promise<CliResult> {
-    const block = blockOf(this.page, heading, "sh")
+  async follow(heading: string, edit = (block: string) => block): Promise<CliResult> {
+    const block = edit(blockOf(this.page, heading, "sh"))
       .replaceAll(/^cdktf-etcd /gm, "$CLI ")
       .replaceAll("--target ssh", "--target local")
       .replaceAll(`pki/${this.project.name}/`, `pki/${this.project.name}.local/`);
