@@ -80,7 +80,10 @@ export async function presentAuthentication(
 
 export const OPEN = "every client that can connect can read and write all keys";
 
-const listOf = (names: readonly string[]): string => joinAnd(names.toSorted().map(quoteForShell));
+export const isRootIn = (state: Authentication | undefined, name: string): boolean =>
+  state?.users.get(name)?.roles.includes(ROOT) === true;
+
+export const listOf = (names: readonly string[]): string => joinAnd(names.toSorted().map(quoteForShell));
 
 /**
  * @param present undefined if it is unknown
@@ -102,9 +105,11 @@ export function describeChanges(
     [...restored.users].flatMap(([name, user]) =>
       part(present.users.get(name) ?? user) === part(user) ? [] : name,
     );
+  const returning = [...restored.users.keys()].filter((name) => !present.users.has(name));
   const changes = {
     "users that will be deleted": [...present.users.keys()].filter((name) => !users.includes(name)),
-    "users that will come back": [...restored.users.keys()].filter((name) => !present.users.has(name)),
+    "users that will come back": returning.filter((name) => !isRootIn(restored, name)),
+    "users that will come back with the role root": returning.filter((name) => isRootIn(restored, name)),
     "users that will have the password in the backup": differing(({ passwordHash }) => passwordHash),
     "users that will have different roles": differing(({ roles }) => roles.join()),
     "roles that will have different permissions": [...restored.roles].flatMap(([name, permissions]) =>

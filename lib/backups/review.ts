@@ -37,10 +37,10 @@ export interface RestoreContext extends BackupContext {
 
 export interface RestoredUsers {
   /** Prints the applications that will be locked out, and throws if `auth: true` cannot be applied to the backup. */
-  review(snapshot: Snapshot): Promise<void>;
+  review(snapshot: Snapshot, present?: Authentication): Promise<void>;
   /** Applies `auth: true` to the restored cluster. */
   apply(): Promise<void>;
-  /** Prints the commands that give the applications their access back. */
+  /** Prints the commands that give the applications their access back, and delete the users of removed members. */
   advise(): void;
 }
 
@@ -86,7 +86,7 @@ export async function review(
   const isEnabled = inBackup.isEnabled || cluster.auth === true;
   const managed = managedUsers(cluster);
   describeChanges(authentication, { ...inBackup, isEnabled }, managed).forEach((line) => onLine(line));
-  await context.users?.review(snapshot);
+  await context.users?.review(snapshot, authentication);
   const lockout = describeLockout(authentication, inBackup, context.operator());
   if (lockout !== undefined) onLine(lockout);
   return { snapshot, facts, presentRevision: member?.revision ?? 0 };

@@ -1,16 +1,24 @@
 /** What `restore` does about `auth: true`, and about applications that have no user in the backup. */
 import { isDeepStrictEqual } from "node:util";
-import { presentAuthentication, readAuthentication, type Authentication } from "../backups/authentication";
+import {
+  isRootIn,
+  listOf,
+  presentAuthentication,
+  readAuthentication,
+  type Authentication,
+} from "../backups/authentication";
 import type { RestoredUsers } from "../backups/review";
 import { sourceMembers, type BackupContext } from "../backups/take";
 import { conflictOf, managedUsers } from "../changes/member-users";
+import { ROOT } from "../client";
 import type { Cluster } from "../cluster/cluster";
+import { OPERATOR } from "../cluster/pki-layout";
 import { AS_OPERATOR, commandFor, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
 import { ignoreOwnError } from "../project/definition-file";
 import { applyAuth, lockedOut, lockoutWarning } from "./authentication";
-import { grantOptionsFor, listPermissions, passwordCommands } from "./grant";
+import { grantOptionsFor, listPermissions, passwordCommands, userCommand } from "./grant";
 
 /**
  * A token contains a Raft index, for which a member waits, and a restore resets the index: `isValidSimpleToken` in
@@ -19,25 +27,45 @@ import { grantOptionsFor, listPermissions, passwordCommands } from "./grant";
 const RESTART_WARNING =
   "warning: clients that log in with a password hang after a restore until they restart; for Patroni, see docs/patroni.md";
 
-/** The users and roles that were added or changed since the backup. */
-const changedSince = (backup: Authentication, now: Authentication, managed: readonly string[]): string[] => [
-  ...[...now.users].flatMap(([name, user]) =>
-    managed.includes(name) || isDeepStrictEqual(user, backup.users.get(name))
-      ? []
-      : `user ${quoteForShell(name)}`,
-  ),
-  ...[...now.roles].flatMap(([name, role]) =>
-    role === backup.roles.get(name) ? [] : `role ${quoteForShell(name)}`,
-  ),
-];
+/**
+ * Warns about the users and roles that were added or changed since the backup.
+ *
+ * @throws {ExternalError} if such a user has the role root
+ */
+function reportChanges(
+  backup: Authentication,
+  now: Authentication,
+  cluster: Cluster,
+  { onLine }: BackupContext,
+): void {
+  const users = [...now.users].flatMap(([name, user]) =>
+    managedUsers(cluster).includes(name) || isDeepStrictEqual(user, backup.users.get(name)) ? [] : name,
+  );
+  const roles = [...now.roles].flatMap(([name, role]) => (role === backup.roles.get(name) ? [] : name));
+  const changed = [
+    ...users.map((name) => `user ${quoteForShell(name)}`),
+    ...roles.map((name) => `role ${quoteForShell(name)}`),
+  ];
+  if (changed.length > 0)
+    onLine(
+      `warning: a client changed ${joinAnd(changed)} before authentication was enabled; review them with ${quotedCommand("grant", AS_OPERATOR)}`,
+    );
+  const roots = users.filter((name) => isRootIn(now, name));
+  if (roots.length === 0) return;
+  const commands = roots.map((name) => `\n  ${userCommand("revoke-role", name, ROOT)}`);
+  throw new ExternalError(`during the restore, a client got the role root as ${listOf(roots)}`, {
+    remedy: `do not restore again: the data is restored, and authentication is enabled\nto revoke the role, run:${commands.join("")}`,
+  });
+}
 
 export function restoredUsers(cluster: Cluster, context: BackupContext): RestoredUsers {
   const { withClient, onLine, signal } = context;
   let commands: string[] = [];
+  let returningRoots: string[] = [];
   let hasPasswords = false;
   let inBackup: Authentication | undefined;
   return {
-    async review({ file }) {
+    async review({ file }, before) {
       const { isEnabled, users } = (inBackup = await readAuthentication(file));
       const conflicts = managedUsers(cluster).flatMap((name) =>
         conflictOf(name, users.get(name)?.roles ?? [], Boolean(users.get(name)?.passwordHash)),
@@ -47,6 +75,11 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
           `auth: true does not accept users in this backup that an application may have created: ${joinAnd(conflicts)}`,
           { remedy: `remove auth: true for the restore; then set it again, and run ${quotedCommand("up")}` },
         );
+      const applications = lockedOut(cluster, [], []).map(({ owner }) => owner);
+      const known = [ROOT, OPERATOR, ...applications, ...cluster.members.map(({ name }) => name)];
+      returningRoots = [...users.keys()].filter(
+        (name) => isRootIn(inBackup, name) && !isRootIn(before, name) && !known.includes(name),
+      );
       if (!isEnabled && cluster.auth !== true) return;
       if (!isEnabled)
         onLine("this backup has no authentication; it is enabled when the members have started");
@@ -72,25 +105,27 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
     },
     async apply() {
       if (cluster.auth !== true) return;
-      await withClient(async (client) => {
+      const now = await withClient(async (client) => {
         await applyAuth(client, cluster, context);
-        if (inBackup?.isEnabled !== false) return;
-        const now = await presentAuthentication((await sourceMembers(client))[0], context);
-        const changed = changedSince(inBackup, now ?? inBackup, managedUsers(cluster));
-        if (changed.length > 0)
-          onLine(
-            `warning: a client changed ${joinAnd(changed)} before authentication was enabled; review them with ${quotedCommand("grant", AS_OPERATOR)}`,
-          );
+        if (inBackup?.isEnabled !== false) return undefined;
+        return presentAuthentication((await sourceMembers(client))[0], context);
       }).catch((cause: unknown) => {
         if (!(cause instanceof CdktfEtcdError)) throw cause;
         // The advice of the cause may be to repeat the command, which would restore again.
         throw new ExternalError(`the data is restored, but auth: true may not be applied: ${cause.message}`, {
-          remedy: `run ${quotedCommand("up")}`,
+          remedy: `do not restore again; run ${quotedCommand("up")}`,
           cause,
         });
       });
+      if (inBackup && now) reportChanges(inBackup, now, cluster, context);
     },
     advise() {
+      for (const name of returningRoots) {
+        onLine(
+          `warning: restored the user ${quoteForShell(name)} with the role root; if it belongs to a removed member, run:`,
+        );
+        onLine(`  ${userCommand("delete", name)}`);
+      }
       if (commands.length > 0) onLine("to give the applications their access back, run:");
       commands.forEach((line) => onLine(`  ${line}`));
       if (hasPasswords) onLine("the password in each file must match the configuration of its application");

@@ -118,23 +118,37 @@ describe("with auth: true", () => {
     await run(ISSUE);
   });
 
-  test("up: asks after it has started a stopped cluster whose authentication is off", async () => {
+  test("up and roll: show the other users and ask before they enable authentication, even in a stopped cluster", async () => {
     await run("etcdctl auth disable");
     await run("grant web --prefix /web/ --read --write");
     expect((await run("connect --client web --output patroni")).stderr).toContain(
       "needs a user with a password",
     );
+    await run("grant patroni --prefix /service/db/ --write --revoke");
+    await follow((await run(PATRONI)).stderr.replace("/SCOPE/", "/db/"));
+    await run("etcdctl user add app:planted");
+    await run("etcdctl user grant-role app web");
+    const users = /keep their access.*\n.*\n +app +web +read and write +\/web\/\*\n[^]*cannot ask/;
+    for (const command of ["up", "roll"]) expect(await fails(command)).toMatch(users);
     await run("down");
     const output = await fails("up");
     expect(output).toMatch(/locked out: web;[^]*cannot ask for confirmation/);
+    expect(output).toMatch(users);
     expect(output).not.toContain("was changed");
+    await run("etcdctl user delete app");
   });
 
-  test("restore: names a user that needs a password but has none in the backup, and replaces it", async () => {
+  test("restore: its advice replaces a user that lacks a password, and deletes that of a removed member", async () => {
+    for (const name of ["etcd-9", "admin"]) await run(`grant ${name} --root`);
     await run("backup take");
+    await run("etcdctl user delete etcd-9");
     const { stdout } = await run("restore --yes");
     expect(stdout).toContain("will be locked out: web\n");
+    expect(stdout).toContain("users that will come back with the role root: etcd-9\n");
     await follow(stdout);
+    expect((await run("grant")).stdout).toContain(
+      "full access: admin, etcd-0, kube-apiserver, operator and root",
+    );
     await run(`etcdctl --client web --user web:${read("clients/web.password").trim()} put /web/a 1`);
   });
 

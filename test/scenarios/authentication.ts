@@ -87,6 +87,38 @@ export const AUTHENTICATION: readonly Scenario[] = [
     },
   },
   {
+    title: "auth: a restore finishes and then fails if a client got the role root meanwhile",
+    from: { members: ["a"] },
+    isSlow: true,
+    async run(bed) {
+      await bed.stopWriting();
+      await run(bed, "grant shop --prefix /shop/ --read");
+      await run(bed, "backup take --call-timeout 60s");
+      await bed.edit({ auth: true });
+      await bed.interrupt(["restore", "--yes"], "SIGKILL", /granted the role root/);
+      await run(bed, "etcdctl user add -- -intruder:secret");
+      for (const name of ["-intruder", "shop"]) await run(bed, `etcdctl user grant-role -- ${name} root`);
+      const output = await bed.fails(["restore", "--yes"]);
+      expect(output).toMatch(/restored cluster[^]*root as -intruder and shop\n +do not restore again/);
+      expect(await isEnabled(bed)).toBe(true);
+      await bed.follow(output);
+      await run(bed, "verify --checks full-access --strict");
+      await bed.succeeds(bed.up);
+    },
+  },
+  {
+    title: "auth: shows a user that was created after the plan",
+    from: { members: ["a", "b", "c"] },
+    isSlow: true,
+    async run(bed) {
+      await bed.edit({ auth: true });
+      // Where the target asks, `during` holds the command at its question.
+      const roll = ["roll", "--all", ...(TRAITS[bed.driver.target].asks ? [] : ["--yes"])];
+      const output = await bed.during(roll, () => bed.etcdctl("user add intruder:secret"));
+      expect(output).toMatch(/keep their access[^]*intruder +none[^]*enabled authentication/);
+    },
+  },
+  {
     title: "auth: after the loss of pki/, a member's certificate is enough to replace the CAs",
     from: { members: ["a", "b", "c"] },
     isSlow: true,

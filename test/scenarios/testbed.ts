@@ -124,7 +124,7 @@ export class Testbed {
    * Holds a command during an action: at its question, or on a target without questions, at its first step. A lock on
    * other machines would expire if the command were suspended. The command must succeed afterwards.
    */
-  async during(args: readonly string[], action: () => Promise<unknown>): Promise<void> {
+  async during(args: readonly string[], action: () => Promise<unknown>): Promise<string> {
     const running = TRAITS[this.driver.target].asks
       ? this.driver.start([...INTERRUPTED_CLI, "SIGCONT", "question", ...args])
       : this.startUntil(args, "SIGSTOP", /: restart/);
@@ -132,6 +132,7 @@ export class Testbed {
     await action().finally(() => endGroup(running.child, "SIGCONT"));
     const { code, output } = await this.finish(args, running);
     expect(code, output).toBe(0);
+    return output;
   }
 
   /** Checksums of the files in `pki`; undefined without that folder. */

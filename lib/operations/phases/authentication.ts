@@ -1,4 +1,5 @@
 import type { Machines } from "../../changes/machines";
+import { managedUsers } from "../../changes/member-users";
 import { untilAccepted } from "../../changes/membership";
 import { votersOf } from "../../changes/situation";
 import { settle, type ClusterClient } from "../../client";
@@ -7,12 +8,14 @@ import { APPLY_QUESTION } from "../../project/io";
 import { NO_WORK } from "../../targets/target";
 import { isRunByTerraform } from "../../terraform/deploy-variables";
 import { applyAuth, planAuth } from "../authentication";
+import { listPermissions } from "../grant";
+import { permissionTable } from "../permission-table";
 import { verifyCluster } from "../verify";
 import type { ChangeContext, Phase, PhaseWork, RunState } from "./phase";
 
 /** Applies the key `auth` of the definition. */
 export const authentication: Phase = async ({ scope, machines, situation }, context) => {
-  const { cluster, io } = context;
+  const { cluster } = context;
   if (cluster.auth === undefined || scope === "removals") return NO_WORK;
   if (situation.listed.length === 0) return cluster.auth ? enableInNewCluster(machines, context) : NO_WORK;
   if (scope === "infrastructure")
@@ -21,13 +24,13 @@ export const authentication: Phase = async ({ scope, machines, situation }, cont
   if (isRunByTerraform()) return NO_WORK;
   if (!situation.hasQuorum) return planLater(machines, context);
   const plan = await settle(
-    machines.etcd.withClient(votersOf(situation.listed), (client) => planAuth(client, cluster, io)),
+    machines.etcd.withClient(votersOf(situation.listed), (client) => planWithUsers(client, context)),
   );
   // Members that do not respond must not prevent the steps that repair them.
   if (!plan.ok) return planLater(machines, context);
   const { summary, switches } = plan.value;
   const run = withQuorum(machines, async (client) => {
-    if (summary.length > 0) await applyAuth(client, cluster, io);
+    if (summary.length > 0) await applyAsShown(summary, client, context);
   });
   // Turning it on or off needs consent on every target.
   return { ...NO_WORK, summary, run, ...(switches && { needsConsent: true }) };
@@ -40,14 +43,12 @@ const enableInNewCluster = (machines: Machines | undefined, context: ChangeConte
   run:
     machines === undefined
       ? (state) => enableAfterBoot(state, context)
-      : withQuorum(machines, (client) => applyAuth(client, context.cluster, context.io)),
+      : withQuorum(machines, (client) => applyAsShown([], client, context)),
 });
 
 /** Waits for the members that Terraform has just created. */
-async function enableAfterBoot(
-  { outcome }: RunState,
-  { cluster, options, io }: ChangeContext,
-): Promise<void> {
+async function enableAfterBoot({ outcome }: RunState, context: ChangeContext): Promise<void> {
+  const { cluster, options, io } = context;
   const { outputs: deployed } = outcome;
   outcome.isAuthPending = true;
   if (deployed === undefined) return;
@@ -57,23 +58,51 @@ async function enableAfterBoot(
     io,
   );
   if (!report.endpoints.some(({ status }) => status?.isLeader)) return;
-  await withMembers(connection, io.signal, (client) => applyAuth(client, cluster, io));
+  await withMembers(connection, io.signal, (client) => applyAsShown([], client, context));
   outcome.isAuthPending = false;
 }
 
 /** Plans and asks after the steps, which bring back the quorum. */
-const planLater = (machines: Machines, { cluster, io }: ChangeContext): PhaseWork => ({
+const planLater = (machines: Machines, context: ChangeContext): PhaseWork => ({
   ...NO_WORK,
   notes: ["check authentication at the end, because the users cannot be read yet"],
   run: withQuorum(machines, async (client) => {
+    const { io } = context;
     const plan = await untilAccepted({ purpose: "read the users" }, io.signal, () =>
-      planAuth(client, cluster, io),
+      planWithUsers(client, context),
     );
     plan.summary.forEach((line) => io.onLine(line));
     if (plan.switches) await io.ask(APPLY_QUESTION);
-    await applyAuth(client, cluster, io);
+    await applyAsShown(plan.summary, client, context);
   }),
 });
+
+async function planWithUsers(client: ClusterClient, context: ChangeContext) {
+  const { summary, switches } = await planAuth(client, context.cluster, context.io);
+  return { switches, summary: [...summary, ...(switches ? await otherUsers(client, context) : [])] };
+}
+
+/** Lines for the plan; none unless authentication is about to be enabled. */
+async function otherUsers(client: ClusterClient, { cluster, io }: ChangeContext): Promise<string[]> {
+  const { isAuthEnabled, users } = await listPermissions(client, undefined, io.signal);
+  const others = users.filter(({ user }) => !managedUsers(cluster).includes(user));
+  if (isAuthEnabled || cluster.auth !== true || others.length === 0) return [];
+  const table = permissionTable(others).replace(/^/gm, "  ").split("\n");
+  return ["these users keep their access; check them, because any client could have created them:", ...table];
+}
+
+/** Asks again if a client has added users or permissions since the plan was shown. */
+async function applyAsShown(shown: string[], client: ClusterClient, context: ChangeContext): Promise<void> {
+  const { cluster, io } = context;
+  const now = await untilAccepted({ purpose: "read the users" }, io.signal, () =>
+    otherUsers(client, context),
+  );
+  if (now.some((line) => !shown.includes(line))) {
+    now.forEach((line) => io.onLine(line));
+    await io.ask("Enable authentication?");
+  }
+  await applyAuth(client, cluster, io);
+}
 
 function withQuorum({ etcd }: Machines, use: (client: ClusterClient) => Promise<void>): PhaseWork["run"] {
   return async ({ situation: { hasQuorum, listed }, outcome }) => {
