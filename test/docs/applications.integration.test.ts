@@ -36,7 +36,16 @@ test("docs/applications.md: the commands give an application access to its own k
     outputs.push(output);
   }
   const output = outputs.join("");
-  expect(output).not.toContain("warning:");
+  expect(output.match(/warning:.*/g)).toEqual([expect.stringContaining("the prefix /apisix matches")]);
+  // APISIX starts with this request: https://github.com/apache/apisix/issues/4143
+  const password = readFileSync(
+    join(project.folder, "pki/demo.local/clients/apisix.password"),
+    "utf8",
+  ).trim();
+  const apisix = await project.run(
+    `etcdctl --client apisix --user apisix:${password} get --prefix /apisix`.split(" "),
+  );
+  expect(apisix.code, apisix.output).toBe(EXIT.ok);
   expect(output).toContain("my-app  my-app  read and write  /micro/user-srv/*");
   expect(output).toContain("users with full access: early, operator and root\n");
   expect(output).toContain("/micro/user-srv/hello\nworld\n");
