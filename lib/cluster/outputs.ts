@@ -105,6 +105,17 @@ export function outputsOf(cluster: Cluster, aws?: AwsOutputs): ClusterOutputs {
 const withoutMembers = ({ members: _, ...outputs }: AwsOutputs): NonNullable<ClusterOutputs["aws"]> =>
   outputs;
 
+/** Arguments of `ssh` that select a member's machine. */
+export function sshDestination(
+  { address, sshHost = address }: Pick<MemberOutput, "address" | "sshHost">,
+  { user, port }: NonNullable<ClusterOutputs["ssh"]>,
+): string[] {
+  return [
+    ...(port === undefined ? [] : ["-p", String(port)]),
+    user === undefined ? sshHost : `${user}@${sshHost}`,
+  ];
+}
+
 /** Parses the output; undefined if this version does not support it. */
 export function parseOutputs(value: unknown): ClusterOutputs | undefined {
   return outputsSchema.safeParse(value).data;

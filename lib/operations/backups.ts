@@ -35,9 +35,12 @@ import type { Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { Deployment, OpenOptions } from "../targets/target";
 import { humanizeDuration } from "../verification/printers/text";
+import { afterMove } from "./next-steps";
 import { openOptions, type ClusterOptions } from "./options";
 import { restoredUsers } from "./restored-users";
 import { trackChanges, type OnChange } from "./track-changes";
+import type { UpIo, UpResult } from "./up";
+import { DEFAULT_WAIT_MS, verifyCluster } from "./verify";
 
 export interface BackupOptions extends Pick<
   ConnectionOptions,
@@ -246,15 +249,31 @@ export async function drillBackup(
   );
 }
 
+export interface RestoreResult extends Restore, Pick<UpResult, "verification" | "nextSteps"> {}
+
 /**
- * Replaces the data of all members with a backup, or continues an interrupted restore. Nothing is deleted.
+ * Replaces the data of all members with a backup, or continues an interrupted restore. Nothing is deleted. Then it
+ * verifies the cluster, unless the backup has locked the user out.
  *
  * @returns the record of the restore, with the name of the backup that undoes it
  * @throws {UsageError} if the backup does not exist or does not fit, or the user does not agree
  * @throws {ExternalError} if the cluster is locked, or a step fails
  */
-export function restore(options: RestoreOptions, io: Io): Promise<Restore> {
-  return withRestore("change", options, io, restoreMembers);
+export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResult> {
+  return withRestore("change", options, io, async (request, last, context) => {
+    const { cluster, savedMembers } = context;
+    const record = await restoreMembers(request, last, context);
+    const nextSteps = savedMembers === undefined ? [] : afterMove(cluster, savedMembers);
+    io.onLine("verifying the cluster; if this fails or is interrupted, do not restore again");
+    // New machines may not be able to copy their backups yet.
+    const checks = { ...connectionTo(cluster, options), skip: ["snapshot-age"], waitMs: DEFAULT_WAIT_MS };
+    const verification = await verifyCluster(checks, io);
+    const { results = [] } = verification.report.checks.find(({ id }) => id === "authentication") ?? {};
+    const denied = results.find(({ lasting }) => lasting);
+    if (denied === undefined) return { ...record, nextSteps, verification };
+    io.onLine(`warning: cluster ${cluster.name} is not verified: ${denied.reason}`);
+    return { ...record, nextSteps };
+  });
 }
 
 /**
@@ -270,7 +289,11 @@ async function withRestore<T>(
   mode: "read" | "change",
   { from = [], startOver, ...options }: RestoreOptions,
   io: Io,
-  work: (request: RestoreRequest, last: Restore | undefined, context: RestoreContext) => Promise<T>,
+  work: (
+    request: RestoreRequest,
+    last: Restore | undefined,
+    context: RestoreContext & Pick<Deployment, "savedMembers">,
+  ) => Promise<T>,
 ): Promise<T> {
   const [first, ...others] = [from].flat();
   const request = {
@@ -295,6 +318,7 @@ async function withRestore<T>(
       work(request, last, {
         ...context,
         cluster,
+        savedMembers: deployment.savedMembers,
         machines: deployment.restoreMachines(leader),
         timeoutMs: open.timeoutMs,
         operator: () => operatorOf(cluster, options),

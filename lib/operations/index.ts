@@ -27,7 +27,7 @@ export type { RollOptions, UpIo, UpOptions, UpResult } from "./up";
 export type { DownOptions, DownResult } from "./down";
 export type { DefragOptions } from "./defrag";
 export type { MaintainIo, MaintainOptions, MaintenanceTask } from "./maintain";
-export type { BackupOptions, RestoreOptions, TakeOptions } from "./backups";
+export type { BackupOptions, RestoreOptions, RestoreResult, TakeOptions } from "./backups";
 export type { Verification } from "./verify";
 
 export { backupName, type Backup, type BackupKind, type Restore } from "../backups/backup";

@@ -2,6 +2,7 @@
 import { refuseDuringRestore } from "../backups/restore";
 import { requireReachable } from "../changes/unreachable";
 import { APPLY_QUESTION } from "../project/io";
+import { afterFirstDeploy, afterMove } from "./next-steps";
 import { authentication } from "./phases/authentication";
 import { backupFirst } from "./phases/backup-first";
 import { cancelRestore } from "./phases/cancel-restore";
@@ -27,7 +28,10 @@ const PHASES: readonly Phase[] = [
   authentication, // needs a quorum, and the certificates that the members now have
 ];
 
-export interface ChangeResult extends Changes, Outcome {}
+export interface ChangeResult extends Changes, Outcome {
+  /** Lines on what is left to do, after the first deploy or a change of addresses. */
+  readonly nextSteps: readonly string[];
+}
 
 /**
  * Changes the cluster until it is as defined. If it is interrupted, the next run continues. The caller holds the lock,
@@ -44,7 +48,7 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
   showPlan(plan, options, io);
   if (options.dryRun) {
     requireReachable(plan.survey.situation, options.allowDowntime);
-    return plan.changes;
+    return { ...plan.changes, nextSteps: [] };
   }
   if (needsConsent(plan, cluster)) await io.ask(APPLY_QUESTION);
   // From here on, an error no longer ends with "nothing was changed".
@@ -53,7 +57,10 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
     runPhases(plan),
   );
   requireReachable(situation, options.allowDowntime);
-  return { ...plan.changes, ...outcome };
+  const before = deployment.savedMembers ?? plan.survey.situation.listed;
+  const nextSteps =
+    before.length === 0 ? afterFirstDeploy(cluster) : afterMove(cluster, before, outcome.outputs);
+  return { ...plan.changes, ...outcome, nextSteps };
 }
 
 /** Changes nothing but the project's certificates, and in a dry run not even these. */

@@ -15,7 +15,7 @@ import { openOptions, timeoutOf, type ClusterOptions } from "./options";
 import type { ChangeContext, ChangeOptions } from "./phases/phase";
 import { change, type ChangeResult } from "./sequence";
 import { trackChanges } from "./track-changes";
-import { verifyCluster, type Verification, type VerifyProgress } from "./verify";
+import { DEFAULT_WAIT_MS, verifyCluster, type Verification, type VerifyProgress } from "./verify";
 
 export interface UpOptions extends ClusterOptions {
   /** Restart members even if there are fewer than three, no quorum, or a dead machine. @default false */
@@ -37,9 +37,6 @@ export interface UpResult extends ChangeResult {
 type ChangeRequest = Pick<ChangeOptions, "command" | "restart">;
 
 export type UpIo = Io & VerifyProgress;
-
-/** For the check at the end, if no instance has to boot. */
-const VERIFY_TIMEOUT_MS = 60_000;
 
 /**
  * Deploys the cluster, and verifies it. A second run changes nothing.
@@ -129,7 +126,7 @@ export async function verifyChanges(
   const isBooting = resources.some(
     ({ type, action }) => type === "aws_volume_attachment" && action !== "delete",
   );
-  const waitMs = timeoutOf(options, isBooting ? TRAITS[target].stepTimeoutMs : VERIFY_TIMEOUT_MS);
+  const waitMs = timeoutOf(options, isBooting ? TRAITS[target].stepTimeoutMs : DEFAULT_WAIT_MS);
   const { cluster, stack, user } = options;
   const connection = { cluster, stack, target, user, deployed, afterDeploy: true };
   return verifyCluster({ ...connection, postDeploy: isRunByTerraform(), waitMs }, io);

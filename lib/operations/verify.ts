@@ -54,7 +54,8 @@ export interface VerifyClusterOptions
   readonly postDeploy?: boolean | undefined;
 }
 
-const DEFAULT_WAIT_MS = 60_000;
+/** Enough if no instance has to boot. */
+export const DEFAULT_WAIT_MS = 60_000;
 /** A new instance boots, waits for its volume and downloads etcd. */
 const DEFAULT_WAIT_IN_PRIVATE_NETWORK_MS = 600_000;
 /**

@@ -87,6 +87,8 @@ export interface OpenOptions extends DefinitionOptions {
 export interface Deployment {
   /** They are not a problem for {@link preflight}. */
   readonly unreachable: readonly UnreachableMember[];
+  /** The saved member list when the cluster was opened; undefined if only Terraform changes the addresses. */
+  readonly savedMembers: Situation["listed"] | undefined;
   /** @throws {ExternalError} if the backups are part of the cluster, and it is not deployed */
   backups(): BackupStore;
   /** The latest restore. */

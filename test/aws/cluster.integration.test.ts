@@ -50,6 +50,8 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     expect(code, output).toBe(3);
     expect(output).toMatch(/Apply complete! Resources: \d+ added, 0 changed, 0 destroyed/);
     expect(output).toContain("cluster demo is not verified: no member is reachable");
+    expect(output.match(/^for production, /gm)).toHaveLength(4);
+    expect(output).toContain("run `cdktf-etcd maintain --target aws` every night");
     for (const id of Object.values(instanceIds(await life.readBack())))
       expect(output).toMatch(
         new RegExp(`^  aws ec2 get-console-output .* --region eu-central-1 --instance-id ${id}$`, "m"),

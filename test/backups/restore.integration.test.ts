@@ -109,6 +109,7 @@ test(
     const first = await vi.waitFor(() => project.restore(`--from ${salvaged} --call-timeout 2s`), {
       timeout: TEST_MS / 2,
     });
+    expect(first.output).toMatch(/is healthy[^]*still to do:\n {2}- give all clients the new endpoints.*\n$/);
     expect(await project.keys(), "lost write").toEqual(["/app/late"]);
     expect(await project.etcdctl("auth status")).toContain("true");
     expect(await project.run("up --dry-run")).toContain("no changes");

@@ -62,7 +62,8 @@ test(
     expect(toOld).toContain("you will be locked out: operator does not have the role root");
     expect(toOld).toContain("use --user root, with the password from the time of the backup");
 
-    const { undo } = await project.restore(`--from ${old}`);
+    const { undo, output } = await project.restore(`--from ${old}`);
+    expect(output).toContain("is not verified: operator");
     expect(await project.run(`restore --yes --from ${open}`, 4)).toContain(undo);
     await project.restore(undo);
     expect(await project.keys(), "lost write").toEqual(["/app/a", "/app/b"]);

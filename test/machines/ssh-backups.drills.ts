@@ -119,7 +119,9 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
       for (const name of THREE.slice(1)) await lab.machine(name).cutPower();
       await lab.define({ members });
       expect(await refuses(lab, UP, members)).toContain("cdktf-etcd restore");
-      await succeeds(lab, ...RESTORE);
+      const output = await succeeds(lab, ...RESTORE);
+      expect(output).toMatch(/is healthy[^]*still to do:[^]*hostKey of etcd04.*\n.*hostKey of etcd05/);
+      expect(output).not.toMatch(/rm -rf|hostKey of etcd01/);
     });
     await expectVoters(lab, members);
     await lab.on("etcd04", "etcd-backup");

@@ -133,8 +133,6 @@ describe("one of three is off", OPTIONS, () => {
     await succeeds(lab, "verify", "--wait", TIMEOUT);
   });
 
-  let commands: string;
-
   test("up: names restore if the others have no quorum", async () => {
     await succeeds(lab, "backup", "take");
     for (const name of THREE.slice(1)) await lab.machine(name).cutPower();
@@ -146,11 +144,11 @@ describe("one of three is off", OPTIONS, () => {
     await lab.powerOn("etcd02");
   });
 
-  test("up: removes it, warns about two members, and prints how to clean up the machine", async () => {
+  test("up: removes it, warns about two members, and says how to clean up the machine", async () => {
     await lab.define({ members: TWO });
     const output = await underLoad(lab, () => up(lab), TWO);
     expect(output).toMatch(/warning: .*2 members/);
-    commands = output.match(/(?<=^ {4})sudo .*/gm)!.join("\n");
+    expect(output).toContain(`${lab.address("etcd03")}: see docs/ssh.md#clean-up-a-former-machine`);
     await expectVoters(lab, TWO);
   });
 
@@ -174,8 +172,11 @@ describe("one of three is off", OPTIONS, () => {
     );
   });
 
-  test("the printed commands: remove the keys and keep the data, and the machine can join again", async () => {
-    await lab.on("etcd03", 'runuser -u admin -- sh -ec "$1"', commands);
+  test("the commands in docs/ssh.md: remove the keys and keep the data, and the machine can join again", async () => {
+    const page = await readFile("docs/ssh.md", "utf8");
+    const [, commands = ""] = /# Clean up a former machine[^]*?```sh\n([^]*?)```/.exec(page)!;
+    await lab.on("etcd03", 'runuser -u admin -- bash -ec "$1"', commands);
+    expect(await lab.on("etcd03", "find /etc /usr/local -path '*etcd*' ! -type d")).toBe("");
     expect(await lab.on("etcd03", "grep -Rls 'PRIVATE KEY' /etc/etcd || :")).toBe("");
     expect(await lab.on("etcd03", "ls /var/lib/etcd/old-data-*/member")).toContain("wal");
     await lab.define({ members: THREE });

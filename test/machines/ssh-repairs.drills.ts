@@ -188,7 +188,7 @@ describe("three members", OPTIONS, () => {
     await lab.on("etcd03", "for path in /etc /var/lib; do mount --bind -o ro $path $path; done");
     await lab.define({ members: ["etcd01", "etcd02", memberOn("etcd03", "spare")] });
     const output = await underLoad(lab, () => up(lab), ["etcd01", "etcd02", "spare"]);
-    expect(output).toContain("keeps its data and private keys");
+    expect(output).toContain(`its keys remain on ${lab.address("etcd03")}`);
     await expectVoters(lab, THREE);
     expect(await up(lab)).toContain("no changes");
   });

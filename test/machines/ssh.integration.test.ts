@@ -82,7 +82,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     await faults.forgedFacts.undo(lab, "etcd03");
     await faults.selinuxEnforcing.undo(lab, "etcd02");
     expect(output).toMatch(/etcd02.*SELinux/);
-    expect(output).toContain("cluster prod is healthy");
+    expect(output).toMatch(/cluster prod is healthy[^]*\n\n(for production, .*\n){4}$/);
     for (const name of THREE) expect(output).toContain(`${name}: installing etcd ${lab.mirror.release}`);
   });
 
@@ -98,7 +98,9 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
 
   test("up: changes nothing the second time", async () => {
     const before = await lab.fingerprint();
-    expect(await succeeds(lab, "up", "--timeout", TIMEOUT)).toContain("no changes");
+    const output = await succeeds(lab, "up", "--timeout", TIMEOUT);
+    expect(output).toContain("no changes");
+    expect(output).not.toMatch(/for production|still to do/);
     expect(await lab.fingerprint()).toEqual(before);
   });
 
@@ -190,7 +192,9 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     await hourlyBackup(lab);
     await etcdctl(lab, "del", "greeting");
     await withoutTimeouts(async () => {
-      expect(await succeeds(lab, ...RESTORE, "--call-timeout", "60s")).not.toContain("may lack");
+      const output = await succeeds(lab, ...RESTORE, "--call-timeout", "60s");
+      expect(output).toContain("cluster prod is healthy");
+      expect(output).not.toMatch(/may lack|still to do/);
     });
     expect(await etcdctl(lab, "get", "greeting"), "lost write").toBe("greeting\nhello\n");
   });

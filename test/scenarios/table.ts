@@ -16,6 +16,7 @@ const DELETE_DATA = "rm -r member";
 /** `up` issues the certificates of new members before it checks the edit, so even a refusal leaves them in `pki/`. */
 const ISSUE_CERTIFICATES = ["pki", "init"];
 
+const MOVED = "addresses have changed";
 const LOCKED = /is being changed by/;
 const TOO_LARGE = /quotaBackendBytes is .*, but the database of \S+ is larger/;
 
@@ -35,7 +36,9 @@ export const EDITS: readonly Scenario[] = [
     title: "up: changes nothing if the definition is the same",
     from: THREE,
     async run(bed) {
-      expect(await bed.changesNothing(() => bed.converges())).toMatch(/^no changes\.?$/im);
+      const output = await bed.changesNothing(() => bed.converges());
+      expect(output).toMatch(/^no changes\.?$/im);
+      for (const steps of [MOVED, "for production"]) expect(output).not.toContain(steps);
     },
   },
   {
@@ -56,7 +59,7 @@ export const EDITS: readonly Scenario[] = [
     async run(bed) {
       await bed.edit(THREE);
       expect(await bed.steps()).toEqual(stepsFor(bed, "add", "b", "c"));
-      await bed.converges();
+      expect(await bed.converges()).toContain(MOVED);
     },
   },
   {
@@ -66,7 +69,7 @@ export const EDITS: readonly Scenario[] = [
     async run(bed) {
       await bed.edit(ONE);
       expect(await bed.steps()).toEqual(stepsFor(bed, "remove", "b", "c"));
-      await bed.converges();
+      expect(await bed.converges()).toContain(MOVED);
     },
   },
   {
@@ -77,7 +80,7 @@ export const EDITS: readonly Scenario[] = [
       const asNewMember = [...stepsFor(bed, "add", "c2"), ...stepsFor(bed, "remove", "c")];
       const expected = { local: asNewMember, aws: asNewMember, ssh: stepsFor(bed, "restart", "c2") };
       expect(await bed.steps()).toEqual(expected[bed.driver.target]);
-      await bed.converges();
+      expect((await bed.converges()).includes(MOVED)).toBe(bed.driver.target !== "ssh");
     },
   },
   {

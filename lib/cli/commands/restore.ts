@@ -1,7 +1,7 @@
 import { Option } from "commander";
 import type { RestoreOptions } from "../../operations/backups";
 import { OPTIONS, type CliCommand } from "../common-options";
-import type { Run } from "../exit-codes";
+import { EXIT, type Run } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 
 export function declare(program: CliCommand, run: Run): void {
@@ -19,7 +19,11 @@ export function declare(program: CliCommand, run: Run): void {
     .action((options: RestoreOptions & ConfirmOptions & { dryRun?: boolean }) =>
       run(async (signal) => {
         const { rehearseRestore, restore } = await import("../../operations/backups.js");
-        await (options.dryRun === true ? rehearseRestore : restore)(options, terminalIo(options, signal));
+        const { printOutcome, showWait } = await import("../output/verification.js");
+        const io = { ...terminalIo(options, signal), showWait };
+        if (options.dryRun !== true) return printOutcome(await restore(options, io));
+        await rehearseRestore(options, io);
+        return EXIT.ok;
       }),
     )
     .examples(

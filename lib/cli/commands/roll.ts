@@ -1,7 +1,7 @@
 import { UsageError } from "../../common/errors";
 import type { RollOptions } from "../../operations/up";
 import type { CliCommand } from "../common-options";
-import { EXIT, type Run } from "../exit-codes";
+import type { Run } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 
 interface RollCommandOptions extends RollOptions, ConfirmOptions {
@@ -37,8 +37,8 @@ async function roll(
   const { all = false } = options;
   if (all && members.length > 0) throw new UsageError("use either names of members or --all");
   const operation = await import("../../operations/up.js");
-  const { printVerification, showWait } = await import("../output/verification.js");
+  const { printOutcome, showWait } = await import("../output/verification.js");
   const io = { ...terminalIo(options, signal), showWait };
-  const { verification } = await operation.roll({ ...options, members: all ? "all" : members }, io);
-  return verification === undefined ? EXIT.ok : printVerification(verification);
+  const result = await operation.roll({ ...options, members: all ? "all" : members }, io);
+  return printOutcome(result);
 }

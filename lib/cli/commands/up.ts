@@ -4,7 +4,7 @@ import { printLine, printNotice } from "../../common/print";
 import type { UpOptions } from "../../operations/up";
 import { oneOf } from "../../project/options";
 import type { CliCommand } from "../common-options";
-import { EXIT, type Run } from "../exit-codes";
+import type { Run } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 
 export function declare(program: CliCommand, run: Run): void {
@@ -34,13 +34,13 @@ async function up(options: UpCommandOptions, signal: AbortSignal): Promise<numbe
   if (isJson && options.dryRun !== true)
     throw new UsageError("--output json can only be used with --dry-run");
   const operation = await import("../../operations/up.js");
-  const { printVerification, showWait } = await import("../output/verification.js");
+  const { printOutcome, showWait } = await import("../output/verification.js");
   const io = {
     ...terminalIo(options, signal),
     showWait,
     ...(isJson && { onLine: printNotice, onResources: undefined }),
   };
-  const { certificates, resources, work, steps, verification } = await operation.up(options, io);
+  const { certificates, resources, work, steps, ...result } = await operation.up(options, io);
   if (isJson) printLine(JSON.stringify({ certificates, resources, work, steps }, null, 2));
-  return verification === undefined ? EXIT.ok : printVerification(verification);
+  return printOutcome(result);
 }

@@ -1,6 +1,7 @@
 import { quotedCommand } from "../../common/advice";
 import { joinAnd } from "../../common/messages";
 import { printLine, printStyled } from "../../common/print";
+import type { UpResult } from "../../operations/up";
 import type { Verification } from "../../operations/verify";
 import type { PrinterOptions } from "../../verification";
 import { printers, type Format } from "../../verification/printers";
@@ -12,6 +13,16 @@ export { showWait } from "./wait-progress";
 interface PrintOptions extends Pick<PrinterOptions, "verbose" | "verdictFirst"> {
   /** @default "table" */
   readonly format?: Format | undefined;
+}
+
+/** The end of a change. The last lines are the failures, or else the next steps. */
+export function printOutcome({
+  verification,
+  nextSteps,
+}: Pick<UpResult, "verification" | "nextSteps">): ExitCode {
+  if (verification?.isHealthy === true) printVerification(verification);
+  if (nextSteps.length > 0) printLine(["", ...nextSteps].join("\n"));
+  return verification?.isHealthy === false ? printVerification(verification) : EXIT.ok;
 }
 
 export function printVerification(

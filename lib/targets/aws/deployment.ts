@@ -33,6 +33,7 @@ import { readOutputs, surveyStack } from "./survey";
 /** The cluster of a definition on AWS. Its stack is only synthesized when Terraform has to plan. */
 export class AwsDeployment implements Deployment {
   readonly unreachable = [];
+  readonly savedMembers = undefined;
   readonly certificates = () => undefined;
 
   constructor(

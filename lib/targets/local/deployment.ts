@@ -12,7 +12,7 @@ import { ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
 import { memberProcesses } from "../../common/process-identity";
 import { backupsDirOf, stateDirOf } from "../../project/folders";
-import { outputsFile } from "../../project/local-record";
+import { outputsFile, readLocalRecord } from "../../project/local-record";
 import { TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
 import {
   NO_WORK,
@@ -37,6 +37,7 @@ import { LocalRestoreMachines } from "./restore-machines";
 /** A cluster whose members are processes on this machine. */
 export class LocalDeployment implements Deployment {
   readonly unreachable = [];
+  readonly savedMembers: Situation["listed"];
   readonly cancelRestore = () => NO_WORK;
   private readonly stateDir: string;
 
@@ -46,6 +47,7 @@ export class LocalDeployment implements Deployment {
     private readonly io: Progress,
   ) {
     this.stateDir = stateDirOf(cluster.name);
+    this.savedMembers = readLocalRecord(this.stateDir)?.members ?? [];
   }
 
   backups(): BackupStore {

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { urlHost } from "../../cluster/addresses";
 import type { SshLogin, SshMachine } from "../../cluster/cluster";
+import { sshDestination } from "../../cluster/outputs";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { findOnPath } from "../../common/run-program";
@@ -62,14 +63,8 @@ export class SshConnection {
     private readonly login: SshLogin,
   ) {}
 
-  /** Arguments of `ssh` that select the machine. */
   private get destination(): string[] {
-    const { user, port } = this.login;
-    const host = this.machine.sshHost ?? this.machine.address;
-    return [
-      ...(port === undefined ? [] : ["-p", String(port)]),
-      user === undefined ? host : `${user}@${host}`,
-    ];
+    return sshDestination(this.machine, this.login);
   }
 
   /** The command that logs in, for advice. */

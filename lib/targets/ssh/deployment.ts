@@ -32,6 +32,7 @@ import { SshRestore } from "./restore-machines";
 /** A cluster on the user's machines, to which this run is connected. */
 export class SshDeployment implements Deployment {
   readonly cancelRestore = () => NO_WORK;
+  readonly savedMembers: Situation["listed"];
   /** It can install etcd only after {@link preflight}, which finds the architectures. */
   private machines: SshMachines;
 
@@ -41,6 +42,9 @@ export class SshDeployment implements Deployment {
     private readonly io: Progress,
   ) {
     this.machines = new SshMachines(fleet, options, io);
+    // An interrupted restore has already saved the list with the new machines.
+    const isMoving = fleet.record.restore?.phase === "switching" && fleet.former.length > 0;
+    this.savedMembers = isMoving ? [] : fleet.record.members;
   }
 
   get unreachable(): readonly UnreachableMember[] {
@@ -129,9 +133,10 @@ export class SshDeployment implements Deployment {
   restoreMachines(): RestoreMachines {
     const { fleet, machines, io } = this;
     const outside = fleet.unconfirmed.map(({ name }) => name);
-    for (const label of [...unusable(fleet.former).map(({ host }) => host.label), ...outside])
+    const labels = [...unusable(fleet.former).map(({ host }) => host.label), ...outside];
+    if (labels.length > 0)
       io.onLine(
-        `warning: cannot stop ${label}; make sure that it stays off, or clients may use its old data`,
+        `warning: cannot stop ${joinAnd(labels)}; keep former machines off, or clients may use their old data`,
       );
     return new SshRestore(fleet, machines, io);
   }

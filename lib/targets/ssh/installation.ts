@@ -132,21 +132,6 @@ export function installedPaths(cluster: SshCluster): string[] {
   return renderSshFiles(cluster, cluster.members[0]!).map(({ path }) => path);
 }
 
-/** What `uninstall` does, for a machine that cannot be reached now. The record is last, as there. */
-export function cleanUpCommands(cluster: SshCluster): string[] {
-  const { dataDir, oldDataPrefix } = dataPaths(cluster.dataDir);
-  const { binFolder, tlsFolder, releaseFile, startedMarker, recordFile } = MACHINE;
-  const tls = cluster.tls?.pkiFolder === undefined ? [] : [tlsFolder, `${tlsFolder}-cdktf.*`];
-  const binaries = ["etcd", "etcdctl", "etcdutl"].map((name) => `${binFolder}/${name}`);
-  return [
-    `sudo systemctl disable --now etcd.service ${BACKUP_TIMER}`,
-    `sudo mv -T ${dataDir} ${oldDataPrefix}$(date -u +%Y%m%dT%H%M%SZ)`,
-    `sudo rm -rf ${[...installedPaths(cluster), ...binaries].join(" ")}`,
-    `sudo rm -rf ${[...tls, MACHINE.copyStateFolder, releaseFile, startedMarker, recordFile].join(" ")}`,
-    "sudo systemctl daemon-reload",
-  ];
-}
-
 export const hasFile = ({ checksums }: Installed, path: string, content: string): boolean =>
   checksums.split("\n").includes(`${sha256(content)}  ${path}`);
 

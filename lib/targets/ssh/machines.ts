@@ -17,6 +17,7 @@ import { failureTolerance, hasManagedPki } from "../../cluster/cluster";
 import { tarballUrl, type Architecture } from "../../cluster/etcd-release";
 import { commandFor, quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
+import { joinAnd } from "../../common/messages";
 import type { Progress } from "../../common/print";
 import { keepsTrust, operatorTls } from "../../project/trust";
 import type { ListedMember } from "../../verification/probes/member-status";
@@ -25,7 +26,7 @@ import { changedPairs, installPairs, type Pair } from "./certificates";
 import { isDirectlyReachable } from "./connection";
 import type { Fleet } from "./fleet";
 import type { Facts, Host } from "./host";
-import { cleanUpCommands, Installation, wantedTrust } from "./installation";
+import { Installation, wantedTrust } from "./installation";
 import { clientUrlOf } from "./network";
 
 /** Exit code of `timeout`. */
@@ -319,26 +320,18 @@ export class SshMachines implements Machines {
     }
     if (!this.hasQuorum) return;
     const gone = fleet.former.filter((host) => !fleet.isRecordedMember(host));
-    const reachable = gone.filter((host) => fleet.isOwn(host));
-    for (const host of gone) {
-      if (fleet.own.includes(host)) {
-        await fleet.unlessBroken(host, fleet.uninstall(host, "set_data_aside"));
-        onLine(
-          fleet.own.includes(host)
-            ? `warning: ${host.label} keeps its data and private keys: cannot uninstall etcd`
-            : `${host.label}: uninstalled etcd, and kept its data in ${fleet.cluster.dataDir}`,
-        );
-      } else if (host.failure !== undefined)
-        [
-          `warning: ${host.label} keeps its data and private keys: ${host.failure.message}`,
-          `  if the machine returns, uninstall etcd there with these commands, which keep the data:`,
-          ...cleanUpCommands(fleet.cluster).map((command) => `    ${command}`),
-        ].forEach((line) => onLine(line));
+    const lost = gone.filter((host) => !fleet.isOwn(host));
+    for (const host of gone.filter((one) => fleet.isOwn(one))) {
+      await fleet.unlessBroken(host, fleet.uninstall(host, "set_data_aside"));
+      if (fleet.isOwn(host)) lost.push(host);
+      else onLine(`${host.label}: uninstalled etcd, and kept its data in ${fleet.cluster.dataDir}`);
     }
-    this.warnAboutKeys([
-      ...this.emptied,
-      ...gone.filter((host) => fleet.isOwn(host) || !reachable.includes(host)),
-    ]);
+    const installed = lost.filter((host) => host.failure !== undefined || fleet.isOwn(host));
+    if (installed.length > 0)
+      onLine(
+        `warning: etcd, its data and its keys remain on ${joinAnd(installed.map(({ machine }) => machine.address))}: see docs/ssh.md#clean-up-a-former-machine`,
+      );
+    this.warnAboutKeys([...this.emptied, ...lost]);
     fleet.former = fleet.former.filter((host) => !gone.includes(host));
     await fleet.save();
   }

@@ -42,6 +42,7 @@ export const oneReplaced: Drill = {
       expect(refusal.output).toMatch(/error: the cluster is being changed by .* on \S+ \(pid \d+, since /);
     expect(created(output)).toEqual([name]);
     expect(output).toContain("cluster demo is healthy");
+    expect(output).not.toMatch(/for production|still to do/);
     note("`up` names the first run, and changes nothing");
   },
 };
@@ -106,11 +107,12 @@ export const grownAndShrunk: Drill = {
     );
     await lab.network.endPartitions();
     expect(created(await succeeds(growing)).toSorted()).toEqual(["etcd-3", "etcd-4"]);
+    expect((await growing).output).toMatch(/still to do:[^]*share the definition and pki\/demo /);
     note(`etcd-3: ${refusal()}`);
     expect(await memberList(lab)).toEqual(["etcd-0", "etcd-1", "etcd-2", "etcd-3", "etcd-4"]);
 
     await lab.define({ members: 3 });
-    await succeeds(lab.change("up"));
+    expect(await succeeds(lab.change("up"))).toMatch(/still to do:[^]*share the definition with /);
     expect(await memberList(lab)).toEqual(["etcd-0", "etcd-1", "etcd-2"]);
     expect(instanceIds(lab)).toEqual(before);
   },

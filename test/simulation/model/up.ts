@@ -65,6 +65,7 @@ function deploymentOf(project: Project, run: Run): Deployment {
       }),
     }),
     unreachable: [],
+    savedMembers: undefined,
     cancelRestore: () => NO_WORK,
     certificates: notModelled,
     restoreMachines: notModelled,

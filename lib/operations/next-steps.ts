@@ -1,0 +1,63 @@
+/** What the user has to do outside of the cluster, as lines for the end of `up`, `roll` and `restore`. */
+import type { Cluster } from "../cluster/cluster";
+import { outputsOf, sshDestination, type ClusterOutputs, type MemberOutput } from "../cluster/outputs";
+import { TRAITS } from "../cluster/traits";
+import { quotedCommand } from "../common/advice";
+import { joinAnd } from "../common/messages";
+import type { ListedMember } from "../verification/probes/member-status";
+
+const TEAMS = "docs/certificates.md#teams-and-ci";
+
+export function afterFirstDeploy({ target, etcd: { backup }, tls }: Cluster): string[] {
+  if (TRAITS[target].isOnThisMachine) return [];
+  const backups = backup === undefined ? "take backups, and copy them" : "copy the backups";
+  return [
+    backup?.copyCommand === undefined ? `${backups} to a second place: see docs/backups.md` : [],
+    `run ${quotedCommand("maintain")} every night: see docs/maintenance.md`,
+    "set up alerts: see docs/monitoring.md",
+    tls?.pkiFolder === undefined ? [] : `back up ${tls.pkiFolder}, and share it with your team: see ${TEAMS}`,
+  ]
+    .flat()
+    .map((step) => `for production, ${step}`);
+}
+
+/**
+ * docs/runbook.md has the same list.
+ *
+ * @param before the member list before the change; empty if no machine had the cluster
+ * @returns nothing if the addresses are the same
+ */
+export function afterMove(
+  cluster: Cluster,
+  before: readonly ListedMember[],
+  { members, learners, ssh }: ClusterOutputs = outputsOf(cluster),
+): string[] {
+  const { target, etcd, tls } = cluster;
+  const { isOnThisMachine } = TRAITS[target];
+  // If a run was interrupted while a member joined, that member is a learner, and its steps were not printed.
+  const settled = before.filter(({ name, isLearner }) => !isLearner || learners.includes(name));
+  const added = members.filter((member) => !settled.some((listed) => isAt(listed, member)));
+  const hasLeft = before.some((listed) => !members.some((member) => isAt(listed, member)));
+  if ((added.length === 0 && !hasLeft) || (isOnThisMachine && before.length === 0)) return [];
+  const steps = [`give all clients the new endpoints, which ${quotedCommand("connect")} prints`];
+  if (cluster.members[0]?.metricsUrl !== undefined)
+    steps.push(
+      `run ${quotedCommand("monitoring")} with your usual options, and reload Prometheus with the new files`,
+    );
+  if (etcd.backup?.copyCommand !== undefined && ssh !== undefined && added.length > 0)
+    steps.push(
+      `install the program and the credentials for copyCommand on ${joinAnd(added.map(({ name }) => name))}`,
+    );
+  for (const member of added)
+    if (ssh !== undefined && member.hostKey === undefined)
+      steps.push(
+        `for other checkouts, set hostKey of ${member.name}: \`ssh ${sshDestination(member, ssh).join(" ")} cat /etc/ssh/ssh_host_ed25519_key.pub\``,
+      );
+  const keys = tls?.pkiFolder === undefined || added.length === 0 ? "" : ` and ${tls.pkiFolder}`;
+  if (!isOnThisMachine) steps.push(`share the definition${keys} with other checkouts: see ${TEAMS}`);
+  return ["the members' addresses have changed; still to do:", ...steps.map((step) => `  - ${step}`)];
+}
+
+/** etcd lists the client URL of a member only after it has started. */
+const isAt = ({ clientUrls, peerUrls }: ListedMember, { endpoint, peerUrl }: MemberOutput): boolean =>
+  clientUrls.length === 0 ? peerUrls.includes(peerUrl) : clientUrls.includes(endpoint);
