@@ -12,6 +12,18 @@ export const CA_ENDS_SOON_MS = 180 * DAY_MS;
 export const beginOf = (certificate: X509Certificate): Date => new Date(certificate.validFrom);
 export const endOf = (certificate: X509Certificate): Date => new Date(certificate.validTo);
 
+/** Our certificates are backdated, because the clock of the machine that issues them may be ahead. */
+export const BACKDATED_MS = 3_600_000;
+
+/**
+ * The `tls.lifetime` with which a certificate was issued, in milliseconds. That is at least a minute, so a shorter
+ * certificate is from a different CA, and counts in full.
+ */
+export function lifetimeOf(certificate: X509Certificate): number {
+  const validMs = +endOf(certificate) - +beginOf(certificate);
+  return validMs < BACKDATED_MS + 60_000 ? validMs : validMs - BACKDATED_MS;
+}
+
 /** Whole days; negative if `end` has passed. */
 export const daysUntil = (end: Date, now: Date): number =>
   Math.floor((end.getTime() - now.getTime()) / DAY_MS);
@@ -22,8 +34,7 @@ export const daysUntil = (end: Date, now: Date): number =>
  * (https://cert-manager.io/docs/usage/certificate/#reissuance-triggered-by-expiry-renewal).
  */
 export function renewalOf(certificate: X509Certificate, soonMs = ENDS_SOON_MS): Date {
-  const end = endOf(certificate).getTime();
-  return new Date(end - Math.min(soonMs, (end - beginOf(certificate).getTime()) / 3));
+  return new Date(+endOf(certificate) - Math.min(soonMs, lifetimeOf(certificate) / 3));
 }
 
 /** Whether the certificate should be renewed: see {@link renewalOf}. */

@@ -1,11 +1,10 @@
 /** What is due for renewal in `pki/`, for runs without a person. */
-import { endsSoon, formatDay, isSignedByAny, namesOf } from "../certificates/facts";
+import { endsSoon, formatDay, isSignedByAny, lifetimeOf, namesOf } from "../certificates/facts";
 import type { Advice } from "../certificates/files";
 import { OPERATOR } from "../cluster/pki-layout";
 import { endsWithItsCa, examineLeaf } from "./examine";
 import { authoritiesOf, type ListedCertificate } from "./inventory";
 import { clientPlan, memberPlans, type LeafPlan, type Pki } from "./plan";
-import { lifetimeOf } from "./profile";
 
 /**
  * The certificates of these members and of the operator that are due. They keep their names and lifetime, because the

@@ -1,7 +1,7 @@
 /** Certificates and keys as they are on disk, and what is wrong with them. */
 import type { X509Certificate } from "node:crypto";
 import { join } from "node:path";
-import { canonicalName, endOf, isSignedBy, namesOf } from "../certificates/facts";
+import { canonicalName, endOf, isSignedBy, lifetimeOf, namesOf } from "../certificates/facts";
 import {
   certificateProblems,
   isPemFile,
@@ -15,7 +15,7 @@ import { formatDays } from "../cluster/units";
 import { isOpenToOthers } from "./files";
 import type { Signer } from "./make-certificate";
 import type { AuthorityPlan, LeafPlan, Pki } from "./plan";
-import { lifetimeOf, usagesOf } from "./profile";
+import { usagesOf } from "./profile";
 
 /** A CA. */
 export interface Authority {
@@ -105,7 +105,7 @@ export function withRemovedNames(leaf: Leaf): Leaf {
 /** Reports a certificate from before an edit of `tls.lifetime`. It is still valid, so this needs no missing CA key. */
 export function withOtherLifetime(leaf: Leaf, authority: Authority, { lifetimeMs }: Pki): Leaf {
   const { plan, certificate, problems } = leaf;
-  if (lifetimeMs === undefined || !certificate || !authority.signer || problems.length > 0) return leaf;
+  if (!certificate || !authority.signer || problems.length > 0) return leaf;
   const actualMs = lifetimeOf(certificate);
   // Certificates have no fractions of seconds.
   if (

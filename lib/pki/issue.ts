@@ -39,7 +39,6 @@ import {
 import { createAuthority, createLeaf, validityFrom } from "./make-certificate";
 import { authorityProblems, leafProblems, otherTargetProblems } from "./mistakes";
 import { PLANES, planPki, type LeafPlan, type Pki, type PkiOptions, type Plane } from "./plan";
-import { LEAF_LIFE_MS } from "./profile";
 import { rotationOf, withOldCaProblem } from "./rotation-state";
 
 /** What was done with a certificate and its key. */
@@ -346,11 +345,7 @@ function foldersOf(pki: Pki): Set<string> {
 /** @returns when the new certificate expires */
 async function writeLeaf(plan: LeafPlan, { signer }: Authority, pki: Pki): Promise<Date> {
   if (signer === undefined) throw new TypeError(`no CA key to sign ${plan.certFile}`);
-  const life = validityFrom(
-    pki.now,
-    plan.lifetimeMs ?? pki.lifetimeMs ?? LEAF_LIFE_MS,
-    endOf(signer.certificate),
-  );
+  const life = validityFrom(pki.now, plan.lifetimeMs ?? pki.lifetimeMs, endOf(signer.certificate));
   const pem = await createLeaf(plan, life, signer);
   replaceLeaf(absolute(plan, pki), pem);
   return endOf(new X509Certificate(pem.certificate));

@@ -1,11 +1,11 @@
 import { generateKeyPair, randomBytes, webcrypto, type KeyObject, type X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { promisify } from "node:util";
-import { canonicalName, CURVES } from "../certificates/facts";
+import { BACKDATED_MS, canonicalName, CURVES } from "../certificates/facts";
 import { ExternalError } from "../common/errors";
 import { lazyRequire } from "../common/lazy-require";
 import type { LeafPlan } from "./plan";
-import { BACKDATED_MS, CA_LIFE_MS, usagesOf } from "./profile";
+import { CA_LIFE_MS, usagesOf } from "./profile";
 
 export interface PemPair {
   readonly certificate: string;

@@ -9,7 +9,7 @@ import {
 } from "../cluster/pki-layout";
 import { UsageError } from "../common/errors";
 import { pkiAdvice, type PkiAdvice } from "./advice";
-import type { LeafPurpose } from "./profile";
+import { LEAF_LIFE_MS, type LeafPurpose } from "./profile";
 
 /** Connections from clients, and between members. Each has its own CA, so that a client cannot act as a member. */
 export type Plane = (typeof PLANES)[number];
@@ -46,8 +46,8 @@ export interface PkiOptions {
 export interface Pki {
   readonly projectDir: string;
   readonly now: Date;
-  /** `tls.lifetime`, if the definition sets it. */
-  readonly lifetimeMs: number | undefined;
+  /** `tls.lifetime`, or its default. */
+  readonly lifetimeMs: number;
   readonly clusterName: string;
   readonly target: Target;
   readonly advice: PkiAdvice;
@@ -67,7 +67,7 @@ export function planPki(cluster: Cluster, options: PkiOptions = {}): Pki {
   return {
     projectDir,
     now,
-    lifetimeMs: cluster.tls?.lifetimeMs,
+    lifetimeMs: cluster.tls?.lifetimeMs ?? LEAF_LIFE_MS,
     clusterName,
     target,
     advice: pkiAdvice(cluster),

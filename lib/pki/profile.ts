@@ -1,5 +1,4 @@
-import type { X509Certificate } from "node:crypto";
-import { beginOf, DAY_MS, endOf } from "../certificates/facts";
+import { DAY_MS } from "../certificates/facts";
 import type { Usage } from "../certificates/faults";
 import type { MemberPurpose } from "../cluster/pki-layout";
 
@@ -12,13 +11,6 @@ export type LeafPurpose = MemberPurpose | "client";
  */
 export const CA_LIFE_MS = 3650 * DAY_MS;
 export const LEAF_LIFE_MS = 365 * DAY_MS;
-
-/** Certificates are backdated for machines whose clocks are slow. */
-export const BACKDATED_MS = 60_000;
-
-/** The `tls.lifetime` with which a certificate was issued, in milliseconds. */
-export const lifetimeOf = (certificate: X509Certificate): number =>
-  Math.max(BACKDATED_MS, +endOf(certificate) - +beginOf(certificate) - BACKDATED_MS);
 
 /** Members also use their server certificate as clients, to join and to take backups. */
 export function usagesOf(purpose: LeafPurpose): Usage[] {

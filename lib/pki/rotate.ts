@@ -15,7 +15,6 @@ import { absolute, issueWithLock, refuse, type PkiWriteOptions } from "./issue";
 import { createAuthority, createLeaf, validityFrom, type Signer } from "./make-certificate";
 import { authorityProblems, otherTargetProblems } from "./mistakes";
 import { clientPlan, PLANES, planPki, type LeafPlan, type Pki, type Plane } from "./plan";
-import { LEAF_LIFE_MS } from "./profile";
 import { rotationOf, type Rotation, type RotationStep } from "./rotation-state";
 
 type NewCas = Rotation["newCas"];
@@ -141,10 +140,7 @@ async function ensureOperator(signer: Signer, pki: Pki): Promise<void> {
 }
 
 async function issueWithNewCa(leaf: LeafPlan, signer: Signer, pki: Pki): Promise<void> {
-  replaceLeaf(
-    absolute(leaf, pki),
-    await createLeaf(leaf, validityFrom(pki.now, pki.lifetimeMs ?? LEAF_LIFE_MS), signer),
-  );
+  replaceLeaf(absolute(leaf, pki), await createLeaf(leaf, validityFrom(pki.now, pki.lifetimeMs), signer));
 }
 
 /** Lets the new CA sign all certificates from now on, and keeps a copy of the old key. */

@@ -1,6 +1,6 @@
 /** Detects a copy of `pki/` that is older than what the members have. */
 import type { X509Certificate } from "node:crypto";
-import { beginOf, endOf, formatTime, isSignedBy } from "../certificates/facts";
+import { BACKDATED_MS, beginOf, endOf, formatTime, isSignedBy } from "../certificates/facts";
 import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import type { MemberPurpose } from "../cluster/pki-layout";
 import { commandFor } from "../common/advice";
@@ -8,7 +8,6 @@ import { UsageError } from "../common/errors";
 import { examineLeaf } from "../pki/examine";
 import { authoritiesOf } from "../pki/inventory";
 import { planPki, type PkiOptions } from "../pki/plan";
-import { BACKDATED_MS } from "../pki/profile";
 import { rotationOf } from "../pki/rotation-state";
 
 /** A certificate that a member has. It is untrusted input. */

@@ -1,13 +1,11 @@
 /** Extra names, and a colleague's old copy of `pki/`. The tests share one cluster and run in this order. */
-import { createPrivateKey, X509Certificate } from "node:crypto";
+import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parseCluster } from "../../lib/cluster/define";
 import { packageRoot } from "../../lib/common/package-root";
 import { ensurePki } from "../../lib/pki/issue";
-import { createLeaf } from "../../lib/pki/make-certificate";
-import { planPki } from "../../lib/pki/plan";
 import { daysFromNow } from "../pki/pki-project";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { labProblem } from "./image/requirements";
@@ -71,18 +69,17 @@ describe("certificates", { timeout: STEP_MS, skip: labProblem() !== undefined },
     await useFolder("current");
   });
 
-  test("up: installs a newer certificate with a shorter life", async () => {
-    const plan = planPki(await cluster()).leaves[0]!;
-    const signer = {
-      certificate: new X509Certificate(await read("pki/prod/client-ca.crt")),
-      key: createPrivateKey(await read("pki/prod/client-ca.key")),
-    };
-    const validity = { notBefore: new Date(Date.now() - 60_000), notAfter: daysFromNow(60) };
-    const { certificate, key } = await createLeaf(plan, validity, signer);
-    await lab.write(plan.certFile, certificate);
-    await lab.write(plan.keyFile, key);
-    await underLoad(lab, () => up(lab));
-    expect(await installed("etcd01")).toBe(certificate.trim());
+  test("up: installs certificates with a shorter tls.lifetime, and with the default after its removal", async () => {
+    const daysLeft = async () =>
+      (Date.parse(new X509Certificate(await installed("etcd01")).validTo) - Date.now()) / 86_400_000;
+    await underLoad(lab, async () => {
+      await lab.define({ tls: { lifetime: "60d" } });
+      await up(lab);
+      expect(await daysLeft()).toBeCloseTo(60, 0);
+      await lab.define({ tls: undefined });
+      await up(lab);
+      expect(await daysLeft()).toBeCloseTo(365, 0);
+    });
   });
 
   test("up: adds and removes extra names without a restart", async () => {

@@ -164,9 +164,9 @@ describe("alerts", { timeout: 600_000 }, () => {
     const [left] = await prometheus.query(
       "min(cdktf_etcd_verify_certificate_expiry_timestamp_seconds) - time()",
     );
-    // Certificates are backdated by a minute here, so they are due 80 s before they expire.
-    expect(left?.value).toBeGreaterThan(20);
-    expect(left?.value).toBeLessThanOrEqual(40);
+    // They are due 60 s before they expire, and the alert fires after half of that time.
+    expect(left?.value).toBeGreaterThan(10);
+    expect(left?.value).toBeLessThanOrEqual(30);
     await cluster.run("maintain");
     await prometheus.untilResolved("EtcdCertificateNotRenewed");
   });

@@ -36,15 +36,15 @@ describe("pki init: the first run", () => {
     }
   });
 
-  test("creates CAs for ten years and other certificates for one, backdated by a minute", async () => {
+  test("creates CAs for ten years and other certificates for one, backdated by an hour", async () => {
     const begin = Date.now();
     const project = await PkiProject.withCertificates();
     const { clientCa, peerCa, server, peer, client } = project.layout;
     const all = [clientCa, peerCa, server("etcd-0"), peer("etcd-0"), server("etcd-1"), client("operator")];
     const certificates = all.map((files) => project.certificate(files));
     const days = certificates.map(({ validFrom, validTo }) => {
-      expect(Date.parse(validFrom)).toBeGreaterThan(begin - 62_000);
-      expect(Date.parse(validFrom)).toBeLessThan(Date.now() - 58_000);
+      expect(Date.parse(validFrom)).toBeGreaterThan(begin - 3_602_000);
+      expect(Date.parse(validFrom)).toBeLessThan(Date.now() - 3_598_000);
       return Math.round((Date.parse(validTo) - Date.parse(validFrom)) / MS_PER_DAY);
     });
     expect(days).toEqual([3650, 3650, 365, 365, 365, 365]);

@@ -70,22 +70,28 @@ test("pki renew: keeps certificates that expire with their CA", async () => {
   expect(await renew(project)).toEqual([]);
 });
 
-test("pki renew: renews certificates in the last third of tls.lifetime", async () => {
-  const cluster = onLocal({ members: 1, tls: { lifetime: "9d" } });
-  const project = await PkiProject.withCertificates(cluster);
-  const after = (days: number) =>
-    renewCertificates(cluster, {}, { projectDir: project.folder, now: daysFromNow(days) });
-  expect(await after(5.9)).toEqual([]);
-  const ends = (await after(6.1)).map(({ endsAt }) => (endsAt.getTime() - Date.now()) / MS_PER_DAY);
-  expect(ends).toEqual(Array(4).fill(expect.closeTo(15.1)));
-});
+test.each([1, 30, 60, 12_960])(
+  "pki renew: renews in the last third of a lifetime of %i min",
+  async (minutes) => {
+    const cluster = onLocal({ members: 1, tls: { lifetime: `${minutes}m` } });
+    const [project, start] = [PkiProject.create(), Date.parse("2026-01-01")];
+    const at = (percent: number): Date => new Date(start + percent * minutes * 600);
+    await project.ensure(cluster, { now: at(0) });
+    const after = (percent: number) =>
+      renewCertificates(cluster, {}, { projectDir: project.folder, now: at(percent) });
+    expect(await after(65)).toEqual([]);
+    expect((await after(70)).map(({ endsAt }) => endsAt)).toEqual(Array(4).fill(at(170)));
+  },
+);
 
-test("tls.lifetime: an edit renews the certificates once, and only with the CA keys", async () => {
+test("tls.lifetime: an edit or its removal renews the certificates once, and only with the CA keys", async () => {
   const project = await PkiProject.withCertificates(CLUSTER);
-  const reasons = async (lifetime: string) =>
+  const reasons = async (lifetime?: string) =>
     (await project.ensure(onLocal({ members: 1, tls: { lifetime } }))).flatMap(({ reason }) => reason ?? []);
   expect(await reasons("90d")).toEqual(Array(4).fill("has a lifetime of 365d, not 90d"));
   expect(await reasons("90d")).toEqual([]);
+  expect(await reasons()).toEqual(Array(4).fill("has a lifetime of 90d, not 365d"));
+  expect(await reasons()).toEqual([]);
   expect(await reasons("3650d")).toHaveLength(4);
   expect(await reasons("3650d")).toEqual([]);
   for (const { keyFile } of [project.layout.clientCa, project.layout.peerCa]) rmSync(project.path(keyFile));

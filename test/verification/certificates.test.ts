@@ -54,13 +54,17 @@ test.each<[string, IssueOptions, string]>([
   expect(await findingsFor(options)).toEqual([finding]);
 });
 
-// 30 days before the certificate expires, or after two thirds of a shorter lifetime.
+// 30 days before the certificate expires, or after two thirds of a shorter lifetime, without the backdated hour.
 test.each([
   ["2027-01-01", "2026-12-01", "passed: valid for 31 days"],
   ["2027-01-01", "2026-12-03", "warned: expires in 29 days"],
-  ["2026-01-04", "2026-01-02T23:59", "passed: valid for 1 day"],
-  ["2026-01-04", "2026-01-03T00:01", "warned: expires in 23 hours"],
+  ["2026-01-04", "2026-01-03T00:19", "passed: valid for 23 hours"],
+  ["2026-01-04", "2026-01-03T00:21", "warned: expires in 23 hours"],
   ["2026-01-04", "2026-01-03T22:10", "warned: expires in 1 hour"],
+  ["2026-01-01T01:30", "2026-01-01T01:19", "passed: valid for 11 minutes"],
+  ["2026-01-01T01:30", "2026-01-01T01:21", "warned: expires in 9 minutes"],
+  // This one is too short to be backdated.
+  ["2026-01-01T01:00", "2026-01-01T00:41", "warned: expires in 19 minutes"],
 ])("certificate valid until %s: renewal is due or not on %s", async (end, now, finding) => {
   expect(await findingsFor({ notAfter: at(end) }, { now })).toEqual([expect.stringContaining(finding)]);
 });

@@ -2,7 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
-import { beginOf, endOf, endsSoon, namesOf } from "../../certificates/facts";
+import { beginOf, endOf, endsSoon, lifetimeOf, namesOf } from "../../certificates/facts";
 import { isPemFile, readPemFile, tlsProblems, type Advice } from "../../certificates/files";
 import { certificatesIn } from "../../certificates/pem";
 import { MACHINE_TLS_FOLDER, MEMBER_CERTIFICATES, pkiLayout } from "../../cluster/pki-layout";
@@ -10,7 +10,6 @@ import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import type { Progress } from "../../common/print";
 import { PLANES } from "../../pki/plan";
-import { lifetimeOf } from "../../pki/profile";
 import { refuseOutdatedFolder, type DeployedCertificate } from "../../project/outdated-pki";
 import { hashOf, isAcceptedBy, keepsTrust } from "../../project/trust";
 import type { MemberCertificates, OpenOptions } from "../target";

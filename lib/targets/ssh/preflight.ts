@@ -7,7 +7,6 @@ import { quotedCommand } from "../../common/advice";
 import { renderColumns } from "../../common/columns";
 import { ExternalError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
-import { BACKDATED_MS } from "../../pki/profile";
 import { sshRecordFile } from "../../project/folders";
 import { backupFolderOf } from "../../rendering/backup-files";
 import { dataPaths, MACHINE } from "../../rendering/machine-layout";
@@ -35,6 +34,8 @@ const SLOW_DISK_MS = 10;
 const DISK_WRITES = 20;
 /** etcd warns about more than this: "prober found high clock drift". */
 const MAX_CLOCK_DIFFERENCE_MS = 1000;
+/** This computer dates certificates and backups, so its clock must also be close to those of the machines. */
+const MAX_CLOCK_BEHIND_MS = 30_000;
 
 /**
  * Checks the machines in the definition. What only degrades a member that already has data is a warning, so that it
@@ -322,8 +323,7 @@ function clockProblems(surveys: readonly HostSurvey[]): HostProblem[] {
     ];
     if (Math.max(aheadMs, behindMs) > MAX_CLOCK_DIFFERENCE_MS)
       return off(maxAheadMs - best!.maxAheadMs, best!.host.label);
-    // New certificates would not be valid yet.
-    return maxAheadMs < -BACKDATED_MS / 2 ? off(maxAheadMs, "this computer") : [];
+    return maxAheadMs < -MAX_CLOCK_BEHIND_MS ? off(maxAheadMs, "this computer") : [];
   });
 }
 
