@@ -53,11 +53,11 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
       },
     ],
     [
-      "too little memory, a small and slow disk, no systemd and a closed data folder",
+      "too little memory, a small and slow disk, no systemd and closed folders",
       {
         etcd01: [faults.littleMemory, faults.smallDisk, faults.slowDisk],
         etcd02: [faults.noSystemd],
-        etcd03: [faults.closedDataFolder],
+        etcd03: [faults.closedDataFolder, faults.closedEtcFolder],
       },
     ],
   ])("up: reports %s at once, and changes nothing", async (_title, byMachine) => {

@@ -59,6 +59,13 @@ describe.skipIf(!isRoot)("scripts of the ssh target", () => {
     }
   });
 
+  test("closed_folders: checks the way to your own certificates, and accepts the group before its user", async () => {
+    const output = await run(`mkdir -p /etc/etcd; cd /etc/etcd; mkdir -m 0750 live 'old keys' shared
+      ln -s '../old keys/a.key' live/a.key; chgrp etcd shared; setpriv() { false; }
+      closed_folders /etc/etcd/{live,shared,missing}/a.key`);
+    expect(output).toBe("tag closedFolders /etc/etcd/live\n/etc/etcd/old keys\0");
+  });
+
   // The preflight would take a member in a crash loop for another program, and refuse to repair it.
   test.each([
     ["ends", "open 2380; systemctl() { close 2380; }"],

@@ -18,11 +18,11 @@ export function refuseOtherDataFolder(fleet: Fleet): void {
   }
 }
 
-/** From the facts of `check_data_folder`. */
+/** From the facts of `check_data_folder` and `closed_folders`. */
 export function* dataFolderProblems(
   fleet: Fleet,
   host: Host,
-  { openDataFolder, closedDataFolder, dataEntries = "" }: Facts,
+  { openDataFolder, closedFolders = "", dataEntries = "" }: Facts,
   isNew: boolean,
 ): Iterable<Problem> {
   const { dataDir } = fleet.cluster;
@@ -39,10 +39,10 @@ export function* dataFolderProblems(
       remedy: `if nothing else uses it, run \`sudo chown root: ${quoteForShell(openDataFolder)} && sudo chmod go-w ${quoteForShell(openDataFolder)}\``,
       isWarning: !isNew,
     };
-  if (closedDataFolder !== undefined)
+  // Even for a running member, this is not just a warning: it would not start again.
+  for (const folder of closedFolders.split("\n").filter(Boolean))
     yield {
-      message: `the user etcd cannot enter ${closedDataFolder}`,
-      remedy: `run \`sudo chmod o+x ${quoteForShell(closedDataFolder)}\``,
-      isWarning: !isNew,
+      message: `the user etcd cannot enter ${folder}`,
+      remedy: `check that no secret in it is world-readable, then run \`sudo chmod o+x ${quoteForShell(folder)}\``,
     };
 }

@@ -61,6 +61,7 @@ export async function preflight(
         ["survey", ...paths],
         lookUp(cluster),
         ["check_data_folder"],
+        ["closed_folders", ...givenCertificates(cluster, host)],
         ["listeners", ...portsOf(cluster)],
         ["check_backup_folder", backupFolderOf(cluster).folder],
         ...(isNew(host) ? [["measure_disk", DISK_WRITES]] : []),

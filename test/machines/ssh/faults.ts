@@ -70,6 +70,12 @@ export const smallDisk = dataDisk("only 100 MiB of disk space", "size=100m,mode=
 
 export const closedDataFolder = dataDisk("cannot enter /var/lib/etcd", "mode=0700");
 
+export const closedEtcFolder = shellFault(
+  "cannot enter /etc/etcd",
+  "mkdir -m 0700 /etc/etcd",
+  "rmdir /etc/etcd",
+);
+
 export const readOnlyDisk = mountOption("read-only", "/var/lib", "ro");
 
 export const noexec = (folder: string): Fault => mountOption("noexec", folder, "noexec");
