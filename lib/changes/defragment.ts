@@ -34,6 +34,8 @@ interface DefragmentOptions extends WaitOptions {
 const CALL_TIMEOUT_MS = 3_600_000;
 /** If less of a database is free, it is not worth the pause. */
 const MIN_FREE_PERCENT = 5;
+/** Besides the copy, etcd needs room for the next file of its write-ahead log. */
+const LOG_FILE_BYTES = 64e6;
 
 /**
  * Defragments one member at a time, the leader last. A member does not respond while it is defragmented, so the leader
@@ -80,10 +82,12 @@ export async function defragment(
     }
     if (before.isLeader) await handOver(member, client, listed);
     const startedAt = performance.now();
-    await member.call((etcd, call) => etcd.maintenance.defragment(call), {
-      callTimeoutMs: CALL_TIMEOUT_MS,
-      needsQuorum: false,
-    });
+    await member
+      .call((etcd, call) => etcd.maintenance.defragment(call), {
+        callTimeoutMs: CALL_TIMEOUT_MS,
+        needsQuorum: false,
+      })
+      .catch((error: unknown) => explainFullDisk(error, name, before));
     const took = humanizeDuration(performance.now() - startedAt);
     const { dbSizeBytes } = await getStatus(member);
     onLine(`${name}: ${size} → ${humanizeBytes(dbSizeBytes)} in ${took}`);
@@ -92,6 +96,19 @@ export async function defragment(
   }
   reportMissed(listed, reached, onLine);
   return results;
+}
+
+/** etcd does not report its free disk space, and keeps a failed copy until it restarts. */
+function explainFullDisk(cause: unknown, name: string, status: MemberStatus): never {
+  if (!(cause instanceof EndpointProblem) || !/no space left|disk quota exceeded/.test(cause.detail))
+    throw cause;
+  const [, file = "member/snap/db.tmp.* in its data directory"] =
+    /^write (.*\/db\.tmp\.\d+): /.exec(cause.message) ?? [];
+  const needed = humanizeBytes((status.dbSizeInUseBytes ?? status.dbSizeBytes) + LOG_FILE_BYTES);
+  throw new ExternalError(`the disk of ${name} is full: defragmenting needs ${needed} of free space`, {
+    remedy: `on ${name}, delete the incomplete copy now: ${file}\nthen make room, and run the same command again`,
+    cause,
+  });
 }
 
 /**

@@ -1,3 +1,4 @@
+import { readdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { processesIn } from "../../scenarios/drivers/local";
 import { CliProject } from "../../support/cli";
@@ -67,4 +68,58 @@ test(
     expect(output, "lost write").toContain("/kept\nyes\n");
   },
   TEST_MS,
+);
+
+/** 112 MB of history, and 28 MB of keys. */
+const FRAGMENT = `
+  head -c 1400000 /dev/zero | tr '\\0' x >value
+  eval "$($CLI connect)"
+  for count in $(seq 100); do etcdctl put "/large/$((count % 20))" <value; done
+  etcdctl compact --physical "$(etcdctl put /kept yes -w fields | sed -n 's/"Revision" : //p')"
+`;
+
+test(
+  "defrag and maintain: name the member whose disk they have filled, the file to delete, and the space needed",
+  async () => {
+    const project = await CliProject.create();
+    await project.succeeds("up");
+    await project.signal("etcd-1", "SIGKILL");
+    const folder = `${project.memberFolder("etcd-1").dataDir}/member/snap`;
+    await project.write(
+      "small-disk.sh",
+      `cp -a "$1" copy; mount -t tmpfs -o size=300m tmpfs "$1"; cp -a copy/. "$1"; $CLI up; ${FRAGMENT}`,
+    );
+    const namespace = process.getuid?.() === 0 ? "-m" : "-rm";
+    const env = { ETCDCTL_COMMAND_TIMEOUT: "60s", ETCDCTL_DIAL_TIMEOUT: "60s" };
+    const setup = await project.shell(`unshare ${namespace} /bin/sh -e small-disk.sh '${folder}'`, { env });
+    expect(setup.code, setup.output).toBe(0);
+    // etcd frees the pages with later commits, and `verify` writes a key.
+    const verify = async () => (await project.run(["verify"])).output;
+    await expect.poll(verify, { timeout: 60_000 }).toMatch(/fragmentation\n[^→]*etcd-1/);
+    const root = `/proc/${project.pid("etcd-1")}/root`;
+    const leaveFree = (megabytes: number): void => {
+      rmSync(`${root}${folder}/filler`, { force: true });
+      const { bavail, bsize } = statfsSync(root + folder);
+      writeFileSync(`${root}${folder}/filler`, Buffer.alloc(bavail * bsize - megabytes * 1e6));
+    };
+
+    leaveFree(10);
+    let neededMb = 0;
+    for (const command of ["defrag", "maintain"]) {
+      const { code, output } = await project.run([command]);
+      console.log(output);
+      expect(code).toBeGreaterThan(0);
+      const advice =
+        /the disk of etcd-1 is full: defragmenting needs (\d+) MB.*\n +on etcd-1, delete .*?: (.*)/;
+      expect(output).toMatch(advice);
+      const [, needed, file = ""] = advice.exec(output)!;
+      rmSync(root + file);
+      expect(readdirSync(root + folder).join()).not.toContain("db.tmp");
+      neededMb = Number(needed);
+    }
+    leaveFree(neededMb);
+    expect(await project.succeeds("maintain")).toMatch(/defragmentation +ok +freed .*etcd-1/);
+    expect(await project.succeeds("etcdctl", "get", "/kept"), "lost write").toContain("yes");
+  },
+  2 * TEST_MS,
 );
