@@ -34,7 +34,8 @@ async function checkBackups(context: CheckContext): Promise<Finding[]> {
   } catch (error) {
     return [
       warned(
-        `cannot read the backups: ${reasonOf(error)}`,
+        // A reason is printed as a paragraph, and the rest of an error may be a table or a list.
+        `cannot read the backups: ${reasonOf(error).replace(/:?\n.*/s, "")}`,
         `Run ${quotedCommand("backup")} for details. Without access to them, use --skip snapshot-age.`,
       ),
     ];
