@@ -62,6 +62,8 @@ export function foundEtcd(etcd: string, release: string, origin: EtcdOrigin, sou
 export interface SourceAnswer {
   readonly found?: FoundEtcd;
   readonly misses: readonly string[];
+  /** Whether the misses are normal, and only matter if no source has etcd. @default false */
+  readonly isQuiet?: boolean;
 }
 
 export type EtcdFinder = (search: EtcdSearch) => Promise<SourceAnswer>;

@@ -58,10 +58,13 @@ export async function fromCache(search: EtcdSearch): Promise<SourceAnswer> {
     const problem =
       releaseMismatch(release, search.release) ?? (await deleteIfDamaged(etcd, release, search));
     if (problem === undefined)
-      return { found: foundEtcd(etcd, release, "cache", `the cache (${CACHED_ORIGINS[origin]})`), misses };
+      return {
+        found: foundEtcd(etcd, release, "cache", `the cache (${CACHED_ORIGINS[origin]})`),
+        misses: [],
+      };
     misses.push(`cache: ${etcd} ${problem}`);
   }
-  return { misses: misses.length > 0 ? misses : [`cache: ${cacheDir} is empty`] };
+  return { misses: misses.length > 0 ? misses : [`cache: ${cacheDir} is empty`], isQuiet: true };
 }
 
 async function deleteIfDamaged(
@@ -72,7 +75,9 @@ async function deleteIfDamaged(
   const answer = await readRelease(etcd, search.signal);
   if (answer.release === release) return undefined;
   await rm(join(etcd, ".."), { recursive: true, force: true });
-  return `${answer.problem ?? `is etcd ${answer.release}, not ${release}`}; deleted`;
+  const problem = `${answer.problem ?? `is etcd ${answer.release}, not ${release}`}; deleted`;
+  search.onProgress(`cache: ${etcd} ${problem}`);
+  return problem;
 }
 
 async function entriesOf(cacheDir: string): Promise<{ origin: CachedOrigin; release: string }[]> {

@@ -18,7 +18,7 @@ export async function fromPath(search: EtcdSearch): Promise<SourceAnswer> {
     if (release !== undefined) return { found: foundEtcd(etcd, release, "path", "PATH"), misses };
     misses.push(`PATH: ${etcd} ${problem}`);
   }
-  return { misses: misses.length > 0 ? misses : ["PATH: etcd not found"] };
+  return misses.length > 0 ? { misses } : { misses: ["PATH: etcd not found"], isQuiet: true };
 }
 
 /** Returns the etcd that the members already run. */

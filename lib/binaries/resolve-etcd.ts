@@ -42,6 +42,10 @@ export interface ResolveEtcdOptions {
   readonly path?: string | undefined;
   /** Do not download anything. @default false */
   readonly offline?: boolean | undefined;
+  /** Do not download the distribution's package, which may be from its unstable suite. @default false */
+  readonly withoutPackage?: boolean | undefined;
+  /** Whether the members run on other machines, so that this etcd only checks backups. @default false */
+  readonly isForBackups?: boolean;
   /** Whether the user can change the definition, for advice. @default true */
   readonly hasDefinition?: boolean;
   readonly onProgress?: (line: string) => void;
@@ -124,9 +128,10 @@ async function searchSources(search: EtcdSearch, options: ResolveEtcdOptions): P
   const tried: string[] = [];
   for (const source of options.offline ? LOCAL_SOURCES : SOURCES[search.program]) {
     if (search.signal?.aborted) throw new ExternalError("interrupted while searching for etcd");
-    const { found, misses } = await source(search);
+    if (source === fromPackage && options.withoutPackage === true) continue;
+    const { found, misses, isQuiet = false } = await source(search);
     tried.push(...misses);
-    if (search.program === "etcd") misses.forEach(search.onProgress);
+    if (search.program === "etcd" && !isQuiet) misses.forEach(search.onProgress);
     if (found !== undefined) return found;
   }
   const wanted = search.release ?? `${OLDEST_SUPPORTED_RELEASE} or newer`;
@@ -146,19 +151,21 @@ function downloadableRelease(wanted: string | undefined): string | undefined {
 }
 
 function remedyFor(search: EtcdSearch, options: ResolveEtcdOptions): string {
-  const { release, members, offline } = options;
+  const { release, members, offline, isForBackups = false } = options;
   if (offline)
     return `run ${quotedCommand("up")}, which downloads it before it stops a member, or install it in PATH`;
-  const install = `install ${[search.program, search.release].filter(Boolean).join(" ")} in PATH`;
+  const programs = isForBackups ? "etcd and etcdutl" : search.program;
+  const install = `install ${[programs, search.release].filter(Boolean).join(" ")} in PATH`;
   if (options.hasDefinition === false) return install;
-  const isEtcd = search.program === "etcd";
-  const ways = [install, ...(isEtcd ? ["set local.etcdPath"] : [])];
+  const isForMembers = search.program === "etcd" && !isForBackups;
+  const ways = [install, ...(isForMembers ? ["set local.etcdPath"] : [])];
   if (["linux", "darwin"].includes(process.platform))
     ways.push("set etcd.downloadBaseUrl to a reachable mirror");
-  // Other programs must not be a reason to change the release of a cluster.
-  if (!isEtcd) return joinOr(ways);
-  if (members !== undefined) ways.push("set etcd.release to upgrade all members");
-  else if (release !== undefined) ways.push("remove etcd.release to use any supported release");
+  // Backups and other programs must not be a reason to change the release of a cluster.
+  if (search.program !== "etcd") return joinOr(ways);
+  if (isForMembers && members !== undefined) ways.push("set etcd.release to upgrade all members");
+  else if (isForMembers && release !== undefined)
+    ways.push("remove etcd.release to use any supported release");
   const advice = release === undefined ? "" : adviceToPin(search, release);
   return `${joinOr(ways)}${advice}`;
 }

@@ -14,31 +14,34 @@ export interface EtcdTools {
   readonly release: string;
 }
 
-type Source = Pick<ResolveEtcdOptions, "release" | "sha256" | "downloadBaseUrl">;
+type Source = Pick<ResolveEtcdOptions, "release" | "sha256" | "downloadBaseUrl" | "withoutPackage">;
 
 /** For members on other machines: any installed etcd of their minor version, or else a download of their release. */
 export async function findTools(
   source: Source & { readonly release: string },
   signal: AbortSignal,
 ): Promise<EtcdTools> {
-  const { release, sha256, downloadBaseUrl } = source;
+  const { release, sha256, downloadBaseUrl, withoutPackage } = source;
+  const exact = { release, sha256, downloadBaseUrl, withoutPackage, signal, isForBackups: true };
   const members = { release: minorVersion(release), etcd: undefined };
-  const found = await resolveEtcd({ members, offline: true, signal }).catch(() =>
-    resolveEtcd({ release, sha256, downloadBaseUrl, signal, onProgress: printNotice }),
-  );
+  const found = await resolveEtcd({ members, offline: true, signal })
+    // The cache has the programs of an own checksum only under that checksum.
+    .catch(() => resolveEtcd({ ...exact, offline: true }))
+    .catch(() => resolveEtcd({ ...exact, onProgress: printNotice }));
   return withEtcdutl(found, source, signal);
 }
 
 /** Finds or downloads the etcdutl that belongs to an etcd. */
 export async function withEtcdutl(
   found: FoundEtcd,
-  { release, sha256, downloadBaseUrl }: Source,
+  { release, sha256, downloadBaseUrl, withoutPackage }: Source,
   signal: AbortSignal,
 ): Promise<EtcdTools & FoundEtcd> {
   const members = { release: minorVersion(found.release), etcd: found.etcd };
   // Packages of distributions have no etcdutl. Before 3.6, etcdctl has the same snapshot commands.
   const useEtcdctl =
     compareReleases(found.release, "3.6.0") < 0 && !existsSync(join(dirname(found.etcd), "etcdutl"));
-  const options = { release, sha256, downloadBaseUrl, members, signal, onProgress: printNotice };
+  const source = { release, sha256, downloadBaseUrl, withoutPackage };
+  const options = { ...source, members, signal, onProgress: printNotice };
   return { ...found, etcdutl: (await resolveProgram(useEtcdctl ? "etcdctl" : "etcdutl", options)).file };
 }

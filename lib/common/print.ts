@@ -9,8 +9,18 @@ export function printLine(line: string): void {
   process.stdout.write(`${escapeText(line)}\n`);
 }
 
+let printedNotices: Set<string> | undefined;
+
+/** For a command that connects several times, and would print the same warnings each time. */
+export function withoutRepeatedNotices<T>(work: () => Promise<T>): Promise<T> {
+  printedNotices = new Set();
+  return work().finally(() => (printedNotices = undefined));
+}
+
 /** Prints to stderr, because scripts may parse or discard the output. */
 export function printNotice(line: string): void {
+  if (printedNotices?.has(line) === true) return;
+  printedNotices?.add(line);
   process.stderr.write(`${escapeText(line)}\n`);
 }
 

@@ -54,6 +54,11 @@ export interface BackupOptions extends Pick<
   readonly machine?: string | undefined;
 }
 
+interface DrillOptions extends BackupOptions {
+  /** Over SSH and on AWS, fail instead of downloading etcd from Debian or Ubuntu. @default false */
+  readonly withoutPackage?: boolean;
+}
+
 export interface RestoreOptions extends BackupOptions, Pick<ClusterOptions, "lock"> {
   /**
    * The name of a backup, or files. Of several files, the last one with the highest revision is restored.
@@ -105,7 +110,7 @@ const connectionTo = (
 function withContext<T>(
   cluster: Cluster,
   store: BackupStore,
-  options: BackupOptions,
+  options: DrillOptions,
   { signal, onLine }: Io,
   use: (context: BackupContext) => Promise<T>,
 ): Promise<T> {
@@ -115,7 +120,7 @@ function withContext<T>(
       folder,
       signal,
       onLine,
-      tools: await (await targetOf(cluster)).findTools(signal),
+      tools: await (await targetOf(cluster)).findTools(signal, options.withoutPackage),
       withClient: (work) => withMembers(connectionTo(cluster, options), signal, work),
     }),
   );
@@ -230,7 +235,7 @@ export async function getBackup(options: BackupOptions & { readonly to: string }
 
 /** Restores a backup into a temporary etcd on this machine. */
 export async function drillBackup(
-  options: BackupOptions,
+  options: DrillOptions,
   io: Io,
 ): Promise<{ time: string; revision: number; keys: number }> {
   const selection = selectionOf(options);

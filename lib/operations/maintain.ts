@@ -45,6 +45,8 @@ export interface MaintenanceTask {
   readonly summary: string;
   /** What needs a person, and what to do. */
   readonly problems: readonly Advice[];
+  /** The first finding of each check that only warns. */
+  readonly warnings: readonly Advice[];
 }
 
 export interface MaintainIo extends Io {
@@ -52,7 +54,7 @@ export interface MaintainIo extends Io {
   readonly onTask?: ((task: MaintenanceTask) => void) | undefined;
 }
 
-type Result = Pick<MaintenanceTask, "summary"> & { isSkipped?: true; problems?: readonly Advice[] };
+type Result = Partial<Pick<MaintenanceTask, "problems" | "warnings">> & { summary: string; isSkipped?: true };
 type Options = MaintainOptions & Pick<ConnectionOptions, "deployed">;
 
 /** The same wait before each member as in `defrag`. */
@@ -74,9 +76,9 @@ export async function maintain(given: MaintainOptions, io: MaintainIo): Promise<
   const tasks: MaintenanceTask[] = [];
   const run = async (task: MaintenanceTask["task"], work: () => Promise<Result>): Promise<void> => {
     const result = await work().catch((error: unknown) => failure(error, io));
-    const { summary, isSkipped = false, problems = [] } = result;
+    const { summary, isSkipped = false, problems = [], warnings = [] } = result;
     const outcome = problems.length > 0 ? "failed" : isSkipped ? "skipped" : "ok";
-    tasks.push({ task, outcome, summary, problems });
+    tasks.push({ task, outcome, summary, problems, warnings });
     io.onTask?.(tasks.at(-1)!);
   };
   const open = openOptions(options, io, HEALTH_TIMEOUT_MS);
@@ -139,6 +141,7 @@ async function renewCertificates(
       : []),
     ...(installed.length > 0 ? [`installed on ${joinAnd(installed)}`] : []),
   ];
+  if (notInstalled.length > 0) done.push(`cannot check or update ${counted(notInstalled.length, "member")}`);
   const nothing = due.length + problems.length > 0 ? "none renewed" : "none is due";
   return { summary: done.join(", ") || nothing, problems: [...problems, ...notInstalled] };
 }
@@ -175,7 +178,8 @@ function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
 async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
   const { backups } = await listBackups(options, io);
   if (!backups.some(({ kind }) => kind === "regular")) return { summary: "no backup yet", isSkipped: true };
-  const { time, revision, keys } = await drillBackup(options, { ...io, onLine: () => undefined });
+  const quiet = { ...io, onLine: () => undefined };
+  const { time, revision, keys } = await drillBackup({ ...options, withoutPackage: true }, quiet);
   return {
     summary: `restored the backup of ${formatTime(time)}: revision ${revision}, ${formatCount(keys, "key")}`,
   };
@@ -187,17 +191,20 @@ async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
  */
 async function verify(dueBy: Date | undefined, options: Options, io: Io): Promise<Result> {
   const { report, isHealthy } = await verifyCluster(options, io);
-  const problems = report.checks.flatMap(({ id, title, results }) =>
-    groupResults(
-      // A warning about the quota ends in an outage if it is ignored.
-      results.filter(
-        ({ outcome }) => outcome === "failed" || (outcome === "warned" && id === "database-size"),
-      ),
-    ).map(({ subject, reason, remedy = "" }) => ({
-      message: [title, subject ?? [], reason].flat().join(": "),
-      remedy,
-    })),
-  );
+  const [problems, warnings]: [Advice[], Advice[]] = [[], []];
+  for (const { id, title, outcome, results } of report.checks) {
+    const findings = (selected: typeof outcome): Advice[] =>
+      groupResults(results.filter((result) => result.outcome === selected)).map(
+        ({ subject, reason, remedy = "" }) => ({
+          message: [title, subject ?? [], reason].flat().join(": "),
+          remedy,
+        }),
+      );
+    problems.push(...findings("failed"));
+    // A warning about the quota ends in an outage if it is ignored.
+    if (id === "database-size") problems.push(...findings("warned"));
+    else if (outcome === "warned") warnings.push(...findings("warned").slice(0, 1));
+  }
   for (const { purpose, owner, renewAt, expiresAt } of report.certificates ?? [])
     if (dueBy !== undefined && renewAt < dueBy)
       problems.push({
@@ -205,5 +212,5 @@ async function verify(dueBy: Date | undefined, options: Options, io: Io): Promis
         remedy: purpose.endsWith("CA") ? "replace the CA before then" : seeVerify(),
       });
   if (!isHealthy && problems.length === 0) problems.push({ message: verdictOf(report), remedy: seeVerify() });
-  return { summary: `${verdictOf(report)}: ${countsOf(report)}`, problems };
+  return { summary: `${verdictOf(report)}: ${countsOf(report)}`, problems, warnings };
 }

@@ -21,7 +21,7 @@ export interface DeploymentTarget {
   /** The configuration files of a member, the main file first. */
   memberFiles(name: string): readonly MemberFile[];
   /** Finds or downloads etcd and etcdutl for this machine, with the minor version that the definition asks for. */
-  findTools(signal: AbortSignal): Promise<EtcdTools>;
+  findTools(signal: AbortSignal, withoutPackage?: boolean): Promise<EtcdTools>;
   /**
    * Connects to the cluster's machines until `use` has settled.
    *

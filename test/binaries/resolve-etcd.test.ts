@@ -116,6 +116,15 @@ test("release: is downloaded once if PATH has another release", async () => {
   expect(unfinished()).toEqual([]);
 });
 
+test("resolveEtcd: does not report an empty PATH, an empty cache, or other releases in the cache", async () => {
+  await resolve(pinned());
+  expect(lines.join("\n")).not.toMatch(/^(PATH|cache): /m);
+  fakeEtcd(join(cacheDir, "package", "3.7.4", ARCHITECTURE), "3.7.4");
+  lines = [];
+  await resolve(pinned());
+  expect(lines).toEqual([]);
+});
+
 test("cache: programs of an own checksum are used only with this checksum", async () => {
   const { etcd } = await resolve(pinned());
   const members = { release: "3.6", etcd };

@@ -12,6 +12,7 @@ import {
   etcdctl,
   hourlyBackup,
   interrupt,
+  problemRow,
   refuses,
   RESTORE,
   STEP_MS,
@@ -20,7 +21,8 @@ import {
   unitProperty,
   up,
 } from "./ssh/expectations";
-import { SshLab, THREE } from "./ssh/ssh-lab";
+import { noSudo } from "./ssh/faults";
+import { CLI, SshLab, THREE } from "./ssh/ssh-lab";
 
 describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () => {
   stopAfterFailure();
@@ -91,6 +93,51 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
     expect(await up(lab)).toContain("no changes");
   });
 
+  test("maintain: names PATH and a mirror if it cannot download etcd, and does not use Debian's package", async () => {
+    const withoutEtcd = (...args: string[]) =>
+      lab.start([
+        "env",
+        `PATH=${lab.folder}/ssh/bin:/usr/bin`,
+        `CDKTF_ETCD_CACHE_DIR=${lab.folder}/empty`,
+        ...CLI,
+        ...args,
+      ]).result;
+    await shell("sed -i.good 's|downloadBaseUrl: .*|downloadBaseUrl: http://127.0.0.1:9|' cluster.yaml");
+    const { output } = await withoutEtcd("maintain");
+    console.log(output);
+    expect(output).toMatch(
+      /backup drill +failed[^]*install etcd and etcdutl \S+ in PATH or set etcd.downloadBaseUrl/,
+    );
+    expect(output).not.toMatch(/package|etcd\.release|local\.etcdPath|^PATH: /m);
+    expect((await withoutEtcd("backup", "take")).output).toContain("- package: ");
+    expect(await succeeds(lab, "maintain")).toMatch(/backup drill +ok/);
+    await shell("mv cluster.yaml.good cluster.yaml");
+    expect((await withoutEtcd("maintain")).output).toMatch(/backup drill +ok/);
+    expect(await withoutEtcd("backup", "take")).toMatchObject({ code: 0, stderr: "" });
+  });
+
+  test("verify: leaves the table of unusable machines to `backup`, instead of printing it as a paragraph", async () => {
+    for (const name of THREE) await noSudo.cause(lab, name);
+    const [verify, backup] = [await lab.run("verify"), await lab.run("backup")];
+    for (const name of THREE) await noSudo.undo(lab, name);
+    expect(verify.output).toMatch(/cannot use any machine of this cluster\n +→ Run `cdktf-etcd backup/);
+    expect(backup.output).toMatch(/^MACHINE +PROBLEM +FIX$/m);
+  });
+
+  test("restore: refuses while etcd cannot enter its folders, until they are opened as advised", async () => {
+    const folders = ["/etc/etcd", "/usr/local", "/usr/local/bin", "/var/lib/etcd"];
+    // etcd03 has an older bash.
+    await lab.on("etcd03", 'chmod 0700 "$@"', ...folders);
+    await lab.on("etcd01", "chgrp etcd /etc/etcd; chmod 0750 /etc/etcd");
+    await lab.on("etcd02", "chown etcd /etc/etcd; chmod 0700 /etc/etcd");
+    const output = await refuses(lab, RESTORE);
+    await lab.on("etcd02", "chown root /etc/etcd; chmod 0755 /etc/etcd");
+    expect(output).toContain("found 4 problems");
+    for (const folder of folders) expect(output).toMatch(problemRow("etcd03", `cannot enter ${folder} `));
+    for (const [, command = ""] of output.matchAll(/`(sudo chmod o.*)`/g)) await lab.on("etcd03", command);
+    await succeeds(lab, ...RESTORE);
+  });
+
   test("maintain: refuses an outdated pki/, and installs the certificates of the renewal that it names", async () => {
     await shell("rm -r pki/prod; cp -a last-year pki/prod");
     const output = await refuses(lab, ["maintain"]);
@@ -121,7 +168,12 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
   test("maintain: renews the others while a machine is dead, starts no member, and catches up later", async () => {
     await makeDue();
     await lab.machine("etcd02").cutPower();
-    expect(await fails()).toMatch(/installed on etcd01 and etcd03\n {2}etcd02: /);
+    expect(await fails()).toMatch(
+      /installed on etcd01 and etcd03, cannot check or update 1 member\n {2}etcd02: /,
+    );
+    const output = await fails();
+    expect(output).toMatch(/^certificates +failed +cannot check or update 1 member$/m);
+    expect(output.match(/cannot read the backups on etcd02/g)).toHaveLength(1);
     await lab.powerOn("etcd02");
     await lab.on("etcd02", "systemctl stop etcd");
     expect(await fails()).toMatch(/certificates +ok +installed on etcd02\n/);

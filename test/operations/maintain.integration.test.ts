@@ -10,6 +10,7 @@ import { namesOf } from "../../lib/certificates/facts";
 import { ClusterClient } from "../../lib/client";
 import { packageRoot } from "../../lib/common/package-root";
 import type { MaintenanceTask } from "../../lib/operations";
+import { validityFrom } from "../../lib/pki/make-certificate";
 import { clientPlan, planPki } from "../../lib/pki/plan";
 import { withClusterLock } from "../../lib/targets/local/cluster-lock";
 import { daysFromNow, onLocal, reissueFor, withLifetime } from "../pki/pki-project";
@@ -18,8 +19,8 @@ import { stopAfterFailure } from "../support/stop-after-failure";
 
 const plan = planPki(onLocal({ name: "e2e" }));
 const SERVER = plan.layout.server("etcd-2").certFile;
-const DUE = { notBefore: daysFromNow(-345), notAfter: daysFromNow(20) };
-const EXPIRED = { notBefore: daysFromNow(-367), notAfter: daysFromNow(-2) };
+const DUE = validityFrom(daysFromNow(-345), plan.lifetimeMs);
+const EXPIRED = validityFrom(daysFromNow(-367), plan.lifetimeMs);
 
 stopAfterFailure();
 let project: CliProject;
@@ -91,7 +92,8 @@ test("maintain: prints one line for each task, and ignores ETCDCTL_ENDPOINTS", a
   const env = { ETCDCTL_ENDPOINTS: "http://127.0.0.1:1" };
   const { code, stdout, output } = await project.run(["maintain"], { env });
   expect(code, output).toBe(0);
-  expect(stdout.split("\n")).toEqual([
+  // A busy machine has a slow disk.
+  expect(stdout.split("\n").filter((line) => !line.startsWith("  warning: "))).toEqual([
     "certificates     ok       none is due",
     "defragmentation  ok       not needed",
     "backup drill     skipped  no backup yet",
@@ -120,6 +122,20 @@ test("maintain: renews expired certificates with their names and lifetime, and a
   await project.define();
 });
 
+test("maintain: renews certificates that work at once, even if its clock is 10 minutes ahead", async () => {
+  await age(DUE);
+  await project.write(
+    "clock.cjs",
+    `const now = Date.now;
+     Date.now = () => now() + 600_000;
+     Date = new Proxy(Date, { construct: (Real, args) => new Real(...(args.length ? args : [Date.now()])) });`,
+  );
+  const { output } = await project.run(["maintain"], { env: { NODE_OPTIONS: "--require ./clock.cjs" } });
+  expect(output).toContain("renewed 10 certificates");
+  expect(Date.parse(new X509Certificate(read(SERVER)).validTo)).toBeGreaterThan(+daysFromNow(365));
+  await project.succeeds("verify");
+});
+
 test("maintain: leaves the cluster alone while a change is running", async () => {
   await age(DUE);
   const before = read(SERVER);
@@ -135,7 +151,7 @@ test("maintain: names what is due without the CA keys, and runs the other tasks"
   expect(output).toContain(
     "of etcd-0, etcd-1, etcd-2 and operator are due, and are not renewed without the CA",
   );
-  expect(output).toContain("verification ok");
+  expect(output).toMatch(/^verification ok[^]*^ {2}warning: server certificates: .*expires in 19 days/m);
   expect(read(SERVER)).toBe(before);
   await shell("mv peer-ca.key pki/e2e.local");
   await follow(output);

@@ -1,4 +1,4 @@
-import { printLine, printNotice } from "../../common/print";
+import { printLine, printNotice, withoutRepeatedNotices } from "../../common/print";
 import type { MaintainOptions, MaintenanceTask } from "../../operations/maintain";
 import { oneOf } from "../../project/options";
 import type { CliCommand } from "../common-options";
@@ -26,17 +26,18 @@ anything needs a person. It does nothing while a change is running or a restore 
         const isJson = oneOf("--output", output, ["table", "json"]) === "json";
         const { maintain } = await import("../../operations/maintain.js");
         const io = { ...terminalIo({}, signal), onLine: printNotice, onTask: isJson ? undefined : printTask };
-        const tasks = await maintain(options, io);
+        const tasks = await withoutRepeatedNotices(() => maintain(options, io));
         if (isJson) printLine(JSON.stringify(tasks, undefined, 2));
         return tasks.some(({ outcome }) => outcome === "failed") ? EXIT.unhealthy : EXIT.ok;
       }),
     );
 }
 
-function printTask({ task, outcome, summary, problems }: MaintenanceTask): void {
+function printTask({ task, outcome, summary, problems, warnings }: MaintenanceTask): void {
   printLine(`${task.padEnd("defragmentation".length)}  ${outcome.padEnd("skipped".length)}  ${summary}`);
   problems.forEach(({ message, remedy }, index) => {
     printLine(message.replaceAll(/^/gm, "  "));
     if (remedy !== "" && remedy !== problems[index + 1]?.remedy) printLine(remedy.replaceAll(/^/gm, "    "));
   });
+  for (const { message } of warnings) printLine(`  warning: ${message}`);
 }

@@ -59,8 +59,8 @@ export class AwsTarget implements DeploymentTarget {
     return { commands };
   }
 
-  findTools(signal: AbortSignal): Promise<EtcdTools> {
-    return findTools(this.cluster.etcd, signal);
+  findTools(signal: AbortSignal, withoutPackage?: boolean): Promise<EtcdTools> {
+    return findTools({ ...this.cluster.etcd, withoutPackage }, signal);
   }
 
   withBackups<T>(options: OpenOptions, io: Io, use: (store: BackupStore) => Promise<T>): Promise<T> {

@@ -73,8 +73,8 @@ export class SshTarget implements DeploymentTarget {
     );
   }
 
-  findTools(signal: AbortSignal): Promise<EtcdTools> {
-    return findTools(this.cluster.etcd, signal);
+  findTools(signal: AbortSignal, withoutPackage?: boolean): Promise<EtcdTools> {
+    return findTools({ ...this.cluster.etcd, withoutPackage }, signal);
   }
 
   addStack(): never {
