@@ -18,6 +18,8 @@ export interface PemFile {
 
 export interface FileProblem extends Advice {
   readonly kind: "missing" | "unreadable" | "encrypted" | "unusable" | "wrong-key" | Fault["kind"];
+  /** The file that is missing. */
+  readonly path?: string;
   /** The parts of a message that begins with the title of a file. */
   readonly about?: { readonly title: string; readonly fault: string };
 }
@@ -52,7 +54,7 @@ export function readPemFile(path: string, origin?: string, folder = ""): PemFile
     const { code } = error as NodeJS.ErrnoException;
     const remedy = readingRemedy(path, code);
     return code === "ENOENT"
-      ? problemOf("missing", title, "does not exist", remedy)
+      ? { ...problemOf("missing", title, "does not exist", remedy), path }
       : { kind: "unreadable", message: `cannot read ${title}: ${reasonOf(error)}`, remedy };
   }
 }

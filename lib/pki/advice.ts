@@ -1,6 +1,10 @@
 import type { Cluster } from "../cluster/cluster";
 import { commandFor } from "../common/advice";
 
+/** For a key that is missing, or does not match its certificate. A renewal in a different checkout replaces both. */
+export const UPDATE_PKI =
+  'pki/ may be out of date: get the latest copy (see "Teams and CI" in docs/certificates.md)';
+
 /** How to create certificates. */
 export interface PkiAdvice {
   readonly init: string;

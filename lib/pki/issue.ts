@@ -6,6 +6,7 @@ import type { Cluster } from "../cluster/cluster";
 import { checkClientNames, rejectSharedNames, type KeyPairFiles } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
+import { UPDATE_PKI } from "./advice";
 import {
   droppedNames,
   endsWithItsCa,
@@ -302,7 +303,7 @@ function missingSigner(
       message: `${keyProblem.message}, but is needed to sign ${files.join(", ")}`,
       remedy:
         keyProblem.kind === "missing"
-          ? "restore the key and try again; you can remove the key afterwards"
+          ? `${UPDATE_PKI}\nor restore the CA key and try again; you can remove it afterwards`
           : `${keyProblem.remedy}\nthen move it to ${keyFile}; you can restore the encrypted key afterwards`,
     },
   ];

@@ -1,7 +1,7 @@
 import { formatDay, timeUntil } from "../certificates/facts";
 import { isPemFile, readPemFile, type Advice, type FileProblem } from "../certificates/files";
 import { hasManagedPki, type Cluster } from "../cluster/cluster";
-import { pkiAdvice } from "./advice";
+import { pkiAdvice, UPDATE_PKI } from "./advice";
 import { examineLeaf, modeProblems, type Authority, type Leaf } from "./examine";
 import { authoritiesOf, listCertificates, planesInUse } from "./inventory";
 import { planPki, type Pki, type PkiOptions } from "./plan";
@@ -52,7 +52,7 @@ export function authorityProblems(
   const restore = `restore it from a member or a backup; for a new CA, move ${layout.folder} away and ${advice.init}; all members and clients then need new certificates at the same time`;
   const remedies: { readonly [K in FileProblem["kind"]]?: string } = {
     missing: canCreate ? advice.init : restore,
-    "wrong-key": `replace it with the key of ${certFile}, or remove it: it is only needed to issue certificates`,
+    "wrong-key": `${UPDATE_PKI}\nor replace the file with the key of ${certFile}, or remove it: it is only needed to issue certificates`,
     unreadable: "make it readable for the current user",
     expired: `${advice.replaceExpired}: it replaces both CAs and all certificates, and keeps the data`,
     unsuitable: restore,

@@ -1,6 +1,7 @@
 /** The certificates and the user for connections to members. */
 import type { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
+import { parse } from "node:path";
 import { endOf, endsSoon, formatDay, timeUntil } from "../certificates/facts";
 import {
   certificateProblems,
@@ -20,7 +21,7 @@ import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
 import { printWarning } from "../common/print";
-import { pkiAdvice } from "../pki/advice";
+import { pkiAdvice, UPDATE_PKI } from "../pki/advice";
 import type { TlsOptions, UserCredentials } from "../client";
 import { readInput } from "./options";
 
@@ -100,11 +101,11 @@ export function readTlsFiles(options: TlsFileOptions, fallback: TlsFileSource): 
   if (named.length === 0) return undefined;
   const [ca, cert, key] = FILE_KINDS.map((kind) => {
     const file = named.find((each) => each.kind === kind);
-    return file && readNamed(file, fallback);
+    return file && readPemFile(file.path, file.origin ?? `the ${TITLES[kind]}`);
   });
   const problems = [...pairProblems(named, cert), ...tlsProblems({ ca, cert, key })];
   if (problems.length > 0) {
-    const { message, remedy } = summarize(problems);
+    const { message, remedy } = summarize(problems.map((each) => withPkiRemedy(each, named, fallback)));
     if (named.some(({ origin }) => origin !== undefined)) throw new UsageError(message, { remedy });
     const isMissing = problems.every(({ kind }) => kind === "missing" || kind === "unreadable");
     throw isMissing ? new MissingCredentials(message, { remedy }) : new ExternalError(message, { remedy });
@@ -152,7 +153,7 @@ export function clientFiles(
   if (missing.length === 0) return { caFile: operator.caFile, certFile, keyFile };
   const advice = pkiAdvice({ target, stackOption: stack }).issueClient(client);
   throw new ExternalError(`${missing.join(", ")} not found`, {
-    remedy: `to create it, ${advice} on the machine with the CA keys`,
+    remedy: `${UPDATE_PKI}\nto create it, ${advice} on the machine with the CA keys`,
   });
 }
 
@@ -186,15 +187,17 @@ function pairProblems(named: readonly NamedFile[], cert: PemFiles["cert"]): File
   ];
 }
 
-function readNamed({ kind, path, origin }: NamedFile, { target }: TlsFileSource): PemFile | FileProblem {
-  const file = readPemFile(path, origin ?? `the ${TITLES[kind]}`);
-  const isManaged = origin === undefined && path.startsWith(`${PKI_ROOT}/`);
-  if (isPemFile(file) || file.kind !== "missing" || !isManaged) return file;
+function withPkiRemedy(problem: FileProblem, named: readonly NamedFile[], { target }: TlsFileSource) {
+  const file = named.find(({ kind, path }) =>
+    problem.kind === "missing" ? path === problem.path : problem.kind === "wrong-key" && kind === "key",
+  );
+  if (file === undefined || file.origin !== undefined || !file.path.startsWith(`${PKI_ROOT}/`))
+    return problem;
   const remedy =
-    kind === "cacert"
+    file.kind === "cacert"
       ? `copy the cluster's folder in ${PKI_ROOT}/ from the machine that deployed it, or use other files with --cacert, --cert and --key`
-      : `run ${quotedCommand("pki issue --client operator", { target })} on the machine with the CA keys, or use other files with --cert and --key`;
-  return { ...file, remedy };
+      : `run ${quotedCommand(`pki issue --client ${parse(file.path).name}`, { target })} on the machine with the CA keys, or use other files with --cert and --key`;
+  return { ...problem, remedy: `${UPDATE_PKI}\nor ${remedy}` };
 }
 
 /** A member that does not require certificates accepts any. Therefore, these are not errors. */

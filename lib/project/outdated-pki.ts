@@ -68,7 +68,7 @@ export function refuseOutdatedFolder(
   const lines = [`${folder} is out of date`, ...outdated.map(({ line }) => line)];
   throw new UsageError(lines.join("\n    "), {
     remedy: [
-      `copy ${folder} from the computer that last deployed the cluster`,
+      `copy ${folder} from the computer that last deployed the cluster, or load it (see "Teams and CI" in docs/certificates.md)`,
       outdated.every(({ isSameCa }) => isSameCa)
         ? `or run \`${renew}\`; without the CA keys, see "An outdated folder" in docs/certificates.md`
         : `if it is lost, move this copy away, and see "Restore a lost folder" in docs/certificates.md`,

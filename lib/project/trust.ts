@@ -1,10 +1,12 @@
 import { createHash, type X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
 import { existsSync, readFileSync, statSync } from "node:fs";
-import { isPemFile, readPemFile } from "../certificates/files";
+import { isPemFile, readPemFile, tlsProblems } from "../certificates/files";
 import { certificatesIn } from "../certificates/pem";
 import type { TlsOptions } from "../client";
 import { tlsFilesOf, type Cluster, type LocalCluster, type Tls, type TlsFiles } from "../cluster/cluster";
+import { ExternalError } from "../common/errors";
+import { UPDATE_PKI } from "../pki/advice";
 
 /** Makes the paths absolute, because etcd runs in another working directory. */
 export function withAbsoluteTls(cluster: LocalCluster): LocalCluster {
@@ -75,4 +77,12 @@ export function operatorTls({ tls }: Pick<Cluster, "tls">): TlsOptions | undefin
   if (![caFile, certFile, keyFile].every((file) => existsSync(file) && statSync(file).isFile()))
     return undefined;
   return { ca: readFileSync(caFile), cert: readFileSync(certFile), key: readFileSync(keyFile) };
+}
+
+/** A dry run has not repaired the key, and the client's own error would not name the file. */
+export function checkOperatorKey({ tls }: Pick<Cluster, "tls">): void {
+  if (tls === undefined || !existsSync(tls.operator.certFile)) return;
+  const { certFile, keyFile } = tls.operator;
+  const [problem] = tlsProblems({ cert: readPemFile(certFile), key: readPemFile(keyFile) });
+  if (problem) throw new ExternalError(problem.message, tls.pkiFolder ? { remedy: UPDATE_PKI } : problem);
 }

@@ -3,6 +3,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { execFileSync } from "node:child_process";
 import { chmodSync, cpSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { UPDATE_PKI } from "../../lib/pki/advice";
 import type { ExternalError } from "../../lib/common/errors";
 import { issueCertificates } from "../../lib/pki/issue";
 import { pkiMistakes, pkiWarnings } from "../../lib/pki/mistakes";
@@ -100,7 +101,7 @@ describe("pki init: changes nothing and reports that", () => {
     [
       "a CA has the key of the other",
       (project) => cpSync(project.path(`${CA}.key`), project.path(`${PEER_CA}.key`)),
-      `${PEER_CA}.key does not belong to ${PEER_CA}.crt -> replace it with the key of ${PEER_CA}.crt, or remove it: it is only needed to issue certificates`,
+      `${PEER_CA}.key does not belong to ${PEER_CA}.crt -> ${UPDATE_PKI}\nor replace the file with the key of ${PEER_CA}.crt, or remove it: it is only needed to issue certificates`,
     ],
     [
       "a CA is an ordinary certificate",

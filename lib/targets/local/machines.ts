@@ -20,7 +20,7 @@ import {
   writeOutputs,
   type LocalRecord,
 } from "../../project/local-record";
-import { keepsTrust, operatorTls, trustOf, withAbsoluteTls } from "../../project/trust";
+import { keepsTrust, checkOperatorKey, operatorTls, trustOf, withAbsoluteTls } from "../../project/trust";
 import { renderEnvFile } from "../../rendering/env-file";
 import { parseEnvFile, readEnvFile } from "../../rendering/parse-env-file";
 import type { ListedMember } from "../../verification/probes/member-status";
@@ -74,6 +74,7 @@ export class LocalMachines implements Machines {
   async look(): Promise<Situation> {
     const { cluster, stateDir } = this;
     const running = runningMembers(stateDir);
+    if (running.length > 0) checkOperatorKey(this.cluster);
     const answer = await askMembers(
       running.map(({ clientUrl }) => clientUrl),
       this.credentials,

@@ -19,7 +19,7 @@ import { commandFor, quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
 import type { Progress } from "../../common/print";
-import { keepsTrust, operatorTls } from "../../project/trust";
+import { keepsTrust, checkOperatorKey, operatorTls } from "../../project/trust";
 import type { ListedMember } from "../../verification/probes/member-status";
 import type { OpenOptions } from "../target";
 import { changedPairs, installPairs, type Pair } from "./certificates";
@@ -115,6 +115,7 @@ export class SshMachines implements Machines {
     const { fleet } = this;
     const { running } = fleet;
     await Promise.all(running.map((host) => this.findWay(host)));
+    if (running.length > 0) checkOperatorKey(fleet.cluster);
     const answer = await askMembers(this.endpoints, this.connection);
     for (const { label, connection } of running.filter((host) => !this.direct.has(host))) {
       const { tunnelFailure } = connection;
