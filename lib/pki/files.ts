@@ -41,8 +41,7 @@ export async function withPkiFolder<T>(
   const folder = join(pki.projectDir, pki.layout.folder);
   explained(() => {
     makeFolder(folder);
-    // Teams edit pki/.gitignore to commit certificates, which must not include those of local clusters.
-    ignoreInGit(pki.target === "local" ? folder : dirname(folder));
+    ignoreInGit(dirname(folder));
   });
   // A read-only folder, e.g. a mounted secret, is enough while all certificates are valid.
   if (await access(folder, constants.W_OK).catch(() => true)) return work();

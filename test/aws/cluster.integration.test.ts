@@ -4,13 +4,14 @@
  * test/machines boots the instances.
  */
 import { createHash } from "node:crypto";
-import { appendFile, cp, readdir, readFile, rename, rm } from "node:fs/promises";
+import { appendFile, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { MEMBER_TLS_FILES } from "../../lib/cluster/pki-layout";
 import { programs } from "../../lib/rendering/programs";
 import { failureAdvice } from "../../lib/terraform/failure-advice";
 import { lastScreen } from "../acceptance/shared-steps";
+import { Checkout } from "../examples/team-checkout";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { testHarmfulChanges } from "./cluster/harmful-changes";
 import { ClusterLife, instanceIds, instanceOf, MEMBERS } from "./cluster/life";
@@ -142,9 +143,9 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
 
     test("plan: is empty after the deploy, and does not need private keys unless it uploads them", async () => {
       await life.define({});
-      await cp(pki("demo"), pki("right"), { recursive: true });
-      for (const name of await readdir(pki("demo"), { recursive: true }))
-        if (name.endsWith(".key")) await rm(join(pki("demo"), name));
+      const checkout = await Checkout.first(life.project, "demo");
+      await rename(pki("demo"), pki("right"));
+      await checkout.succeeds(await documented("aws.md", /mkdir -p pki .*/));
       await life.project.synth();
       expect(await life.plan()).toEqual({ isEmpty: true, actions: [], warnings: [], errors: [] });
     });

@@ -76,11 +76,7 @@ describe("pki: the folder", () => {
     for (const file of ["client-ca.key", "peer-ca.key", "members/etcd-0/server.key"])
       expect(readFileSync(`pki/demo.local/${file}`)).not.toEqual(readFileSync(`pki/demo/${file}`));
     execFileSync("git", ["init", "--quiet"]);
-    const untracked = () => execFileSync("git", ["status", "--short", "-uall", "pki"], { encoding: "utf8" });
-    expect(untracked()).toBe("");
-    writeFileSync("pki/.gitignore", "*\n!*/\n!*.crt\n!.gitignore\n");
-    expect(untracked()).toContain("pki/demo/client-ca.crt");
-    expect(untracked()).not.toContain("demo.local");
+    expect(execFileSync("git", ["status", "--short", "-uall", "pki"], { encoding: "utf8" })).toBe("");
   });
 
   test("that `pki renew` uses is that of AWS, even while a local cluster runs", async () => {

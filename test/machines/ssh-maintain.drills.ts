@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parseCluster } from "../../lib/cluster/define";
 import { ensurePki, renewCertificates } from "../../lib/pki/issue";
+import { Checkout } from "../examples/team-checkout";
 import { daysFromNow } from "../pki/pki-project";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { labProblem } from "./image/requirements";
@@ -190,6 +191,29 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
     expect(await installed("etcd01")).toMatchObject({ serialNumber });
     await succeeds(lab, .../`cdktf-etcd (restore[^`]*)`/.exec(stderr)![1]!.split(" "), "--yes");
     expect(await succeeds(lab, "maintain")).toContain("renewed 10 certificates");
+  });
+
+  test("examples/team: a second checkout works after a renewal, and a wrong key is reported as outdated", async () => {
+    await makeDue();
+    const job = await Checkout.first(lab, "prod");
+    const other = await job.invite("other", "keys");
+    await other.succeeds("team/pki.sh load prod; cp pki/prod/clients/operator.key ~");
+    expect(await job.succeeds("cdktf-etcd maintain; team/pki.sh share prod")).toContain("renewed 10");
+    await other.succeeds("git pull -q; cdktf-etcd status");
+    expect(await other.succeeds("team/pki.sh load prod; cdktf-etcd up --yes")).toContain("no changes");
+
+    for (const change of ["rm", "cp ~/operator.key"]) {
+      await other.succeeds(`${change} pki/prod/clients/operator.key`);
+      for (const command of ["status", "up --yes", "maintain", "backup take", RESTORE.join(" ")]) {
+        const output = await other.fails(`cdktf-etcd ${command}`);
+        expect(output, command).toContain("pki/ may be out of date");
+        expect(output, command).not.toMatch(/tls\.key|openssl/);
+      }
+    }
+    await other.succeeds("team/pki.sh load prod --force; cdktf-etcd status");
+    const plan = await job.fails("cp people/other/operator.key pki/prod/clients; cdktf-etcd up --dry-run");
+    expect(plan).toContain("pki/ may be out of date");
+    await job.succeeds("team/pki.sh load prod --force");
   });
 
   test("maintain: repairs a cluster whose certificates have expired", async () => {

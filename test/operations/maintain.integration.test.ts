@@ -8,11 +8,11 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { namesOf } from "../../lib/certificates/facts";
 import { ClusterClient } from "../../lib/client";
-import { packageRoot } from "../../lib/common/package-root";
 import type { MaintenanceTask } from "../../lib/operations";
 import { validityFrom } from "../../lib/pki/make-certificate";
 import { clientPlan, planPki } from "../../lib/pki/plan";
 import { withClusterLock } from "../../lib/targets/local/cluster-lock";
+import { Checkout } from "../examples/team-checkout";
 import { daysFromNow, onLocal, reissueFor, withLifetime } from "../pki/pki-project";
 import { CliProject } from "../support/cli";
 import { stopAfterFailure } from "../support/stop-after-failure";
@@ -202,38 +202,38 @@ test("maintain: warns if it has chosen the local cluster, and there are certific
   await project.write("both.yaml", `${read("cluster.yaml")}aws: { region: eu-central-1 }\n`);
   await project.succeeds("pki", "init", "--cluster", "both.yaml");
   const { stderr } = await project.run(["maintain", "--cluster", "both.yaml"]);
-  await shell("rm -r pki/e2e pki/.gitignore");
+  await shell("rm -r pki/e2e");
   expect(stderr).toContain("does not renew pki/e2e; for that cluster, add --target aws");
 });
 
-test("maintain.sh: saves renewed files and reports the failure if a later task fails", async () => {
-  const page = readFileSync(join(packageRoot(), "docs", "maintenance.md"), "utf8");
-  await project.write("maintain.sh", /```sh\n(#!\/bin\/sh\n.*?)```/s.exec(page)![1]!);
-  await project.write("bin/cdktf-etcd", '#!/bin/sh\nexec $CLI "$@"\n');
-  await project.write("save-keys", "#!/bin/sh\ntar -czf keys.tgz --exclude='*.crt' pki/e2e.local\n");
-  await project.write("load-keys", "#!/bin/sh\ntar -xzf keys.tgz\n");
+test("maintain.sh: shares renewed files and reports the failure if a later task fails, or Git is down", async () => {
   await age(DUE);
-  await shell(`chmod +x maintain.sh bin/* *-keys; ./save-keys
-    printf '%s\\n' '*' '!*/' '!*.crt' '!.gitignore' > pki/e2e.local/.gitignore
-    git init -q --bare -b main team.git; git init -q -b main; git remote add origin team.git
-    git config user.name test; git config user.email test@example.com; git config commit.gpgSign false
-    git add pki; git commit -qm first; git push -qu origin main`);
+  const job = await Checkout.first(project, "e2e.local");
+  const colleague = await job.invite("colleague", "keys", "ca-keys");
+  const expectShared = async (): Promise<void> => {
+    await colleague.succeeds("git pull -q; team/pki.sh load e2e.local");
+    expect(await colleague.files()).toEqual(await job.files());
+  };
   const [{ name }] = JSON.parse(await shell("$CLI backup -o json")) as [{ name: string }];
   truncateSync((await shell(`find . -name '${name}' -printf '${project.folder}/%p'`)).trim(), 100);
   const pings: (string | undefined)[] = [];
   const server = createServer(({ url }, response) => response.end(String(pings.push(url))));
   onTestFinished(() => void server.close());
   await once(server.listen(0, "127.0.0.1"), "listening");
-  const env = { PING_URL: `http://127.0.0.1:${(server.address() as AddressInfo).port}/id`, no_proxy: "*" };
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/id`;
+  const script = `PING_URL=${url} no_proxy='*' team/maintain.sh e2e.local --target local`;
 
-  const { code, output } = await project.shell("./maintain.sh", { env });
+  const { code, output } = await job.run(script);
   expect({ code, pings }, output).toEqual({ code: 1, pings: ["/id/1"] });
   expect(output).toMatch(/renewed 10 certificates[^]*backup drill +failed[^]*\nverification /);
-  await shell("git clone -q team.git colleague; tar -xzf keys.tgz -C colleague; diff -r pki colleague/pki");
+  await expectShared();
 
   await project.succeeds("backup", "take");
-  expect(await project.shell("./maintain.sh", { env })).toMatchObject({ code: 0 });
-  expect(pings).toEqual(["/id/1", "/id/0"]);
+  await age(DUE);
+  expect(await job.fails(`mv people/remote.git people/down; ${script}`)).toContain("renewed 10 certificates");
+  await job.succeeds(`mv people/down people/remote.git; ${script}`);
+  await expectShared();
+  expect(pings).toEqual(["/id/1", "/id/1", "/id/0"]);
 });
 
 test("maintain: fails for a CA that expires soon, and renews nothing during its rotation", async () => {

@@ -28,7 +28,7 @@ test("pki renew: replaces certificates and keys that expire within 30 days, incl
   expect(await renew(project, {}, now)).toEqual([...OF_CLUSTER, "reissued clients/my-app.crt"]);
   const kept = Object.entries(project.contents()).filter(([name, sum]) => before[name] === sum);
   expect(kept.map(([name]) => name)).toEqual([
-    "demo.local/.gitignore",
+    ".gitignore",
     "demo.local/client-ca.crt",
     "demo.local/client-ca.key",
     "demo.local/clients/young.crt",

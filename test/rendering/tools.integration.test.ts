@@ -72,6 +72,12 @@ test(
   },
 );
 
+test("examples/team: has no shellcheck warnings", FIRST_RUN, async () => {
+  const scripts = ["pki.sh", "maintain.sh"].map((name) => join(__dirname, "../../examples/team", name));
+  const { failure, stdout } = await run("shellcheck", ["--norc", ...scripts]);
+  expect(failure, stdout).toBeUndefined();
+});
+
 test("programs: are valid for Python 3.9", async () => {
   const programs = pathsOf(({ content }) => content.startsWith("#!/usr/bin/python3\n"));
   expect(programs).toHaveLength(4);
