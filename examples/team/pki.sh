@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # Shares pki/NAME through Git, encrypted with age. Run it in the project's folder. See README.md.
 set -euo pipefail
-umask 077
 export LC_ALL=C COPYFILE_DISABLE=1 # On macOS, tar would add files with metadata.
 
 fail() {
@@ -20,12 +19,13 @@ keep_mine="to replace the team's files, which stay in Git's history: $0 share $n
 take_theirs="to replace your files, which stay in pki/.old: $0 load $name --force"
 repair="revert the commit that broke it, or run this where $folder is correct: $0 share $name --force"
 
-# Keys in plain text never leave pki/, which Git ignores.
+# Keys in plain text never leave pki/, which Git ignores. Other users cannot enter the folders of mktemp.
 mkdir -p pki
 echo '*' >pki/.gitignore
 work=$(mktemp -d pki/.work.XXXXXX)
 trap 'rm -rf "$work"' EXIT
-mkdir -p "$work"/{mine,theirs,"$shared"}
+mkdir -m 700 "$work"/{mine,theirs}
+mkdir -p "$work/$shared"
 committed=$work/$shared
 
 # Lists the files of a folder. Hidden files are locks and unfinished writes.
@@ -164,6 +164,7 @@ share() {
 }
 
 load() {
+  umask 077
   is_shared || fail "$shared not found in Git" "check the name, and run git pull"
   copy_committed
   read_theirs
