@@ -1,15 +1,17 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { parse, stringify } from "yaml";
-import { promtool } from "../support/prometheus";
+import { inEmptyFolder } from "../cli/in-process";
+import { isRoot, sh } from "../rendering/support/private-machine";
+import { Prometheus, promtool } from "../support/prometheus";
+import { panelsIn, queryFor } from "./panels";
 import { WatchedCluster } from "./watched-cluster";
 
 const WAIT = { timeout: 60_000, interval: 250 };
 
 interface Dashboard {
   readonly templating: { readonly list: readonly { readonly query: string }[] };
-  readonly panels: readonly { readonly targets: readonly { readonly expr: string }[] }[];
 }
 
 test("monitoring: Prometheus gets the data of the dashboard, for two clusters", async () => {
@@ -39,18 +41,52 @@ test("monitoring: Prometheus gets the data of the dashboard, for two clusters", 
   }, WAIT);
   expect(await prometheus.firing()).toEqual([]);
 
-  const { panels, templating } = JSON.parse(
-    readFileSync(join(project.folder, "monitoring", "etcd-dashboard.json"), "utf8"),
-  ) as Dashboard;
+  const dashboard = readFileSync(join(project.folder, "monitoring", "etcd-dashboard.json"), "utf8");
+  const { templating } = JSON.parse(dashboard) as Dashboard;
   const [, metric = "", label = ""] = /^label_values\((.+), (\w+)\)$/.exec(templating.list[1]!.query) ?? [];
   expect(new Set(await valuesOf(label, metric))).toEqual(new Set(["e2e", "other"]));
   // Without a write between two scrapes, the disk has no latency.
   await cluster.run("etcdctl put a b");
-  for (const { expr } of panels.flatMap(({ targets }) => targets)) {
-    const query = expr.replaceAll("$cluster", "e2e").replaceAll("$__rate_interval", "5m");
+  const legends: string[] = [];
+  for (const { expr, legendFormat = "" } of panelsIn(dashboard).flatMap(({ targets }) => targets)) {
     await vi.waitFor(async () => {
-      const values = (await prometheus.query(query)).map(({ value }) => value);
-      expect(values.filter(Number.isFinite), query).not.toEqual([]);
+      const series = (await prometheus.query(queryFor("e2e", expr))).filter(({ value }) =>
+        Number.isFinite(value),
+      );
+      expect(series, expr).not.toEqual([]);
+      for (const { labels } of series)
+        legends.push(legendFormat.replaceAll(/\{\{(\w+)\}\}/g, (text, name: string) => labels[name] ?? text));
     }, WAIT);
   }
+  expect(legends).toContain("3 of 3");
+  expect(legends.join()).toMatch(/etcd-\d to etcd-\d/);
+  expect(legends.join()).not.toContain("{{");
 });
+
+test.skipIf(!isRoot)(
+  "docs/monitoring.md: the rule for node_exporter fires while a disk is nearly full",
+  async () => {
+    const [, rules = ""] = /```yaml\n(groups:.*?)```/s.exec(readFileSync("docs/monitoring.md", "utf8")) ?? [];
+    const disk = join(inEmptyFolder(), "disk");
+    mkdirSync(disk);
+    await sh(`mount -t tmpfs -o size=10m tmpfs '${disk}'`);
+    onTestFinished(async () => void (await sh(`umount --lazy '${disk}'`)));
+    const prometheus = await Prometheus.create();
+    onTestFinished(() => prometheus.dispose());
+    // `start` waits for a job of verify.
+    const jobs = ["etcd-machines", "verify-demo"].map((job_name) => ({
+      job_name,
+      params: { "collect[]": ["filesystem"] },
+      static_configs: [{ targets: [prometheus.nodeExporter] }],
+    }));
+    writeFileSync("disks.yml", rules);
+    writeFileSync("prometheus.yml", stringify({ rule_files: ["disks.yml"], scrape_configs: jobs }));
+    await prometheus.start(["prometheus.yml"], { speedUp: 300 });
+
+    const firing = async () => (await prometheus.firing()).filter(({ mountpoint }) => mountpoint === disk);
+    writeFileSync(join(disk, "log"), Buffer.alloc(9 * 2 ** 20));
+    await expect.poll(firing, WAIT).toMatchObject([{ alertname: "EtcdDiskNearlyFull" }]);
+    rmSync(join(disk, "log"));
+    await expect.poll(firing, WAIT).toEqual([]);
+  },
+);
