@@ -5,8 +5,8 @@ import { lazyRequire } from "../common/lazy-require";
 import { packageRoot } from "../common/package-root";
 import { MACHINE, type MachineFile } from "./machine-layout";
 
-/** A function in several programs. */
-const SHARED_FUNCTION = "shake-hands.py";
+/** Functions that several programs contain. */
+const PARTIALS = ["shake-hands.py", "is-protected.bash"];
 
 type CompiledTemplate = (context: object) => string;
 
@@ -40,7 +40,7 @@ function compile(name: string): CompiledTemplate {
     knownHelpersOnly: true,
     knownHelpers: { block: true },
   });
-  const partials = { [SHARED_FUNCTION]: read(`scripts/${SHARED_FUNCTION}`).trimEnd() };
+  const partials = Object.fromEntries(PARTIALS.map((one) => [one, read(`scripts/${one}`).trimEnd()]));
   return (context) => template(context, { helpers: { block }, partials });
 }
 

@@ -8,7 +8,17 @@ import { debianTool } from "../support/debian-tools";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS } from "./hypervisor/machine";
 import { labProblem } from "./image/requirements";
-import { etcdctl, expectVoters, hourlyBackup, STEP_MS, succeeds, TIMEOUT, up } from "./ssh/expectations";
+import {
+  etcdctl,
+  expectVoters,
+  hourlyBackup,
+  refuses,
+  STEP_MS,
+  succeeds,
+  TIMEOUT,
+  up,
+  UP,
+} from "./ssh/expectations";
 import { CLI, OPERATOR_ADDRESS, SshLab } from "./ssh/ssh-lab";
 
 const PAGE = readFileSync("docs/backups.md", "utf8");
@@ -98,7 +108,9 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
   test("up: installs the command without a restart, and verify warns until it has run", async () => {
     await lab.define({ backup });
     expect(await verify()).toContain("has not run yet");
-    expect(await up(lab)).not.toContain("restarting");
+    const output = await up(lab);
+    expect(output).toContain("etcd01: set etcd.backup.copyCommand");
+    expect(output).not.toContain("restarting");
     expect(await verify()).toContain("has not run yet");
     const { name } = await take();
     await expect.poll(copies, WAIT).toEqual([name]);
@@ -137,6 +149,39 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
     await follow(report, "systemctl");
     expect(await copies()).toContain(name);
     await passes();
+  });
+
+  test("up: names a changed command in the plan, even with a restart, but does not print it", async () => {
+    const plan = async (edit: Parameters<SshLab["define"]>[0]): Promise<string> => {
+      await lab.define(edit);
+      return succeeds(lab, "up", "--dry-run", "--allow-downtime");
+    };
+    const changed = { copyCommand: `${backup.copyCommand}\nFOLDER=hunter2` };
+    for (const settings of [{ snapshotCount: 20_000 }, {}]) {
+      const output = await plan({ backup: changed, settings });
+      expect(output).toContain("etcd01: change etcd.backup.copyCommand");
+      expect(output).not.toMatch(/hunter2|rclone/);
+    }
+    expect(await plan({ backup: false })).toContain("etcd01: remove etcd.backup.copyCommand");
+    expect(await plan({ backup: { ...backup, folder: "/srv/backups" } })).not.toContain("copyCommand");
+    expect(await plan({ backup })).toContain("no changes");
+  });
+
+  test("up and the copy: refuse a folder that others can write to, until the remedy is followed", async () => {
+    await lab.on(FIRST, "chown nobody /var/backups/etcd");
+    const { name } = await take();
+    await expect.poll(verify, WAIT).toMatch(/^exit 1.*could not be started/);
+    const report = await verify();
+    const problem = "users other than root can write to /var/backups/etcd";
+    expect(await follow(report, "journalctl")).toContain(problem);
+    expect(await copies()).not.toContain(name);
+    expect(await refuses(lab, UP, [FIRST])).toContain(problem);
+
+    await lab.define({ backup: { ...backup, folder: "/srv/backups" } });
+    await up(lab);
+    await expect.poll(copies, WAIT).toContain((await take()).name);
+    await passes();
+    await lab.on(FIRST, "chown root /var/backups/etcd");
   });
 
   test("time limit: ends all processes of a hanging command, and backups continue", async () => {

@@ -229,14 +229,17 @@ describe.skipIf(!isRoot)("etcd-backup-copy", () => {
   const [older, latest] = [nameAt("20200101T01"), nameAt("20200101T02")];
 
   /** The result runs commands in the backup folder, then the program. It returns the output and the state. */
-  async function withCommand(copyCommand: string): Promise<(commands: string) => Promise<string>> {
+  async function withCommand(
+    copyCommand: string,
+    backups = folder,
+  ): Promise<(commands: string) => Promise<string>> {
     const machine = await PrivateMachine.create();
     onTestFinished(() => machine.remove());
-    const files = renderBackupFiles({ folder, maxDiskPercent: 50, copyCommand });
+    const files = renderBackupFiles({ folder: backups, maxDiskPercent: 50, copyCommand });
     for (const { path, content } of files) await machine.install(path, content);
     await machine.install(MACHINE.envFile, "ETCD_NAME=etcd-9\n");
     for (const path of [folder, MACHINE.copyStateFolder]) await mkdir(machine.path(path));
-    const copy = `etcd-backup-copy || echo "exit $?"; cat ${MACHINE.copyStateFolder}/state 2>/dev/null`;
+    const copy = `etcd-backup-copy 2>&1 || echo "exit $?"; cat ${MACHINE.copyStateFolder}/state 2>/dev/null`;
     return async (commands) =>
       (await machine.run(`cd "$BACKUPS"\n${commands}\n${copy}`, { BACKUPS: folder })).stdout;
   }
@@ -269,6 +272,30 @@ describe.skipIf(!isRoot)("etcd-backup-copy", () => {
     expect(await copy(`touch ${latest}`)).toContain(`${latest} started`);
     expect(await copy("")).toContain(`${latest} retried`);
     expect(await copy(`rm ${latest}`)).toBe("");
+  });
+
+  const LINKED = "mkdir real open; mv a/b real; rmdir a; chmod 777 open";
+
+  test.each([
+    ["its group", "chmod g+w a/b", "a/b"],
+    ["all users, with the sticky bit", "chmod 1757 a/b", "a/b"],
+    ["a user in its ACL", "setfacl -m user:etcd:rwx a/b", "a/b"],
+    ["its owner", "chown etcd a/b; chmod 500 a/b", "a/b"],
+    ["the user nobody", "chown 65534 a/b", "a/b"],
+    ["the owner of a parent", "chown etcd a", "a"],
+    ["the owner of a link's target", `${LINKED}; chown etcd real; ln -s real a`, "real"],
+    ["users who can replace a link", `${LINKED}; ln -s ../real open/link; ln -s "$PWD/open/link/" a`, "open"],
+  ])("refuses a folder that can be changed by %s", async (_, commands, open) => {
+    const copy = await withCommand('echo "$1"', `${folder}/a/b`);
+    const output = await copy(`mkdir -p a/b; touch a/b/${latest}; ${commands}`);
+    expect(output).toContain(`users other than root can write to ${folder}/${open};`);
+    expect(output).toMatch(/^.*\nexit 1$/);
+  });
+
+  test("accepts a link of root in the path, and a folder that others can only read", async () => {
+    const copy = await withCommand('test -f "$1"', `${folder}/a/b`);
+    const commands = `mkdir -p a/b; ${LINKED}; ln -s real a; setfacl -m user:etcd:rx a/b; touch a/b/${latest}`;
+    expect(await copy(commands)).toBe(`copying ${latest}\n${latest} 0`);
   });
 
   test("also copies a backup that is stored while the command runs", async () => {

@@ -104,6 +104,9 @@ export class SshDeployment implements Deployment {
       if (outdated === undefined || (kind !== undefined && outdated === "files")) return [];
       return `${host.label}: update its ${outdated}${kind === undefined ? " without a restart" : ""}`;
     });
+    for (const [host, installation] of machines.installations)
+      if (!waiting.some(({ member }) => member === host.label))
+        updates.push(...installation.copyCommandChange(fleet.installedOn(host)));
     const cleanUps = fleet.former.map((host) =>
       fleet.isOwn(host)
         ? `${host.label}: uninstall etcd on ${host.machine.address}, and keep its data`

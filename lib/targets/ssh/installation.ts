@@ -34,6 +34,7 @@ export interface Installed extends Omit<ActualMember, "name" | "peerUrl"> {
   readonly certificates: Readonly<Record<MemberPurpose, string>>;
   readonly isEnabled: boolean;
   readonly takesBackups: boolean;
+  readonly copyProgram: string | undefined;
   readonly hasPreparedRestore: boolean;
   /** Token of the restore that has created the data. */
   readonly restoreToken: string | undefined;
@@ -67,6 +68,7 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
     restoreToken: /restored-([\w-]+)$/.exec(facts["restored"] ?? "")?.[1],
     isEnabled: /^UnitFileState=enabled$/m.test(unit),
     takesBackups: facts["timer"] === "enabled",
+    copyProgram: facts["copyProgram"],
     data: logs !== "0" ? "kept" : started === undefined ? "none" : "lost",
     settings: settingsOf(variables, build, trust, unitChecksum),
     variables,
@@ -181,6 +183,15 @@ export class Installation {
       installed.isEnabled && installed.takesBackups === (this.cluster.etcd.backup !== undefined);
     const hasFiles = this.write(installed, this.refreshedFiles()).length === 0;
     return hasUnits && hasFiles && !installed.hasPreparedRestore ? undefined : "files";
+  }
+
+  /** The line of the plan for a changed `copyCommand`. It omits the command, which may contain a secret. */
+  copyCommandChange({ copyProgram }: Installed): string[] {
+    const programs = [copyProgram, this.files().find(({ path }) => path === MACHINE.copyProgram)?.content];
+    const [old, wanted] = programs.map((text = "") => /^COMMAND=(.*)^FOLDER=/ms.exec(text)?.[1]);
+    if (copyProgram === undefined || old === wanted) return [];
+    const verb = wanted === undefined ? "remove" : old === undefined ? "set" : "change";
+    return [`${this.member.name}: ${verb} etcd.backup.copyCommand, which runs as root`];
   }
 
   isPlanned(certificates: readonly string[]): boolean {

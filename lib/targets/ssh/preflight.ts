@@ -248,8 +248,11 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
 }
 
 /** From the facts of `check_backup_folder`. */
-function* backupFolderProblems(cluster: SshCluster, { openFolder, linkedFolder }: Facts): Iterable<Problem> {
-  if (linkedFolder !== undefined)
+function* backupFolderProblems(cluster: SshCluster, facts: Facts): Iterable<Problem> {
+  const hasCopy = cluster.etcd.backup?.copyCommand !== undefined;
+  const openFolder = facts[hasCopy ? "openCopyFolder" : "openFolder"];
+  const risk = hasCopy ? "make etcd.backup.copyCommand copy any file" : "delete or replace backups";
+  if (facts["linkedFolder"] !== undefined)
     yield {
       message: `${backupFolderOf(cluster).folder} is a link, so backups are not stored there`,
       remedy: "replace it with a folder",
@@ -257,9 +260,9 @@ function* backupFolderProblems(cluster: SshCluster, { openFolder, linkedFolder }
     };
   if (openFolder !== undefined)
     yield {
-      message: `users other than root can write to ${openFolder}, and so delete or replace backups`,
+      message: `users other than root can write to ${openFolder}, and so ${risk}`,
       remedy: "set etcd.backup.folder to a folder that only root can change, including its parents",
-      isWarning: true,
+      isWarning: !hasCopy,
     };
 }
 
