@@ -1,4 +1,4 @@
-/** What the panels show during incidents, from `promtool test rules`. The drills run the queries against real members. */
+/** What the panels show during incidents, from `promtool test rules`. The drills query real members. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { stringify } from "yaml";

@@ -70,7 +70,9 @@ test.skipIf(!isRoot)(
     const disk = join(inEmptyFolder(), "disk");
     mkdirSync(disk);
     await sh(`mount -t tmpfs -o size=10m tmpfs '${disk}'`);
-    onTestFinished(async () => void (await sh(`umount --lazy '${disk}'`)));
+    onTestFinished(async () => {
+      await sh(`umount --lazy '${disk}'`);
+    });
     const prometheus = await Prometheus.create();
     onTestFinished(() => prometheus.dispose());
     // `start` waits for a job of verify.
