@@ -41,7 +41,7 @@ export const lockoutWarning = (leaves: readonly LeafPlan[]): string =>
  * @throws {UsageError} if a user that would get the role root may belong to an application
  * @throws EndpointProblem
  */
-export async function planAuth(client: ClusterClient, cluster: Cluster, context: Progress) {
+export async function planAuth(client: ClusterClient, cluster: Cluster, context: Progress, force = false) {
   const { signal, onLine } = context;
   // The list goes through the Raft log, so the member is up to date afterwards.
   const { member, value } = await client.hedged((one) => one.call(({ auth }, call) => auth.userList(call)), {
@@ -60,7 +60,7 @@ export async function planAuth(client: ClusterClient, cluster: Cluster, context:
   const conflicts = existing.flatMap((name, index) =>
     conflictOf(name, roles[index]!, withPassword.includes(name)).map((reason) => ({ name, reason })),
   );
-  if (conflicts.length > 0) throw conflictError(conflicts, isEnabled);
+  if (conflicts.length > 0 && !(force && enables)) throw conflictError(conflicts, isEnabled);
   const missing = managed.filter((name) => roles[existing.indexOf(name)]?.includes(ROOT) !== true);
   const switches = isEnabled !== cluster.auth;
   const summary = missing.length === 0 ? [] : [`grant the role root to ${joinAnd(missing)}`];
@@ -122,13 +122,19 @@ function conflictError(
 /**
  * Makes the cluster agree with `auth`, which must be set. If it is interrupted, the next run continues.
  *
+ * @param force enables authentication first, and only then rejects users that may belong to an application
  * @throws {UsageError} as {@link planAuth} does
  * @throws {ExternalError} if the members reject a request
  */
-export function applyAuth(client: ClusterClient, cluster: Cluster, context: Progress): Promise<void> {
+export function applyAuth(
+  client: ClusterClient,
+  cluster: Cluster,
+  context: Progress,
+  force = false,
+): Promise<void> {
   const verb = cluster.auth === true ? "enable" : "disable";
   return untilAccepted({ purpose: `${verb} authentication` }, context.signal, async () => {
-    const { member, users, missing, switches } = await planAuth(client, cluster, context);
+    const { member, users, missing, switches } = await planAuth(client, cluster, context, force);
     for (const name of missing) await grantRoot(member, name, !users.includes(name));
     if (missing.length > 0) context.onLine(`granted the role root to ${joinAnd(missing)}`);
     if (!switches) return;

@@ -27,17 +27,19 @@ import { grantOptionsFor, listPermissions, passwordCommands, userCommand } from 
 const RESTART_WARNING =
   "warning: clients that log in with a password hang after a restore until they restart; for Patroni, see docs/patroni.md";
 
+const FINISHED = "do not restore again: the data is restored, and authentication is enabled";
+
 /**
  * Warns about the users and roles that were added or changed since the backup.
  *
- * @throws {ExternalError} if such a user has the role root
+ * @returns an error if such a user has the role root
  */
 function reportChanges(
   backup: Authentication,
   now: Authentication,
   cluster: Cluster,
   { onLine }: BackupContext,
-): void {
+): ExternalError | undefined {
   const users = [...now.users].flatMap(([name, user]) =>
     managedUsers(cluster).includes(name) || isDeepStrictEqual(user, backup.users.get(name)) ? [] : name,
   );
@@ -51,10 +53,10 @@ function reportChanges(
       `warning: a client changed ${joinAnd(changed)} before authentication was enabled; review them with ${quotedCommand("grant", AS_OPERATOR)}`,
     );
   const roots = users.filter((name) => isRootIn(now, name));
-  if (roots.length === 0) return;
+  if (roots.length === 0) return undefined;
   const commands = roots.map((name) => `\n  ${userCommand("revoke-role", name, ROOT)}`);
-  throw new ExternalError(`during the restore, a client got the role root as ${listOf(roots)}`, {
-    remedy: `do not restore again: the data is restored, and authentication is enabled\nto revoke the role, run:${commands.join("")}`,
+  return new ExternalError(`during the restore, a client got the role root as ${listOf(roots)}`, {
+    remedy: `to revoke the role, run:${commands.join("")}`,
   });
 }
 
@@ -105,8 +107,12 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
     },
     async apply() {
       if (cluster.auth !== true) return;
+      let conflict: UsageError | undefined;
       const now = await withClient(async (client) => {
-        await applyAuth(client, cluster, context);
+        await applyAuth(client, cluster, context, true).catch((error: unknown) => {
+          if (!(error instanceof UsageError)) throw error;
+          conflict = error;
+        });
         if (inBackup?.isEnabled !== false) return undefined;
         return presentAuthentication((await sourceMembers(client))[0], context);
       }).catch((cause: unknown) => {
@@ -117,7 +123,14 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
           cause,
         });
       });
-      if (inBackup && now) reportChanges(inBackup, now, cluster, context);
+      const errors = [
+        (inBackup && now && reportChanges(inBackup, now, cluster, context)) ?? [],
+        conflict ?? [],
+      ].flat();
+      if (errors.length > 0)
+        throw new ExternalError(errors.map(({ message }) => message).join("; "), {
+          remedy: [FINISHED, ...errors.map(({ remedy }) => remedy)].join("\n"),
+        });
     },
     advise() {
       for (const name of returningRoots) {

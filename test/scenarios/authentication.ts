@@ -98,8 +98,11 @@ export const AUTHENTICATION: readonly Scenario[] = [
       await bed.interrupt(["restore", "--yes"], "SIGKILL", /granted the role root/);
       await run(bed, "etcdctl user add -- -intruder:secret");
       for (const name of ["-intruder", "shop"]) await run(bed, `etcdctl user grant-role -- ${name} root`);
+      for (const line of ["delete root", "add root:secret"]) await bed.etcdctl(`user ${line}`);
       const output = await bed.fails(["restore", "--yes"]);
-      expect(output).toMatch(/restored cluster[^]*root as -intruder and shop\n +do not restore again/);
+      expect(output).toMatch(
+        /restored cluster[^]*root as -intruder and shop; .* root has a password\n +do not restore again/,
+      );
       expect(await isEnabled(bed)).toBe(true);
       await bed.follow(output);
       await run(bed, "verify --checks full-access --strict");
