@@ -26,6 +26,8 @@ export interface PrometheusOptions {
   readonly jobs?: RegExp;
 }
 
+type Wrap = (words: readonly string[], folder: string) => readonly string[];
+
 interface Configuration {
   readonly rule_files: readonly string[];
   readonly scrape_configs: readonly { readonly job_name: string }[];
@@ -49,16 +51,20 @@ export class Prometheus {
     private readonly address: string,
     /** For `monitoring --node-exporter`. */
     readonly nodeExporter: string,
+    private readonly wrap: Wrap | undefined,
   ) {
     this.reaper = new Reaper(folder);
     mkdirSync(join(folder, "textfiles"));
   }
 
-  /** Chooses ports and a folder. The caller must dispose of it. */
-  static async create(): Promise<Prometheus> {
+  /**
+   * Chooses ports and a folder. The caller must dispose of it.
+   * @param wrap runs the programs in a network namespace
+   */
+  static async create(wrap?: Wrap): Promise<Prometheus> {
     const [port, exporterPort] = await freePorts(2);
     const folder = realpathSync(mkdtempSync(join(tmpdir(), "cdktf-etcd-prometheus-")));
-    return new Prometheus(folder, `127.0.0.1:${port}`, `127.0.0.1:${exporterPort}`);
+    return new Prometheus(folder, `127.0.0.1:${port}`, `127.0.0.1:${exporterPort}`, wrap);
   }
 
   /** The file for `verify --report prometheus=`. */
@@ -68,20 +74,6 @@ export class Prometheus {
 
   /** Merges the configurations as a user would, and scrapes and evaluates every second. */
   async start(files: readonly string[], options: PrometheusOptions = {}): Promise<void> {
-    const written = files.map((file) => ({ file, ...(parse(readFileSync(file, "utf8")) as Configuration) }));
-    const rules = written.flatMap(({ file, rule_files }) =>
-      rule_files.map((name) => resolve(dirname(file), name)),
-    );
-    const configuration = {
-      global: { evaluation_interval: "1s" },
-      rule_files: rules.map((file, index) =>
-        this.write(`${index}.rules.yml`, shorten(readFileSync(file, "utf8"), options)),
-      ),
-      scrape_configs: written
-        .flatMap(({ scrape_configs }) => scrape_configs)
-        .filter(({ job_name }) => options.jobs?.test(job_name) ?? true)
-        .map((job) => ({ ...job, scrape_interval: "1s" })),
-    };
     const programs = await Promise.all([
       this.run("prometheus-node-exporter", [
         `--web.listen-address=${this.nodeExporter}`,
@@ -89,7 +81,8 @@ export class Prometheus {
       ]),
       this.run("prometheus", [
         `--web.listen-address=${this.address}`,
-        `--config.file=${this.write("prometheus.yml", stringify(configuration))}`,
+        `--config.file=${this.configure(files, options)}`,
+        "--web.enable-lifecycle",
         "--storage.tsdb.path=data",
       ]),
     ]);
@@ -99,13 +92,15 @@ export class Prometheus {
     }, WAIT);
   }
 
+  async reload(files: readonly string[], options: PrometheusOptions): Promise<void> {
+    this.configure(files, options);
+    await this.request("POST", "/-/reload");
+  }
+
   /** The current series of an expression. */
   async query(expression: string): Promise<{ labels: Labels; value: number }[]> {
-    const response = await fetch(
-      `http://${this.address}/api/v1/query?query=${encodeURIComponent(expression)}`,
-    );
-    if (!response.ok) throw new Error(`${expression}: ${await response.text()}`);
-    const { data } = (await response.json()) as {
+    const body = await this.request("GET", `/api/v1/query?query=${encodeURIComponent(expression)}`);
+    const { data } = JSON.parse(body) as {
       data: { result: { metric: Labels; value: [number, string] }[] };
     };
     return data.result.map(({ metric, value }) => ({ labels: metric, value: Number(value[1]) }));
@@ -148,6 +143,37 @@ export class Prometheus {
     return this.reaper.reap();
   }
 
+  private configure(files: readonly string[], options: PrometheusOptions): string {
+    const written = files.map((file) => ({ file, ...(parse(readFileSync(file, "utf8")) as Configuration) }));
+    const rules = written.flatMap(({ file, rule_files }) =>
+      rule_files.map((name) => resolve(dirname(file), name)),
+    );
+    const configuration = {
+      global: { evaluation_interval: "1s" },
+      rule_files: rules.map((file, index) =>
+        this.write(`${index}.rules.yml`, shorten(readFileSync(file, "utf8"), options)),
+      ),
+      scrape_configs: written
+        .flatMap(({ scrape_configs }) => scrape_configs)
+        .filter(({ job_name }) => options.jobs?.test(job_name) ?? true)
+        .map((job) => ({ ...job, scrape_interval: "1s" })),
+    };
+    return this.write("prometheus.yml", stringify(configuration));
+  }
+
+  private async request(method: string, path: string): Promise<string> {
+    const url = `http://${this.address}${path}`;
+    if (this.wrap === undefined) {
+      const response = await fetch(url, { method });
+      if (response.ok) return response.text();
+      throw new Error(`${decodeURIComponent(path)}: ${await response.text()}`);
+    }
+    const curl = this.wrap(["curl", "-fsS", "--noproxy", "*", "-X", method, url], this.folder);
+    const { code, stdout, output } = await startCaptured(curl, { cwd: this.folder, env: process.env }).result;
+    if (code === 0) return stdout;
+    throw new Error(`${decodeURIComponent(path)}: ${output}`);
+  }
+
   private write(name: string, text: string): string {
     writeFileSync(join(this.folder, name), text);
     return name;
@@ -155,7 +181,8 @@ export class Prometheus {
 
   private async run(tool: ToolName, args: readonly string[]): Promise<RunningCli> {
     const { command, env } = await debianTool(tool);
-    return startCaptured([...command, ...args], { cwd: this.folder, env }, LIFETIME_MS);
+    const words = [...command, ...args];
+    return startCaptured(this.wrap?.(words, this.folder) ?? words, { cwd: this.folder, env }, LIFETIME_MS);
   }
 }
 
