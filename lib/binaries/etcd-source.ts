@@ -1,4 +1,3 @@
-import { open } from "node:fs/promises";
 import {
   compareReleases,
   minorVersion,
@@ -6,6 +5,8 @@ import {
   parseRelease,
   type Architecture,
 } from "../cluster/etcd-release";
+import { orUndefined } from "../common/errors";
+import { readPart } from "../common/read-part";
 import { runProgram } from "../common/run-program";
 
 /** Where an etcd binary came from. */
@@ -99,7 +100,7 @@ export async function readRelease(
   signal?: AbortSignal,
   program: EtcdProgram = "etcd",
 ): Promise<ReleaseAnswer> {
-  const formatProblem = await checkFormat(file);
+  const formatProblem = checkFormat(file);
   if (formatProblem !== undefined) return { problem: formatProblem };
   const result = await runProgram(file, [program === "etcd" ? "--version" : "version"], {
     // Without the caller's ETCD_* variables: etcd fails if one is invalid.
@@ -138,27 +139,13 @@ const ELF_MACHINES: Readonly<Record<string, number>> = { x64: 62, arm64: 183 };
  * Returns a problem if Linux cannot execute the file. execvp(3), which Node uses, would run such a file as a shell
  * script, e.g. an incomplete download.
  */
-async function checkFormat(file: string): Promise<string | undefined> {
+function checkFormat(file: string): string | undefined {
   if (process.platform !== "linux") return undefined;
-  const header = await readHeader(file);
+  // If the file cannot be read, running it reports the reason. A short file is padded with zeros.
+  const header = orUndefined(() => Buffer.concat([readPart(file, 0, 20)], 20));
   if (header === undefined || header.toString("latin1", 0, 2) === "#!") return undefined;
   if (header.toString("latin1", 0, 4) !== "\x7fELF") return "is not an executable";
   const machine = ELF_MACHINES[process.arch];
   const same = machine === undefined || header.readUInt16LE(18) === machine;
   return same ? undefined : `is not built for ${process.arch}`;
-}
-
-/** @returns undefined if the file cannot be read. Running it then reports the reason. */
-async function readHeader(file: string): Promise<Buffer | undefined> {
-  const handle = await open(file, "r").catch(() => undefined);
-  if (handle === undefined) return undefined;
-  try {
-    const header = Buffer.alloc(20);
-    await handle.read(header, 0, header.length, 0);
-    return header;
-  } catch {
-    return undefined;
-  } finally {
-    await handle.close();
-  }
 }

@@ -1,6 +1,7 @@
-import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { statSync } from "node:fs";
 import { orUndefined } from "../common/errors";
 import { jsonIn } from "../common/parse-json";
+import { readPart } from "../common/read-part";
 
 const TAIL_BYTES = 256 * 1024;
 const MAX_LINES = 5;
@@ -8,7 +9,10 @@ const MAX_LINE_LENGTH = 400;
 
 /** Returns the errors in etcd's log after `offset`, or else its last lines. */
 export function lastErrors(logFile: string, offset = 0): string[] {
-  return errorsIn(readTail(logFile, offset));
+  const tail = orUndefined(() =>
+    readPart(logFile, Math.max(offset, statSync(logFile).size - TAIL_BYTES), TAIL_BYTES),
+  );
+  return errorsIn(tail?.toString() ?? "");
 }
 
 export function errorsIn(log: string): string[] {
@@ -38,20 +42,6 @@ export type ExitCause = keyof typeof CAUSES;
 /** Why etcd has exited, according to its last errors. */
 export const exitCauseIn = (errors: readonly string[]): ExitCause | undefined =>
   (Object.keys(CAUSES) as ExitCause[]).find((cause) => errors.some((line) => CAUSES[cause].test(line)));
-
-function readTail(file: string, offset: number): string {
-  const descriptor = orUndefined(() => openSync(file, "r"));
-  if (descriptor === undefined) return "";
-  try {
-    const { size } = fstatSync(descriptor);
-    const from = Math.max(offset, size - TAIL_BYTES);
-    if (size <= from) return "";
-    const buffer = Buffer.alloc(size - from);
-    return buffer.toString("utf8", 0, readSync(descriptor, buffer, 0, buffer.length, from));
-  } finally {
-    closeSync(descriptor);
-  }
-}
 
 /** @internal exported for tests */
 export function reasonIn(line: string): string | undefined {

@@ -1,20 +1,10 @@
-import {
-  closeSync,
-  existsSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  readSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join, relative, resolve } from "node:path";
 import type { ActualMember } from "../../../changes/situation";
 import { parseRelease } from "../../../cluster/etcd-release";
 import { ExternalError, orUndefined } from "../../../common/errors";
 import { reasonOf } from "../../../common/messages";
+import { readPart } from "../../../common/read-part";
 
 /** Files of a local member. */
 export interface MemberFolder {
@@ -111,13 +101,9 @@ export function logStartOf(folder: MemberFolder): string | undefined {
     .filter((name) => name.endsWith(".wal"))
     .sort();
   if (first === undefined) return undefined;
-  const start = Buffer.alloc(64);
-  const file = openSync(join(path, first), "r");
-  try {
-    return readSync(file, start) < start.length ? undefined : start.toString("latin1");
-  } finally {
-    closeSync(file);
-  }
+  const bytes = 64;
+  const start = readPart(join(path, first), 0, bytes);
+  return start.length < bytes ? undefined : start.toString("latin1");
 }
 
 /** For names of files and folders. */

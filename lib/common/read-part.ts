@@ -1,0 +1,12 @@
+import { closeSync, openSync, readSync } from "node:fs";
+
+/** Reads a small part of a file. Returns fewer bytes at the end of the file. */
+export function readPart(file: string, start: number, bytes: number): Buffer {
+  const descriptor = openSync(file, "r");
+  try {
+    const buffer = Buffer.alloc(bytes);
+    return buffer.subarray(0, readSync(descriptor, buffer, 0, bytes, start));
+  } finally {
+    closeSync(descriptor);
+  }
+}
