@@ -21,7 +21,8 @@ import { cacheEntry } from "./from-cache";
  * suite may have an unsupported etcd, so newer suites are tried first. Their binaries usually run here, too.
  */
 export async function fromPackage(search: EtcdSearch): Promise<SourceAnswer> {
-  if (search.architecture === undefined || !hasApt())
+  const hasApt = ["apt-get", "dpkg-deb"].every((program) => findOnPath(program).length > 0);
+  if (search.architecture === undefined || !hasApt)
     return { misses: ["package: apt not found (only Debian and Ubuntu are supported)"] };
   const suites = await distributionSuites();
   if (suites.length === 0) return { misses: ["package: apt has no sources for this distribution"] };
@@ -78,15 +79,9 @@ async function takePackage(
   const { release, problem } = await matchingRelease(join(unpacked, "etcd"), search);
   if (release === undefined) return { misses: [`package: the etcd of ${suite} ${problem}`] };
   const folder = cacheEntry(search, "package", release);
-  await publishFolder(folder, async (into) => {
-    for (const program of ["etcd", "etcdctl"]) await rename(join(unpacked, program), join(into, program));
-  });
+  await publishFolder(folder, (into) => rename(unpacked, into));
   const etcd = join(folder, "etcd");
   return { found: foundEtcd(etcd, release, "package", "the distribution package"), misses: [] };
-}
-
-function hasApt(): boolean {
-  return ["apt-get", "dpkg-deb"].every((program) => findOnPath(program).length > 0);
 }
 
 const PACKAGES = ["etcd-server", "etcd-client"] as const;

@@ -74,9 +74,7 @@ async function fetchRelease(search: EtcdSearch, archive: Archive, sha256: string
         `${url}: its etcd ${answer.problem ?? `is etcd ${answer.release}, not ${release}`}`,
       );
     }
-    await publishFolder(folder, async (into) => {
-      for (const program of programs) await rename(join(unpacked, program), join(into, program));
-    });
+    await publishFolder(folder, (into) => rename(unpacked, into));
   });
   return foundEtcd(join(folder, "etcd"), release, "release", from === "cache" ? "the cache" : url);
 }

@@ -21,9 +21,8 @@ export async function findTools(
   source: Source & { readonly release: string },
   signal: AbortSignal,
 ): Promise<EtcdTools> {
-  const { release, sha256, downloadBaseUrl, withoutPackage } = source;
-  const exact = { release, sha256, downloadBaseUrl, withoutPackage, signal, isForBackups: true };
-  const members = { release: minorVersion(release), etcd: undefined };
+  const exact = { ...source, signal, isForBackups: true };
+  const members = { release: minorVersion(source.release), etcd: undefined };
   const found = await resolveEtcd({ members, offline: true, signal })
     // The cache has the programs of an own checksum only under that checksum.
     .catch(() => resolveEtcd({ ...exact, offline: true }))
@@ -34,14 +33,13 @@ export async function findTools(
 /** Finds or downloads the etcdutl that belongs to an etcd. */
 export async function withEtcdutl(
   found: FoundEtcd,
-  { release, sha256, downloadBaseUrl, withoutPackage }: Source,
+  source: Source,
   signal: AbortSignal,
 ): Promise<EtcdTools & FoundEtcd> {
   const members = { release: minorVersion(found.release), etcd: found.etcd };
   // Packages of distributions have no etcdutl. Before 3.6, etcdctl has the same snapshot commands.
   const useEtcdctl =
     compareReleases(found.release, "3.6.0") < 0 && !existsSync(join(dirname(found.etcd), "etcdutl"));
-  const source = { release, sha256, downloadBaseUrl, withoutPackage };
   const options = { ...source, members, signal, onProgress: printNotice };
   return { ...found, etcdutl: (await resolveProgram(useEtcdctl ? "etcdctl" : "etcdutl", options)).file };
 }

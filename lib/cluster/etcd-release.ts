@@ -1,3 +1,4 @@
+import type { Advice } from "../certificates/files";
 import table from "./etcd-releases.json";
 
 /** CPU architecture, as in the names of etcd's release tarballs. */
@@ -117,14 +118,6 @@ export function minorVersion(release: string): string {
   return `${major}.${minor}`;
 }
 
-/** A change of release that etcd does not support. */
-export interface ReleaseChangeProblem {
-  /** What is wrong, with both releases. */
-  readonly message: string;
-  /** What to do instead. */
-  readonly remedy: string;
-}
-
 /**
  * Checks whether a cluster with data of release `from` can run release `to` next: any patch release of the same minor
  * version, or the next minor version if `from` is recent enough.
@@ -133,7 +126,7 @@ export interface ReleaseChangeProblem {
  * @throws TypeError when either is not a release
  * @see https://etcd.io/docs/v3.7/upgrades/upgrading-etcd/
  */
-export function releaseChangeProblem(from: string, to: string): ReleaseChangeProblem | undefined {
+export function releaseChangeProblem(from: string, to: string): Advice | undefined {
   if (compareReleases(minorVersion(to), minorVersion(from)) < 0) {
     return {
       message: `the cluster runs etcd ${from}; the older etcd ${to} cannot read its data`,
@@ -178,7 +171,7 @@ export function releasesBetween(from: string, to: string): string[] {
     .filter((index) => index > 0 || !canLeaveLine(from))
     .map((index) => {
       const line = `${current.major}.${current.minor + index}`;
-      return PINNED_RELEASES.find((release) => minorVersion(release) === line) ?? line;
+      return newestPinned(line) ?? line;
     });
 }
 
@@ -221,8 +214,8 @@ export function checksumsUrl(release: string, downloadBaseUrl: string = DEFAULT_
 }
 
 /** Undefined for a line without a pinned release. */
-export function newestPinned(line: ReleaseLine): string | undefined {
-  return PINNED_RELEASES.find((release) => releaseLine(release) === line);
+export function newestPinned(line: string): string | undefined {
+  return PINNED_RELEASES.find((release) => minorVersion(release) === line);
 }
 
 function defaultRelease(): string {

@@ -9,8 +9,6 @@ export interface Ipv4Range {
   readonly prefixLength: number;
 }
 
-const DOTTED_QUAD = /^\d{1,3}(\.\d{1,3}){3}$/;
-
 /** Parses an address like `10.40.0.10`. Does not accept IPv6. */
 export function parseIpv4(text: string): Parsed<number> {
   if (ipaddr.IPv6.isValid(text)) {
@@ -19,9 +17,8 @@ export function parseIpv4(text: string): Parsed<number> {
       message: `must be an IPv4 address like 10.40.0.10, got the IPv6 address ${quote(text)}`,
     };
   }
-  if (!DOTTED_QUAD.test(text) || !ipaddr.IPv4.isValidFourPartDecimal(text))
-    return mustBe("an IPv4 address like 10.40.0.10", text);
-  return { ok: true, value: toNumber(ipaddr.IPv4.parse(text)) };
+  if (!ipaddr.IPv4.isValidFourPartDecimal(text)) return mustBe("an IPv4 address like 10.40.0.10", text);
+  return { ok: true, value: text.split(".").reduce((sum, byte) => sum * 256 + Number(byte), 0) };
 }
 
 /** Parses a range like `10.40.0.0/24`. Host bits must be zero, as AWS requires. */
@@ -106,8 +103,4 @@ function sizeOf(prefixLength: number): number {
 /** The network address. */
 function networkOf(address: number, prefixLength: number): number {
   return Math.floor(address / sizeOf(prefixLength)) * sizeOf(prefixLength);
-}
-
-function toNumber(address: ipaddr.IPv4): number {
-  return address.toByteArray().reduce((sum, byte) => sum * 256 + byte, 0);
 }

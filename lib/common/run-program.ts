@@ -61,23 +61,16 @@ export async function runProgram(
     const lastOutput = lastLine(result.stderr) ?? lastLine(result.stdout);
     const details = lastOutput === undefined ? "" : `: ${lastOutput}`;
     if (result.signal !== undefined) return `terminated by ${result.signal}${details}`;
-    if (result.exitCode === undefined) return startFailure(result.code);
-    return `exit code ${result.exitCode}${details}`;
+    if (result.exitCode !== undefined) return `exit code ${result.exitCode}${details}`;
+    return START_FAILURES[result.code ?? ""] ?? `cannot be started (${result.code ?? "unknown reason"})`;
   }
 }
 
-function startFailure(code: string | undefined): string {
-  switch (code) {
-    case "ENOENT":
-      return "not found (or a required loader or library is missing)";
-    case "EACCES":
-      return "not executable (permission denied)";
-    case "ENOEXEC":
-      return "built for another architecture (exec format error)";
-    default:
-      return `cannot be started (${code ?? "unknown reason"})`;
-  }
-}
+const START_FAILURES: Readonly<Record<string, string>> = {
+  ENOENT: "not found (or a required loader or library is missing)",
+  EACCES: "not executable (permission denied)",
+  ENOEXEC: "built for another architecture (exec format error)",
+};
 
 /** The last line of a program's output that is not empty. */
 export function lastLine(text: string): string | undefined {

@@ -307,23 +307,21 @@ function accessTo(permissions: readonly Permission[], range: Permission): Access
 }
 
 /** One request at a time, because each change of users and roles invalidates the token of the client. */
-async function applyStep(member: MemberClient, name: string, step: GrantStep): Promise<void> {
+async function applyStep(member: MemberClient, name: string, step: GrantStep): Promise<unknown> {
   switch (step.kind) {
     case "role":
-      await member.call(({ auth }, options) => auth.roleAdd({ name }, options));
-      return;
+      return member.call(({ auth }, options) => auth.roleAdd({ name }, options));
     case "user": {
       const { password } = step;
       const login = password === undefined ? { options: { no_password: true } } : { password };
-      await member.call(({ auth }, options) => auth.userAdd({ name, ...login }, options));
-      return;
+      return member.call(({ auth }, options) => auth.userAdd({ name, ...login }, options));
     }
     case "password":
-      await member.call(({ auth }, call) => auth.userChangePassword({ name, password: step.password }, call));
-      return;
+      return member.call(({ auth }, call) =>
+        auth.userChangePassword({ name, password: step.password }, call),
+      );
     case "user-role":
-      await member.call(({ auth }, options) => auth.userGrantRole({ user: name, role: step.role }, options));
-      return;
+      return member.call(({ auth }, options) => auth.userGrantRole({ user: name, role: step.role }, options));
     case "grant":
     case "revoke": {
       const { canRead, canWrite } = step.result;
@@ -334,10 +332,10 @@ async function applyStep(member: MemberClient, name: string, step: GrantStep): P
         await member.call(({ auth }, options) =>
           auth.roleRevokePermission({ role: name, key, range_end }, options),
         );
-      if (!canRead && !canWrite) return;
+      if (!canRead && !canWrite) return undefined;
       const permType = canRead ? (canWrite ? "Readwrite" : "Read") : "Write";
       const perm = { permType, key, range_end } as const;
-      await member.call(({ auth }, options) => auth.roleGrantPermission({ name, perm }, options));
+      return member.call(({ auth }, options) => auth.roleGrantPermission({ name, perm }, options));
     }
   }
 }

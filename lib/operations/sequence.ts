@@ -10,8 +10,8 @@ import { cleanUp } from "./phases/clean-up";
 import { infrastructure } from "./phases/infrastructure";
 import { leavingMembers } from "./phases/leaving-members";
 import { members } from "./phases/members";
-import type { ChangeContext, Outcome, Phase, RunState } from "./phases/phase";
-import { isEmpty, needsConsent, planPhases, showPlan, type ChangePlan, type Changes } from "./phases/plan";
+import type { ChangeContext, Outcome, Phase, PhaseWork, RunState } from "./phases/phase";
+import { isEmpty, needsConsent, showPlan, type ChangePlan, type Changes } from "./phases/plan";
 import { etcdVersion } from "./phases/etcd-version";
 import { withRestoreAdvice } from "./phases/restore-advice";
 import { surveyCluster } from "./phases/survey";
@@ -70,7 +70,11 @@ export async function planChange(context: ChangeContext): Promise<ChangePlan> {
   await deployment.preflight();
   const certificates = await issueCertificates(cluster, options, io, onChange);
   const survey = await surveyCluster(deployment, options, certificates);
-  return planPhases(PHASES, survey, certificates, context);
+  const phases: PhaseWork[] = [];
+  for (const phase of PHASES) phases.push(await phase(survey, context));
+  const work = phases.flatMap(({ summary }) => summary);
+  const resources = phases.flatMap((phase) => phase.resources);
+  return { survey, phases, changes: { steps: survey.steps, work, certificates, resources } };
 }
 
 async function runPhases({ phases, survey, changes }: ChangePlan): Promise<RunState> {

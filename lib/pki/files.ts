@@ -77,11 +77,9 @@ export function finishAuthority({ certFile, keyFile }: KeyPairFiles): void {
  * Replaces the key before the certificate: after an interruption, the key does not match, and the pair is issued again.
  */
 export function replaceLeaf(files: KeyPairFiles, pem: PemPair): void {
-  explained(() => {
-    makeFolder(dirname(files.keyFile));
-    replaceFile(files.keyFile, pem.key, KEY_MODE);
-    replaceFile(files.certFile, pem.certificate, CERTIFICATE_MODE);
-  });
+  explained(() => makeFolder(dirname(files.keyFile)));
+  replacePem(files.keyFile, pem.key);
+  replacePem(files.certFile, pem.certificate);
 }
 
 /** Replaces a file of certificates, or a key. */

@@ -1,6 +1,5 @@
-import { generateKeyPair, randomBytes, webcrypto, type KeyObject, type X509Certificate } from "node:crypto";
+import { KeyObject, randomBytes, webcrypto, type X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { promisify } from "node:util";
 import { BACKDATED_MS, canonicalName, CURVES } from "../certificates/facts";
 import { ExternalError } from "../common/errors";
 import { lazyRequire } from "../common/lazy-require";
@@ -102,18 +101,8 @@ function loadX509(): X509 {
 const P256 = { name: "ECDSA", namedCurve: "P-256" } as const;
 
 async function newKeys() {
-  const { publicKey, privateKey } = await promisify(generateKeyPair)("ec", { namedCurve: P256.namedCurve });
-  return {
-    publicKey: await webcrypto.subtle.importKey(
-      "spki",
-      publicKey.export({ type: "spki", format: "der" }),
-      P256,
-      true,
-      ["verify"],
-    ),
-    privateKey: await importSigningKey(privateKey),
-    pem: privateKey.export({ type: "pkcs8", format: "pem" }) as string,
-  };
+  const keys = await webcrypto.subtle.generateKey(P256, true, ["sign", "verify"]);
+  return { ...keys, pem: KeyObject.from(keys.privateKey).export({ type: "pkcs8", format: "pem" }) as string };
 }
 
 async function importSigningKey(key: KeyObject): Promise<webcrypto.CryptoKey> {

@@ -74,8 +74,8 @@ export function planPki(cluster: Cluster, options: PkiOptions = {}): Pki {
     layout,
     memberNames: cluster.members.map(({ name }) => name),
     authorities: {
-      client: authority(clusterName, "client", layout.clientCa),
-      peer: authority(clusterName, "peer", layout.peerCa),
+      client: { ...layout.clientCa, plane: "client", commonName: `etcd client CA of ${clusterName}` },
+      peer: { ...layout.peerCa, plane: "peer", commonName: `etcd peer CA of ${clusterName}` },
     },
     leaves: [
       ...cluster.members.flatMap((member): LeafPlan[] => {
@@ -106,10 +106,6 @@ export function memberPlans(
 
 export function clientPlan(layout: PkiLayout, owner: string, hasCommonName = true): LeafPlan {
   return { ...layout.client(owner), purpose: "client", plane: "client", owner, hasCommonName, names: [] };
-}
-
-function authority(clusterName: string, plane: Plane, files: KeyPairFiles): AuthorityPlan {
-  return { ...files, plane, commonName: `etcd ${plane} CA of ${clusterName}` };
 }
 
 function assertManagedPki(cluster: Cluster): void {

@@ -40,18 +40,14 @@ const REMOTE_TIMEOUT_MS = 60_000;
 const clusterOutput = (outputs: Outputs): unknown => outputs[CLUSTER_OUTPUT]?.value;
 
 export function stateInFile(file: string, select = clusterOutput): StateLocation {
-  return {
-    name: file,
-    isRemote: false,
-    readOutput: async () => select((await readStateFile(file))?.outputs ?? {}),
-  };
+  return { name: file, isRemote: false, readOutput: () => readStateFile(file).then(select) };
 }
 
 /**
- * @returns undefined if the file does not exist
+ * @returns its outputs; none if the file does not exist
  * @throws {ExternalError} if it cannot be read
  */
-async function readStateFile(file: string): Promise<{ readonly outputs?: Outputs } | undefined> {
+async function readStateFile(file: string): Promise<Outputs> {
   let text = "";
   const isComplete = (): boolean => {
     text = existsSync(file) ? readText(file) : "null";
@@ -59,7 +55,8 @@ async function readStateFile(file: string): Promise<{ readonly outputs?: Outputs
   };
   await pollUntil(isComplete, { timeoutMs: WRITE_TIMEOUT_MS, intervalMs: 50 });
   const remedy = `to restore the state before the last change, use ${file}.backup`;
-  return parseJson(text, `the Terraform state ${file}`, remedy) ?? undefined;
+  const state = parseJson(text, `the Terraform state ${file}`, remedy) as { outputs?: Outputs } | null;
+  return state?.outputs ?? {};
 }
 
 function readText(file: string): string {

@@ -1,3 +1,4 @@
+import type { Advice } from "../certificates/files";
 import type { Address, ProblemKind, TlsOptions, UserCredentials } from "../client";
 import { UsageError } from "../common/errors";
 
@@ -74,11 +75,7 @@ export interface BackupReport {
     readonly state: "whole" | "broken" | "no-checksum" | "unchecked";
   };
   /** They are warnings, unless `isFailure` is set. */
-  readonly problems: readonly {
-    readonly message: string;
-    readonly remedy: string;
-    readonly isFailure?: boolean;
-  }[];
+  readonly problems: readonly (Advice & { readonly isFailure?: boolean })[];
 }
 
 /**

@@ -44,12 +44,7 @@ export function showWait(connection: ClusterConnection, waitMs: number): WaitDis
   };
 }
 
-interface Row {
-  readonly state: string;
-  readonly isHealthy: boolean;
-  /** Start of this state, from `performance.now()`. */
-  readonly since: number;
-}
+type Row = Pick<ProgressEvent, "state" | "healthy" | "elapsedMs">;
 
 export class MemberBoard {
   private readonly rows: Map<string, Row>;
@@ -62,13 +57,13 @@ export class MemberBoard {
     private readonly began: number = performance.now(),
   ) {
     this.rows = new Map(
-      members.map((member) => [member, { state: "connecting", isHealthy: false, since: began }]),
+      members.map((member) => [member, { state: "connecting", healthy: false, elapsedMs: 0 }]),
     );
     this.colors = createColors(color);
   }
 
   update({ member, state, healthy, elapsedMs }: ProgressEvent): void {
-    this.rows.set(member, { state: oneLine(state), isHealthy: healthy, since: this.began + elapsedMs });
+    this.rows.set(member, { state: oneLine(state), healthy, elapsedMs });
   }
 
   /** One line per member, and a summary. */
@@ -79,16 +74,16 @@ export class MemberBoard {
     return [...members, this.summary(now)];
   }
 
-  private line(member: string, { state, isHealthy, since }: Row, now: number): string {
+  private line(member: string, { state, healthy, elapsedMs }: Row, now: number): string {
     const { green, yellow, dim } = this.colors;
-    return isHealthy
-      ? `${green("✓")} ${member}  ${state} ${dim(`after ${seconds(since - this.began)}`)}`
-      : `${yellow(frame(now))} ${member}  ${state} ${dim(`for ${seconds(now - since)}`)}`;
+    return healthy
+      ? `${green("✓")} ${member}  ${state} ${dim(`after ${seconds(elapsedMs)}`)}`
+      : `${yellow(frame(now))} ${member}  ${state} ${dim(`for ${seconds(now - this.began - elapsedMs)}`)}`;
   }
 
   private summary(now: number): string {
     const all = [...this.rows.values()];
-    const healthy = all.filter(({ isHealthy }) => isHealthy).length;
+    const healthy = all.filter((row) => row.healthy).length;
     const isPending = all.length === 0 || healthy < all.length;
     const of = all.length === 0 ? "" : `${healthy} of ${all.length} healthy, `;
     const time = `${seconds(now - this.began)} of ${seconds(this.waitMs)}`;

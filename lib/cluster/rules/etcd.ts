@@ -1,6 +1,5 @@
 import { quotedCommand } from "../../common/advice";
 import { joinAnd } from "../../common/messages";
-import type { ParsedDefinition } from "../definition";
 import {
   DEFAULT_DOWNLOAD_BASE_URL,
   DEFAULT_RELEASE,
@@ -8,7 +7,6 @@ import {
   pinnedSha256,
   pinningAdvice,
   releaseLine,
-  type Architecture,
 } from "../etcd-release";
 import { defaultArchitecture } from "../instance-types";
 import { effectiveSettings, isKnownTo, releasesThatKnow, SETTING_KEYS } from "../settings";
@@ -37,11 +35,12 @@ export const etcdRules: readonly Rule[] = [
         `use a supported release, e.g. ${DEFAULT_RELEASE}`,
       );
   },
-  function* sha256Required(definition, target) {
-    const { release, sha256, downloadBaseUrl } = definition.etcd;
+  function* sha256Required({ etcd, aws }, target) {
+    const { release, sha256, downloadBaseUrl } = etcd;
     if (release === undefined || releaseLine(release) === undefined || TRAITS[target].isOnThisMachine) return;
     const { definesArchitecture } = TRAITS[target];
-    const architecture = definesArchitecture ? architectureOf(definition) : undefined;
+    const architecture =
+      definesArchitecture && aws ? (aws.architecture ?? defaultArchitecture(aws.instanceType)) : undefined;
     const missing = (architecture === undefined ? (["amd64", "arm64"] as const) : [architecture]).filter(
       (candidate) => sha256?.[candidate] === undefined && pinnedSha256(release, candidate) === undefined,
     );
@@ -220,8 +219,4 @@ export const etcdRules: readonly Rule[] = [
 /** `1500ms` instead of Go's `1s500ms`. */
 function formatMs(ms: number): string {
   return ms % 1000 === 0 ? formatDuration(ms) : `${ms}ms`;
-}
-
-function architectureOf({ aws }: ParsedDefinition): Architecture | undefined {
-  return aws === undefined ? undefined : (aws.architecture ?? defaultArchitecture(aws.instanceType));
 }

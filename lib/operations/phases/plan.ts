@@ -5,7 +5,7 @@ import type { Cluster } from "../../cluster/cluster";
 import { TRAITS } from "../../cluster/traits";
 import type { Io } from "../../project/io";
 import type { PlannedChange } from "../../terraform/json-output";
-import type { ChangeContext, ChangeOptions, CheckedSurvey, Phase, PhaseWork } from "./phase";
+import type { ChangeOptions, CheckedSurvey, PhaseWork } from "./phase";
 
 /** What a run has changed, or in a dry run would change. */
 export interface Changes {
@@ -22,19 +22,6 @@ export interface ChangePlan {
   readonly survey: CheckedSurvey;
   readonly phases: readonly PhaseWork[];
   readonly changes: Changes;
-}
-
-export async function planPhases(
-  list: readonly Phase[],
-  survey: CheckedSurvey,
-  certificates: readonly string[],
-  context: ChangeContext,
-): Promise<ChangePlan> {
-  const phases: PhaseWork[] = [];
-  for (const phase of list) phases.push(await phase(survey, context));
-  const work = phases.flatMap(({ summary }) => summary);
-  const resources = phases.flatMap((phase) => phase.resources);
-  return { survey, phases, changes: { steps: survey.steps, work, certificates, resources } };
 }
 
 export function showPlan({ survey, phases, changes }: ChangePlan, { dryRun }: ChangeOptions, io: Io): void {

@@ -39,23 +39,16 @@ export async function stopMember(options: StopOptions): Promise<StopResult> {
   const state = readRecord(folder);
   // A run that was killed during the start has only recorded the process.
   if ("record" in state && hasLog(folder)) writeDataRelease(folder, state.record);
-  switch (state.kind) {
-    case "unknown":
-      throw new ExternalError(`member "${memberName}": ${state.problem}, so its process is unknown`, {
-        remedy: `stop the etcd that uses ${folder.path} (see "ps -ef"), and delete ${folder.recordFile}`,
-      });
-    case "none":
-      return { message: "not running", data: await dataOf(folder) };
-    case "stale":
-      removeRecord(folder);
-      return { message: `process ${state.record.pid} was not running`, data: await dataOf(folder) };
-    case "running": {
-      const outcome = await stopProcess(state.record, options.timeoutMs);
-      removeRecord(folder);
-      const how = outcome === "killed" ? "killed, because it did not exit after SIGTERM" : "stopped";
-      return { message: `process ${state.record.pid} ${how}`, data: await dataOf(folder) };
-    }
-  }
+  if (state.kind === "unknown")
+    throw new ExternalError(`member "${memberName}": ${state.problem}, so its process is unknown`, {
+      remedy: `stop the etcd that uses ${folder.path} (see "ps -ef"), and delete ${folder.recordFile}`,
+    });
+  if (state.kind === "none") return { message: "not running", data: await dataOf(folder) };
+  const outcome =
+    state.kind === "stale" ? "was not running" : await stopProcess(state.record, options.timeoutMs);
+  removeRecord(folder);
+  const how = outcome === "killed" ? "killed, because it did not exit after SIGTERM" : outcome;
+  return { message: `process ${state.record.pid} ${how}`, data: await dataOf(folder) };
 }
 
 /** Stops the recorded process with SIGTERM, and with SIGKILL if it does not exit. */
