@@ -15,6 +15,7 @@ USAGE="^(share|load) $WORD( --force)?\$"
 name=$2 force=${3:-}
 folder=pki/$name shared=team/$name
 identity=${AGE_IDENTITY:-$HOME/.config/age/identity}
+subject="Update the certificates of $name"
 keep_mine="to replace the team's files, which stay in Git's history: $0 share $name --force"
 take_theirs="to replace your files, which stay in pki/.old: $0 load $name --force"
 repair="revert the commit that broke it, or run this where $folder is correct: $0 share $name --force"
@@ -83,6 +84,8 @@ pack() {
     return
   fi
   (cd "$work/mine" && tar -cf - --format=ustar -T ../list) | age -R "$recipients" >"$committed/$1.age"
+  touch "$committed/$1.encrypted-for"
+  comm -23 <(sort "$recipients") <(sort "$committed/$1.encrypted-for") | sed -n "/^[^#]/s/^/new reader of $1.age: /p"
   cp "$recipients" "$committed/$1.encrypted-for"
 }
 
@@ -91,6 +94,16 @@ is_shared() { git cat-file -e "HEAD:./$shared" 2>/dev/null; }
 copy_committed() {
   git archive HEAD "$shared" >"$work/tar"
   tar -xf "$work/tar" -C "$work"
+  # A write to a committed link could overwrite a key.
+  find "$committed" -type l -delete
+}
+
+last_commit() { git rev-list -1 HEAD -- "$shared"; }
+
+# Records in the folder $1 that the team has the files with the hash $2.
+mark_shared() {
+  last_commit >"$1/.shared-commit"
+  echo "$2" >"$1/.shared"
 }
 
 # Sets `mine` to the hash of the folder, and `base` to its hash after the last share or load.
@@ -116,16 +129,43 @@ refuse_conflict() {
       "keep the files that were deployed last, then repeat the other change" "$keep_mine" "$take_theirs"
 }
 
-refuse_lost_keys() {
-  [ "$theirs" = "$base" ] || [ "$theirs" = "$mine" ] || fail "$folder is out of date" "run: $0 load $name"
-  [ -z "$note" ] || [ -z "$(files "$work/mine" | only ca-keys)" ] ||
-    fail "$folder has files that would replace $shared/ca-keys.age, which you cannot read" "$keep_mine" "$take_theirs"
-  for key in $(files "$work/theirs" | grep '\.key$'); do
-    [ -e "$folder/$key" ] || [ ! -e "$folder/${key%.key}.crt" ] || fail "$folder/$key not found" "$take_theirs"
+# Lists the keys in the folder $1 of which the folder $2 has only the certificate.
+dropped_keys() {
+  for key in $(files "$work/$1" | grep '\.key$'); do
+    [ -e "$work/$2/$key" ] || [ ! -e "$work/$2/${key%.key}.crt" ] || echo "$key"
   done
 }
 
-discard_uncommitted() {
+refuse_lost_keys() {
+  [ "$theirs" = "$base" ] || [ "$theirs" = "$mine" ] || fail "$folder is out of date" "run: $0 load $name"
+  [ -z "$note" ] || [ -z "$(files "$work/mine" | only ca-keys)" ] ||
+    fail "$folder has files that would replace $shared/ca-keys.age, which you cannot read" "$take_theirs" "$keep_mine"
+  for key in $(dropped_keys theirs mine); do fail "$folder/$key not found" "$take_theirs"; done
+}
+
+# Even --force must not replace the CA keys with other files, or separate them from their certificates.
+protect_ca_keys() {
+  if [ ! -e "$committed/ca-keys.age" ] || compgen -G "$work/mine/*-ca.key" >/dev/null; then return; fi
+  for file in $(files "$work/mine" | only ca-keys); do
+    fail "$folder/$file would replace the team's CA keys" "move it out of $folder"
+  done
+  for file in {client,peer}-ca.crt; do
+    cmp -s "$work/mine/$file" "$committed/certificates/$file" ||
+      fail "$folder/$file differs from the team's, and you do not have its key" "$take_theirs"
+  done
+}
+
+refuse_older_files() {
+  local known
+  known=$(cat "$folder/.shared-commit" 2>/dev/null || :)
+  [ "$known" = "$(last_commit)" ] || ! git merge-base --is-ancestor "$(last_commit)" "$known" 2>/dev/null ||
+    fail "$folder is newer than this branch" "first merge the commit $known" "$take_theirs"
+  [ -n "$note" ] || for key in $(dropped_keys mine theirs); do fail "$shared lacks $key" "$repair" "$take_theirs"; done
+}
+
+# Git cannot merge archives, so a commit that was not pushed could block the next pull. The files are still in pki/.
+discard_unpushed() {
+  [ "$(git log -1 --format=%s HEAD --not --remotes)" != "$subject" ] || git reset -q --soft HEAD^
   git reset -q -- "$shared"
   rm -rf "$shared"
   ! is_shared || git checkout -q HEAD -- "$shared"
@@ -134,9 +174,11 @@ discard_uncommitted() {
 share() {
   [ -f "$folder/client-ca.crt" ] || fail "$folder/client-ca.crt not found" "check the name, or run: $0 load $name"
   files "$work/mine" | has_plain_names || fail "$folder has invalid file names" "rename or remove these files"
-  discard_uncommitted
-  git pull -q --no-rebase --ff-only
+  discard_unpushed
+  git pull -q --no-rebase --ff-only ||
+    fail "git pull failed, so $folder is not shared" "update your branch, and try again: $0 share $name"
   ! is_shared || copy_committed
+  protect_ca_keys
   if is_shared && [ -z "$force" ]; then
     read_theirs
     refuse_conflict
@@ -149,27 +191,26 @@ share() {
   rm -rf "$shared"
   mv "$committed" "$shared"
 
-  local before paths=("$shared" "$shared".{keys,ca-keys}.recipients)
-  before=$(git rev-parse HEAD)
+  local paths=("$shared" "$shared".{keys,ca-keys}.recipients)
   git add --force -- "${paths[@]}"
-  git diff --cached --quiet -- "${paths[@]}" || git commit -q -m "Update the certificates of $name" -- "${paths[@]}"
+  git diff --cached --quiet -- "${paths[@]}" || git commit -q -m "$subject" -- "${paths[@]}"
   if ! git push -q; then
-    # Git cannot merge archives, so this commit could block the next pull.
-    git reset -q --soft "$before"
-    discard_uncommitted
+    discard_unpushed
     fail "git push failed, so $folder is not shared" "try again: $0 share $name"
   fi
-  echo "$mine" >"$folder/.shared"
+  mark_shared "$folder" "$mine"
   echo "$folder is shared$note"
 }
 
 load() {
   umask 077
   is_shared || fail "$shared not found in Git" "check the name, and run git pull"
+  [ -n "$force" ] || [ -z "$(git rev-list HEAD --not --remotes -- "$shared")" ] ||
+    fail "$shared has commits that are not pushed" "to share them: $0 share $name"
   copy_committed
   read_theirs
   if [ "$mine" = "$theirs" ]; then
-    echo "$mine" >"$folder/.shared"
+    mark_shared "$folder" "$mine"
     echo "$folder is up to date$note"
     return
   fi
@@ -177,8 +218,9 @@ load() {
     refuse_conflict
     [ "$mine" = "$base" ] ||
       fail "$folder has changes that are not shared" "to share them: $0 share $name" "$take_theirs"
+    refuse_older_files
   fi
-  echo "$theirs" >"$work/theirs/.shared"
+  mark_shared "$work/theirs" "$theirs"
   if [ -e "$folder" ]; then
     mkdir -p pki/.old
     old=$(mktemp -d "pki/.old/$(date -u +%Y%m%dT%H%M%SZ).XXXXXX")

@@ -100,7 +100,10 @@ test("two changes at once: the second can replace the team's files, which stay i
   await alice.succeeds(`${EDIT}; ${SHARE}`);
   await bob.follow(await bob.fails(`${EDIT}; ${SHARE}`), "replace the team's files");
   const own = await bob.files();
-  await bob.succeeds(`git checkout -q HEAD^; team/pki.sh load ${NAME}; git checkout -q main`);
+  const refusal = await bob.fails(`git checkout -q HEAD^; team/pki.sh load ${NAME}`);
+  expect(refusal).toContain("is newer than this branch");
+  await bob.follow(refusal, "replace your files");
+  await bob.succeeds("git checkout -q main");
   expect(await bob.files()).toEqual(await alice.files());
   await expectAllToLoad(own);
 });
@@ -131,6 +134,21 @@ test.each([
 ])("share: does not commit %s in %s, even with --force", async (key, file, message) => {
   expect(await bob.fails(`cp ${file} ~/saved; cat ${key} >> ${file}; ${SHARE} --force`)).toContain(message);
   await bob.succeeds(`mv ~/saved ${file}`);
+});
+
+test("share --force: cannot damage the CA keys without having them", async () => {
+  expect(await carol.fails(`touch ${PKI}/notes; ${SHARE} --force`)).toContain("notes would replace");
+  await carol.succeeds(`mv ${PKI}/notes ~; ${SHARE}`);
+  const output = await carol.fails(`cp ${PKI}/peer-ca.crt ${PKI}/client-ca.crt; ${SHARE} --force`);
+  await carol.follow(output, "replace your files");
+});
+
+test("load and share: keep the CA keys if a commit deletes their archive, and links to them", async () => {
+  const before = await bob.files();
+  await carol.succeeds(`rm ${SHARED}/ca-keys.age; ln -sf ../../../${NAME}/peer-ca.key ${SHARED}/keys.encrypted-for
+    git commit -qam broken; git push -q`);
+  expect(await bob.follow(await bob.fails(LOAD), "is correct")).toContain("new reader of keys.age: age1");
+  await expectAllToLoad(before);
 });
 
 const ENCRYPT = `| age -R ${SHARED}.keys.recipients > ${SHARED}/keys.age`;
@@ -166,7 +184,8 @@ test.each([
   ["git", "push*"],
 ])("share: finishes after a kill before %s %s", async (program, pattern) => {
   await bob.fails(`${EDIT}; ${killedAt(program, pattern, SHARE)}`);
-  await bob.succeeds(SHARE);
+  await alice.succeeds("git commit -q --allow-empty -m meanwhile; git push -q");
+  await bob.follow(await bob.fails(`team/pki.sh load ${NAME}`), "to share them");
   await alice.succeeds(LOAD);
   expect(await alice.files()).toEqual(await bob.files());
 });
