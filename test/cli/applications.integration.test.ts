@@ -128,7 +128,8 @@ describe("with auth: true", () => {
     await follow((await run(PATRONI)).stderr.replace("/SCOPE/", "/db/"));
     await run("etcdctl user add app:planted");
     await run("etcdctl user grant-role app web");
-    const users = /keep their access.*\n.*\n +app +web +read and write +\/web\/\*\n[^]*cannot ask/;
+    const users =
+      /keep their access.*\n.*\n +app +web +read and write +\/web\/\*\n[^]*password of app and patroni\n[^]*cannot ask/;
     for (const command of ["up", "roll"]) expect(await fails(command)).toMatch(users);
     await run("down");
     const output = await fails("up");

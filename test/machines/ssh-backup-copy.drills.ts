@@ -176,6 +176,8 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
     expect(await follow(report, "journalctl")).toContain(problem);
     expect(await copies()).not.toContain(name);
     expect(await refuses(lab, UP, [FIRST])).toContain(problem);
+    await lab.define({ backup: {} });
+    await up(lab);
 
     await lab.define({ backup: { ...backup, folder: "/srv/backups" } });
     await up(lab);

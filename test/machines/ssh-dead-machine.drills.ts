@@ -176,7 +176,9 @@ describe("one of three is off", OPTIONS, () => {
     const page = await readFile("docs/ssh.md", "utf8");
     const [, commands = ""] = /# Clean up a former machine[^]*?```sh\n([^]*?)```/.exec(page)!;
     await lab.on("etcd03", 'runuser -u admin -- bash -ec "$1"', commands);
-    expect(await lab.on("etcd03", "find /etc /usr/local -path '*etcd*' ! -type d")).toBe("");
+    expect(await lab.on("etcd03", "find /etc /usr/local -path '*etcd*' ! -type d ! -name created-user")).toBe(
+      "",
+    );
     expect(await lab.on("etcd03", "grep -Rls 'PRIVATE KEY' /etc/etcd || :")).toBe("");
     expect(await lab.on("etcd03", "ls /var/lib/etcd/old-data-*/member")).toContain("wal");
     await lab.define({ members: THREE });

@@ -1,4 +1,5 @@
 import { Option } from "commander";
+import { withoutRepeatedNotices } from "../../common/print";
 import type { RestoreOptions } from "../../operations/backups";
 import { OPTIONS, type CliCommand } from "../common-options";
 import { EXIT, type Run } from "../exit-codes";
@@ -21,7 +22,8 @@ export function declare(program: CliCommand, run: Run): void {
         const { rehearseRestore, restore } = await import("../../operations/backups.js");
         const { printOutcome, showWait } = await import("../output/verification.js");
         const io = { ...terminalIo(options, signal), showWait };
-        if (options.dryRun !== true) return printOutcome(await restore(options, io));
+        if (options.dryRun !== true)
+          return printOutcome(await withoutRepeatedNotices(() => restore(options, io)));
         await rehearseRestore(options, io);
         return EXIT.ok;
       }),

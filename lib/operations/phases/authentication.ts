@@ -1,3 +1,4 @@
+import { listOf } from "../../backups/authentication";
 import type { Machines } from "../../changes/machines";
 import { managedUsers } from "../../changes/member-users";
 import { untilAccepted } from "../../changes/membership";
@@ -7,7 +8,7 @@ import { withMembers } from "../../connection/connect";
 import { APPLY_QUESTION } from "../../project/io";
 import { NO_WORK } from "../../targets/target";
 import { isRunByTerraform } from "../../terraform/deploy-variables";
-import { applyAuth, planAuth } from "../authentication";
+import { applyAuth, planAuth, usersWithPassword } from "../authentication";
 import { listPermissions } from "../grant";
 import { permissionTable } from "../permission-table";
 import { verifyCluster } from "../verify";
@@ -88,6 +89,11 @@ async function otherUsers(client: ClusterClient, { cluster, io }: ChangeContext)
   const others = users.filter(({ user }) => !managedUsers(cluster).includes(user));
   if (isAuthEnabled || cluster.auth !== true || others.length === 0) return [];
   const table = permissionTable(others).replace(/^/gm, "  ").split("\n");
+  const names = others.map(({ user }) => user);
+  const { member } = await client.hedged((one) => one.call(({ auth }, call) => auth.userList(call)), io);
+  const withPassword = await usersWithPassword(member, names, io.signal, io.onLine);
+  if (withPassword.length > 0)
+    table.push(`  any client could have set the password of ${listOf(withPassword)}`);
   return ["these users keep their access; check them, because any client could have created them:", ...table];
 }
 

@@ -261,7 +261,7 @@ function* backupFolderProblems(cluster: SshCluster, facts: Facts): Iterable<Prob
   if (openFolder !== undefined)
     yield {
       message: `users other than root can write to ${openFolder}, and so ${risk}`,
-      remedy: "set etcd.backup.folder to a folder that only root can change, including its parents",
+      remedy: `${hasCopy ? "remove copyCommand for now, or " : ""}set etcd.backup.folder to a folder that only root can change, including its parents`,
       isWarning: !hasCopy,
     };
 }
