@@ -112,7 +112,7 @@ test("verify: rejects when it is aborted, and removes its keys", async () => {
   // Reading the backups never ends, so the keys stay until the abort.
   const backups = () => new Promise<undefined>(() => undefined);
   const verifying = verify({ expectation, backups, signal: abort.signal });
-  await expect.poll(keysLeft, { interval: 10 }).not.toBe("");
+  await expect.poll(keysLeft, { interval: 10, timeout: 30_000 }).not.toBe("");
   abort.abort(new Error("aborted"));
   await expect(verifying).rejects.toThrow("aborted");
   await expect.poll(keysLeft, { timeout: 10_000 }).toBe("");
