@@ -54,7 +54,7 @@ const rows: readonly Row[] = [
     kind: "no-route",
     pattern: /EHOSTUNREACH|ENETUNREACH|EHOSTDOWN|EADDRNOTAVAIL/,
     message: "no route to the host",
-    remedy: "Run this command on a machine that has a route to the member.",
+    remedy: "Check that the member's machine is running, and that this machine has a route to it.",
   },
   {
     kind: "server-certificate-expired",

@@ -49,6 +49,7 @@ describe("a team", { timeout: STEP_MS, skip: labProblem() !== undefined }, () =>
     await prometheus.start(scrapeFiles(), FAST);
     first = await Checkout.first(lab, "prod");
     other = await first.invite("other", "keys");
+    expect(await other.fails("cdktf-etcd up")).toContain('see "Teams and CI"');
     await other.succeeds("team/pki.sh load prod; cdktf-etcd status");
   });
 
@@ -88,6 +89,7 @@ describe("a team", { timeout: STEP_MS, skip: labProblem() !== undefined }, () =>
   });
 
   test("the list: lets the other checkout change and maintain the cluster", async () => {
+    expect(await other.fails("cdktf-etcd up")).toContain("first get the latest definition");
     await lab.on("spare", INSTALL_CREDENTIALS);
     await replaceEtcd03({ hostKey: (await first.succeeds(commandIn(3))).trim() });
     await lab.setKnownHost("spare", undefined);
@@ -95,6 +97,11 @@ describe("a team", { timeout: STEP_MS, skip: labProblem() !== undefined }, () =>
     const output = await other.succeeds("git pull -q; team/pki.sh load prod; cdktf-etcd up --yes");
     expect(output).toContain("no changes");
     expect(output).not.toMatch(/for production|still to do/);
-    console.log(await other.succeeds("cdktf-etcd backup take; cdktf-etcd maintain"));
+    await other.succeeds("cdktf-etcd backup take; cdktf-etcd maintain");
+  });
+
+  test("up: names the page on restores if all machines are lost", async () => {
+    for (const name of ["etcd01", "etcd02", "spare"]) await lab.machine(name).cutPower();
+    expect(await other.fails("cdktf-etcd up")).toContain("#restore-after-all-machines-are-lost");
   });
 });

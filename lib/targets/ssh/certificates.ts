@@ -9,6 +9,7 @@ import { MACHINE_TLS_FOLDER, MEMBER_CERTIFICATES, pkiLayout } from "../../cluste
 import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import type { Progress } from "../../common/print";
+import { UPDATE_PKI } from "../../pki/advice";
 import { PLANES } from "../../pki/plan";
 import { refuseOutdatedFolder, type DeployedCertificate } from "../../project/outdated-pki";
 import { hashOf, isAcceptedBy, keepsTrust } from "../../project/trust";
@@ -44,7 +45,7 @@ function checkCas(
     return;
   }
   throw new UsageError(message, {
-    remedy: `copy ${tls.pkiFolder} from the computer that last ran ${quotedCommand("up")}, or from your backup\nif it is lost, run ${quotedCommand("pki init", { target: "ssh" })}, then ${command}${allowDowntime ? "" : " with --allow-downtime"}: all members restart at once, and all clients need new certificates`,
+    remedy: `${UPDATE_PKI}\nor copy ${tls.pkiFolder} from your backup\nif it is lost, run ${quotedCommand("pki init", { target: "ssh" })}, then ${command}${allowDowntime ? "" : " with --allow-downtime"}: all members restart at once, and all clients need new certificates`,
   });
 }
 

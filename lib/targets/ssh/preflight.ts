@@ -96,12 +96,27 @@ export async function preflight(
     ...(await firewallProblems(surveys, isNew, cluster.ports.peer)),
   ].sort((a, b) => wanted.indexOf(a.host) - wanted.indexOf(b.host));
   const count = problems.filter(({ isWarning }) => isWarning !== true).length;
-  if (count > 0) throw new ExternalError(`found ${counted(count, "problem")}\n${problemTable(problems)}`);
+  if (count > 0)
+    throw new ExternalError(`found ${counted(count, "problem")}\n${problemTable(problems)}`, {
+      remedy: beforeEditing(fleet),
+    });
   for (const { host, message, remedy, isOldEtcd = false } of problems)
     onLine(`warning: ${host.label}: ${message}; ${isOldEtcd ? "the takeover must remove it" : remedy}`);
   return new Map(
     surveys.map(({ host, facts: { architecture = "" } }) => [host, ARCHITECTURES[architecture]!]),
   );
+}
+
+/** The usual advice for a dead machine would create an empty cluster, or remove the machine that has replaced it. */
+function beforeEditing({ wanted, former, running }: Fleet): string | undefined {
+  const dead = wanted.filter(({ connection }) => connection.unreachableCause !== undefined);
+  if (dead.length === wanted.length && running.length === 0)
+    return "if a cluster has lost all machines, see docs/backups.md#restore-after-all-machines-are-lost";
+  const others = former
+    .filter(({ connection }) => connection.unreachableCause === undefined)
+    .map(({ machine }) => machine.address);
+  if (dead.length === 0 || others.length === 0) return undefined;
+  return `first get the latest definition: this one may be out of date, because the cluster also has ${joinAnd(others)}`;
 }
 
 export const unusable = (hosts: readonly Host[]): HostProblem[] =>
