@@ -120,7 +120,7 @@ describe("three members", OPTIONS, () => {
     await succeeds(lab, "backup", "take");
     for (const name of lost) await lab.machine(name).cutPower();
     await lab.define({ members: ["etcd03"] });
-    expect(await succeeds(lab, ...RESTORE)).toContain("sudo systemctl disable --now etcd");
+    expect(await succeeds(lab, ...RESTORE)).toContain("docs/ssh.md#clean-up-a-former-machine");
     await etcdctl(lab, "put", "colour", "blue");
     await Promise.all(lost.map((name) => lab.powerOn(name)));
     for (const name of lost) await lab.on(name, "systemctl start etcd");
