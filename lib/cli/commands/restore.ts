@@ -32,8 +32,8 @@ export function declare(program: CliCommand, run: Run): void {
       ["restore", "restore --at 14:05 --target aws", "restore --from snapshot.db"],
       `
 Restores the latest backup by default. The present state is saved first, so that a second restore
-can undo this one. If a restore is interrupted, the same command continues it. Of several files,
-the last one with the highest revision is restored.
+can undo this one. If it ends before it prints "restored cluster", the same command continues it.
+Of several files, the last one with the highest revision is restored.
 `,
     );
 }
