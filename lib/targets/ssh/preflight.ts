@@ -98,7 +98,7 @@ export async function preflight(
   const count = problems.filter(({ isWarning }) => isWarning !== true).length;
   if (count > 0)
     throw new ExternalError(`found ${counted(count, "problem")}\n${problemTable(problems)}`, {
-      remedy: beforeEditing(fleet),
+      remedy: deadMachineAdvice(fleet),
     });
   for (const { host, message, remedy, isOldEtcd = false } of problems)
     onLine(`warning: ${host.label}: ${message}; ${isOldEtcd ? "the takeover must remove it" : remedy}`);
@@ -108,7 +108,7 @@ export async function preflight(
 }
 
 /** The usual advice for a dead machine would create an empty cluster, or remove the machine that has replaced it. */
-function beforeEditing({ wanted, former, running }: Fleet): string | undefined {
+function deadMachineAdvice({ wanted, former, running }: Fleet): string | undefined {
   const dead = wanted.filter(({ connection }) => connection.unreachableCause !== undefined);
   if (dead.length === wanted.length && running.length === 0)
     return "if a cluster has lost all machines, see docs/backups.md#restore-after-all-machines-are-lost";
