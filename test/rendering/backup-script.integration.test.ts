@@ -81,7 +81,9 @@ describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
     await copyFile(join(folder, name), project.pathOf(earlier));
     const { output, revision } = await project.restore();
     expect(output).toContain("revision 2002, 200,001 keys");
-    expect(await project.etcdctl("get a --write-out=fields")).toContain(`"Revision" : ${revision}\n`);
+    // The verification has written since then, but the history must start exactly at this revision.
+    await project.etcdctl(`get a --rev=${revision}`);
+    await expect(project.etcdctl(`get a --rev=${revision - 1}`)).rejects.toThrow("has been compacted");
 
     const verify = `verify --checks snapshot-age --output json ${LONG_TIMEOUT}`;
     expect(await project.run(verify)).toContain("checked only for truncation");
