@@ -8,7 +8,7 @@
 name: full
 
 # Where the members run: `aws` (EC2), `ssh` (your own machines) or `local` (this machine). `--target` and the
-# environment variable `TARGET` take precedence.
+# environment variable `CDKTF_ETCD_TARGET` take precedence.
 # Default: `aws` for `cdktf`, `local` for the `cdktf-etcd` commands
 target: local
 

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../lib/cluster/cluster.schema.json
 #
 # Members with fixed addresses in existing private subnets. Replace the IDs with your own before you deploy.
-#   CLUSTER=examples/existing-vpc.yaml npx cdktf synth
+#   CDKTF_ETCD_CLUSTER=examples/existing-vpc.yaml npx cdktf synth
 name: existing-vpc
 target: aws
 

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../lib/cluster/cluster.schema.json
 #
 # Five members in three availability zones. The cluster tolerates the failure of two members or of one zone.
-#   CLUSTER=examples/five-members.yaml npx cdktf synth
+#   CDKTF_ETCD_CLUSTER=examples/five-members.yaml npx cdktf synth
 name: five-members
 target: aws
 members: 5

@@ -2,7 +2,7 @@
 #
 # Members that download etcd from GitHub through a NAT gateway, with access through AWS Session Manager.
 # AWS charges for the NAT gateway. The default network does not need one.
-#   CLUSTER=examples/nat-download.yaml npx cdktf synth
+#   CDKTF_ETCD_CLUSTER=examples/nat-download.yaml npx cdktf synth
 name: nat-download
 target: aws
 

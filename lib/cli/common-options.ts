@@ -3,11 +3,11 @@ import { Command } from "commander";
 
 /** Flags and description of each option. */
 export const OPTIONS = {
-  cluster: ["-c, --cluster <file>", "cluster definition (default: $CLUSTER, then cluster.yaml)"],
+  cluster: ["-c, --cluster <file>", "cluster definition (default: $CDKTF_ETCD_CLUSTER, then cluster.yaml)"],
   stack: ["--stack <folder>", "synthesized stack with your own EtcdCluster; NAME=FOLDER if it has several"],
   target: [
     "-t, --target <target>",
-    "aws, ssh or local (default: $TARGET, then `target` in cluster.yaml, then local)",
+    "aws, ssh or local (default: $CDKTF_ETCD_TARGET, then `target` in cluster.yaml, then local)",
   ],
   outputsFile: [
     "--outputs-file <file>",
@@ -50,7 +50,7 @@ export const repeated = (value: string, before: readonly string[] | undefined): 
 export const ENDPOINTS_HELP = `
 Endpoints are taken from the first of:
   1. --endpoints
-  2. the cluster selected by --outputs-file, --cluster, --stack, --target, $CLUSTER or $TARGET
+  2. the cluster selected by --outputs-file, --cluster, --stack or --target, or by their variables
   3. ETCDCTL_ENDPOINTS
   4. the deployed cluster that cluster.yaml defines
 In cases 1 and 3, ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_USER also apply.

@@ -259,7 +259,7 @@ export const definitionSchema = keys({
   ),
   /**
    * Where the members run: `aws` (EC2), `ssh` (your own machines) or `local` (this machine). `--target` and the
-   * environment variable `TARGET` take precedence.
+   * environment variable `CDKTF_ETCD_TARGET` take precedence.
    * @default - `aws` for `cdktf`, `local` for the `cdktf-etcd` commands
    */
   target: oneOf(TARGETS).optional(),

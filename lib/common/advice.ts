@@ -72,13 +72,13 @@ export function quotedCommand(words: string, instead: Selection = {}): string {
 function optionsOf(command: string, selection: Selection): string[] {
   const { endpoints, cluster, stack, target, client, user } = selection;
   // The variables become options, because they may be set for only one command.
-  const { CLUSTER, TARGET } = (endpoints ?? stack) === undefined ? process.env : {};
+  const { CDKTF_ETCD_CLUSTER, CDKTF_ETCD_TARGET } = (endpoints ?? stack) === undefined ? process.env : {};
   // Unlike other commands, `pki` does not default to the local cluster.
   const implied = command === "pki" ? "local" : undefined;
   const values: Selection = {
     ...selection,
-    cluster: cluster ?? (CLUSTER === DEFAULT_DEFINITION_FILE ? undefined : CLUSTER),
-    target: stack === undefined ? (target ?? (TARGET || implied)) : undefined,
+    cluster: cluster ?? (CDKTF_ETCD_CLUSTER === DEFAULT_DEFINITION_FILE ? undefined : CDKTF_ETCD_CLUSTER),
+    target: stack === undefined ? (target ?? (CDKTF_ETCD_TARGET || implied)) : undefined,
     client: command === "etcdctl" ? client : undefined,
     // The password follows the colon.
     user: user?.split(":")[0],

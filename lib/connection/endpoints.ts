@@ -106,7 +106,9 @@ function checkConflicts({ endpoints, outputsFile, via, client }: EndpointOptions
 
 /** Whether our own options or variables select a cluster. They take precedence over etcdctl's variables. */
 function selectsCluster(options: EndpointOptions): boolean {
-  const variables = ["CLUSTER", "TARGET", OUTPUTS_VARIABLE].map((name) => process.env[name]);
+  const variables = ["CDKTF_ETCD_CLUSTER", "CDKTF_ETCD_TARGET", OUTPUTS_VARIABLE].map(
+    (name) => process.env[name],
+  );
   return hasClusterOption(options) || variables.some((value) => value !== undefined && value !== "");
 }
 
@@ -129,7 +131,9 @@ function reportIgnored(options: EndpointOptions, variables: EtcdctlVariables, ha
     ([name]) => variables[name] !== undefined && given[name] === undefined && (hasTls || name !== "user"),
   ).map(([, variable]) => variable);
   if (ignored.length === 0) return;
-  const selecting = ["CLUSTER", "TARGET"].filter((name) => (process.env[name] ?? "") !== "");
+  const selecting = ["CDKTF_ETCD_CLUSTER", "CDKTF_ETCD_TARGET"].filter(
+    (name) => (process.env[name] ?? "") !== "",
+  );
   const reason =
     selecting.length === 0
       ? ""

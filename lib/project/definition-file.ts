@@ -13,16 +13,16 @@ import { oneOf } from "./options";
  * our options.
  */
 export interface DefinitionOptions {
-  /** @default - `$CLUSTER`, else `cluster.yaml` */
+  /** @default - `$CDKTF_ETCD_CLUSTER`, else `cluster.yaml` */
   readonly cluster?: string | undefined;
-  /** @default - `$TARGET`, else from the definition */
+  /** @default - `$CDKTF_ETCD_TARGET`, else from the definition */
   readonly target?: string | undefined;
   /** `[NAME=]FOLDER` of a synthesized stack with an `EtcdCluster`, instead of `cluster`. */
   readonly stack?: string | undefined;
 }
 
 export function definitionFile(options: DefinitionOptions): string {
-  return options.stack ?? options.cluster ?? (process.env["CLUSTER"] || DEFAULT_DEFINITION_FILE);
+  return options.stack ?? options.cluster ?? (process.env["CDKTF_ETCD_CLUSTER"] || DEFAULT_DEFINITION_FILE);
 }
 
 /**
@@ -31,9 +31,11 @@ export function definitionFile(options: DefinitionOptions): string {
  * @throws {UsageError} if it is unknown
  */
 export function selectedTarget(options: DefinitionOptions): Target | undefined {
-  const name = options.target ?? (options.stack === undefined ? process.env["TARGET"] || undefined : "aws");
+  const name =
+    options.target ?? (options.stack === undefined ? process.env["CDKTF_ETCD_TARGET"] || undefined : "aws");
   if (name === undefined) return undefined;
-  return oneOf(options.target === undefined ? "the environment variable TARGET" : "--target", name, TARGETS);
+  const origin = options.target === undefined ? "the environment variable CDKTF_ETCD_TARGET" : "--target";
+  return oneOf(origin, name, TARGETS);
 }
 
 /**
@@ -56,7 +58,7 @@ export async function loadCluster(
     if (target !== "aws") throw new UsageError(`--stack cannot be combined with --target ${target}`);
     return (await import("./stack-file.js")).readStackFile(options.stack);
   }
-  const text = readDefinition(file, alternative);
+  const text = readDefinition(options, alternative);
   const { readMembers } = await import("./outputs-file.js");
   const { parseCluster } = await import("../cluster/define.js");
   return parseCluster(
@@ -82,7 +84,10 @@ export function ignoreOwnError(error: unknown): undefined {
 const besideDefinition = (file: string, path: string): string =>
   isAbsolute(path) ? path : join(dirname(file), path);
 
-function readDefinition(file: string, alternative: string | undefined): string {
+function readDefinition(options: DefinitionOptions, alternative: string | undefined): string {
+  const file = definitionFile(options);
+  const origin =
+    options.cluster === undefined && process.env["CDKTF_ETCD_CLUSTER"] ? " (from CDKTF_ETCD_CLUSTER)" : "";
   try {
     return new TextDecoder("utf-8", { fatal: true }).decode(readFileSync(file));
   } catch (error) {
@@ -93,7 +98,7 @@ function readDefinition(file: string, alternative: string | undefined): string {
     };
     const remedy =
       remedies[(error as NodeJS.ErrnoException).code ?? ""] ?? "correct the path or the permissions";
-    throw new UsageError(`cannot read the cluster definition ${file}: ${reasonOf(error)}`, {
+    throw new UsageError(`cannot read the cluster definition ${file}${origin}: ${reasonOf(error)}`, {
       remedy: alternative === undefined ? remedy : `${remedy}; ${alternative}`,
       cause: error,
     });

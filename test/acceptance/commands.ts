@@ -67,7 +67,7 @@ export class Commands implements Shell {
     // The CDKTF app has no options.
     const env = {
       ...(await this.environment()),
-      ...(isCdktf && { CLUSTER: this.place.file, TARGET: "aws" }),
+      ...(isCdktf && { CDKTF_ETCD_CLUSTER: this.place.file, CDKTF_ETCD_TARGET: "aws" }),
     };
     this.signal.throwIfAborted();
     const log = (text: string): void =>

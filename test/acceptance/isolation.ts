@@ -3,7 +3,7 @@ import type { ClusterDefinition } from "../../lib/cluster/definition";
 
 /** CDKTF's command line reads each of its options from a variable, including the app and the output folder. */
 const SELECTING =
-  /^(CLUSTER|TARGET|CDKTF_(?!DISABLE_PLUGIN_CACHE_ENV).*|ETCDCTL_.*|TF_(CLI_ARGS.*|WORKSPACE|DATA_DIR|VAR_.*))$/;
+  /^(CDKTF_(?!DISABLE_PLUGIN_CACHE_ENV).*|ETCDCTL_.*|TF_(CLI_ARGS.*|WORKSPACE|DATA_DIR|VAR_.*))$/;
 
 /** Removes the variables that could select a different cluster, state or account, and returns their names. */
 export function dropVariables(env: NodeJS.ProcessEnv): string[] {

@@ -45,7 +45,7 @@ export async function benchSynth(rounds: number): Promise<string[][]> {
         {
           label: "synth",
           argv: [process.execPath, LOADER, app],
-          env: { TARGET: "aws", CDKTF_OUTDIR: folder },
+          env: { CDKTF_ETCD_TARGET: "aws", CDKTF_OUTDIR: folder },
         },
       ],
       rounds,

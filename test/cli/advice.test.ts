@@ -10,8 +10,8 @@ beforeEach(() => {
 });
 
 test("advice: has the variables as options, and only options that the command accepts", async () => {
-  vi.stubEnv("CLUSTER", "a.yaml");
-  vi.stubEnv("TARGET", "local");
+  vi.stubEnv("CDKTF_ETCD_CLUSTER", "a.yaml");
+  vi.stubEnv("CDKTF_ETCD_TARGET", "local");
   const { stderr } = await cli("restore", "--from", "nothing", "--user", "root:secret");
   expect(stderr).toContain("`cdktf-etcd backup --cluster a.yaml --target local`");
 });

@@ -16,25 +16,34 @@ async function rendered(...options: string[]): Promise<string> {
   return `${name} on ${stdout.includes(".cdktf-etcd/") ? "local" : "aws"}${stderr.includes("error") ? stderr : ""}`;
 }
 
-test("definition: taken from the option, then $CLUSTER, then cluster.yaml", async () => {
+test("definition: taken from the option, then $CDKTF_ETCD_CLUSTER, then cluster.yaml", async () => {
   for (const name of ["cluster", "variable", "option"])
     // Some editors write a byte order mark.
     writeFileSync(`${name}.yaml`, `\ufeffname: ${name}\ntarget: local\n`);
-  vi.stubEnv("CLUSTER", "");
+  vi.stubEnv("CDKTF_ETCD_CLUSTER", "");
   expect(await rendered()).toBe("cluster on local");
-  vi.stubEnv("CLUSTER", "variable.yaml");
+  vi.stubEnv("CDKTF_ETCD_CLUSTER", "variable.yaml");
   expect(await rendered()).toBe("variable on local");
   expect(await rendered("--cluster", "option.yaml")).toBe("option on local");
 });
 
-test("target: taken from the option, then $TARGET, then the definition", async () => {
+test("definition: an error names the variable that selects a missing file", async () => {
+  vi.stubEnv("CDKTF_ETCD_CLUSTER", "production");
+  expect(await rendered()).toContain(
+    "cannot read the cluster definition production (from CDKTF_ETCD_CLUSTER)",
+  );
+});
+
+test("target: taken from the option, then $CDKTF_ETCD_TARGET, then the definition", async () => {
   writeFileSync("cluster.yaml", `name: a\ntarget: local\n${AWS}`);
   expect(await rendered()).toBe("a on local");
-  vi.stubEnv("TARGET", "aws");
+  vi.stubEnv("CDKTF_ETCD_TARGET", "aws");
   expect(await rendered()).toBe("a on aws");
   expect(await rendered("--target", "local")).toBe("a on local");
-  vi.stubEnv("TARGET", "gcp");
-  expect(await rendered()).toContain('the environment variable TARGET must be aws, local or ssh, got "gcp"');
+  vi.stubEnv("CDKTF_ETCD_TARGET", "gcp");
+  expect(await rendered()).toContain(
+    'the environment variable CDKTF_ETCD_TARGET must be aws, local or ssh, got "gcp"',
+  );
 });
 
 test("ssh.membersFrom: reads Terraform's outputs, and reports their mistakes with that file", async () => {

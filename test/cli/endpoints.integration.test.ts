@@ -150,17 +150,17 @@ describe("ETCDCTL_* variables", () => {
 
   test.each<[Record<string, string>, string]>([
     [
-      { CLUSTER: "cluster.yaml", ETCDCTL_ENDPOINTS: "127.0.0.1:1" },
-      "using the cluster in cluster.yaml, because CLUSTER is set; ignoring ETCDCTL_ENDPOINTS\n",
+      { CDKTF_ETCD_CLUSTER: "cluster.yaml", ETCDCTL_ENDPOINTS: "127.0.0.1:1" },
+      "using the cluster in cluster.yaml, because CDKTF_ETCD_CLUSTER is set; ignoring ETCDCTL_ENDPOINTS\n",
     ],
     [
       {
-        CLUSTER: "cluster.yaml",
-        TARGET: "local",
+        CDKTF_ETCD_CLUSTER: "cluster.yaml",
+        CDKTF_ETCD_TARGET: "local",
         ETCDCTL_DISCOVERY_SRV: "a.example",
         ETCDCTL_CACERT: "ca.crt",
       },
-      "using the cluster in cluster.yaml, because CLUSTER and TARGET are set; ignoring ETCDCTL_DISCOVERY_SRV and ETCDCTL_CACERT\n",
+      "using the cluster in cluster.yaml, because CDKTF_ETCD_CLUSTER and CDKTF_ETCD_TARGET are set; ignoring ETCDCTL_DISCOVERY_SRV and ETCDCTL_CACERT\n",
     ],
     [{ ETCDCTL_USER: "a" }, "using the cluster in cluster.yaml; ignoring ETCDCTL_USER\n"],
   ])("are reported if they are ignored: %j", async (variables, stderr) => {

@@ -63,7 +63,7 @@ describe("pki: the folder", () => {
     { yaml: OVER_SSH, args: ["--target", "local"], used: "pki/demo.local (target local)" },
   ])("is $used for all commands (%#)", async ({ yaml, variable, args = [], used }) => {
     define(yaml);
-    vi.stubEnv("TARGET", variable);
+    vi.stubEnv("CDKTF_ETCD_TARGET", variable);
     for (const command of ["init", "issue etcd-0", "list", "renew"]) {
       const { code, stdout, stderr } = await cli("pki", ...command.split(" "), ...args);
       expect([code, stdout.split("\n")[0]], stderr).toEqual([EXIT.ok, `using ${used}`]);

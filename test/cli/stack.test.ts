@@ -101,8 +101,8 @@ test("render --stack: prints the same as for a cluster.yaml", async () => {
 test("--stack: reads the endpoints from the stack's state, and ignores variables for other clusters", async () => {
   copyStack();
   deploy();
-  vi.stubEnv("TARGET", "local");
-  vi.stubEnv("CLUSTER", "other.yaml");
+  vi.stubEnv("CDKTF_ETCD_TARGET", "local");
+  vi.stubEnv("CDKTF_ETCD_CLUSTER", "other.yaml");
   vi.stubEnv("ETCDCTL_ENDPOINTS", "http://127.0.0.1:3");
   for (const command of ["status", "verify", "connect"])
     expect((await cli(command, "--output", "json", ...STACK)).stdout).toContain(ENDPOINT);

@@ -47,9 +47,9 @@ describe("status without --target", () => {
     writeState("local", outputs("local", onLocal));
     expect((await status()).endpoints).toEqual([onLocal]);
     expect((await status("--target", "aws")).endpoints).toEqual([onAws]);
-    vi.stubEnv("TARGET", "aws");
+    vi.stubEnv("CDKTF_ETCD_TARGET", "aws");
     expect((await status()).endpoints).toEqual([onAws]);
-    vi.stubEnv("TARGET", undefined);
+    vi.stubEnv("CDKTF_ETCD_TARGET", undefined);
     rmSync(".cdktf-etcd", { recursive: true });
     expect((await status()).endpoints).toEqual([onAws]);
     expect(await status("--target", "local")).toMatchObject({ code: EXIT.external, endpoints: [] });
@@ -57,7 +57,7 @@ describe("status without --target", () => {
 
   test("takes the outputs from a variable during a deploy", async () => {
     vi.stubEnv("CDKTF_ETCD_OUTPUTS", JSON.stringify(outputs("aws", onAws)));
-    vi.stubEnv("CLUSTER", "nowhere.yaml");
+    vi.stubEnv("CDKTF_ETCD_CLUSTER", "nowhere.yaml");
     expect((await status()).endpoints).toEqual([onAws]);
   });
 });

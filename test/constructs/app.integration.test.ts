@@ -18,7 +18,12 @@ describe("bin/app.ts", () => {
   test.each([
     ["aws by default", DEFINITION, {}, "demo-aws"],
     ["the definition's target", `${DEFINITION}target: local\n`, {}, "demo-local"],
-    ["the target in TARGET", `${DEFINITION}target: local\n`, { TARGET: "aws" }, "demo-aws"],
+    [
+      "the target in CDKTF_ETCD_TARGET",
+      `${DEFINITION}target: local\n`,
+      { CDKTF_ETCD_TARGET: "aws" },
+      "demo-aws",
+    ],
   ])("synthesizes only the stack for %s", async (_, definition, env, stack) => {
     await project.write("cluster.yaml", definition);
     const { exitCode, stderr } = await project.run("bin/app.ts", [], env);
@@ -42,9 +47,13 @@ describe("bin/app.ts", () => {
       expect(await readFile(join(assets, key), "utf8")).toBe(content);
   });
 
-  test("supports CLUSTER and CDKTF_OUTDIR", async () => {
+  test("supports CDKTF_ETCD_CLUSTER and CDKTF_OUTDIR", async () => {
     await project.write("other.yaml", "name: other\n");
-    const env = { CLUSTER: "other.yaml", TARGET: "local", CDKTF_OUTDIR: join(project.folder, "elsewhere") };
+    const env = {
+      CDKTF_ETCD_CLUSTER: "other.yaml",
+      CDKTF_ETCD_TARGET: "local",
+      CDKTF_OUTDIR: join(project.folder, "elsewhere"),
+    };
     const { exitCode, stderr } = await project.run("bin/app.ts", [], env);
     expect(exitCode, stderr).toBe(0);
     const text = await project.stackText("other-local", "elsewhere");
@@ -81,7 +90,7 @@ describe("loaded packages", () => {
   });
 
   test("local: not the AWS provider", async () => {
-    const { loaded } = await project.runNode([join(build, "bin", "app.js")], { TARGET: "local" });
+    const { loaded } = await project.runNode([join(build, "bin", "app.js")], { CDKTF_ETCD_TARGET: "local" });
     expect(packagesOf(loaded)).toContain("cdktf");
     for (const name of [PROVIDER, "handlebars", "etcd3", "tar"])
       expect(packagesOf(loaded)).not.toContain(name);

@@ -41,8 +41,8 @@ export class Project {
       cwd: this.folder,
       env: {
         ...process.env,
-        TARGET: "",
-        CLUSTER: "",
+        CDKTF_ETCD_TARGET: "",
+        CDKTF_ETCD_CLUSTER: "",
         CDKTF_OUTDIR: "cdktf.out",
         LOADED_FILES: loadedFiles,
         ...env,

@@ -28,7 +28,7 @@ function start(
 ): Promise<CliResult> {
   return startCaptured([...command], {
     cwd: project.folder,
-    env: { ...process.env, CLUSTER: "", TARGET: "", ...env },
+    env: { ...process.env, CDKTF_ETCD_CLUSTER: "", CDKTF_ETCD_TARGET: "", ...env },
   }).result;
 }
 

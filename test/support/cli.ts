@@ -122,7 +122,7 @@ export class CliProject {
 
   /** Runs the CLI of CDKTF. */
   cdktf(args: readonly string[], options: RunOptions = {}): Promise<CliResult> {
-    const env = { TARGET: "local", CI: "1", CHECKPOINT_DISABLE: "1", ...options.env };
+    const env = { CDKTF_ETCD_TARGET: "local", CI: "1", CHECKPOINT_DISABLE: "1", ...options.env };
     return this.startProgram([process.execPath, CDKTF, ...args], { env }).result;
   }
 
@@ -144,8 +144,8 @@ export class CliProject {
 
   private environment(changes: RunOptions["env"] = {}): NodeJS.ProcessEnv {
     const {
-      CLUSTER: _c,
-      TARGET: _t,
+      CDKTF_ETCD_CLUSTER: _c,
+      CDKTF_ETCD_TARGET: _t,
       TERRAFORM_BINARY_NAME: _b,
       CDKTF_CONTEXT_JSON: _j,
       ...inherited

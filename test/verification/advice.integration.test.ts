@@ -60,7 +60,10 @@ test(
 
     await writeUntilFull(() => "history");
     // The shell in which the advice runs may not have these variables.
-    const commands = await advice(project, [], { CLUSTER: options[1], TARGET: "local" });
+    const commands = await advice(project, [], {
+      CDKTF_ETCD_CLUSTER: options[1],
+      CDKTF_ETCD_TARGET: "local",
+    });
     for (const command of commands) expect(command).toContain("--target local");
     await follow(project, commands);
     expect(await isHealthy()).toBe(true);

@@ -21,7 +21,7 @@ import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 import { warnAboutDisabledAuth } from "../output/disabled-auth";
 
 const TARGET_HELP =
-  "aws, ssh or local (default: $TARGET, then `target`, `aws` or `ssh` in cluster.yaml, then local)";
+  "aws, ssh or local (default: $CDKTF_ETCD_TARGET, then `target`, `aws` or `ssh` in cluster.yaml, then local)";
 
 /** Declares the commands that create, list and renew certificates. */
 export function declare(program: CliCommand, run: Run): void {

@@ -10,7 +10,7 @@ export function declare(program: CliCommand, run: Run): void {
     .commonOptions("cluster", "stack")
     .option(
       OPTIONS.target[0],
-      "aws, ssh or local (default: $TARGET, then `target` in cluster.yaml, then aws)",
+      "aws, ssh or local (default: $CDKTF_ETCD_TARGET, then `target` in cluster.yaml, then aws)",
     )
     .option("--file <path>", "path or name of one file (default: user data on AWS, otherwise etcd.env)")
     .action((member: string, options: RenderOptions) =>

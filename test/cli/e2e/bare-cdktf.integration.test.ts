@@ -24,7 +24,7 @@ describe("cdktf", { timeout: STEP_MS }, () => {
 
   test("synth: reports all errors in the definition", async () => {
     await project.write("wrong.yaml", "name: Bare_\nmembers: 8\nlocals: {}\n");
-    const { code, output } = await project.cdktf(["synth"], { env: { CLUSTER: "wrong.yaml" } });
+    const { code, output } = await project.cdktf(["synth"], { env: { CDKTF_ETCD_CLUSTER: "wrong.yaml" } });
     expect(code).not.toBe(0);
     expect(output).toMatch(/wrong\.yaml:1:7 name: /);
     expect(output).toMatch(/wrong\.yaml:2:10 members: /);
@@ -36,7 +36,12 @@ describe("cdktf", { timeout: STEP_MS }, () => {
   test("deploy: the cluster keeps running after the terminal was closed", async () => {
     // script(1) is the terminal. When it is killed, the kernel sends SIGHUP to its processes.
     const line = "echo shell $$; $CDKTF deploy --auto-approve; echo deployed with $?; sleep 600";
-    const env = { CDKTF: [process.execPath, CDKTF].join(" "), CI: "1", TARGET: "local", SHELL: "/bin/sh" };
+    const env = {
+      CDKTF: [process.execPath, CDKTF].join(" "),
+      CI: "1",
+      CDKTF_ETCD_TARGET: "local",
+      SHELL: "/bin/sh",
+    };
     const terminal = project.startProgram(
       ["script", "--quiet", "--flush", "--return", "--command", line, "/dev/null"],
       { env },

@@ -65,7 +65,7 @@ function environment(): NonNullable<RunOptions["env"]> {
     PATH: [join(project.folder, "bin"), process.env["PATH"]].join(delimiter),
     STAND_IN: join(project.folder, "stand-in.json"),
     STAND_IN_LOG: logFile(),
-    TARGET: "aws",
+    CDKTF_ETCD_TARGET: "aws",
   };
 }
 

@@ -35,7 +35,7 @@ async function attempt(commands = ""): Promise<CliResult> {
     `trap "${save} > variables || true" EXIT`,
     script,
   ];
-  const env = { ...PARALLEL, TARGET: undefined, [TIMEOUT_VARIABLE]: `${HANG_MS / 1000}s` };
+  const env = { ...PARALLEL, CDKTF_ETCD_TARGET: undefined, [TIMEOUT_VARIABLE]: `${HANG_MS / 1000}s` };
   const result = await lab.syncDuring(lab.project.shell(lines.join("\n"), env));
   console.log(`${script}\n${result.output.replace(/^ {2}aws_.*\n/gm, "")}`);
   return result;

@@ -29,7 +29,11 @@ export class Terminal implements Shell {
   }
 
   private run(line: string): Promise<CliResult> {
-    const env = { TARGET: undefined, BIN: resolve("bin"), [TIMEOUT_VARIABLE]: `${HANG_MS / 1000}s` };
+    const env = {
+      CDKTF_ETCD_TARGET: undefined,
+      BIN: resolve("bin"),
+      [TIMEOUT_VARIABLE]: `${HANG_MS / 1000}s`,
+    };
     const script = this.setup === "clone" ? `PATH="$BIN:$PATH"; ${line}` : line;
     return this.lab.syncDuring(this.lab.project.shell(script, env));
   }
