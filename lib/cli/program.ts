@@ -71,7 +71,7 @@ Exit codes: ${EXIT.ok} success, ${EXIT.unhealthy} cluster unhealthy or nothing f
             ${EXIT.unreachable} cluster not reachable, ${EXIT.external} external error (e.g. Terraform or a download failed,
             or a port is in use), ${EXIT.bug} internal error, ${EXIT.interrupted} interrupted`,
     )
-    // `npm run verify --target aws` passes on the argument `aws`, which would be reported first.
+    // `npm run up --target aws` passes on the argument `aws`, which would be reported first.
     .hook("preSubcommand", (_, command) => refuseOptionsTakenByNpm(command))
     .hook("preAction", (_, command) => refuseOptionsTakenByNpm(command));
   const commandName = argv.find((each) => each !== "help" && !each.startsWith("-"));
@@ -84,7 +84,7 @@ Exit codes: ${EXIT.ok} success, ${EXIT.unhealthy} cluster unhealthy or nothing f
 const NPM_OPTIONS = ["--cert", "--key", "--prefix", "--user", "--yes"];
 
 /**
- * `npm run verify --target=aws` lacks a `--`, so npm takes the option and leaves only `npm_config_target=aws` in the
+ * `npm run up --target=aws` lacks a `--`, so npm takes the option and leaves only `npm_config_target=aws` in the
  * environment. Without this check, the command would use another cluster.
  *
  * @throws {UsageError}
@@ -102,7 +102,11 @@ function refuseOptionsTakenByNpm(command: Command): void {
     if (long == null || NPM_OPTIONS.includes(long)) return [];
     const value = process.env[`npm_config_${long.slice(2).replaceAll("-", "_")}`] ?? short[long] ?? "";
     // Electron's packages have their own `target`, and .npmrc can have a `timeout` in milliseconds.
-    if (value === "" || /^[\d.]+$/.test(value) || (long === "--target" && !/^(aws|local|true)$/.test(value)))
+    if (
+      value === "" ||
+      /^[\d.]+$/.test(value) ||
+      (long === "--target" && !/^(aws|local|ssh|true)$/.test(value))
+    )
       return [];
     return [value === "true" ? long : `${long} ${value}`];
   });

@@ -150,6 +150,7 @@ test.each([
 
 test("an option that npm took because `--` is missing is refused", async () => {
   inEmptyFolder();
+  // The scripts of a user's project can run any command.
   vi.stubEnv("npm_lifecycle_event", "verify");
   vi.stubEnv("npm_config_target", "aws");
   vi.stubEnv("npm_config_call_timeout", "5s");
@@ -157,6 +158,8 @@ test("an option that npm took because `--` is missing is refused", async () => {
   expect(code).toBe(EXIT.usage);
   expect(stderr).toContain("npm took --target aws and --call-timeout 5s for itself");
   expect(stderr).toContain("npm run verify -- --target aws --call-timeout 5s");
+  vi.stubEnv("npm_config_target", "ssh");
+  expect((await cli("verify")).stderr).toContain("npm took --target ssh");
   // Electron's packages are configured like this.
   vi.stubEnv("npm_config_target", "33.0.0");
   vi.stubEnv("npm_config_call_timeout", undefined);
