@@ -23,7 +23,7 @@ export type * from "./definition-aws";
 
 /*
  * The keys of a definition. The comment above a key is its documentation: editors show it to users of the constructs,
- * and `npm run schema` copies it into cluster.schema.json and examples/cluster-full.yaml. Conditions between keys are
+ * and `npm run docs` copies it into cluster.schema.json and examples/cluster-full.yaml. Conditions between keys are
  * in `rules/`. A key has no `.default()` if its default depends on other keys, or if a rule asks whether it is set.
  */
 

@@ -18,7 +18,7 @@ export function benchStart(rounds: number): string[][] {
       node("cdktf-etcd --version", program, "--version"),
       node("cdktf-etcd verify, connection refused", program, "verify", ...refused),
       node(
-        "npm run verify, connection refused",
+        "bin/cdktf-etcd verify, connection refused",
         resolve("bin/run.js"),
         resolve("bin/cdktf-etcd.ts"),
         "verify",

@@ -94,13 +94,12 @@ test("npm run up: stops the installation if it gets SIGTERM", async () => {
 
 test("other commands: do not install packages, and name the command that does", async () => {
   const advice = `error: npm packages are missing or outdated\n  run \`npm ci --include=dev\` in ${folder}`;
-  const direct = await runProgram(process.execPath, [at("bin/cdktf-etcd"), "up"]);
-  for (const result of [direct, await npm("run -s verify")])
-    expect(result).toMatchObject({ exitCode: EXIT.usage, stderr: advice });
+  const direct = () => runProgram(process.execPath, [at("bin/cdktf-etcd"), "up"]);
+  expect(await direct()).toMatchObject({ exitCode: EXIT.usage, stderr: advice });
   expect(existsSync(at("node_modules"))).toBe(false);
 
   await npm("ci --include=dev", { NODE_ENV: "production" });
   expect((await npm("test")).stderr).not.toContain(NOTICE);
   await dependOn("2.0.0");
-  expect(await npm("run -s verify")).toMatchObject({ exitCode: EXIT.usage, stderr: advice });
+  expect(await direct()).toMatchObject({ exitCode: EXIT.usage, stderr: advice });
 });

@@ -16,12 +16,12 @@ const EXAMPLES = readdirSync("examples")
   .filter((name) => name.endsWith(".yaml"))
   .map((name) => `examples/${name}`);
 
-test("cluster.schema.json is up to date; to update it, run: npm run schema", async () => {
+test("cluster.schema.json is up to date; to update it, run: npm run docs", async () => {
   const text = `${JSON.stringify(schema, null, 2)}\n`;
   await expect(text).toMatchFileSnapshot("../../lib/cluster/cluster.schema.json");
 });
 
-test("examples/cluster-full.yaml describes every key; to update it, run: npm run schema", async () => {
+test("examples/cluster-full.yaml describes every key; to update it, run: npm run docs", async () => {
   const text = describedYaml(parse(read("examples/cluster-full.yaml")), schema);
   await expect(text).toMatchFileSnapshot("../../examples/cluster-full.yaml");
 });

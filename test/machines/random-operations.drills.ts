@@ -29,7 +29,7 @@ function integerVariable(name: string): number | undefined {
 for (const { target, createDriver, defaultSteps, skip } of TARGETS) {
   const seed = integerVariable("SEED") ?? randomInt(1_000_000);
   const count = integerVariable("STEPS") ?? defaultSteps;
-  const repeat = `SEED=${seed} STEPS=${count} npm run random-operations -- -t ${target}:`;
+  const repeat = `SEED=${seed} STEPS=${count} npm run drills -- random-operations -t ${target}:`;
 
   test(
     `${target}: commands repair the cluster after random faults, and keep all acknowledged writes`,

@@ -12,7 +12,7 @@ interface Matrix {
   /** Index in `etcdBinaries()`; 0 is the oldest release. */
   readonly releaseIndex: number;
   readonly transport: Transport;
-  /** Whether to run all scenarios, or one of each kind. `npm run discovery-faults` always runs all. */
+  /** Whether to run all scenarios, or one of each kind. `npm run faults` always runs all. */
   readonly isFull: boolean;
 }
 

@@ -10,13 +10,13 @@ const columns = {
   "stale for": "staleMs",
 } as const;
 
-/** Writes the measured times to docs/discovery-faults.md. */
+/** Writes the measured times to README.md. */
 export async function writeMeasurements(
   title: string,
   setup: string,
   rows: readonly Measurement[],
 ): Promise<void> {
-  await writeTable("discovery-faults.md", title, setup, [
+  await writeTable("test/discovery/fault-matrix/README.md", title, setup, [
     ["what happens", ...Object.keys(columns), "lists"],
     ["---", ...Object.keys(columns).map(() => "--:"), "--:"],
     ...rows.map((row) => [

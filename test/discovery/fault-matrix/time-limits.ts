@@ -1,7 +1,7 @@
 import { expect } from "vitest";
 
-/** Set by `npm run discovery-faults`. */
-export const isPageWritten = process.env["WRITE_DISCOVERY_FAULTS"] !== undefined;
+/** Set by `npm run faults`. */
+export const isPageWritten = process.env["WRITE_FAULTS"] !== undefined;
 
 /** Checks a time limit, but only for the page in docs, because other tests slow down normal runs. */
 export function expectWithin(limitMs: number, tookMs: number, what: string): void {

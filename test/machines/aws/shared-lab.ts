@@ -46,7 +46,7 @@ export function shareLab(getLab: () => Lab): void {
   afterAll(() => getLab()?.dispose(), STEP_MS);
 }
 
-/** Declares a test for each drill, which updates its row in docs/reliability.md. */
+/** Declares a test for each drill, which updates its row in test/machines/drills/README.md. */
 export function testDrills(getLab: () => Lab, drills: readonly Drill[]): void {
   for (const drill of drills) test(drill.title, async () => recordDrills(await runDrills(getLab(), drill)));
 }

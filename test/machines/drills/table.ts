@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { packageRoot } from "../../../lib/common/package-root";
 import type { DrillRecord } from "./drill";
 
-const PAGE = join(packageRoot(), "docs", "reliability.md");
+const PAGE = join(packageRoot(), "test/machines/drills/README.md");
 
 /**
- * Updates the rows of these drills in docs/reliability.md.
+ * Updates the rows of these drills in README.md.
  * @throws Error if the table has no row with the title of a drill
  */
 export function recordDrills(records: readonly DrillRecord[]): void {

@@ -3,7 +3,7 @@ import type { FaultSetup, Transport } from "./setup";
 
 /** A fault of a real cluster, or a wrong option of `verify`. */
 export interface Fault {
-  /** The fault as a phrase, for the test's title and docs/verification-faults.md. */
+  /** The fault as a phrase, for the test's title and README.md. */
   readonly title: string;
   /** @default - both */
   readonly transport?: Transport;

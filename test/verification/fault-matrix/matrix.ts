@@ -14,7 +14,7 @@ const DEFAULT_RELEASE = 1;
 
 /**
  * Injects faults into a cluster with TLS and one without, in parallel. After each fault, the clusters must recover.
- * Releases other than 3.6 are tested with one fault of each kind, except for docs/verification-faults.md. With 3.6,
+ * Releases other than 3.6 are tested with one fault of each kind, except for README.md. With 3.6,
  * CI tests each fault once, with TLS if possible. The drills add plain text for the faults that can have both.
  */
 export function describeMatrix(title: string, releaseIndex: number): void {

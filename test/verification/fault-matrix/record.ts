@@ -4,17 +4,17 @@ import { packageRoot } from "../../../lib/common/package-root";
 import type { ReportedFinding } from "./findings";
 import type { Transport } from "./setup";
 
-/** Whether to update docs/verification-faults.md, for `npm run faults`. */
+/** Whether to update README.md, for `npm run faults`. */
 export const isPageWritten = process.env["WRITE_FAULTS"] !== undefined;
 
-/** Replaces a table on a page in `docs`, and the line above it with the test environment. */
+/** Replaces a table on a page, and the line above it with the test environment. */
 export async function writeTable(
   page: string,
   title: string,
   setup: string,
   rows: readonly (readonly string[])[],
 ): Promise<void> {
-  const path = join(packageRoot(), "docs", page);
+  const path = join(packageRoot(), page);
   const text = await readFile(path, "utf8");
   const section = new RegExp(`(?<=<!-- ${title} -->\n)[^]*?(?=<!-- /${title} -->)`);
   if (!section.test(text)) throw new Error(`${path} has no section "${title}"`);
@@ -31,7 +31,7 @@ interface Row {
   readonly findings: string;
 }
 
-/** The findings for each fault, for docs/verification-faults.md. */
+/** The findings for each fault, for README.md. */
 export class FaultRecord {
   release = "";
   private readonly rows: Row[] = [];
@@ -46,7 +46,7 @@ export class FaultRecord {
   }
 
   async write(): Promise<void> {
-    await writeTable("verification-faults.md", this.title, `etcd ${this.release}`, [
+    await writeTable("test/verification/fault-matrix/README.md", this.title, `etcd ${this.release}`, [
       ["fault", "transport", "findings"],
       ["---", "---", "---"],
       ...this.rows.map(({ fault, transports, findings }) => [
