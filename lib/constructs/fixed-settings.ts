@@ -30,7 +30,7 @@ export function fixedSettings(
   const advice = addLocal(
     scope,
     "fixed_settings_advice",
-    'To use the new value, deploy a second cluster with a different name and its own state, and restore a backup there: see "Move to a new cluster" in docs/aws.md of cdktf-etcd.',
+    'To use the new value, deploy a second cluster with a different name and its own state, and restore a backup there: see "Move to a new cluster" in docs/changes.md of cdktf-etcd.',
   );
   const postcondition = settings.flatMap(([key, value, reason]): Postcondition[] => {
     const deployed = `self.input["${key}"]`;

@@ -79,7 +79,7 @@ export async function verifyCluster(
       });
       const isUnreachable = report.verdict === "unreachable";
       const aws = isUnreachable && options.afterDeploy === true ? outputs?.aws : undefined;
-      const wayOut = `${aws?.sessionManager === true ? "fix Session Manager" : "set aws.sessionManager: true"} (see docs/access.md), or use a machine with a route to the members`;
+      const wayOut = `${aws?.sessionManager === true ? "fix Session Manager" : "set aws.sessionManager: true"} (see docs/aws.md#your-machine), or use a machine with a route to the members`;
       return {
         isHealthy: report.verdict === "healthy",
         report,

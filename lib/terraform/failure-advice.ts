@@ -8,7 +8,7 @@ interface Advice {
 }
 
 const QUOTAS = "request a higher quota in the Service Quotas console of AWS";
-const PERMISSIONS = "docs/aws.md#permissions of cdktf-etcd";
+const PERMISSIONS = "docs/aws-permissions.md of cdktf-etcd";
 const WHO_AM_I = "`aws sts get-caller-identity` shows the active AWS identity";
 
 /**

@@ -22,7 +22,7 @@ export class DeployRole {
     this.name = `deploy-${owner.place.cluster.name}`;
   }
 
-  /** Follows "Permissions" in docs/aws.md. */
+  /** Follows "Permissions" in docs/aws-permissions.md. */
   async create(signal: AbortSignal): Promise<void> {
     const { owner, deletions } = this;
     const { account, cluster } = owner.place;

@@ -67,7 +67,7 @@ async function prepare(options: Options, signal: AbortSignal): Promise<Place> {
   for (const program of ["aws", "session-manager-plugin"])
     if (findOnPath(program).length === 0)
       throw new ExternalError(`${program} not found in PATH`, {
-        remedy: "to install it, see docs/access.md",
+        remedy: "to install it, see docs/aws.md#your-machine",
       });
   const { region } = ((await loadCluster({ cluster: basedOn, target: "aws" })) as AwsCluster).aws;
   const { Account } = await awsJson<{ Account: string }>(region, ["sts", "get-caller-identity"], process.env);

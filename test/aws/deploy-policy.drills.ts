@@ -1,4 +1,4 @@
-/** Follows "Permissions" in docs/aws.md, from the policies to `down`. No instance boots. Needs the AWS CLI. */
+/** Follows docs/aws-permissions.md, from the policies to `down`. No instance boots. Needs the AWS CLI. */
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parse } from "yaml";
@@ -13,7 +13,7 @@ import { ACCOUNT_ID, DEPLOYER } from "./support/emulator";
 const REGION = "eu-central-1";
 const STEP_MS = 900_000;
 
-const [, SECTION = ""] = readFileSync("docs/aws.md", "utf8")
+const [, SECTION = ""] = readFileSync("docs/aws-permissions.md", "utf8")
   .replaceAll("111122223333", ACCOUNT_ID)
   .split("## Permissions");
 const [COMMANDS = "", KEYS = ""] = SECTION.match(/(?<=```(?:sh|yaml)\n)[^`]+/g) ?? [];

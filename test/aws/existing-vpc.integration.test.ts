@@ -68,7 +68,7 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
   afterAll(() => lab?.dispose(), STEP_MS);
 
   test("cdktf deploy: fails if the instance does not boot, and names the ways out", async () => {
-    const pkiInit = printed(/npx cdktf-etcd pki init[^`]*/, await readFile("README.md", "utf8"));
+    const pkiInit = printed(/^npx cdktf-etcd pki init.*/m, await readFile("docs/own-stack.md", "utf8"));
     await terminal.succeeds(`npx cdktf synth && ${pkiInit}`);
     // Outside of the terminal, the lab starts no machine.
     const { code, output } = await lab.project.shell(DEPLOY, SHORT_CHECK);

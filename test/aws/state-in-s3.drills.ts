@@ -32,7 +32,7 @@ afterAll(async () => {
   await mirror?.remove();
 }, STEP_MS);
 
-/** The deploy policy, edited for this definition as docs/aws.md describes. */
+/** The deploy policy, edited for this definition as docs/aws-permissions.md describes. */
 async function reducedPolicy(): Promise<object> {
   const others = [
     "NewVpc",
@@ -45,7 +45,7 @@ async function reducedPolicy(): Promise<object> {
     "RebootRole",
   ];
   const { Version, Statement } = await deployPolicy("team", [...others, ...UNTESTED_STATEMENTS]);
-  const docs = await readFile(join(__dirname, "../../docs/aws.md"), "utf8");
+  const docs = await readFile(join(__dirname, "../../docs/aws-permissions.md"), "utf8");
   const [, state = ""] = /```json\n(\{\s+"Sid": "State"[^`]*)```/.exec(docs) ?? [];
   return {
     Version,
