@@ -13,7 +13,7 @@ export function afterFirstDeploy({ target, etcd: { backup }, tls }: Cluster): st
   const backups = backup === undefined ? "take backups, and copy them" : "copy the backups";
   return [
     backup?.copyCommand === undefined ? `${backups} to a second place: see docs/backups.md` : [],
-    `run ${quotedCommand("maintain")} every night: see docs/maintenance.md`,
+    `run ${quotedCommand("maintain")} every night: see docs/monitoring.md#maintenance`,
     "set up alerts: see docs/monitoring.md",
     tls?.pkiFolder === undefined ? [] : `back up ${tls.pkiFolder}, and share it with your team: see ${TEAMS}`,
   ]

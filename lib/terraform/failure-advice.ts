@@ -173,7 +173,7 @@ const allAdvice = (): readonly Advice[] => [
   {
     pattern: /stopping EC2 Instance|waiting for EC2 Instance \(\S+\) stop/,
     remedy:
-      "EC2 cannot stop the instance: run the same command again later. If its availability zone has failed, see docs/failed-instance.md of cdktf-etcd",
+      "EC2 cannot stop the instance: run the same command again later. If its availability zone has failed, see docs/recovery.md#a-failed-zone of cdktf-etcd",
   },
   {
     pattern: /invalid AWS Region/i,

@@ -197,7 +197,7 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     const cas = ["client-ca.crt", "peer-ca.crt"].map((name) => readFile(join(pki, "demo", name)));
     await life.project.write("pki/demo/previous-cas.crt", Buffer.concat(await Promise.all(cas)));
     await appendFile(join(pki, "demo", "client-ca.crt"), added);
-    const command = await documented("aws.md", /^terraform .* state rm [^]*?npx cdktf deploy .*$/m);
+    const command = await documented("recovery.md", /^terraform .* state rm [^]*?npx cdktf deploy .*$/m);
     const ec2 = (operation: string, parameters: Record<string, unknown>) =>
       life.project.emulator.response("ec2", operation, parameters);
     await ec2("modify_instance_attribute", {

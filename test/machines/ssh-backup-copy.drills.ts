@@ -21,15 +21,15 @@ import {
 } from "./ssh/expectations";
 import { CLI, OPERATOR_ADDRESS, SshLab } from "./ssh/ssh-lab";
 
-const PAGE = readFileSync("docs/backups.md", "utf8");
+const PAGES = readFileSync("docs/backups.md", "utf8") + readFileSync("docs/recovery.md", "utf8");
 const FIRST = "etcd01";
 const BUCKET = "my-etcd-backups";
 const CONFIG = "/etc/rclone/etcd.conf";
 const WAIT = { timeout: HANG_MS, interval: 500 };
 
-/** The first code block of the page that contains the text. */
+/** The first code block of the pages that contains the text. */
 const block = (text: string): string =>
-  [...PAGE.matchAll(/^```\w+\n(.*?)^```$/gms)].find(([, code]) => code!.includes(text))![1]!;
+  [...PAGES.matchAll(/^```\w+\n(.*?)^```$/gms)].find(([, code]) => code!.includes(text))![1]!;
 
 const { backup } = (parse(block("copyCommand:")) as { etcd: { backup: { copyCommand: string } } }).etcd;
 
@@ -79,7 +79,7 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
     const policy = { PolicyName: "upload", PolicyDocument: block("s3:AbortMultipartUpload") };
     await s3.response("iam", "put_role_policy", { ...role, ...policy });
     uploader = await s3.roleCredentials(role.RoleName);
-    encryptionKey = await operator(/`(openssl rand [^`]+)`/.exec(PAGE)![1]!);
+    encryptionKey = await operator(/`(openssl rand [^`]+)`/.exec(PAGES)![1]!);
     await lab.write("offsite.conf", configuration("127.0.0.1", { accessKeyId: "a", secretAccessKey: "b" }));
     await setUpRclone(FIRST);
     await up(lab);

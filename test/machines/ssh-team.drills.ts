@@ -40,10 +40,10 @@ describe("a team", { timeout: STEP_MS, skip: labProblem() !== undefined }, () =>
     const copyCommand = 'test -s /etc/copy.conf; cp "$1" "$STATE_DIRECTORY"';
     await lab.define({ auth: true, keys: { metricsPort: 2381 }, backup: { copyCommand } });
     for (const name of THREE) await lab.on(name, INSTALL_CREDENTIALS);
-    expect((await up(lab)).match(/(?<=^for production, .* see docs\/)\w+/gm)).toEqual([
-      "maintenance",
-      "monitoring",
-      "certificates",
+    expect((await up(lab)).match(/(?<=^for production, .* see docs\/).+/gm)).toEqual([
+      "monitoring.md#maintenance",
+      "monitoring.md",
+      "certificates.md#teams-and-ci",
     ]);
     await succeeds(lab, "monitoring", "--node-exporter", prometheus.nodeExporter);
     await prometheus.start(scrapeFiles(), FAST);
@@ -102,6 +102,6 @@ describe("a team", { timeout: STEP_MS, skip: labProblem() !== undefined }, () =>
 
   test("up: names the page on restores if all machines are lost", async () => {
     for (const name of ["etcd01", "etcd02", "spare"]) await lab.machine(name).cutPower();
-    expect(await other.fails("cdktf-etcd up")).toContain("#restore-after-all-machines-are-lost");
+    expect(await other.fails("cdktf-etcd up")).toContain("docs/recovery.md#all-machines-are-lost");
   });
 });

@@ -27,7 +27,7 @@ test.each([
     "api error InsufficientVolumeCapacity: There is not enough capacity",
     /^AWS has no capacity for this volume/,
   ],
-  ["waiting for EC2 Instance (i-0a) stop: timeout while waiting for state", /docs\/failed-instance\.md/],
+  ["waiting for EC2 Instance (i-0a) stop: timeout while waiting for state", /docs\/recovery\.md/],
   ['S3 bucket "states" does not exist.', /^create the bucket of aws\.state first/],
   ["api error BucketNotEmpty: The bucket is not empty", /^the bucket is still protected/],
   [

@@ -111,7 +111,7 @@ export async function preflight(
 function deadMachineAdvice({ wanted, former, running }: Fleet): string | undefined {
   const dead = wanted.filter(({ connection }) => connection.unreachableCause !== undefined);
   if (dead.length === wanted.length && running.length === 0)
-    return "if a cluster has lost all machines, see docs/backups.md#restore-after-all-machines-are-lost";
+    return "if a cluster has lost all machines, see docs/recovery.md#all-machines-are-lost";
   const others = former
     .filter(({ connection }) => connection.unreachableCause === undefined)
     .map(({ machine }) => machine.address);

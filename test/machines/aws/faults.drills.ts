@@ -119,7 +119,7 @@ describe("faults on AWS", IN_LAB, () => {
     const [, section = ""] = page
       .replaceAll("111122223333", ACCOUNT_ID)
       .split("## Copy backups to another AWS");
-    const [copy = "", PolicyDocument, restore = ""] = section.match(/(?<=```(?:sh|json)\n)[^`]+/g) ?? [];
+    const [copy = "", PolicyDocument] = section.match(/(?<=```(?:sh|json)\n)[^`]+/g) ?? [];
     const CreateBucketConfiguration = { LocationConstraint: REGION };
     await emulator.response("s3", "create_bucket", { Bucket: "my-etcd-copies", CreateBucketConfiguration });
     await emulator.response("iam", "create_role", { RoleName: "copy", AssumeRolePolicyDocument: "{}" });
@@ -155,6 +155,8 @@ describe("faults on AWS", IN_LAB, () => {
     }
 
     await etcdctl(lab, "del /app/colour");
+    const recovery = await readFile(join(__dirname, "../../../docs/recovery.md"), "utf8");
+    const [restore = ""] = /^.*s3:\/\/my-etcd-copies[^`]+/m.exec(recovery) ?? [];
     // The cluster is already deployed.
     const [download = "", , command = ""] = restore.split("\n");
     // The deploy policy does not cover the other account's bucket.

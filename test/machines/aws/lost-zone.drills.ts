@@ -1,4 +1,4 @@
-/** Follows docs/failed-instance.md in a lab whose third zone fails, while a client writes. Needs the AWS CLI. */
+/** Follows docs/recovery.md in a lab whose third zone fails, while a client writes. Needs the AWS CLI. */
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
@@ -14,7 +14,7 @@ import { REGION } from "../lab/lab-definition";
 import { WriteLoad } from "../load/write-load";
 import { expectNoLoss, IN_LAB, memberList, setKey, STEP_MS, useDeployPolicy, WAIT } from "./shared-lab";
 
-const PAGE = readFileSync("docs/failed-instance.md", "utf8");
+const PAGE = readFileSync("docs/recovery.md", "utf8");
 
 /** The code blocks below a heading of the page. */
 function blocks(heading: string): string[] {
@@ -27,7 +27,7 @@ let load: WriteLoad | undefined;
 
 /** Runs commands as in one shell, and answers their questions. */
 async function attempt(commands = ""): Promise<CliResult> {
-  const script = commands.replace(/^cdktf-etcd (up|roll) .*/gm, `$& --yes --timeout ${HANG_MS / 1000}s`);
+  const script = commands.replace(/^cdktf-etcd (up|roll)\b.*/gm, `$& --yes --timeout ${HANG_MS / 1000}s`);
   const save =
     "export -p | grep -E '^export (AWS_DEFAULT_REGION|instance|interface|volume|stack|prefix|pattern)='";
   const lines = [
@@ -60,6 +60,7 @@ describe("lost zone", IN_LAB, () => {
   beforeAll(async () => {
     lab = await Lab.create();
     await useDeployPolicy(lab);
+    await setKey(lab, ["target"], "aws");
     await run("cdktf-etcd up --target aws");
     const { endpoints, tls, project } = lab;
     load = new WriteLoad({ endpoints, tls, wrap: (words) => project.namespace.command(words, "/") });
@@ -76,7 +77,7 @@ describe("lost zone", IN_LAB, () => {
     await lab.project.emulator.loseZone(`${REGION}c`);
     const { code, output } = await attempt("cdktf-etcd roll etcd-2 --target aws");
     expect(code, output).not.toBe(0);
-    expect(output).toContain("docs/failed-instance.md");
+    expect(output).toContain("docs/recovery.md");
   });
 
   test("the page's commands exchange the member, and no write is lost", async () => {

@@ -155,8 +155,8 @@ describe("own stack", IN_LAB, () => {
     await succeeds(`rm -r ${FOLDER}/.terraform && TF_WORKSPACE=default ${cli("status")}`);
   });
 
-  test("docs/failed-instance.md: finds the four resources of a member", async () => {
-    const page = await readFile(join(__dirname, "../../../docs/failed-instance.md"), "utf8");
+  test("docs/recovery.md: finds the four resources of a member", async () => {
+    const page = await readFile(join(__dirname, "../../../docs/recovery.md"), "utf8");
     const lines = page.match(/^(stack=\S+platform |pattern=|terraform \S+ state list ).*/gm) ?? [];
     expect((await succeeds(lines.join("\n"))).stdout.match(/^aws_\w+\./gm)).toHaveLength(4);
   });

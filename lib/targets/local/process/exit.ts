@@ -19,7 +19,7 @@ const ADVICE: Readonly<Record<ExitCause, (folder: MemberFolder) => string>> = {
   setting: () => "correct this setting in the definition, then run the same command again",
   damage: (folder) =>
     `its data is probably damaged. If the other members are healthy, ${moveAway(folder, "damaged")}\n` +
-    "Otherwise restore a snapshot: see docs/lost-quorum.md of cdktf-etcd",
+    "Otherwise restore a snapshot: see docs/recovery.md#lost-quorum of cdktf-etcd",
 };
 
 function moveAway({ dataDir }: MemberFolder, suffix: string): string {
