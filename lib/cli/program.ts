@@ -9,6 +9,7 @@ import { terminalOf } from "./output/terminal";
 
 /** The commands in the order of `--help`. Each file declares its command and runs it. */
 const COMMANDS = [
+  ["init", () => import("./commands/init.js")],
   ["up", () => import("./commands/up.js")],
   ["down", () => import("./commands/down.js")],
   ["roll", () => import("./commands/roll.js")],

@@ -8,7 +8,13 @@ export function packageRoot(): string {
   return folder;
 }
 
-export function packageVersion(): string {
-  const manifest: unknown = JSON.parse(readFileSync(join(packageRoot(), "package.json"), "utf8"));
-  return (manifest as { version: string }).version;
+interface Manifest {
+  readonly version: string;
+  readonly peerDependencies: Readonly<Record<string, string>>;
+  readonly overrides: Readonly<Record<string, string>>;
 }
+
+export const packageManifest = (): Manifest =>
+  JSON.parse(readFileSync(join(packageRoot(), "package.json"), "utf8")) as Manifest;
+
+export const packageVersion = (): string => packageManifest().version;

@@ -93,7 +93,7 @@ function readDefinition(options: DefinitionOptions, alternative: string | undefi
   } catch (error) {
     const remedies: Readonly<Record<string, string>> = {
       ENOENT:
-        "go to the folder that contains it, or use --cluster FILE or --stack FOLDER; for a new cluster, create it (one line is enough: name: my-cluster)",
+        "go to the folder that contains it, or use --cluster FILE or --stack FOLDER; for a new cluster, run `cdktf-etcd init`",
       ERR_ENCODING_INVALID_ENCODED_DATA: "save it as UTF-8",
     };
     const remedy =

@@ -8,6 +8,7 @@ import { STACK } from "../support/cli";
 import { cli, inEmptyFolder } from "./in-process";
 
 const COMMANDS = [
+  "init",
   "up",
   "down",
   "roll",

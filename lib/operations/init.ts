@@ -1,0 +1,111 @@
+import { randomUUID } from "node:crypto";
+import { existsSync, lstatSync, readFileSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { stringify } from "yaml";
+import { DEFAULT_TARGET, TARGETS, type Target } from "../cluster/cluster";
+import { examine } from "../cluster/define";
+import { DEFAULT_DEFINITION_FILE } from "../common/advice";
+import { orUndefined, UsageError } from "../common/errors";
+import { explainSystemError, quoteForShell } from "../common/messages";
+import { packageManifest, packageRoot } from "../common/package-root";
+import { definitionFile, selectedTarget, type DefinitionOptions } from "../project/definition-file";
+import { renderTemplate } from "../rendering/template";
+
+const IGNORED = [
+  ...["node_modules/", ".cdktf-etcd/", "pki/", "*.key", "*.db", "*.db.*", "*.tfstate", "*.tfstate.*"],
+  // With the lock file in Git, all checkouts deploy with the same version of the provider.
+  ...["cdktf.out/**", "!cdktf.out/**/", "!cdktf.out/stacks/*/.terraform.lock.hcl"],
+];
+
+/** CDKTF's command line depends on this package, which does not install on Node 24 and newer. */
+const NODE_PTY = "@cdktf/node-pty-prebuilt-multiarch";
+
+export interface NewProject {
+  readonly target: Target;
+  readonly written: readonly string[];
+  /** Lines that an existing .gitignore lacks. */
+  readonly notIgnored: readonly string[];
+  /** The node_modules that has this package after `setup`; undefined if the project uses the command in PATH. */
+  readonly modules: string | undefined;
+  /** Shell commands that must run before the first deploy. */
+  readonly setup: readonly string[];
+}
+
+/**
+ * Writes the missing files of a project to the current folder.
+ *
+ * @throws {UsageError} before it writes, if the name is invalid, or the folder has a different definition or app
+ */
+export function init(name: string, options: DefinitionOptions): NewProject {
+  const target = selectedTarget(options) ?? DEFAULT_TARGET;
+  checkName(name);
+  const [isAws, isSsh] = [target === "aws", target === "ssh"];
+  const installed = findModules(".");
+  const modules = installed ?? (isAws ? "node_modules" : undefined);
+  const packageFolder = modules && `${modules}/cdktf-etcd`;
+  const values = { name: stringify(name).trim(), target, isAws, isSsh, packageFolder };
+  const definition = renderTemplate("cluster.yaml", values);
+  refuseDifferent(DEFAULT_DEFINITION_FILE, (text) => text === definition);
+  const files = new Map([[DEFAULT_DEFINITION_FILE, definition]]).set(".gitignore", `${IGNORED.join("\n")}\n`);
+  const setup = isAws ? installCommands(installed !== undefined) : [];
+  if (isAws) {
+    const app = `node ${packageFolder}/dist/bin/app.js`;
+    // `cdktf deploy` would deploy the other app.
+    refuseDifferent("cdktf.json", (text) => text.includes(JSON.stringify(app)));
+    const project = { language: "typescript", app, projectId: randomUUID(), sendCrashReports: "false" };
+    files.set("cdktf.json", `${JSON.stringify(project, null, 2)}\n`);
+    // Without this file, npm would change the project of a parent folder.
+    if (installed === undefined) files.set("package.json", '{ "private": true }\n');
+  }
+  // The variables would make the next commands act on a different cluster.
+  if (definitionFile({}) !== DEFAULT_DEFINITION_FILE || (selectedTarget({}) ?? target) !== target)
+    setup.unshift("unset CDKTF_ETCD_CLUSTER CDKTF_ETCD_TARGET");
+  const missing = [...files].filter(([file]) => !exists(file));
+  try {
+    for (const [file, text] of missing) writeFileSync(file, text, { flag: "wx" });
+  } catch (error) {
+    throw explainSystemError("cannot create the project", error);
+  }
+  const ignored = textOf(".gitignore").split(/\r?\n/);
+  const notIgnored = IGNORED.filter((line) => !ignored.includes(line));
+  return { target, written: missing.map(([file]) => file), notIgnored, modules, setup };
+}
+
+function checkName(name: string): void {
+  const [mistake] = examine({ name }, "local", "yaml").mistakes;
+  if (mistake !== undefined)
+    throw new UsageError(`the argument ${mistake.message}`, { remedy: mistake.remedy });
+  if (TARGETS.some((target) => target === name))
+    throw new UsageError(`${name} is a target, not a name`, { remedy: `use --target ${name}` });
+}
+
+/** Unlike `existsSync`, this also finds a broken link. */
+const exists = (file: string): boolean => orUndefined(() => lstatSync(file)) !== undefined;
+
+/** A link counts as empty, because Git does not follow one to read .gitignore. */
+const textOf = (file: string): string =>
+  orUndefined(() => (lstatSync(file).isFile() ? readFileSync(file, "utf8") : "")) ?? "";
+
+function refuseDifferent(file: string, isOurs: (text: string) => boolean): void {
+  if (exists(file) && !isOurs(textOf(file)))
+    throw new UsageError(`${file} already exists`, { remedy: "run this command in an empty folder" });
+}
+
+/** Searches the same folders as `npx`, which would ask the registry for a command that it does not find. */
+function findModules(folder: string): string | undefined {
+  const [modules, parent] = [join(folder, "node_modules"), join(folder, "..")];
+  if (existsSync(join(modules, ".bin", "cdktf-etcd"))) return modules;
+  return resolve(parent) === resolve(folder) ? undefined : findModules(parent);
+}
+
+/** The app must be in the same node_modules as CDKTF, so a project without this package gets a copy. */
+function installCommands(isInstalled: boolean): string[] {
+  const { version, overrides, peerDependencies } = packageManifest();
+  const peers = Object.entries(peerDependencies).map(([name, range]) => `'${name}@${range}'`);
+  const override = `npm pkg set 'overrides.${NODE_PTY}=${overrides[NODE_PTY]}'`;
+  if (isInstalled) return [override, `npm install ${peers.join(" ")}`];
+  // Only a checkout has the sources, which the script `prepack` builds.
+  const scripts = existsSync(join(packageRoot(), "bin")) ? "" : " --ignore-scripts";
+  const pack = `npm pack --loglevel=warn${scripts} ${quoteForShell(packageRoot())}`;
+  return [pack, override, `npm install ./cdktf-etcd-${version}.tgz ${peers.join(" ")}`];
+}
