@@ -114,8 +114,8 @@ test("docs/README.md: links to every page in docs", () => {
   expect(others.filter((page) => !index.includes(`](${basename(page)})`))).toEqual([]);
 });
 
-test("docs/verification.md: lists every check", () => {
-  expect(tableOf("docs/verification.md", "Checks")).toEqual(allChecks.map(({ id, title }) => [id, title]));
+test("docs/checks.md: lists every check", () => {
+  expect(tableOf("docs/checks.md", "Checks")).toEqual(allChecks.map(({ id, title }) => [id, title]));
 });
 
 test("docs/commands.md: lists every exit code", () => {

@@ -114,7 +114,7 @@ test("monitoring: verify writes exactly the documented metrics, and all that rul
   const now = new Date();
   const certificates = [{ purpose: "server", owner: "a", expiresAt: now, renewAt: now }] as const;
   const written = namesIn(renderPrometheus({ ...sampleReport, certificates, latestBackupAt: now }));
-  expect(written).toEqual(namesIn(readFileSync("docs/verification.md", "utf8")));
+  expect(written).toEqual(namesIn(readFileSync("docs/checks.md", "utf8")));
   expect(written).toEqual(expect.arrayContaining(namesIn(READERS)));
 });
 

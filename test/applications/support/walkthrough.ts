@@ -17,7 +17,7 @@ export interface PrintedConfiguration {
   copyFiles(sources?: RegExp): void;
 }
 
-/** Follows a page in `docs` with a local cluster. The members of the page are ignored: they are remote machines. */
+/** Follows a page in `docs` with a local cluster. */
 export class Walkthrough {
   private constructor(
     private readonly page: string,
@@ -46,7 +46,6 @@ export class Walkthrough {
   async follow(heading: string, edit = (block: string) => block): Promise<CliResult> {
     const block = edit(blockOf(this.page, heading, "sh"))
       .replaceAll(/^cdktf-etcd /gm, "$CLI ")
-      .replaceAll("--target ssh", "--target local")
       .replaceAll(`pki/${this.project.name}/`, `pki/${this.project.name}.local/`);
     return succeeded(await this.project.shell(`set -e\n${block}`));
   }

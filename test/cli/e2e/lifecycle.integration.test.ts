@@ -78,14 +78,14 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
     expect(project.created()).toEqual([".cdktf-etcd", "pki"]);
   });
 
-  test("verify: prints what docs/verification.md shows if a member was killed", async () => {
+  test("verify: prints what docs/checks.md shows if a member was killed", async () => {
     await project.signal("etcd-1", "SIGKILL");
     // This succeeds when the other members have a leader.
     await vi.waitFor(async () => expect((await project.etcdctl(["put", "/kept", "yes"])).code).toBe(0), {
       timeout: 60_000,
     });
     const { stdout } = await project.run(["verify", "--call-timeout", "20s"]);
-    expect(linesOf(stdout)).toEqual(expect.arrayContaining(shown("docs/verification.md", "unhealthy")));
+    expect(linesOf(stdout)).toEqual(expect.arrayContaining(shown("docs/checks.md", "unhealthy")));
   });
 
   test("up: restarts two members that were killed, and creates a missing certificate", async () => {
