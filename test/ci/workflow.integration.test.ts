@@ -8,7 +8,7 @@ import { skipWithout } from "../support/skip";
 
 const RELEASE = "1.7.12";
 
-test("GitHub Actions: actionlint accepts our workflow, and the one in docs/aws.md", async (context) => {
+test("GitHub Actions: actionlint accepts our workflows, and the one in docs/aws.md", async (context) => {
   const folder = join(defaultCacheDir(), "test", "tools", `actionlint-${RELEASE}`);
   const actionlint = join(folder, "bin", "actionlint");
   if (!existsSync(actionlint)) {
@@ -21,6 +21,7 @@ test("GitHub Actions: actionlint accepts our workflow, and the one in docs/aws.m
   onTestFinished(() => rmSync(temporary, { recursive: true }));
   const documented = join(temporary, "plan.yml");
   writeFileSync(documented, /^name: Plan$[^`]*/m.exec(readFileSync("docs/aws.md", "utf8"))?.[0] ?? "");
-  const { exitCode, stdout, stderr } = await runProgram(actionlint, [".github/workflows/ci.yml", documented]);
+  const ours = [".github/workflows/ci.yml", ".github/workflows/release.yml"];
+  const { exitCode, stdout, stderr } = await runProgram(actionlint, [...ours, documented]);
   expect(exitCode, stdout + stderr).toBe(0);
 });
