@@ -13,6 +13,7 @@ export type Attributes = Readonly<Record<string, unknown>>;
 interface TerraformJson {
   readonly terraform: Attributes;
   readonly locals?: Attributes;
+  readonly moved?: readonly { readonly from: string; readonly to: string }[];
   readonly resource?: Readonly<Record<string, Readonly<Record<string, Attributes>>>>;
   readonly data?: Readonly<Record<string, Readonly<Record<string, Attributes>>>>;
   readonly output?: Readonly<Record<string, { readonly value: unknown }>>;

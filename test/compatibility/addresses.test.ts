@@ -1,0 +1,60 @@
+/** Terraform deletes a resource whose address has changed. docs/CHANGELOG.md promises that these do not change. */
+import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
+import { App, TerraformResource, TerraformStack } from "cdktf";
+import { describe, expect, test } from "vitest";
+import { ensurePki, EtcdCluster } from "../../lib";
+import { buildApp } from "../../lib/targets/synthesize";
+import { addCertificates, onlyStack, Synthesized } from "../constructs/synthesized";
+import { useProject } from "../constructs/use-project";
+import { defaultCluster, REGION } from "../targets/definitions";
+import { pinned } from "./pinned";
+
+useProject();
+
+const TYPES = ["aws_ebs_volume", "aws_kms_key", "aws_network_interface", "aws_s3_bucket"];
+
+const ADVICE =
+  "A changed address deletes the resource and its data. Do not edit the list. Undo the change, or add a `moved` " +
+  "block with `resource.moveFromId(OLD_ADDRESS)`. Compute the old address: it depends on the member's name, " +
+  "and in a user's stack on the construct's path. Only a new resource gets a new line";
+
+async function stackOfClusterYaml(): Promise<TerraformStack> {
+  const cluster = defaultCluster("aws");
+  await addCertificates(cluster);
+  return onlyStack(await buildApp(cluster));
+}
+
+async function stackOfUser(): Promise<TerraformStack> {
+  const stack = new TerraformStack(new App(), "platform");
+  new AwsProvider(stack, "aws", { region: REGION });
+  await ensurePki(new EtcdCluster(stack, "etcd", { name: "locks" }).cluster);
+  return stack;
+}
+
+/** The addresses of the resources that hold data. For a resource with a `moved` block, this is its old address. */
+function originalAddresses(stack: TerraformStack): string[] {
+  const synthesized = Synthesized.of(stack);
+  const { moved = [] } = synthesized.json;
+  return TYPES.flatMap((type) => Object.keys(synthesized.resources(type)).map((name) => `${type}.${name}`))
+    .map((address) => moved.find(({ to }) => to === address)?.from ?? address)
+    .sort();
+}
+
+describe.each([
+  ["cluster.yaml", "addresses-cluster-yaml.txt", stackOfClusterYaml],
+  ["a user's stack", "addresses-own-stack.txt", stackOfUser],
+])("addresses for %s", (_, list, createStack) => {
+  test("resources that hold data keep their addresses", async () => {
+    expect(originalAddresses(await createStack()), ADVICE).toEqual(pinned(list));
+  });
+
+  test("moveFromId adds a `moved` block for each renamed resource, as the advice says", async () => {
+    const stack = await createStack();
+    for (const resource of stack.node.findAll()) {
+      if (!TerraformResource.isTerraformResource(resource)) continue;
+      if (!TYPES.includes(resource.terraformResourceType)) continue;
+      resource.moveFromId(`${resource.terraformResourceType}.old_${resource.friendlyUniqueId}`);
+    }
+    expect(originalAddresses(stack)).toEqual(pinned(list).map((address) => address.replace(".", ".old_")));
+  });
+});
