@@ -31,9 +31,9 @@ test("docs/definition.md has the current error messages; to update them, run: np
   await expectPart(page, "output:errors", textBlock(stderr.trimEnd()));
 });
 
-test("README.md has an excerpt of the env file for its definition; to update it, run: npm run docs", async () => {
-  const page = resolve("README.md");
-  const [, definition = ""] = /```yaml\n(.*?)```/s.exec(readFileSync(page, "utf8")) ?? [];
+test("docs/tutorial.md has an excerpt of the env file; to update it, run: npm run docs", async () => {
+  const page = resolve("docs/tutorial.md");
+  const definition = readFileSync("cluster.yaml", "utf8");
   inEmptyFolder();
   writeFileSync("cluster.yaml", definition);
   const { stdout } = await cli("render", "etcd-0", "--file", "etcd.env");

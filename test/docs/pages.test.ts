@@ -1,12 +1,15 @@
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { Command } from "commander";
 import { describe, expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { program } from "../../lib/cli/program";
 import { allChecks } from "../../lib/verification/checks";
+import { cli, inEmptyFolder } from "../cli/in-process";
 
-const pages = ["README.md", ...["docs", "examples"].flatMap(pagesBelow)];
+const pages = ["README.md", ...["docs", "examples", "test"].flatMap(filesBelow)].filter((file) =>
+  file.endsWith(".md"),
+);
 const textOf = (page: string): string => readFileSync(page, "utf8");
 const { files: packagedFolders, scripts } = JSON.parse(textOf("package.json")) as {
   files: string[];
@@ -19,9 +22,12 @@ const isPackaged = (file: string): boolean =>
     (known) => file === known || file.startsWith(`${known}/`),
   );
 
-function pagesBelow(folder: string): string[] {
-  const files = readdirSync(folder, { recursive: true, encoding: "utf8" });
-  return files.filter((file) => file.endsWith(".md")).map((file) => join(folder, file));
+/** Pages about the code, which may link to files that are only in the repository. */
+const ABOUT_CODE = /^(README\.md|docs\/(architecture|testing|CONTRIBUTING)\.md|test\/)/;
+
+function filesBelow(folder: string): string[] {
+  const names = readdirSync(folder, { recursive: true, encoding: "utf8" });
+  return names.map((name) => join(folder, name)).filter((file) => statSync(file).isFile());
 }
 
 /** Anchors of the headings: https://github.com/gjtorikian/html-pipeline/blob/v2.14.3/lib/html/pipeline/toc_filter.rb */
@@ -69,14 +75,14 @@ describe.each(pages)("%s", (page) => {
     expect(named.filter((name) => scripts[name] === undefined)).toEqual([]);
   });
 
-  test("links lead to files in the npm package and existing headings", () => {
+  test("links lead to existing files and headings", () => {
     const links = [
       ...text.matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?\)/g),
       ...text.matchAll(/^\[.+\]: (?!https?:)([^#\s]+)(?:#(\S+))?$/gm),
     ];
     const broken = links.filter(([, file = "", anchor]) => {
       const target = file === "" ? page : join(dirname(page), file);
-      if (!existsSync(target) || !isPackaged(target)) return true;
+      if (!existsSync(target) || !(isPackaged(target) || ABOUT_CODE.test(page))) return true;
       return anchor !== undefined && !anchorsOf(target).includes(anchor);
     });
     expect(broken.map(([link]) => link)).toEqual([]);
@@ -102,10 +108,39 @@ function tableOf(page: string, section: string): string[][] {
     .slice(2);
 }
 
-test("README.md: at most 200 lines, each under 120 columns", () => {
-  const lines = textOf("README.md").split("\n");
-  expect(lines.length).toBeLessThanOrEqual(200);
+test("README.md: at most 150 lines, each under 120 columns", () => {
+  const lines = textOf("README.md").trimEnd().split("\n");
+  expect(lines.length).toBeLessThanOrEqual(150);
   expect(lines.filter((line) => line.length >= 120)).toEqual([]);
+});
+
+test("README.md: the definitions set a target and their own name, so commands need no options", async () => {
+  const definitions = textOf("README.md").match(/(?<=```yaml\n)[^`]*/g) ?? [];
+  inEmptyFolder();
+  for (const definition of definitions) {
+    writeFileSync("cluster.yaml", definition);
+    for (const line of ["pki init", "pki list", "monitoring"]) {
+      const { code, stderr } = await cli(...line.split(" "));
+      expect(code, stderr).toBe(EXIT.ok);
+    }
+  }
+  expect(readdirSync("pki").filter((name) => !name.startsWith("."))).toEqual(["prod", "shop"]);
+});
+
+test("messages, alerts and comments: refer to existing pages and headings", () => {
+  const references = ["bin", "lib", "templates", "examples"]
+    .flatMap(filesBelow)
+    .flatMap((file) => [
+      ...textOf(file).matchAll(/(?:"([^"\n]+)" in )?(?<!\/)(docs\/[\w-]+\.\w+)(?:#([\w-]+))?/g),
+    ]);
+  const broken = references.filter(
+    ([, heading, page = "", anchor]) =>
+      !existsSync(page) ||
+      (heading !== undefined && !textOf(page).includes(`# ${heading}\n`)) ||
+      (anchor !== undefined && !anchorsOf(page).includes(anchor)),
+  );
+  expect(references.length).toBeGreaterThan(20);
+  expect(broken.map(([reference]) => reference)).toEqual([]);
 });
 
 test("docs/README.md: links to every page in docs", () => {

@@ -66,6 +66,8 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
   beforeAll(async () => {
     lab = await Lab.create();
     terminal = new Terminal(lab);
+    // Like the definition in the README.
+    await edit("target", "aws");
     await edit("aws.cloudInit", CLOUD_INIT);
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
@@ -122,7 +124,7 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
         const before = instanceIds();
         await edit("etcd.settings.maxTxnOps", 256);
         // This changes a resource, so the check runs too.
-        await terminal.succeeds("cdktf-etcd pki renew etcd-0 --target aws");
+        await terminal.succeeds("cdktf-etcd pki renew etcd-0");
         const output = await terminal.succeeds(DEPLOY);
         expect(output).not.toContain("changed outside of Terraform");
         expect(lastScreen(output)).toContain("cluster demo is healthy");

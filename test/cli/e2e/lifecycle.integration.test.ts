@@ -66,7 +66,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
   test("up: creates certificates, starts the members and verifies them", async () => {
     const { stdout, output } = await up();
     expect(Object.keys(project.pids())).toEqual(MEMBERS);
-    expect(linesOf(stdout)).toEqual(expect.arrayContaining(shown("README.md", "up")));
+    expect(linesOf(stdout)).toEqual(expect.arrayContaining(shown("docs/tutorial.md", "up")));
     expect(stdout).toContain("created 12 certificates in pki/demo.local\n");
     // Each line is printed only once.
     for (const text of [`etcd ${project.etcd.release} from PATH`, "etcd-0: started", "is healthy: "])
