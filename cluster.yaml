@@ -6,6 +6,7 @@ name: demo
 members: 3
 
 etcd:
+  metricsPort: 2381 # serves /metrics and /health over plain HTTP, without authentication
   settings:
     quotaBackendBytes: 2GiB
     autoCompactionMode: periodic

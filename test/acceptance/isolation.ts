@@ -19,12 +19,12 @@ export function dropVariables(env: NodeJS.ProcessEnv): string[] {
  * DNS zone or certificates are taken from it.
  */
 export function ownDefinition({ etcd, aws }: ClusterDefinition, name: string, permissionsBoundary?: string) {
-  const { release, sha256, downloadBaseUrl, settings } = etcd ?? {};
+  const { release, sha256, downloadBaseUrl, metricsPort, settings } = etcd ?? {};
   const { region, instanceType, amiId, alarms, dataVolume } = aws ?? {};
   return {
     name,
     members: 3,
-    etcd: { release, sha256, downloadBaseUrl, settings },
+    etcd: { release, sha256, downloadBaseUrl, metricsPort, settings },
     aws: {
       region,
       instanceType,

@@ -31,14 +31,14 @@ describe("bin/app.ts", () => {
     expect(await project.stacks()).toEqual([stack]);
   });
 
-  test("synthesizes cluster.yaml to at most 4,000 lines and 88 resources, with only the programs as assets", async () => {
+  test("synthesizes cluster.yaml to at most 4,025 lines and 89 resources, with only the programs as assets", async () => {
     await project.write("cluster.yaml", await readFile("cluster.yaml", "utf8"));
     await project.run("bin/cdktf-etcd.ts", ["pki", "init", "--target", "aws"]);
     await project.run("bin/app.ts");
     const text = await project.stackText("demo-aws");
     const { resource } = JSON.parse(text) as { resource: Record<string, object> };
-    expect(text.split("\n").length).toBeLessThanOrEqual(4000);
-    expect(Object.values(resource).flatMap(Object.keys).length).toBeLessThanOrEqual(88);
+    expect(text.split("\n").length).toBeLessThanOrEqual(4025);
+    expect(Object.values(resource).flatMap(Object.keys).length).toBeLessThanOrEqual(89);
 
     const assets = join(project.folder, "cdktf.out/stacks/demo-aws/assets");
     const expected = ["programs", ...programs().map(({ key }) => key)];

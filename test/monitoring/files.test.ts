@@ -37,6 +37,11 @@ function targets(): string[] {
 
 const alerts = () => alertsIn("monitoring/demo.rules.yml");
 
+test("monitoring: works with the shipped definition", async () => {
+  await write(parse(readFileSync("cluster.yaml", "utf8")) as object);
+  expect(targets()).toHaveLength(3);
+});
+
 test("monitoring: prints the files, and the command for the timer", async () => {
   expect(await write({ etcd, ssh: { user: "admin" }, members: machines }, "--target", "ssh"))
     .toMatchInlineSnapshot(`

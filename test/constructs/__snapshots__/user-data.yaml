@@ -24,6 +24,7 @@ write_files:
    ETCD_LISTEN_CLIENT_URLS=https://10.40.0.10:2379,https://127.0.0.1:2379
    ETCD_INITIAL_ADVERTISE_PEER_URLS=https://10.40.0.10:2380
    ETCD_ADVERTISE_CLIENT_URLS=https://10.40.0.10:2379
+   ETCD_LISTEN_METRICS_URLS=http://10.40.0.10:2381
 
    # Initial cluster; only for the first start
    ETCD_INITIAL_CLUSTER=etcd-0=https://10.40.0.10:2380,etcd-1=https://10.40.1.10:2380,etcd-2=https://10.40.2.10:2380
