@@ -42,6 +42,8 @@ function describe(issue: Issue, schema: z.ZodType, input: unknown, base: Path): 
   if (value === undefined) return at(`is missing; it ${demand}`);
   const message = `${demand}, got ${quote(value)}`;
   if (value === null) return at(message, "set a value, or remove the key");
+  if (placeOf(path) === "members[]" && typeof value === "string")
+    return at(message, "write { name: etcd01 }, or with an address: { name: etcd01, address: 10.0.0.11 }");
   // YAML parses 2020 as a number and true as a boolean.
   if (expected === "string" && (typeof value === "number" || typeof value === "boolean"))
     return at(message, adviceForText(schema, path, String(value)));
@@ -102,6 +104,8 @@ export function describeUnknownKey(
   valid = VALID_KEYS,
 ): Pick<PlacedMistake, "message" | "remedy"> {
   if (place === "etcd.settings" && isDerivedFlag(key)) return DERIVED_FLAG;
+  if (place === "etcd" && key === "version")
+    return { message: "unknown key", remedy: 'did you mean "release"?' };
   const known = valid.get(place) ?? [];
   const similar = similarKey(key, known, valid);
   if (similar !== undefined) return { message: "unknown key", remedy: similar };
