@@ -19,7 +19,7 @@ import {
   requireTlsVerification,
 } from "../connection/etcdctl-environment";
 import { openSockets, type TunnelSockets } from "../connection/tunnel-sockets";
-import { definitionFile, loadCluster } from "../project/definition-file";
+import { definitionFile, ignoreOwnError, loadCluster } from "../project/definition-file";
 import { deployedOn } from "../targets";
 import { status, type ClusterConnection } from "../verification";
 import { runCommand } from "./run-command";
@@ -126,6 +126,13 @@ async function findProgram(
 ): ReturnType<typeof resolveProgram> {
   const source = options && (await releaseOf(options, outputs));
   return resolveProgram(program, { hasDefinition: false, ...source, signal, onProgress: printNotice });
+}
+
+/** The etcdctl that is already on this machine, for example in the cache. */
+export async function installedEtcdctl(options: EndpointOptions): Promise<string | undefined> {
+  const source = await releaseOf(options, undefined).catch(ignoreOwnError);
+  const found = await resolveProgram("etcdctl", { ...source, offline: true }).catch(ignoreOwnError);
+  return found !== undefined && existsSync(found.file) ? found.file : undefined;
 }
 
 /** The release of the cluster, and where to get it. */

@@ -25,6 +25,8 @@ beforeEach(async () => {
   copyFileSync(authority.caFile, TLS.caFile);
   copyFileSync(certFile, TLS.certFile);
   copyFileSync(keyFile, TLS.keyFile);
+  // A downloaded etcdctl would add a line for PATH.
+  vi.stubEnv("CDKTF_ETCD_CACHE_DIR", "cache");
   writeFileSync("cluster.yaml", "name: demo\n");
 });
 

@@ -42,6 +42,14 @@ test(
   },
 );
 
+test("connect: adds the members' etcdctl to PATH if it is not installed", { timeout: TEST_MS }, async () => {
+  const project = await CliProject.create({ members: 1 });
+  await project.succeeds("up");
+  const env = { ...LONG_TIMEOUTS, PATH: project.folder };
+  const result = await project.shell('eval "$($CLI connect)"; etcdctl put greeting hello', { env });
+  expect(result).toMatchObject({ code: 0, output: "OK\n" });
+});
+
 test("etcdctl: exits like a shell if a signal ends it", { timeout: TEST_MS }, async () => {
   const project = await CliProject.create({ members: 1, tls: false });
   const watching = project.start(["etcdctl", "--endpoints", "http://127.0.0.1:1", "watch", "greeting"]);

@@ -1,5 +1,8 @@
+import { dirname } from "node:path";
 import { UsageError } from "../../common/errors";
+import { singleQuoted } from "../../common/messages";
 import { printLine, printWarning } from "../../common/print";
+import { findOnPath } from "../../common/run-program";
 import type { EndpointOptions } from "../../connection/endpoint-options";
 import { readPassword } from "../../project/credentials";
 import { oneOf } from "../../project/options";
@@ -49,6 +52,10 @@ async function connect(
     const { clientConfiguration } = await import("../../connection/client-configuration.js");
     const configuration = await clientConfiguration(options);
     printLine(clientFormats[output as ClientFormat](configuration));
+    if (output === "shell" && findOnPath("etcdctl").length === 0) {
+      const etcdctl = await (await import("../../operations/etcdctl.js")).installedEtcdctl(options);
+      if (etcdctl !== undefined) printLine(`export PATH="$PATH":${singleQuoted(dirname(etcdctl))}`);
+    }
     const isOperator = (options.client ?? options.cert ?? options.endpoints) === undefined;
     if (output === "json" && isOperator && configuration.tls?.keyFile !== undefined)
       printWarning({
