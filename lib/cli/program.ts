@@ -7,27 +7,36 @@ import { CliCommand } from "./common-options";
 import { EXIT, type Run } from "./exit-codes";
 import { terminalOf } from "./output/terminal";
 
-/** The commands in the order of `--help`. Each file declares its command and runs it. */
+/** The commands in the order of `--help`, with their groups. Each file declares its command and runs it. */
 const COMMANDS = [
-  ["init", () => import("./commands/init.js")],
-  ["up", () => import("./commands/up.js")],
-  ["down", () => import("./commands/down.js")],
-  ["roll", () => import("./commands/roll.js")],
-  ["defrag", () => import("./commands/defrag.js")],
-  ["maintain", () => import("./commands/maintain.js")],
-  ["backup", () => import("./commands/backup.js")],
-  ["restore", () => import("./commands/restore.js")],
-  ["status", () => import("./commands/status.js")],
-  ["verify", () => import("./commands/verify.js")],
-  ["monitoring", () => import("./commands/monitoring.js")],
-  ["logs", () => import("./commands/logs.js")],
-  ["connect", () => import("./commands/connect.js")],
-  ["etcdctl", () => import("./commands/etcdctl.js")],
-  ["render", () => import("./commands/render.js")],
-  ["services", () => import("./commands/services.js")],
-  ["pki", () => import("./commands/pki.js")],
-  ["grant", () => import("./commands/grant.js")],
+  ["init", () => import("./commands/init.js"), "Deploy:"],
+  ["up", () => import("./commands/up.js"), "Deploy:"],
+  ["down", () => import("./commands/down.js"), "Deploy:"],
+  ["render", () => import("./commands/render.js"), "Deploy:"],
+  ["status", () => import("./commands/status.js"), "Check:"],
+  ["verify", () => import("./commands/verify.js"), "Check:"],
+  ["logs", () => import("./commands/logs.js"), "Check:"],
+  ["monitoring", () => import("./commands/monitoring.js"), "Check:"],
+  ["roll", () => import("./commands/roll.js"), "Operate:"],
+  ["defrag", () => import("./commands/defrag.js"), "Operate:"],
+  ["maintain", () => import("./commands/maintain.js"), "Operate:"],
+  ["backup", () => import("./commands/backup.js"), "Operate:"],
+  ["restore", () => import("./commands/restore.js"), "Operate:"],
+  ["pki", () => import("./commands/pki.js"), "Operate:"],
+  ["connect", () => import("./commands/connect.js"), "Applications:"],
+  ["etcdctl", () => import("./commands/etcdctl.js"), "Applications:"],
+  ["grant", () => import("./commands/grant.js"), "Applications:"],
+  ["services", () => import("./commands/services.js"), "Applications:"],
 ] as const;
+
+/** Commands of cdktf and etcdctl, and ours for the same task. */
+const HINTS = new Map([
+  ["deploy", "up"],
+  ["destroy", "down"],
+  ["health", "verify"],
+  ["put", "etcdctl put"],
+  ["get", "etcdctl get"],
+]);
 
 const MAX_HELP_WIDTH = 100;
 
@@ -50,6 +59,7 @@ export async function program(argv: readonly string[], run: Run): Promise<Comman
     .version(packageVersion(), "-V, --version", "print the version")
     .helpOption("-h, --help", "print this help")
     .showHelpAfterError("(add --help for options and examples)")
+    .commandsGroup("Help:")
     .helpCommand("help [command]", "Print the help of a command")
     .exitOverride()
     .configureOutput({
@@ -63,10 +73,10 @@ export async function program(argv: readonly string[], run: Run): Promise<Comman
       "after",
       `
 Examples:
-  cdktf-etcd up                     deploy and verify the cluster defined in cluster.yaml
-  cdktf-etcd verify                 check the health of every member
-  cdktf-etcd pki list --target aws  list certificates and when they expire
-  cdktf-etcd down                   stop the local cluster and keep its data
+  cdktf-etcd up        deploy and verify the cluster defined in cluster.yaml
+  cdktf-etcd verify    check the health of every member
+  cdktf-etcd pki list  list certificates and when they expire
+  cdktf-etcd down      stop the local cluster and keep its data
 
 Exit codes: ${EXIT.ok} success, ${EXIT.unhealthy} cluster unhealthy or nothing found, ${EXIT.usage} invalid definition or options,
             ${EXIT.unreachable} cluster not reachable, ${EXIT.external} external error (e.g. Terraform or a download failed,
@@ -76,8 +86,11 @@ Exit codes: ${EXIT.ok} success, ${EXIT.unhealthy} cluster unhealthy or nothing f
     .hook("preSubcommand", (_, command) => refuseOptionsTakenByNpm(command))
     .hook("preAction", (_, command) => refuseOptionsTakenByNpm(command));
   const commandName = argv.find((each) => each !== "help" && !each.startsWith("-"));
+  const hint = HINTS.get(commandName ?? "");
+  if (hint !== undefined) root.error(`error: unknown command '${commandName}'\n(Did you mean ${hint}?)`);
   const matching = [...COMMANDS, TERRAFORM_STEPS].filter(([name]) => name === commandName);
-  for (const [, load] of matching.length > 0 ? matching : COMMANDS) (await load()).declare(root, run);
+  for (const [, load, group = ""] of matching.length > 0 ? matching : COMMANDS)
+    (await load()).declare(root.commandsGroup(group), run);
   return root;
 }
 

@@ -7,35 +7,18 @@ import { allChecks } from "../../lib/verification/checks";
 import { STACK } from "../support/cli";
 import { cli, inEmptyFolder } from "./in-process";
 
-const COMMANDS = [
-  "init",
-  "up",
-  "down",
-  "roll",
-  "defrag",
-  "maintain",
-  "backup",
-  "restore",
-  "status",
-  "verify",
-  "monitoring",
-  "logs",
-  "connect",
-  "etcdctl",
-  "render",
-  "services",
-  "pki",
-  "grant",
-];
+const GROUPS = {
+  Deploy: ["init", "up", "down", "render"],
+  Check: ["status", "verify", "logs", "monitoring"],
+  Operate: ["roll", "defrag", "maintain", "backup", "restore", "pki"],
+  Applications: ["connect", "etcdctl", "grant", "services"],
+};
+const COMMANDS = Object.values(GROUPS).flat();
 
-test("--help: lists all commands in order", async () => {
-  const all = await program([], async () => {});
-  const visible = all
-    .createHelp()
-    .visibleCommands(all)
-    .map((command) => command.name())
-    .filter((name) => name !== "help");
-  expect(visible).toEqual(COMMANDS);
+test("--help: lists all commands in groups", async () => {
+  const sections = (await cli("--help")).stdout.split("\n\n");
+  const groups = sections.map((text) => [text.split(":")[0], text.match(/(?<=^ {2})[a-z]+(?= )/gm)]);
+  expect(groups.filter(([, names]) => names !== null)).toEqual(Object.entries({ ...GROUPS, Help: ["help"] }));
 });
 
 test.each(COMMANDS)("%s --help: all examples are valid, including those of subcommands", async (name) => {
@@ -71,6 +54,10 @@ test("--version: prints the version of the package", async () => {
 
 test.each<[string[], string]>([
   [["upp"], "Did you mean up?"],
+  [["deploy"], "Did you mean up?"],
+  [["destroy", "--auto-approve"], "Did you mean down?"],
+  [["health"], "Did you mean verify?"],
+  [["put", "greeting", "hello"], "Did you mean etcdctl put?"],
   [["verifi"], "Did you mean verify?"],
   [["up", "--cluter", "x"], "Did you mean --cluster?"],
   [["verify", "--endpoint", "x"], "Did you mean --endpoints?"],

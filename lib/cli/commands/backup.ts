@@ -18,7 +18,7 @@ export function declare(program: CliCommand, run: Run): void {
   const backup = program
     .command("backup")
     .description("List, take, download and test backups")
-    .examples(["backup", "backup take", "backup drill --target aws"]);
+    .examples(["backup", "backup take", "backup drill"]);
   const subcommand = (name: string, description: string, example: string): CliCommand =>
     backup
       .command(name, { isDefault: name === "list" })
@@ -39,7 +39,7 @@ export function declare(program: CliCommand, run: Run): void {
         ? perform((operations, io) => printList(operations, options, io))
         : backup.error(`error: unknown command '${word}'`),
     );
-  subcommand("take", "Take a backup now", "--target aws")
+  subcommand("take", "Take a backup now", "--cluster prod.yaml")
     .commonOptions("user", "cert", "key", "callTimeout")
     .option("--without-quorum", "if the quorum is lost, save the data of the most recent member")
     .action((options: object) => perform((operations, io) => operations.backup(options, io)));
@@ -52,7 +52,11 @@ export function declare(program: CliCommand, run: Run): void {
         printLine(await getBackup({ ...options, name }, { ...io, onLine: printNotice })),
       ),
     );
-  subcommand("drill", "Test a backup by restoring it into a temporary etcd on this machine", "--target aws")
+  subcommand(
+    "drill",
+    "Test a backup by restoring it into a temporary etcd on this machine",
+    "--cluster prod.yaml",
+  )
     .argument(...NAME_ARGUMENT)
     .commonOptions("at", "machine")
     .action((name: string | undefined, options: object) =>

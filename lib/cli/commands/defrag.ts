@@ -8,7 +8,7 @@ export function declare(program: CliCommand, run: Run): void {
     .command("defrag")
     .description("Defragment the database of every member, one at a time")
     .connectionOptions(
-      ["defrag", "defrag --target aws --via ssm"],
+      ["defrag", "defrag --via ssm"],
       `
 etcd reuses the space of deleted and compacted keys, but its files only shrink when they are
 defragmented. A member does not respond during this time, so the leader comes last, and hands over

@@ -17,7 +17,7 @@ export function declare(program: CliCommand, run: Run): void {
       "duration or UTC time, e.g. 2h or 14:05 (default: the last 100 lines of each member)",
     )
     .examples(
-      ["logs", "logs etcd-1 --follow", "logs --since 2h --target ssh"],
+      ["logs", "logs etcd-1 --follow", "logs --since 2h"],
       "\nFor AWS, prints the commands that show the log and the console.\n",
     )
     .action((member: string | undefined, options: LogsOptions) =>

@@ -10,7 +10,7 @@ export function declare(program: CliCommand, run: Run): void {
     .command("maintain")
     .description("Renew certificates, defragment, test the latest backup and verify; run it every night")
     .examples(
-      ["maintain", "maintain --target ssh --output json"],
+      ["maintain", "maintain --output json"],
       `
 It does only what is safe without a person: it never applies an edit of the definition, starts no
 member, and does not run Terraform's apply. It continues after a failed task, and exits with 1 if

@@ -17,7 +17,7 @@ export function declare(program: CliCommand, run: Run): void {
     .action((options: MonitoringOptions) => run(() => monitoring(options)))
     .examples([
       "monitoring",
-      "monitoring --target ssh --runbook-url https://git.example.com/ops/monitoring/etcd-runbook.md",
+      "monitoring --runbook-url https://git.example.com/ops/monitoring/etcd-runbook.md",
     ]);
 }
 

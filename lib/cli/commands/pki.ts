@@ -30,12 +30,7 @@ export function declare(program: CliCommand, run: Run): void {
     .description("Create, list and renew the certificates in pki/")
     .helpCommand(false)
     .examples(
-      [
-        "pki init --target aws",
-        "pki list --target aws",
-        "pki issue --client my-app --target aws",
-        "pki renew --within 60d --target aws",
-      ],
+      ["pki init", "pki list", "pki issue --client my-app", "pki renew --within 60d"],
       "\nA cluster on AWS or over SSH uses pki/NAME, and a local one pki/NAME.local. Git ignores the private keys.\n",
     );
   const command = (usage: string, description: string, examples: readonly string[]): CliCommand =>
@@ -47,15 +42,15 @@ export function declare(program: CliCommand, run: Run): void {
       .option(OPTIONS.target[0], TARGET_HELP);
 
   command("init", "Create all missing certificates: two CAs, and those of the members and the operator", [
-    "pki init --target aws",
-    "pki init --cluster examples/single.yaml --target local",
+    "pki init",
+    "pki init --cluster examples/single.yaml",
     "pki init --stack cdktf.out/stacks/platform",
   ]).action((options: DefinitionOptions) => run((signal) => init(options, signal)));
 
   command("issue [member...]", "Create certificates for members or applications", [
-    "pki issue etcd-0 --target aws",
-    "pki issue --client my-app --client backup --target aws",
-    "pki issue --client patroni --no-common-name --target aws",
+    "pki issue etcd-0",
+    "pki issue --client my-app --client backup",
+    "pki issue --client patroni --no-common-name",
   ])
     .option(
       "--client <name>",
@@ -68,22 +63,14 @@ export function declare(program: CliCommand, run: Run): void {
     )
     .action((members: string[], options: IssueOptions) => run((signal) => issue(members, options, signal)));
 
-  command("list", "List all certificates and when they expire", [
-    "pki list --target aws",
-    "pki list --output json --target aws",
-  ])
+  command("list", "List all certificates and when they expire", ["pki list", "pki list --output json"])
     .option("-o, --output <format>", "table or json", "table")
     .action((options: ListOptions) => run(() => list(options)));
 
   command(
     "renew [name...]",
     "Renew certificates that expire soon, or those of the named members and applications; not CAs",
-    [
-      "pki renew --target aws",
-      "pki renew etcd-0 operator --target aws",
-      "pki renew --within 60d --target aws",
-      "pki renew --all --target aws",
-    ],
+    ["pki renew", "pki renew etcd-0 operator", "pki renew --within 60d", "pki renew --all"],
   )
     .option(
       "--within <duration>",
@@ -93,8 +80,7 @@ export function declare(program: CliCommand, run: Run): void {
     .action((names: string[], options: RenewOptions) => run((signal) => renew(names, options, signal)));
 
   command("rotate-ca", "Replace both CAs of a running cluster in three steps; each run deploys one step", [
-    "pki rotate-ca --target ssh",
-    "pki rotate-ca --target aws",
+    "pki rotate-ca",
   ])
     .commonOptions("timeout", "user", "allowDowntime")
     .option("-y, --yes", "start and deploy the step without asking for confirmation")

@@ -29,7 +29,7 @@ export function declare(program: CliCommand, run: Run): void {
       }),
     )
     .examples(
-      ["restore", "restore --at 14:05 --target aws", "restore --from snapshot.db"],
+      ["restore", "restore --at 14:05", "restore --from snapshot.db"],
       `
 Restores the latest backup by default. The present state is saved first, so that a second restore
 can undo this one. If it ends before it prints "restored cluster", the same command continues it.

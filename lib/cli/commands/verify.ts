@@ -21,7 +21,7 @@ export function declare(program: CliCommand, run: Run): void {
     .connectionOptions([
       "verify",
       "verify --wait 2m --output json",
-      "verify --target aws --via ssm",
+      "verify --via ssm",
       "verify --strict --report json=etcd.json",
       "verify --skip os-image",
     ])
