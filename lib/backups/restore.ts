@@ -4,7 +4,7 @@ import { basename, join } from "node:path";
 import { EndpointProblem, isAboutUser, readRevision, settle } from "../client";
 import { initialCluster, quorum } from "../cluster/cluster";
 import { compareReleases, minorVersion, PINNED_RELEASES } from "../cluster/etcd-release";
-import { commandFor, quotedCommand } from "../common/advice";
+import { addToSelection, commandFor, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { explainSystemError, reasonOf } from "../common/messages";
 import { pollUntil } from "../common/poll";
@@ -267,6 +267,8 @@ async function finish(record: Restore, context: Context): Promise<Restore> {
     await machines.write({ ...record, phase: "done" });
     return { oldData: moved, users: applied };
   });
+  const next = `${quotedCommand("backup take")}, then ${quotedCommand("verify")}`;
+  addToSelection({ afterInterruption: `the data is restored, so do not restore again; run ${next}` });
   const { kind, time } = record.backup;
   // The time of a file may be that of its download.
   const source = kind === "imported" ? "from the file" : `to ${formatTime(time)}`;

@@ -1,10 +1,19 @@
-import { CommanderError } from "commander";
-import { withSelection } from "../common/advice";
+import { CommanderError, type Command } from "commander";
+import { withSelection, type RunContext } from "../common/advice";
 import { ExternalError } from "../common/errors";
-import type { DefinitionOptions } from "../project/definition-file";
+import { printNotice } from "../common/print";
 import { writeStepError } from "../terraform/step-error";
 import { EXIT } from "./exit-codes";
+import { howToContinue } from "./interruption";
 import { reportError } from "./report-error";
+
+/** The handler of a second Ctrl-C is outside of the command's asynchronous context. */
+let running: RunContext | undefined;
+
+function reportInterruption(): number {
+  if (running?.afterInterruption !== undefined) printNotice(running.afterInterruption);
+  return EXIT.interrupted;
+}
 
 /**
  * Runs the CLI, then exits explicitly: half-open etcd3 connections would otherwise keep the process alive for minutes.
@@ -14,7 +23,7 @@ export async function main(argv: readonly string[]): Promise<never> {
   for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     // Not `once`: signal-exit, a dependency of execa, kills the process if a signal has no other listener.
     process.on(name, () =>
-      interruption.signal.aborted ? process.exit(EXIT.interrupted) : interruption.abort(),
+      interruption.signal.aborted ? process.exit(reportInterruption()) : interruption.abort(),
     );
   }
   const flushes = [process.stdout, process.stderr].map(guardOutput);
@@ -26,15 +35,19 @@ export async function main(argv: readonly string[]): Promise<never> {
 /** Parses `argv`, runs the command and reports its errors. */
 export async function runCli(argv: readonly string[], signal: AbortSignal): Promise<number> {
   let result: number = EXIT.ok;
-  let options: DefinitionOptions = {};
+  let command: Command;
   try {
     checkNode(process.versions.node);
     const { program } = await import("./program.js");
     const commands = await program(argv, async (body) => {
-      const code = await withSelection(options, () => body(signal));
+      const code = await withSelection(command.optsWithGlobals(), (context) => {
+        running = context;
+        context.afterInterruption = howToContinue(command);
+        return body(signal);
+      });
       if (typeof code === "number") result = code;
     });
-    commands.hook("preAction", (_, command) => void (options = command.optsWithGlobals<DefinitionOptions>()));
+    commands.hook("preAction", (_, selected) => void (command = selected));
     await commands.parseAsync([...argv], { from: "user" });
     return result;
   } catch (error) {
@@ -42,7 +55,7 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
     const code = reportError(error);
     const [message = ""] = (error instanceof Error ? error.message : String(error)).split("\n");
     writeStepError(message);
-    return signal.aborted ? EXIT.interrupted : code;
+    return signal.aborted ? reportInterruption() : code;
   }
 }
 

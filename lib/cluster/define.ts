@@ -98,6 +98,9 @@ export function examine(
   return { cluster: mistakes.length === 0 ? resolve(data, target, localMembers) : undefined, mistakes };
 }
 
+export const definedTarget = (text: string, file: string): Target | undefined =>
+  targetOf(readYaml(text, file).value);
+
 function targetOf(value: unknown): Target | undefined {
   return TARGETS.find((known) => known === valueAt(value, ["target"]));
 }

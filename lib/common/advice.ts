@@ -20,10 +20,22 @@ export type Selection = { readonly [Name in (typeof ALL_OPTIONS)[number]]?: stri
 /** For commands that must not log in as the user of this run. */
 export const AS_OPERATOR: Selection = { client: undefined, cert: undefined, key: undefined, user: undefined };
 
-const selections = new AsyncLocalStorage<Selection>();
+/** What advice needs to know about this run. */
+export interface RunContext extends Selection {
+  readonly hasTargetOption?: boolean;
+  /** `target` in the definition. */
+  readonly definedTarget?: string | undefined;
+  /** The last line after Ctrl-C. */
+  afterInterruption?: string | undefined;
+}
+
+const selections = new AsyncLocalStorage<RunContext>();
 
 /** Runs a command of the CLI, or a public operation. */
-export const withSelection = <T>(options: Selection, run: () => T): T => selections.run({ ...options }, run);
+export function withSelection<T>(options: Selection, run: (context: RunContext) => T): T {
+  const context = { ...options, hasTargetOption: options.target !== undefined };
+  return selections.run(context, run, context);
+}
 
 /** For a library that applications also call outside of a run. */
 export const withDefaultSelection = <T>(options: Selection, run: () => T): T =>
@@ -35,8 +47,8 @@ export function hasDefinition(): boolean {
   return selection !== undefined && selection.endpoints === undefined;
 }
 
-/** Records where this run has found its cluster. */
-export function addToSelection(found: Selection): void {
+/** Records where this run has found its cluster, or how far it has got. */
+export function addToSelection(found: RunContext): void {
   Object.assign(selections.getStore() ?? {}, found);
 }
 
@@ -46,7 +58,7 @@ export function addToSelection(found: Selection): void {
  * @param words quoted for a shell. For `up`, they must include all its options.
  * @param instead replaces options of this run; an empty value omits one
  */
-export function commandFor(words: string, instead: Selection = {}): string {
+export function commandFor(words: string, instead: RunContext = {}): string {
   const selection = { ...selections.getStore(), ...instead };
   const [name = "", ...rest] = words.split(" ");
   const { stack } = selection;
@@ -69,16 +81,21 @@ export function quotedCommand(words: string, instead: Selection = {}): string {
   return `\`${commandFor(words, instead)}\`${condition}`;
 }
 
-function optionsOf(command: string, selection: Selection): string[] {
+function optionsOf(command: string, selection: RunContext): string[] {
   const { endpoints, cluster, stack, target, client, user } = selection;
   // The variables become options, because they may be set for only one command.
   const { CDKTF_ETCD_CLUSTER, CDKTF_ETCD_TARGET } = (endpoints ?? stack) === undefined ? process.env : {};
   // Unlike other commands, `pki` does not default to the local cluster.
   const implied = command === "pki" ? "local" : undefined;
+  const selected = target ?? (CDKTF_ETCD_TARGET || (selection.definedTarget ?? implied));
+  // Without --target, these variables would take precedence over the definition.
+  const hasVariable =
+    CDKTF_ETCD_TARGET || (CLIENT_COMMANDS.includes(command) && target && process.env["ETCDCTL_ENDPOINTS"]);
+  const isRedundant = selected === selection.definedTarget && !selection.hasTargetOption && !hasVariable;
   const values: Selection = {
     ...selection,
     cluster: cluster ?? (CDKTF_ETCD_CLUSTER === DEFAULT_DEFINITION_FILE ? undefined : CDKTF_ETCD_CLUSTER),
-    target: stack === undefined ? (target ?? (CDKTF_ETCD_TARGET || implied)) : undefined,
+    target: stack === undefined && !isRedundant ? selected : undefined,
     client: command === "etcdctl" ? client : undefined,
     // The password follows the colon.
     user: user?.split(":")[0],

@@ -28,7 +28,7 @@ const BACKUP_PERIOD_SECONDS = 300;
 
 /** It has no `--cluster`, because a different path to the definition must not change the alarms. */
 const verifyCommand = ({ stackOption }: AwsCluster): string =>
-  commandFor("verify", { cluster: "", stack: stackOption, target: "aws" });
+  commandFor("verify", { cluster: "", stack: stackOption, target: "aws", definedTarget: undefined });
 
 interface AlarmsProps {
   readonly account: Account;

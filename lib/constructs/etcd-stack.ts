@@ -68,7 +68,7 @@ export function stackOption(scope: Construct): string | undefined {
 
 /** The command that changes the members of a cluster in this scope. */
 export const rollCommand = (scope: Construct): string =>
-  commandFor("roll", { stack: stackOption(scope), target: "aws" });
+  commandFor("roll", { stack: stackOption(scope), target: "aws", definedTarget: undefined });
 
 /** @param write gets the stack's folder */
 export function afterSynthesis(stack: TerraformStack, write: (folder: string) => void): void {
@@ -103,7 +103,8 @@ export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterO
       .filter(({ node }) => node.id === CLUSTER_OUTPUT);
     const folder = stackOption(scope);
     const stack = folder && all.length > 1 ? `${name}=${folder}` : folder;
-    return commandFor(words, { stack, target });
+    // The output must be the same for `up` and for `cdktf`, so it always has the target.
+    return commandFor(words, { stack, target, definedTarget: undefined });
   };
   new TerraformOutput(scope, "etcd_verify", {
     value: Lazy.stringValue({ produce: () => command("verify") }),

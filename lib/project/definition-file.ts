@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { DEFAULT_TARGET, TARGETS, type Cluster, type DefaultTarget, type Target } from "../cluster/cluster";
-import { DEFAULT_DEFINITION_FILE } from "../common/advice";
+import { addToSelection, DEFAULT_DEFINITION_FILE } from "../common/advice";
 import { CdktfEtcdError, UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
 import { stateDirOf } from "./folders";
@@ -60,7 +60,8 @@ export async function loadCluster(
   }
   const text = readDefinition(options, alternative);
   const { readMembers } = await import("./outputs-file.js");
-  const { parseCluster } = await import("../cluster/define.js");
+  const { definedTarget, parseCluster } = await import("../cluster/define.js");
+  addToSelection({ definedTarget: definedTarget(text, file) });
   return parseCluster(
     text,
     file,

@@ -338,10 +338,7 @@ function protectedResources(errors: readonly Diagnostic[]): string | undefined {
 }
 
 function throwIfInterrupted(signal: AbortSignal, [command = ""]: readonly string[]): void {
-  if (!signal.aborted) return;
-  throw new ExternalError(`interrupted during terraform ${command}`, {
-    remedy: "run the same command again to continue",
-  });
+  if (signal.aborted) throw new ExternalError(`interrupted during terraform ${command}`);
 }
 
 /** Reads the lines of a file that is still being written. */

@@ -16,6 +16,27 @@ test("advice: has the variables as options, and only options that the command ac
   expect(stderr).toContain("`cdktf-etcd backup --cluster a.yaml --target local`");
 });
 
+test.each([
+  ["omits the target of the definition", [], {}, ""],
+  ["keeps the option --target", ["--target", "aws"], {}, " --target aws"],
+  ["keeps the target of the variable", [], { CDKTF_ETCD_TARGET: "local" }, " --target local"],
+])("advice: %s", async (_, options, env, expected) => {
+  writeFileSync("cluster.yaml", "name: demo\ntarget: aws\naws: { region: eu-west-1 }\n");
+  for (const [name, value] of Object.entries<string>(env)) vi.stubEnv(name, value);
+  expect((await cli("pki", "issue", ...options)).stderr).toContain(`\`cdktf-etcd pki init${expected}\``);
+  expect((await cli("status", ...options)).stderr).toContain(`\`cdktf-etcd up${expected}\``);
+});
+
+test("advice: keeps the target if ETCDCTL_ENDPOINTS would select a different cluster", async () => {
+  writeFileSync(
+    "cluster.yaml",
+    "name: demo\ntarget: aws\netcd: { metricsPort: 2381 }\naws: { region: eu-west-1 }\n",
+  );
+  expect((await cli("monitoring")).stdout).toContain("cdktf-etcd verify --skip");
+  vi.stubEnv("ETCDCTL_ENDPOINTS", "127.0.0.1:1");
+  expect((await cli("monitoring")).stdout).toContain("cdktf-etcd verify --target aws --skip");
+});
+
 test("advice: has the user, but not the password", async () => {
   const { stderr } = await cli("grant", "app", "--read", "--user", "root:secret");
   expect(stderr).toContain("cdktf-etcd grant --user root my-app");

@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readlinkSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { CliProject, STACK } from "../../support/cli";
+import { CLI, CliProject, STACK } from "../../support/cli";
 
 const TEST_MS = 240_000;
 const MEMBERS = ["etcd-0", "etcd-1", "etcd-2"];
@@ -20,7 +21,7 @@ test(
     process.kill(-up.child.pid!, "SIGINT");
     const { code, stderr, output } = await up.result;
     expect(code, output).toBe(130);
-    expect(stderr).toContain("interrupted");
+    expect(stderr).toMatch(/interrupted[^]*\nto continue, run the same command again\n$/);
     expect(output).not.toMatch(STACK);
     const begun = project.pids();
 
@@ -62,6 +63,40 @@ test(
     expect(etcdsIn(project)).toEqual([project.pid("etcd-0")]);
   },
   TEST_MS,
+);
+
+test(
+  "Ctrl-C: the last line says how to continue roll, restore and rotate-ca",
+  { timeout: TEST_MS },
+  async () => {
+    const project = await CliProject.create({ members: 1 });
+    const program = [
+      process.execPath,
+      CLI[0],
+      join(__dirname, "../../scenarios/interrupted-cli.ts"),
+      "SIGINT",
+    ];
+    const interruptAt = async (text: string, ...args: string[]) => {
+      const { code, stderr, output } = await project.startProgram([...program, text, ...args]).result;
+      expect(code, output).toBe(130);
+      return stderr.trimEnd().split("\n").at(-1);
+    };
+    await project.succeeds("up");
+
+    expect(await interruptAt("spawn", "roll", "--all")).toContain("name only the others");
+    await project.succeeds("roll", "etcd-0");
+
+    await project.succeeds("backup", "take");
+    expect(await interruptAt("spawn", "restore", "--yes")).toBe("to continue, run the same command again");
+    expect(await interruptAt("restored cluster", "restore", "--yes")).toBe(
+      "the data is restored, so do not restore again; run `cdktf-etcd backup take`, then `cdktf-etcd verify`",
+    );
+    await project.succeeds("backup", "take");
+    await project.succeeds("verify");
+
+    expect(await interruptAt("updated pki", "pki", "rotate-ca", "--yes")).toContain("again without --yes");
+    expect(await project.succeeds("pki", "rotate-ca")).toContain("step 1 of 3 is done");
+  },
 );
 
 /** PIDs of all processes whose working directory is a member's folder. */

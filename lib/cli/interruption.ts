@@ -1,0 +1,17 @@
+import type { Command } from "commander";
+
+/** Other commands only read, normally end with Ctrl-C, or run a program that may not be safe to repeat. */
+const REPEATABLE = ["up", "down", "roll", "defrag", "maintain", "backup", "restore", "pki", "grant"];
+
+/** How to continue after Ctrl-C, unless the command has set its own advice. */
+export function howToContinue(command: Command): string | undefined {
+  const name = command.name();
+  const { all, yes } = command.opts<{ all?: true; yes?: true }>();
+  const again = "to continue, run the same command again";
+  if (name === "roll" && (all || command.args.length > 1))
+    return `${again}; to skip the members that are done, name only the others`;
+  // If the step has just finished, --yes would start the next one before the applications are ready.
+  if (name === "rotate-ca" && yes)
+    return `${again} without --yes, so that it asks before it starts a new step`;
+  return REPEATABLE.some((one) => one === name || one === command.parent?.name()) ? again : undefined;
+}
