@@ -56,10 +56,12 @@ jobs:
     permissions:
       id-token: write
     steps:
+      - id: registry
+        run: echo "url=$(npm config get registry)" >>"$GITHUB_OUTPUT"
       - uses: actions/setup-node@v5
         with:
           node-version: 24
-          registry-url: https://registry.npmjs.org
+          registry-url: ${{ steps.registry.outputs.url }}
       - uses: actions/download-artifact@v4
         with:
           name: package

@@ -124,12 +124,12 @@ test.each(["ssm:TerminateSession", "ssm:ResumeSession"])(
   },
 );
 
-test("deploy policy: allows the EC2 commands in messages and docs/aws.md", async () => {
+test("deploy policy: allows the EC2 commands in messages and guides", async () => {
   const sources = readdirSync("lib", { recursive: true, encoding: "utf8" }).filter((file) =>
     file.endsWith(".ts"),
   );
-  const commands = ["docs/aws.md", ...sources.map((file) => join("lib", file))].flatMap(
-    (file) => readFileSync(file, "utf8").match(/(?<=aws ec2 )[a-z-]+/g) ?? [],
+  const commands = ["docs/aws.md", "docs/recovery.md", ...sources.map((file) => join("lib", file))].flatMap(
+    (file) => readFileSync(file, "utf8").match(/(?<=aws ec2 )(?!wait )[a-z-]+/g) ?? [],
   );
   expect(commands).toContain("get-console-output");
   const resource = arn("ec2", "instance/i-1");

@@ -57,8 +57,8 @@ afterAll(async () => {
 describe("cluster.yaml on AWS", { timeout: STEP_MS }, () => {
   stopAfterFailure();
 
-  test("cdktf diff: the first plan has at most 3,850 lines", async () => {
-    expect(await expectDiff("first plan", 3850)).not.toContain("Check block");
+  test("cdktf diff: the first plan has at most 3,800 lines", async () => {
+    expect(await expectDiff("first plan", 3800)).not.toContain("Check block");
   });
 
   test("cdktf diff: has at most 250 lines for a changed setting, after a failed and after a passed check", async () => {
