@@ -1,12 +1,17 @@
 import { mkdtemp, readdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { transform } from "esbuild";
-import { expect, inject, test } from "vitest";
+import { beforeAll, expect, inject, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
-import { installPackage } from "../support/built-package";
+import { BUILD_TIMEOUT_MS, installPackage, pack } from "../support/built-package";
 
 async function run(cwd: string, program: string, ...args: string[]): Promise<void> {
-  const env = { ...process.env, CDKTF_OUTDIR: "cdktf.out" };
+  const env = {
+    ...process.env,
+    CDKTF_OUTDIR: "cdktf.out",
+    npm_config_ignore_scripts: "true",
+    npm_config_audit: "false",
+  };
   const { stdout, stderr, exitCode } = await runProgram(program, args, { cwd, env });
   expect(exitCode, `${stdout}\n${stderr}`).toBe(0);
 }
@@ -19,48 +24,49 @@ async function configurationsIn(project: string): Promise<Record<string, object>
       format: "cjs",
     });
     await writeFile(join(project, "main.js"), code);
-    // Otherwise, linked packages would always load CDKTF.
-    await run(project, process.execPath, "--preserve-symlinks", "main.js");
+    await run(project, process.execPath, "main.js");
   }
   const stacks = join(project, "cdktf.out", "stacks");
   const configurations: Record<string, object> = {};
   for (const stack of await readdir(stacks)) {
     const text = await readFile(join(stacks, stack, "cdk.tf.json"), "utf8");
-    configurations[stack] = { ...(JSON.parse(text) as object), "//": undefined };
+    // Both names mean the same provider.
+    const normalized = text.replace('"source": "hashicorp/aws"', '"source": "aws"');
+    configurations[stack] = { ...(JSON.parse(normalized) as object), "//": undefined };
   }
   return configurations;
 }
 
-test(
-  "examples: cdktn, installed as docs/cdktn.md describes, writes the same configuration",
+let withCdktf: string;
+beforeAll(async () => {
+  withCdktf = await mkdtemp(join(inject("runFolder"), "cdktf-"));
+  await installPackage(withCdktf);
+  for (const stack of Object.keys(await configurationsIn(withCdktf))) {
+    const args = ["pki", "init", "--stack", `cdktf.out/stacks/${stack}`];
+    await run(withCdktf, process.execPath, "node_modules/.bin/cdktf-etcd", ...args);
+  }
+}, BUILD_TIMEOUT_MS);
+
+test.each([
+  ["Switch to cdktn", ["cdktf@0.21", "constructs@10", "@cdktf/provider-aws@21"]],
+  ["Start on cdktn", ["cdktn@0.24.0", "constructs@10.7", "@cdktn/provider-aws@25.7.0"]],
+])(
+  'docs/cdktn.md: after "%s" and `npm ci`, the examples write the same configuration',
   { timeout: 900_000 },
-  async () => {
-    const cdktf = await mkdtemp(join(inject("runFolder"), "cdktf-"));
-    await installPackage(cdktf);
-    for (const stack of Object.keys(await configurationsIn(cdktf)))
-      await run(
-        cdktf,
-        process.execPath,
-        "node_modules/.bin/cdktf-etcd",
-        "pki",
-        "init",
-        "--stack",
-        `cdktf.out/stacks/${stack}`,
-      );
-
-    const cdktn = await mkdtemp(join(inject("runFolder"), "cdktn-"));
+  async (heading, packages) => {
+    const project = await mkdtemp(join(inject("runFolder"), "cdktn-"));
     // Without this file, npm installs packages into a folder above.
-    await writeFile(join(cdktn, "package.json"), "{}");
-    const [, install = ""] =
-      /^npm (install .*cdktf@npm:.*)$/m.exec(await readFile("docs/cdktn.md", "utf8")) ?? [];
-    await run(cdktn, "npm", ...install.split(" "), "--ignore-scripts", "--no-audit", "--no-fund");
-    // The links come last, because npm would delete what they lead to.
-    const installed = await readdir(join(cdktn, "node_modules"));
-    for (const name of await readdir(join(cdktf, "node_modules")))
-      if (!installed.includes(name))
-        await symlink(join(cdktf, "node_modules", name), join(cdktn, "node_modules", name));
-    await symlink(join(cdktf, "pki"), join(cdktn, "pki"));
+    await writeFile(join(project, "package.json"), "{}");
+    // The provider's bindings are large, so only `npm ci` unpacks them.
+    await run(project, "npm", "install", "--package-lock-only", await pack(), ...packages);
+    const [, section = ""] = (await readFile("docs/cdktn.md", "utf8")).split(`## ${heading}\n`);
+    const [, commands = ""] = /^```sh\n(.*?)^```$/ms.exec(section) ?? [];
+    await run(project, "env", "npm_config_package_lock_only=true", "sh", "-ec", commands);
+    await run(project, "npm", "ci");
+    await symlink(join(withCdktf, "pki"), join(project, "pki"));
 
-    expect(await configurationsIn(cdktn)).toEqual(await configurationsIn(cdktf));
+    const installed = await readFile(join(project, "node_modules/cdktf/package.json"), "utf8");
+    expect(JSON.parse(installed)).toMatchObject({ name: "cdktn" });
+    expect(await configurationsIn(project)).toEqual(await configurationsIn(withCdktf));
   },
 );
