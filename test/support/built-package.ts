@@ -47,7 +47,8 @@ export async function installPackage(project: string): Promise<void> {
   }
 }
 
-async function pack(): Promise<string> {
+/** @returns the path of a new tarball */
+export async function pack(): Promise<string> {
   const folder = await mkdtemp(join(inject("runFolder"), "package-"));
   await writeBuild(join(folder, "dist"));
   const { files } = JSON.parse(await readFile("package.json", "utf8")) as { files: string[] };
