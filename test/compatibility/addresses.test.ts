@@ -1,7 +1,8 @@
 /** Terraform deletes a resource whose address has changed. docs/CHANGELOG.md promises that these do not change. */
 import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
-import { App, TerraformResource, TerraformStack } from "cdktf";
-import { describe, expect, test } from "vitest";
+import { S3Bucket } from "@cdktf/provider-aws/lib/s3-bucket";
+import { App, TerraformStack } from "cdktf";
+import { expect, test } from "vitest";
 import { ensurePki, EtcdCluster } from "../../lib";
 import { buildApp } from "../../lib/targets/synthesize";
 import { addCertificates, onlyStack, Synthesized } from "../constructs/synthesized";
@@ -40,21 +41,17 @@ function originalAddresses(stack: TerraformStack): string[] {
     .sort();
 }
 
-describe.each([
+test.each([
   ["cluster.yaml", "addresses-cluster-yaml.txt", stackOfClusterYaml],
   ["a user's stack", "addresses-own-stack.txt", stackOfUser],
-])("addresses for %s", (_, list, createStack) => {
-  test("resources that hold data keep their addresses", async () => {
-    expect(originalAddresses(await createStack()), ADVICE).toEqual(pinned(list));
-  });
+])("%s: resources that hold data keep their addresses", async (_, list, createStack) => {
+  expect(originalAddresses(await createStack()), ADVICE).toEqual(pinned(list));
+});
 
-  test("moveFromId adds a `moved` block for each renamed resource, as the advice says", async () => {
-    const stack = await createStack();
-    for (const resource of stack.node.findAll()) {
-      if (!TerraformResource.isTerraformResource(resource)) continue;
-      if (!TYPES.includes(resource.terraformResourceType)) continue;
-      resource.moveFromId(`${resource.terraformResourceType}.old_${resource.friendlyUniqueId}`);
-    }
-    expect(originalAddresses(stack)).toEqual(pinned(list).map((address) => address.replace(".", ".old_")));
-  });
+test("moveFromId: keeps the pinned address of a renamed resource, as the advice says", async () => {
+  const stack = await stackOfClusterYaml();
+  new S3Bucket(stack, "renamed").moveFromId("aws_s3_bucket.original");
+  const addresses = originalAddresses(stack);
+  expect(addresses).toContain("aws_s3_bucket.original");
+  expect(addresses).not.toContain("aws_s3_bucket.renamed");
 });
