@@ -30,6 +30,8 @@ export interface Traits {
   readonly hasBackupsPerMachine: boolean;
   /** Whether a deploy works without the private keys, e.g. in CI, because the members' copies stay in the bucket. */
   readonly deploysWithoutKeys: boolean;
+  /** Whether a project must install CDKTF to deploy. */
+  readonly needsCdktf: boolean;
 }
 
 export const TRAITS: Readonly<Record<Target, Traits>> = {
@@ -50,6 +52,7 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     rollFinishesDeploy: false,
     hasBackupsPerMachine: false,
     deploysWithoutKeys: false,
+    needsCdktf: false,
   },
   ssh: {
     location: "over SSH",
@@ -68,6 +71,7 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     rollFinishesDeploy: false,
     hasBackupsPerMachine: true,
     deploysWithoutKeys: false,
+    needsCdktf: false,
   },
   aws: {
     location: "on AWS",
@@ -90,5 +94,6 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     rollFinishesDeploy: true,
     hasBackupsPerMachine: false,
     deploysWithoutKeys: true,
+    needsCdktf: true,
   },
 };

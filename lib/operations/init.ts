@@ -4,6 +4,7 @@ import { join, resolve } from "node:path";
 import { stringify } from "yaml";
 import { DEFAULT_TARGET, TARGETS, type Target } from "../cluster/cluster";
 import { examine } from "../cluster/define";
+import { TRAITS } from "../cluster/traits";
 import { DEFAULT_DEFINITION_FILE } from "../common/advice";
 import { orUndefined, UsageError } from "../common/errors";
 import { explainSystemError, quoteForShell } from "../common/messages";
@@ -39,16 +40,16 @@ export interface NewProject {
 export function init(name: string, options: DefinitionOptions): NewProject {
   const target = selectedTarget(options) ?? DEFAULT_TARGET;
   checkName(name);
-  const [isAws, isSsh] = [target === "aws", target === "ssh"];
+  const { needsCdktf } = TRAITS[target];
   const installed = findModules(".");
-  const modules = installed ?? (isAws ? "node_modules" : undefined);
+  const modules = installed ?? (needsCdktf ? "node_modules" : undefined);
   const packageFolder = modules && `${modules}/cdktf-etcd`;
-  const values = { name: stringify(name).trim(), target, isAws, isSsh, packageFolder };
+  const values = { name: stringify(name).trim(), target, [target]: true, packageFolder };
   const definition = renderTemplate("cluster.yaml", values);
   refuseDifferent(DEFAULT_DEFINITION_FILE, (text) => text === definition);
   const files = new Map([[DEFAULT_DEFINITION_FILE, definition]]).set(".gitignore", `${IGNORED.join("\n")}\n`);
-  const setup = isAws ? installCommands(installed !== undefined) : [];
-  if (isAws) {
+  const setup = needsCdktf ? installCommands(installed !== undefined) : [];
+  if (needsCdktf) {
     const app = `node ${packageFolder}/dist/bin/app.js`;
     // `cdktf deploy` would deploy the other app.
     refuseDifferent("cdktf.json", (text) => text.includes(JSON.stringify(app)));

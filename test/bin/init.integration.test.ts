@@ -19,7 +19,7 @@ beforeAll(async () => {
   tarball = await pack();
 }, BUILD_TIMEOUT_MS);
 
-/** Installs the tarball in a test's project, and removes its definition. @returns a shell whose commands must succeed */
+/** Installs the tarball in a project, and removes its definition. @returns a shell whose commands must succeed */
 async function newUser(folder: string, shell: (line: string) => Promise<CliResult>) {
   await rm(join(folder, "cluster.yaml"));
   await mustEnd("npm", ["install", "--prefer-offline", "--no-audit", "--prefix", folder, tarball], folder);

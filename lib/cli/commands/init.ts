@@ -20,21 +20,19 @@ async function initialize(name: string, options: DefinitionOptions): Promise<voi
   printLine(written.length === 0 ? "all files already exist" : `wrote ${written.join(", ")}`);
   printStep("Add these lines to your .gitignore, to keep keys, state and backups out of Git:", notIgnored);
   printStep("Prepare the project:", setup);
-  if (target === "local") printStep("Start the cluster on this machine:", [`${cli} up`]);
-  if (target === "ssh") {
-    printStep("Set the addresses and the user in cluster.yaml, then check the plan:", [
-      `${cli} up --dry-run`,
-    ]);
-    printStep("Deploy the cluster:", [`${cli} up`]);
-  }
-  if (target === "aws") {
-    printLine("\nInstall Terraform, the AWS CLI and its Session Manager plugin: see docs/aws.md.");
-    printStep("Check the region in cluster.yaml, then create the certificates and the stack:", [
-      `${cli} pki init`,
-      "npx cdktf synth",
-    ]);
-    printStep("Deploy with your AWS credentials. AWS charges for the resources:", ["npx cdktf deploy"]);
-  }
+  const steps = {
+    local: { "Start the cluster on this machine:": [`${cli} up`] },
+    ssh: {
+      "Set the addresses and the user in cluster.yaml, then check the plan:": [`${cli} up --dry-run`],
+      "Deploy the cluster:": [`${cli} up`],
+    },
+    aws: {
+      "Check the region in cluster.yaml, then create the certificates:": [`${cli} pki init`],
+      "Install Terraform, the AWS CLI and its Session Manager plugin, then synthesize:": ["npx cdktf synth"],
+      "Deploy with your AWS credentials. AWS charges for the resources:": ["npx cdktf deploy"],
+    },
+  };
+  for (const [title, commands] of Object.entries(steps[target])) printStep(title, commands);
   if (modules !== undefined)
     printStep("To run cdktf-etcd without npx, as the docs do:", [`export PATH="$PWD/${modules}/.bin:$PATH"`]);
 }
