@@ -7,6 +7,9 @@ import { EXIT } from "./exit-codes";
 import { howToContinue } from "./interruption";
 import { reportError } from "./report-error";
 
+/** npm passes Ctrl-C on, so it arrives twice. Only a later one may end the command without its cleanup. */
+const SAME_SIGNAL_MS = 500;
+
 /** The handler of a second Ctrl-C is outside of the command's asynchronous context. */
 let running: RunContext | undefined;
 
@@ -20,11 +23,14 @@ function reportInterruption(): number {
  */
 export async function main(argv: readonly string[]): Promise<never> {
   const interruption = new AbortController();
+  let firstSignalMs: number | undefined;
   for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     // Not `once`: signal-exit, a dependency of execa, kills the process if a signal has no other listener.
-    process.on(name, () =>
-      interruption.signal.aborted ? process.exit(reportInterruption()) : interruption.abort(),
-    );
+    process.on(name, () => {
+      firstSignalMs ??= performance.now();
+      if (performance.now() - firstSignalMs > SAME_SIGNAL_MS) process.exit(reportInterruption());
+      interruption.abort();
+    });
   }
   const flushes = [process.stdout, process.stderr].map(guardOutput);
   const code = await runCli(argv, interruption.signal);

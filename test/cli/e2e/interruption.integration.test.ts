@@ -1,5 +1,5 @@
-import { existsSync, readdirSync, readlinkSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readdirSync, readlinkSync, symlinkSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { expect, test, vi } from "vitest";
 import { CLI, CliProject, STACK } from "../../support/cli";
 
@@ -7,10 +7,11 @@ const TEST_MS = 240_000;
 const MEMBERS = ["etcd-0", "etcd-1", "etcd-2"];
 
 test(
-  "up: can be interrupted with Ctrl-C, and the next run completes the deploy",
+  "npm run up: ends cleanly after Ctrl-C, which npm repeats, and the next run completes the deploy",
   async () => {
     const project = await CliProject.create();
-    const up = project.start(["up"]);
+    for (const name of ["bin", "package.json"]) symlinkSync(resolve(name), join(project.folder, name));
+    const up = project.startProgram(["npm", "--no-update-notifier", "run", "up"]);
     const isStarting = (name: string): boolean => existsSync(project.memberFolder(name).recordFile);
     await vi.waitUntil(() => MEMBERS.some(isStarting) || up.child.exitCode !== null, {
       timeout: TEST_MS,
