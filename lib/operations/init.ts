@@ -14,6 +14,8 @@ import { renderTemplate } from "../rendering/template";
 
 const IGNORED = [
   ...["node_modules/", ".cdktf-etcd/", "pki/", "*.key", "*.db", "*.db.*", "*.tfstate", "*.tfstate.*"],
+  // In docs/recovery.md, this file has the key of the backups.
+  "offsite.conf",
   // With the lock file in Git, all checkouts deploy with the same version of the provider.
   ...["cdktf.out/**", "!cdktf.out/**/", "!cdktf.out/stacks/*/.terraform.lock.hcl"],
 ];

@@ -96,7 +96,7 @@ test("init: keeps keys, state and backups out of Git, but not the provider's loc
   const stack = "cdktf.out/stacks/demo-aws";
   const secret = [
     ...["pki/demo/client-ca.key", "app.key", ".cdktf-etcd/demo/db", "backup.db", "backup.db.gz"],
-    ...["terraform.demo-aws.tfstate", "terraform.demo-aws.tfstate.backup", `${stack}/plan`],
+    ...["terraform.demo-aws.tfstate", "terraform.demo-aws.tfstate.backup", `${stack}/plan`, "offsite.conf"],
   ];
   mkdirSync(stack, { recursive: true });
   const shared = ["cluster.yaml", "cdktf.json", `${stack}/.terraform.lock.hcl`];
