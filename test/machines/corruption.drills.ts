@@ -8,7 +8,7 @@ import { SshLab } from "./ssh/ssh-lab";
 
 const OPTIONS = { timeout: 2 * STEP_MS, skip: labProblem() !== undefined };
 const CORRUPT = corruptOnMachine(MACHINE.dataDir, "original", "modified");
-const RUN_UP = /Run\s+`cdktf-etcd\s+up\s/;
+const RUN_UP = /Run\s+`cdktf-etcd\s+up[\s`]/;
 
 test("over SSH: backups avoid a corrupt member, and up replaces it", OPTIONS, async () => {
   const lab = await SshLab.create();
