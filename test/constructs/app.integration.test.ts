@@ -31,15 +31,20 @@ describe("bin/app.ts", () => {
     expect(await project.stacks()).toEqual([stack]);
   });
 
-  test("synthesizes cluster.yaml to at most 4,025 lines and 89 resources, with only the programs as assets", async () => {
-    await project.write("cluster.yaml", await readFile("cluster.yaml", "utf8"));
+  // The metrics port adds one security group rule, and its URL for each member.
+  test.each([
+    ["without its metrics port", 4000, 88, / +metricsPort:.*\n/],
+    ["as shipped", 4025, 89, ""],
+  ])("cluster.yaml %s: at most %i lines and %i resources", async (_, lines, resources, omitted) => {
+    await project.write("cluster.yaml", (await readFile("cluster.yaml", "utf8")).replace(omitted, ""));
     await project.run("bin/cdktf-etcd.ts", ["pki", "init", "--target", "aws"]);
     await project.run("bin/app.ts");
     const text = await project.stackText("demo-aws");
     const { resource } = JSON.parse(text) as { resource: Record<string, object> };
-    expect(text.split("\n").length).toBeLessThanOrEqual(4025);
-    expect(Object.values(resource).flatMap(Object.keys).length).toBeLessThanOrEqual(89);
+    expect(text.split("\n").length).toBeLessThanOrEqual(lines);
+    expect(Object.values(resource).flatMap(Object.keys).length).toBeLessThanOrEqual(resources);
 
+    // Only the programs are assets.
     const assets = join(project.folder, "cdktf.out/stacks/demo-aws/assets");
     const expected = ["programs", ...programs().map(({ key }) => key)];
     expect((await readdir(assets, { recursive: true })).toSorted()).toEqual(expected.toSorted());
