@@ -152,8 +152,9 @@ export async function interrupt(
   if (by === "a power cut") await lab.powerCycle(machine);
   else if (by === "a lost connection") await lab.dropSshConnections(machine);
   else endGroup(running.child, by === "Ctrl-C" ? "SIGINT" : by);
-  const { output, tookMs } = await running.result;
+  const { output, stderr, tookMs } = await running.result;
   expect(output).not.toMatch(STACK);
+  if (by === "Ctrl-C") expect(stderr).toMatch(/run the same command again.*\n$/);
   if (tookMs >= HANG_MS) expect.fail(`the command hung after ${by}:\n${output}`);
 }
 
