@@ -19,6 +19,13 @@ beforeAll(async () => {
   tarball = await pack();
 }, BUILD_TIMEOUT_MS);
 
+async function newProject(): Promise<CliProject> {
+  const project = await CliProject.createKept();
+  // On a busy machine, deleting the installed packages can take longer than installing them.
+  onTestFinished(() => project.dispose(), SLOW.timeout);
+  return project;
+}
+
 /** Installs the tarball in a project, and removes its definition. @returns a shell whose commands must succeed */
 async function newUser(folder: string, shell: (line: string) => Promise<CliResult>) {
   await rm(join(folder, "cluster.yaml"));
@@ -39,7 +46,7 @@ function commandsUpTo(last: string, output: string): string[] {
 }
 
 test("init: the printed commands start a local cluster", NEEDS_LAB, async () => {
-  const project = await CliProject.create();
+  const project = await newProject();
   // The definition has the default ports, which may be in use on this machine.
   const namespace = await NetworkNamespace.create();
   onTestFinished(() => namespace.remove());
@@ -53,7 +60,7 @@ test("init: the printed commands start a local cluster", NEEDS_LAB, async () => 
 
 test("init --target ssh: the printed commands plan a deploy", NEEDS_LAB, async () => {
   const lab = await SshLab.create();
-  onTestFinished(() => lab.dispose());
+  onTestFinished(() => lab.dispose(), SLOW.timeout);
   const read = (): Promise<string> => readFile(join(lab.folder, "cluster.yaml"), "utf8");
   const { etcd: mirror } = parse(await read()) as { etcd: object };
   const run = await newUser(lab.folder, (line) => lab.shell(line));
@@ -68,7 +75,7 @@ test("init --target ssh: the printed commands plan a deploy", NEEDS_LAB, async (
 });
 
 test("init --target aws: the printed commands install CDKTF and synthesize the stack", SLOW, async () => {
-  const project = await CliProject.create();
+  const project = await newProject();
   const run = await newUser(project.folder, (line) => project.shell(line, { env, timeoutMs: SLOW.timeout }));
   await run(...commandsUpTo("npx cdktf synth", await run("npx cdktf-etcd init --target aws locks")));
 
