@@ -70,7 +70,7 @@ const CONFLICT_ADVICE: readonly Advice[] = [
   {
     pattern: /BucketAlreadyOwnedByYou|EntityAlreadyExists|AlreadyExistsException|\.Duplicate\b/,
     remedy:
-      "the account already has a resource with this name, which is not in this Terraform state: use another name for the cluster, or deploy with the state that has the resource",
+      "the account already has a resource with this name, which is not in this Terraform state: use another name for the cluster, or deploy with the state that has the resource. After Ctrl-C, see docs/aws.md#an-interrupted-deploy of cdktf-etcd",
   },
   {
     pattern: /RouteAlreadyExists/,
@@ -113,7 +113,7 @@ const allAdvice = (): readonly Advice[] => [
   {
     // https://developer.hashicorp.com/terraform/language/meta-arguments/lifecycle#prevent_destroy
     pattern: /Instance cannot be destroyed|lifecycle\.prevent_destroy/,
-    remedy: `nothing was destroyed, because aws.preventDestroy protects the data volumes, the bucket and its key. If this was a deploy, undo the change in the definition. To delete the data, set aws.preventDestroy: false, run ${quotedCommand("up", { target: "aws" })}, then ${quotedCommand("down", { target: "aws" })}`,
+    remedy: `nothing was destroyed, because aws.preventDestroy protects the data volumes, the bucket and its key. If this was a deploy, undo the change in the definition. After Ctrl-C, see docs/aws.md#an-interrupted-deploy of cdktf-etcd. To delete the data, set aws.preventDestroy: false, run ${quotedCommand("up", { target: "aws" })}, then ${quotedCommand("down", { target: "aws" })}`,
   },
   {
     pattern: /BucketNotEmpty/,

@@ -10,7 +10,7 @@ export interface Message {
   readonly "@message"?: string;
   readonly hook?: {
     readonly action?: string;
-    readonly resource?: { readonly resource_type?: string };
+    readonly resource?: { readonly addr?: string; readonly resource_type?: string };
     readonly output?: string;
     readonly elapsed_seconds?: number;
   };

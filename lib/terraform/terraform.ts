@@ -65,7 +65,7 @@ interface TerraformOptions {
   readonly env?: NodeJS.ProcessEnv;
   /** Print everything that Terraform prints. @default false */
   readonly verbose?: boolean;
-  /** Interrupts Terraform, which then waits for the running steps and saves its state. */
+  /** Interrupts Terraform, which saves its state. A plan that deletes nothing first creates its new resources. */
   readonly signal: AbortSignal;
   readonly onLine: (line: string) => void;
 }
@@ -142,9 +142,11 @@ export class Terraform {
    * @throws {ExternalError} if a step fails, or the state has changed since the plan
    */
   async apply(): Promise<void> {
-    const result = await this.run(["apply", "-json", "-input=false", this.planFile]);
-    if (result.exitCode !== 0) throw this.failure("apply", result, readStepError(this.runFolder));
     const [added, changed, destroyed] = countsOf(this.planned);
+    // A cancelled creation leaves a resource that is tainted, or missing from the state. Both can block the next run.
+    const creations = destroyed > 0 ? [] : this.planned.filter(({ action }) => action === "create");
+    const result = await this.run(["apply", "-json", "-input=false", this.planFile], creations);
+    if (result.exitCode !== 0) throw this.failure("apply", result, readStepError(this.runFolder));
     if (this.planned.length > 0)
       this.options.onLine(
         `Apply complete! Resources: ${added} added, ${changed} changed, ${destroyed} destroyed.`,
@@ -169,7 +171,8 @@ export class Terraform {
     return parseOutputJson(stdout, `the output of terraform ${command}`, "run the same command again");
   }
 
-  private async run(args: readonly string[]): Promise<Result> {
+  /** @param awaited changes that may finish after the first Ctrl-C */
+  private async run(args: readonly string[], awaited: readonly PlannedChange[] = []): Promise<Result> {
     const { folder, verbose, signal } = this.options;
     throwIfInterrupted(signal, args);
     // Later plans are part of a step that has been announced.
@@ -192,10 +195,14 @@ export class Terraform {
       detached: true,
     });
     closeSync(output);
+    const pending = new Set(awaited.map(({ address }) => address));
+    const cancel = (): boolean => child.killed || child.kill("SIGINT");
     const interrupt = (): void => {
-      onLine("interrupted: waiting until Terraform has saved its state");
-      child.kill("SIGINT");
+      if (pending.size === 0) cancel();
+      if (child.killed) onLine("interrupted: waiting until Terraform has saved its state");
+      else onLine("interrupted: finishing the new resources first; to cancel them, press Ctrl-C again");
     };
+    process.on("exit", cancel).prependListener("SIGTERM", cancel);
     signal.addEventListener("abort", interrupt, { once: true });
     const errors: Diagnostic[] = [];
     const changes: PlannedChange[] = [];
@@ -212,6 +219,8 @@ export class Terraform {
       }
       if (message.diagnostic?.severity === "error") errors.push(message.diagnostic);
       changes.push(...plannedChange(message));
+      if (message.type === "apply_complete") pending.delete(message.hook?.resource?.addr ?? "");
+      if (signal.aborted && pending.size === 0) cancel();
       this.linesOf(message).map(stripVTControlCharacters).forEach(onLine);
     };
     const lines = new LineReader(outputFile, accept);
@@ -226,6 +235,7 @@ export class Terraform {
       clearInterval(timer);
       lines.close();
       signal.removeEventListener("abort", interrupt);
+      process.off("exit", cancel).off("SIGTERM", cancel);
     }
   }
 
@@ -272,10 +282,8 @@ export class Terraform {
   private report({ severity, summary, detail, address }: Diagnostic): readonly string[] {
     const place = address === undefined || address === "" ? "" : ` (${address})`;
     const text = `${severity === "error" ? "Error" : "Warning"}: ${summary}${place}`;
-    const lines = [text, ...(detail ?? "").split("\n").map((line) => `  ${line}`.trimEnd())].filter(
-      (line) => line !== "",
-    );
-    return this.once(...lines);
+    const details = (detail ?? "").split("\n").map((line) => `  ${line}`.trimEnd());
+    return this.once(text, ...details.filter((line) => line !== ""));
   }
 
   /** Returns nothing if the lines were returned before. */
@@ -303,8 +311,7 @@ export class Terraform {
       : plain.join("\n");
     // Terraform finishes other resources after an error, so the error may have scrolled away.
     const reasons = [stepError, protectedResources(errors)].filter((reason) => reason !== undefined);
-    const reason = reasons.map((each) => `: ${each}`).join("");
-    return new ExternalError(`terraform ${command} failed${reason}`, {
+    return new ExternalError([`terraform ${command} failed`, ...reasons].join(": "), {
       remedy:
         failureAdvice(text) ??
         "fix the errors above and run the same command again; existing resources are kept",
