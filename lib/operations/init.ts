@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, lstatSync, readFileSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { stringify } from "yaml";
 import { DEFAULT_TARGET, TARGETS, type Target } from "../cluster/cluster";
 import { examine } from "../cluster/define";
@@ -43,14 +43,14 @@ export function init(name: string, options: DefinitionOptions): NewProject {
   const target = selectedTarget(options) ?? DEFAULT_TARGET;
   checkName(name);
   const { needsCdktf } = TRAITS[target];
-  const installed = findModules(".");
+  const installed = orUndefined(() => findModules("."));
   const modules = installed ?? (needsCdktf ? "node_modules" : undefined);
   const packageFolder = modules && `${modules}/cdktf-etcd`;
   const values = { name: stringify(name).trim(), target, [target]: true, packageFolder };
   const definition = renderTemplate("cluster.yaml", values);
   refuseDifferent(DEFAULT_DEFINITION_FILE, (text) => text === definition);
   const files = new Map([[DEFAULT_DEFINITION_FILE, definition]]).set(".gitignore", `${IGNORED.join("\n")}\n`);
-  const setup = needsCdktf ? installCommands(installed !== undefined) : [];
+  const setup = needsCdktf ? installCommands(installed) : [];
   if (needsCdktf) {
     const app = `node ${packageFolder}/dist/bin/app.js`;
     // `cdktf deploy` would deploy the other app.
@@ -102,11 +102,12 @@ function findModules(folder: string): string | undefined {
 }
 
 /** The app must be in the same node_modules as CDKTF, so a project without this package gets a copy. */
-function installCommands(isInstalled: boolean): string[] {
+function installCommands(installed: string | undefined): string[] {
   const { version, overrides, peerDependencies } = packageManifest();
   const peers = Object.entries(peerDependencies).map(([name, range]) => `'${name}@${range}'`);
-  const override = `npm pkg set 'overrides.${NODE_PTY}=${overrides[NODE_PTY]}'`;
-  if (isInstalled) return [override, `npm install ${peers.join(" ")}`];
+  const npm = installed?.startsWith("..") ? `npm --prefix ${dirname(installed)}` : "npm";
+  const override = `${npm} pkg set 'overrides.${NODE_PTY}=${overrides[NODE_PTY]}'`;
+  if (installed !== undefined) return [override, `${npm} install ${peers.join(" ")}`];
   // Only a checkout has the sources, which the script `prepack` builds.
   const scripts = existsSync(join(packageRoot(), "bin")) ? "" : " --ignore-scripts";
   const pack = `npm pack --loglevel=warn${scripts} ${quoteForShell(packageRoot())}`;

@@ -1,6 +1,6 @@
 /** test/bin/init.integration.test.ts runs the commands that `init` prints. */
 import { execFileSync } from "node:child_process";
-import { appendFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readFileSync, rmdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { TARGETS } from "../../lib/cluster/cluster";
@@ -64,6 +64,13 @@ test.each([
   expect(namesHere()).toEqual([file]);
 });
 
+test("init: reports a deleted folder without a stack trace", async () => {
+  mkdirSync("deleted");
+  process.chdir("deleted");
+  rmdirSync("../deleted");
+  expect((await cli("init")).stderr).toMatch(/^error: cannot create the project/);
+});
+
 test("init: a second run changes nothing, and prints the commands again", async () => {
   const first = await cli("init", "--target", "aws");
   writeFileSync("package.json", '{ "name": "mine" }');
@@ -108,7 +115,9 @@ test("init: uses the package of a parent folder", async () => {
   for (const folder of ["node_modules/.bin", "locks"]) mkdirSync(folder, { recursive: true });
   writeFileSync("node_modules/.bin/cdktf-etcd", "");
   process.chdir("locks");
-  expect((await cli("init", "--target", "aws")).stdout).not.toContain("npm pack");
+  const { stdout } = await cli("init", "--target", "aws");
+  expect(stdout).not.toContain("npm pack");
+  expect(stdout).toMatch(/^ {2}npm --prefix \.\. pkg set .*\n {2}npm --prefix \.\. install /m);
   expect(read("cdktf.json")).toContain('"node ../node_modules/cdktf-etcd/dist/bin/app.js"');
   expect(namesHere()).not.toContain("package.json");
 });
