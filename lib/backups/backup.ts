@@ -92,10 +92,31 @@ export interface Restore {
   readonly replacesUnfinished?: boolean | undefined;
   /** Name of the backup that undoes the restore. */
   readonly undo?: string | undefined;
-  /** Whether too many members were killed, so that the last writes may only be in their write-ahead logs. */
+  /** The databases with writes that `undo` lacks so far, newest first. */
+  readonly unsaved?: readonly OldDatabase[] | undefined;
+  /** Whether too many members were killed or damaged, so that the last writes may only be in their write-ahead logs. */
   readonly undoMayLackWrites?: boolean | undefined;
   /** `undo` of the first of the unfinished restores that this one replaces. */
   readonly firstUndo?: string | undefined;
+}
+
+/** The file `member/snap/db` of a member that a restore has stopped. */
+export interface OldDatabase {
+  readonly member: string;
+  /** Identifies its machine over SSH, where a former machine can have the same name. */
+  readonly address?: string | undefined;
+  /** As its machine reports it; undefined if the database is empty or damaged. */
+  readonly revision?: number | undefined;
+}
+
+/** @param output that of `last_revision` on a machine */
+export const parseRevision = (output: unknown): number | undefined =>
+  typeof output === "string" && /^\d{1,15}\s*$/.test(output) ? Number(output) : undefined;
+
+export interface StoppedMember {
+  readonly state: StopState;
+  /** undefined if it has none. */
+  readonly database: OldDatabase | undefined;
 }
 
 /**
@@ -111,35 +132,32 @@ export function stopStateOf(names: readonly string[]): StopState {
 }
 
 /**
- * Restores the members of a cluster. The order of the calls is `prepare`, `write` (stopping), `stop`, `databases`,
- * `write` (switching), `start`, `write` (done). After an interruption, the next run repeats `start` if the phase is
- * `switching`. In any other phase, or for a different backup, it begins again with a new token.
+ * Restores the members of a cluster. The order of the calls is `prepare`, `write` (stopping), `stop`, `write`
+ * (switching), `start`, `write` (done), `copyOldDatabase`, and `write` (done) with the final undo. Without a live
+ * snapshot from a member with a quorum, `copyOldDatabase` directly follows `stop`.
+ *
+ * After an interruption, the next run repeats `start` if the phase is `switching`. In any other phase, or for a
+ * different backup, it begins again with a new token.
  */
 export interface RestoreMachines {
   /** The members that it restores. @default - those of the definition */
   readonly members?: readonly { readonly name: string }[];
+  /** Size of the largest present database. Until `prepare` has ended, it may be 0 for unknown. */
+  readonly databaseBytes: number;
   write(restore: Restore): Promise<void>;
   /**
    * Creates the new data directory of each member beside the one in use, and deletes those prepared for other tokens.
    */
   prepare(restore: Restore, snapshot: Snapshot): Promise<void>;
-  /** Stops all members, including those that are no longer defined, and the leader last. */
-  stop(restore: Restore): Promise<readonly StopState[]>;
-  /**
-   * Copies `member/snap/db` of the stopped members into `folder`. The one with the highest revision is enough.
-   *
-   * @param unwanted names of members whose databases will not be used
-   * @returns nothing if the target cannot read the members' disks
-   */
-  databases(
-    folder: string,
-    unwanted: readonly string[],
-  ): Promise<readonly { readonly member: string; readonly file: string }[]>;
+  /** Stops all members, including those that are no longer defined, and the leader last. Scans no database. */
+  stop(restore: Restore): Promise<readonly StoppedMember[]>;
   /**
    * Moves the old data aside and the new data in, where this is not done yet, and starts all members without their
    * initial corruption check.
-   *
-   * @returns where it has moved the old data
    */
-  start(restore: Restore): Promise<readonly string[]>;
+  start(restore: Restore): Promise<void>;
+  /** For messages: where `start` has moved the old data. */
+  oldDataOf(restore: Restore): string;
+  /** Copies a database to a new file with mode 0600: from there, or if it was not moved, from the data directory. */
+  copyOldDatabase(restore: Restore, database: OldDatabase, file: string): Promise<void>;
 }

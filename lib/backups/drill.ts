@@ -13,6 +13,7 @@ import {
   errorIn,
   isNewerThanTools,
   restoreFlags,
+  TOOL_TIMEOUT_MS,
   withTemporaryFolder,
   type Snapshot,
   type Workspace,
@@ -34,7 +35,6 @@ const SERVER_FLAGS = [
 ];
 /** The limit of macOS. Linux allows 4 bytes more. */
 const MAX_SOCKET_PATH_BYTES = 103;
-const START_TIMEOUT_MS = 600_000;
 const POLL_MS = 50;
 
 /**
@@ -56,6 +56,7 @@ export async function drill(
         remedy: `set etcd.release to a ${minorVersion(version)} release`,
       },
     );
+  workspace.onStep?.(`loading ${label} into a temporary etcd`);
   const metrics = await withTemporaryFolder(async (folder) => {
     await createDataDir(label, [file, `--data-dir=${join(folder, "data")}`, ...MEMBER_FLAGS], workspace);
     return metricsAfterStart(label, { ...workspace, folder });
@@ -89,7 +90,7 @@ async function metricsAfterStart(label: string, { tools, folder, signal }: Works
   });
   const log = text(etcd.stderr);
   await once(etcd, "spawn");
-  const stop = AbortSignal.any([signal, AbortSignal.timeout(START_TIMEOUT_MS)]);
+  const stop = AbortSignal.any([signal, AbortSignal.timeout(TOOL_TIMEOUT_MS)]);
   const descriptor = openSync(folder, "r");
   try {
     while (etcd.exitCode === null && etcd.signalCode === null && (await pause(POLL_MS, stop))) {
@@ -110,7 +111,9 @@ async function metricsAfterStart(label: string, { tools, folder, signal }: Works
     await log;
   }
   signal.throwIfAborted();
-  const reason = errorIn(await log) ?? (stop.aborted ? "timed out" : (await log).trim().slice(0, 300));
+  if (stop.aborted)
+    throw new ExternalError(`cannot load ${label}: timed out after ${TOOL_TIMEOUT_MS / 1000} s`);
+  const reason = errorIn(await log) ?? (await log).trim().slice(0, 300);
   throw new ExternalError(`etcd ${tools.release} does not start with ${label}: ${reason}`, {
     remedy: "set etcd.release to the release that saved it, or use a different backup",
   });

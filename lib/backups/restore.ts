@@ -1,20 +1,31 @@
 import { createHash, randomBytes } from "node:crypto";
-import { mkdtempSync, rmSync, statSync } from "node:fs";
-import { basename, join } from "node:path";
-import { EndpointProblem, isAboutUser, readRevision, settle } from "../client";
+import { statSync } from "node:fs";
+import { basename } from "node:path";
+import { isAboutUser, readRevision, settle } from "../client";
 import { initialCluster, quorum } from "../cluster/cluster";
-import { compareReleases, minorVersion, PINNED_RELEASES } from "../cluster/etcd-release";
-import { addToSelection, commandFor, quotedCommand } from "../common/advice";
+import { compareReleases } from "../cluster/etcd-release";
+import { addToSelection, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
-import { explainSystemError, reasonOf } from "../common/messages";
+import { reasonOf } from "../common/messages";
 import { pollUntil } from "../common/poll";
+import { printWarning } from "../common/print";
 import { verify } from "../verification";
 import { disarmRestoredAlarms } from "./alarms";
 import { backupName, parseBackupName, type BackupFacts, type Restore } from "./backup";
 import { review, type RestoreContext, type Source } from "./review";
 import { formatTime, selectBackup, type Selection } from "./select";
-import { DamagedSnapshotError, isNewerThanTools, readStatus, unpack, type Snapshot } from "./snapshot-file";
-import { backupTime, fetchSnapshot, PROBE_KEY, sourceMembers, storeSnapshot, takeBackup } from "./take";
+import { explainFileError, requireTemporarySpace, unpack, type Snapshot } from "./snapshot-file";
+import { backupTime, fetchSnapshot, PROBE_KEY } from "./take";
+import {
+  laterWrites,
+  newerThan,
+  revisionOf,
+  saveFinalState,
+  saveRunningState,
+  UNDO_IO,
+  undoAdvice,
+  type RunningState,
+} from "./undo";
 
 export interface RestoreRequest extends Selection {
   /** Snapshots or members' databases on this machine. The one with the highest revision is restored. */
@@ -23,9 +34,8 @@ export interface RestoreRequest extends Selection {
   readonly startOver?: boolean | undefined;
 }
 
-const FILES = { mkdtempSync, rmSync, fetchSnapshot, readStatus, unpack, storeSnapshot };
 /** How a restore reaches files and etcd. A simulation replaces it with a model. */
-const IO = { ...FILES, review, sourceMembers, takeBackup, untilServing };
+const IO = { ...UNDO_IO, fetchSnapshot, unpack, requireTemporarySpace, review, untilServing };
 export type RestoreIo = typeof IO;
 type Context = RestoreContext & { readonly io: RestoreIo };
 
@@ -73,11 +83,12 @@ export async function restore(
   if (mayContinue && last.phase === "switching" && isSame(last.backup, source.facts)) {
     context.onLine(`continuing the restore of ${backupName(last.backup)}`);
     await context.users?.review(source.snapshot);
+    io.rmSync(source.snapshot.file);
     return finish(last, context);
   }
   const { presentRevision, ...reviewed } = await io.review(source, last, context);
   await context.confirm();
-  const { corrupt, ...prepared } = await withAdvice(
+  const [prepared, running] = await withAdvice(
     "no member was stopped; to retry, run the same command again",
     context,
     () => prepare(reviewed, presentRevision, last, context),
@@ -89,7 +100,7 @@ export async function restore(
   const stopped = await withAdvice(
     `members may be stopped; run the same command again to continue${cancel}`,
     context,
-    () => stop(prepared, corrupt, context),
+    () => stop(prepared, running, context),
   );
   return finish(stopped, context);
 }
@@ -165,10 +176,12 @@ async function unpackLatest(
 async function prepare(
   { snapshot, facts }: Source,
   presentRevision: number,
-  last: Restore | undefined,
+  previous: Restore | undefined,
   context: Context,
-): Promise<Restore & SavedState> {
+): Promise<[Restore, RunningState]> {
   const { cluster, store, machines, io } = context;
+  const last = previous?.phase === "switching" ? await completeUndo(previous, context) : previous;
+
   const known = [...(await store.list()), snapshot].map(({ revision }) => revision);
   const revision = restoredRevision(Math.max(presentRevision, last?.revision ?? 0, ...known));
   if (!Number.isSafeInteger(revision)) throw new ExternalError("revisions above 2^53 are not supported");
@@ -185,101 +198,109 @@ async function prepare(
   // Preparing deletes the data that the unfinished restore needs, so that one must not be continued any more.
   if (last?.phase === "switching")
     await machines.write({ ...last, phase: "stopping", replacesUnfinished: true });
+
+  context.onStep?.("preparing the restored data");
   await machines.prepare(record, snapshot);
-  return { ...record, ...(presentRevision === 0 ? { corrupt: [] } : await saveRunningState(context)) };
+  io.rmSync(snapshot.file);
+  io.requireTemporarySpace(machines.databaseBytes);
+
+  const running: RunningState = presentRevision === 0 ? { corrupt: [] } : await saveRunningState(context);
+  return [requireHigherRevision({ ...record, undo: running.undo }), running];
 }
 
-interface SavedState extends Pick<Restore, "undo"> {
-  /** Names of the members whose data must not become the undo. */
-  readonly corrupt: readonly string[];
-}
-
-function saveRunningState(context: Context): Promise<SavedState> {
-  return context.withClient(async (client) => {
-    const [member, ...others] = await context.io.sourceMembers(client);
-    const corrupt = member.isSuspect ? [] : others.flatMap(({ name, isSuspect }) => (isSuspect ? name : []));
-    try {
-      const name = backupName(await context.io.takeBackup(member, "before-restore", context));
-      context.onLine(`saved the present state as ${name}`);
-      return { undo: name, corrupt };
-    } catch (error) {
-      // Damage may be the reason for the restore, and a login with a password needs a quorum.
-      const isExpected =
-        error instanceof DamagedSnapshotError || (error instanceof EndpointProblem && !member.hasQuorum);
-      if (!isExpected) throw error;
-      context.onLine(`warning: cannot save the state of ${member.name}: ${error.message}`);
-      return { corrupt };
-    }
+/** Saves what an unfinished restore has replaced. Lost disks may be why the user starts over, so this only warns. */
+function completeUndo(unfinished: Restore, context: Context): Promise<Restore> {
+  return saveFinalState(unfinished, context).catch(() => {
+    context.signal.throwIfAborted();
+    laterWrites(unfinished, context).forEach((line) => context.onLine(`warning: ${line}`));
+    return unfinished;
   });
 }
 
-/** Stops the members, and saves the writes that they acknowledged after the last snapshot. */
-async function stop(record: Restore, corrupt: readonly string[], context: Context): Promise<Restore> {
-  const { machines, io, signal, onLine, tools } = context;
+/** After this error, the next run finds the revision of the undo in the list of backups, and chooses a higher one. */
+function requireHigherRevision(record: Restore): Restore {
+  const present = revisionOf(record.undo);
+  if (present < record.revision) return record;
+  throw new ExternalError(`the members are at revision ${present}, which is higher than expected`);
+}
+
+/** Stops the members. Their final state is saved only after the restore, unless the restore depends on it. */
+async function stop(record: Restore, running: RunningState, context: Context): Promise<Restore> {
+  const { machines, signal } = context;
   signal.throwIfAborted();
+  context.onStep?.("stopping the members");
   await machines.write(record);
-  const stops = await machines.stop(record);
-  let { undo } = record;
-  const savedRevision = (): number => parseBackupName(undo ?? "")?.revision ?? -1;
-  const folder = io.mkdtempSync(join(context.folder, "members"));
-  for (const { member, file } of await machines.databases(folder, corrupt)) {
-    if (corrupt.includes(member)) continue;
-    try {
-      const label = `the database of ${member}`;
-      if ((await io.readStatus(file, label, context)).revision <= savedRevision()) continue;
-      const snapshot = await io.unpack(file, label, context);
-      // The restore may return to an older release, whose tools these are.
-      const known = [parseBackupName(undo ?? "")?.release, snapshot.version];
-      const release = known.find((one) => isNewerThanTools(one, tools)) ?? tools.release;
-      const facts = { kind: "before-restore", time: backupTime(), member, release } as const;
-      undo = backupName(await io.storeSnapshot(snapshot, facts, context));
-      io.rmSync(snapshot.file);
-      onLine(`saved the final state of ${member} as ${undo}`);
-    } catch (error) {
-      if (!(error instanceof DamagedSnapshotError)) throw error;
-      onLine(`warning: ${error.message}`);
-    }
-  }
-  // The next run finds this revision in the list of backups.
-  if (savedRevision() >= record.revision)
-    throw new ExternalError(`the members are at revision ${savedRevision()}, which is higher than expected`);
+  const members = await machines.stop(record);
+
   // Each acknowledged write is in the logs of a quorum. Only a clean stop ensures that it is in their databases.
   const [clean = 0, killed = 0] = ["clean", "killed"].map(
-    (state) => stops.filter((one) => one === state).length,
+    (wanted) => members.filter(({ state }) => state === wanted).length,
   );
-  const undoMayLackWrites = clean < quorum(clean + killed);
-  const stopped: Restore = { ...record, undo, undoMayLackWrites, phase: "switching" };
+  const databases = members.flatMap(({ database }) => database ?? []);
+  const unsaved = newerThan(running, databases);
+  let stopped: Restore = { ...record, unsaved, undoMayLackWrites: clean < quorum(clean + killed) };
+
+  const canWait =
+    running.isCurrent === true && unsaved.every(({ revision = 0 }) => revision < record.revision);
+  if (!canWait) stopped = requireHigherRevision(await saveFinalState(stopped, context));
+
   signal.throwIfAborted();
-  await machines.write(stopped);
+  await machines.write({ ...stopped, phase: "switching" });
   return stopped;
 }
 
 async function finish(record: Restore, context: Context): Promise<Restore> {
   const { cluster, machines, io, onLine } = context;
+  const done: Restore = { ...record, phase: "done" };
   const advice =
     "the restore is not finished; run the same command again to continue it, or add --start-over if a member has lost its new data";
-  const { oldData, users } = await withAdvice(advice, context, async () => {
-    const moved = await machines.start(record);
+  const users = await withAdvice(advice, context, async () => {
+    context.onStep?.("starting the members");
+    await machines.start(record);
     await io.untilServing(record.revision, context);
     // A failure must not leave the restore unfinished, because `up` has to repair it.
     const [applied] = await Promise.allSettled([context.users?.apply()]);
     context.signal.throwIfAborted();
-    await machines.write({ ...record, phase: "done" });
-    return { oldData: moved, users: applied };
+    await machines.write(done);
+    return applied;
   });
-  const next = `${quotedCommand("backup take")}, then ${quotedCommand("verify")}`;
-  addToSelection({ afterInterruption: `the data is restored, so do not restore again; run ${next}` });
+
   const { kind, time } = record.backup;
   // The time of a file may be that of its download.
   const source = kind === "imported" ? "from the file" : `to ${formatTime(time)}`;
   onLine(`restored cluster ${cluster.name} ${source}; its revision is now ${record.revision}`);
-  if (record.undo !== undefined) onLine(`to undo this, ${howToRestore(record.undo, context)}`);
-  if (record.undo !== undefined && record.undoMayLackWrites === true)
-    onLine(
-      `warning: the undo may lack the last writes, because the cluster did not stop cleanly; the write-ahead logs in the old data directories have them: ${oldData.join(", ") || "beside the present ones"}`,
-    );
-  if (record.firstUndo !== undefined)
-    onLine(`to undo the unfinished restore as well, ${howToRestore(record.firstUndo, context)}`);
+  // Applications may be locked out, and must not wait for the backups.
+  context.users?.advise();
+
+  const result = await saveBothStates(done, context).catch((error: unknown) => {
+    if (users.status === "rejected") printWarning(users.reason as Error);
+    throw error;
+  });
+  if (users.status === "rejected") throw users.reason;
+  return result;
+}
+
+/** Backs up the replaced data and the restored data, while the cluster serves again. */
+async function saveBothStates(done: Restore, context: Context): Promise<Restore> {
+  const { machines, io, signal, onLine } = context;
+  const isRestored = `the data is restored, so do not restore again; run ${quotedCommand("backup take")}, then ${quotedCommand("verify")}`;
+  const remedy = [...undoAdvice(done, context), isRestored].join("\n");
+  addToSelection({ afterInterruption: remedy });
+
+  let record = done;
+  try {
+    // After a kill, this line is all that the user has.
+    laterWrites(done, context).forEach((line) => onLine(`saving the final state; ${line}`));
+    record = await saveFinalState(done, context);
+    if (record.undo !== done.undo) await machines.write(record);
+  } catch (cause) {
+    signal.throwIfAborted();
+    // The advice of the cause may be to repeat the command, which would restore again.
+    throw new ExternalError(`cannot save the final state: ${reasonOf(cause)}`, { remedy, cause });
+  }
+  undoAdvice(record, context).forEach((line) => onLine(line));
+  addToSelection({ afterInterruption: isRestored });
+
   // Otherwise, the latest backup would have the data that was just replaced.
   await context
     .withClient(async (client) => {
@@ -291,20 +312,7 @@ async function finish(record: Restore, context: Context): Promise<Restore> {
         `warning: cannot back up the restored cluster: ${reasonOf(error)}; run ${quotedCommand("backup take")}`,
       ),
     );
-  context.users?.advise();
-  if (users.status === "rejected") throw users.reason;
-  return { ...record, phase: "done" };
-}
-
-function howToRestore(name: string, { cluster, tools }: RestoreContext): string {
-  const run = `run: ${commandFor("restore")} --from ${name}`;
-  const { release = tools.release } = parseBackupName(name) ?? {};
-  if (!isNewerThanTools(release, tools)) return run;
-  // The version of a file format is not that of a patch release.
-  const pinned = PINNED_RELEASES.find((one) => minorVersion(one) === minorVersion(release));
-  const wanted = release.endsWith(".0") ? (pinned ?? release) : release;
-  const hasPath = cluster.target === "local" && cluster.local.etcdPath !== undefined;
-  return `set etcd.release to ${wanted}${hasPath ? " and local.etcdPath to its binary" : ""}, then ${run}`;
+  return record;
 }
 
 async function untilServing(
@@ -343,7 +351,7 @@ async function withAdvice<T>(advice: string, { signal }: RestoreContext, step: (
   } catch (cause) {
     const error = signal.aborted
       ? new ExternalError("interrupted")
-      : explainSystemError("cannot restore", cause);
+      : explainFileError("cannot restore", cause);
     if (!(error instanceof CdktfEtcdError)) throw error;
     throw new ExternalError(error.message, {
       remedy: [error.remedy, advice].filter(Boolean).join("\n"),

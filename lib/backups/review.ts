@@ -20,7 +20,7 @@ import {
 import type { Backup, BackupFacts, Restore, RestoreMachines } from "./backup";
 import { drill } from "./drill";
 import { formatCount, formatTime } from "./select";
-import { defragment, type Snapshot } from "./snapshot-file";
+import { defragment, requireTemporarySpace, type Snapshot } from "./snapshot-file";
 import { AccessDeniedError, sourceMembers, type BackupContext, type SourceMember } from "./take";
 
 export interface RestoreContext extends BackupContext {
@@ -61,10 +61,15 @@ export async function review(
   context: RestoreContext,
 ): Promise<Review> {
   const { cluster, onLine } = context;
+  requireTemporarySpace(context.machines.databaseBytes, original);
   const snapshot = await fitIntoQuota(original, context);
   const { keys } = await drill(snapshot, context);
   onLine(`checked ${snapshot.label}: revision ${snapshot.revision}, ${formatCount(keys, "key")}`);
+
+  context.onStep?.("reading the present state");
   const { member, authentication } = (await readPresentState(facts, last, context)) ?? {};
+  requireTemporarySpace(member?.sizeBytes ?? 0, snapshot);
+
   const [defined, restored] = [cluster.members, context.machines.members ?? cluster.members].map((members) =>
     joinAnd(members.map(({ name }) => name).toSorted()),
   );

@@ -3,7 +3,7 @@ import { pipeline } from "node:stream/promises";
 import { EndpointProblem, openSnapshot, type MemberClient, type MemberRequest } from "../client";
 import { quotedCommand } from "../common/advice";
 import { humanizeBytes } from "../common/messages";
-import type { Progress } from "../common/print";
+import type { StepProgress } from "../common/heartbeat";
 
 /** Smaller snapshots arrive within seconds, even through a tunnel. */
 const ANNOUNCED_BYTES = 1_000_000;
@@ -12,9 +12,10 @@ const ANNOUNCED_BYTES = 1_000_000;
 export function saveSnapshotOf(
   member: MemberClient,
   file: string,
-  { signal, onLine }: Progress,
+  { signal, onLine, onStep }: StepProgress,
   { idleTimeoutMs = 60_000, reportEveryMs = 10_000 } = {},
 ): Promise<void> {
+  onStep?.(`waiting for the snapshot of ${member.endpoint.label}`);
   const save: MemberRequest<void> = async (etcd, options) => {
     const stream = await openSnapshot(etcd, options);
     const message = `the snapshot of ${member.endpoint.label} made no progress for ${idleTimeoutMs / 1000} s`;

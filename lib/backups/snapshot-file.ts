@@ -1,6 +1,6 @@
 /** Checks, unpacks and compresses snapshots on this machine. Only their owner can read the files. */
 import { createHash } from "node:crypto";
-import { createReadStream, createWriteStream, mkdtempSync, rmSync } from "node:fs";
+import { createReadStream, createWriteStream, mkdtempSync, rmSync, statfsSync } from "node:fs";
 import { appendFile, mkdir, mkdtemp, rename, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -13,16 +13,20 @@ import { initialCluster } from "../cluster/cluster";
 import { compareReleases, minorVersion, parseRelease } from "../cluster/etcd-release";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
-import { explainSystemError, reasonOf } from "../common/messages";
-import type { Progress } from "../common/print";
+import type { StepProgress } from "../common/heartbeat";
+import { explainSystemError, humanizeBytes, reasonOf } from "../common/messages";
 import { runProgram, type ProgramResult } from "../common/run-program";
 import { checksumState, firstBytes, isDamagedGzip, isDatabase, isGzip } from "./checksum";
 import { storageVersion, usedBytes } from "./database-format";
 
 /** For the largest databases. */
-const FILE_TIMEOUT_MS = 3_600_000;
+export const TOOL_TIMEOUT_MS = 3_600_000;
+/** The temporary etcd allocates two files of 64 MB for its log, and 16 MiB at the end of its database. */
+const OVERHEAD_BYTES = 150_000_000;
+/** With the default of 16 KiB, zlib mostly waits for the event loop. */
+const CHUNK_BYTES = 2 ** 20;
 
-export interface Workspace extends Progress {
+export interface Workspace extends StepProgress {
   readonly tools: EtcdTools;
   /** A private folder for temporary files. */
   readonly folder: string;
@@ -69,22 +73,50 @@ export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>
   try {
     return await use(folder);
   } catch (error) {
-    const hasAdvice = error instanceof ExternalError && error.remedy !== undefined;
-    if (hasAdvice || !reasonOf(error).includes("no space left on device"))
-      throw explainSystemError("cannot process the backup", error);
-    throw new ExternalError(reasonOf(error), {
-      remedy: `free some disk space; ${tmpdir()} (TMPDIR) needs room for three copies of the database, plus 128 MB`,
-      cause: error,
-    });
+    throw explainFileError("cannot process the backup", error);
   } finally {
     process.off("exit", remove);
     remove();
   }
 }
 
+/** Like {@link explainSystemError}, and names the temporary folder if a disk is full. */
+export function explainFileError(what: string, error: unknown): unknown {
+  const hasAdvice = error instanceof ExternalError && error.remedy !== undefined;
+  if (hasAdvice || !reasonOf(error).includes("no space left on device"))
+    return explainSystemError(what, error);
+
+  return new ExternalError(reasonOf(error), {
+    remedy: `free some disk space; ${tmpdir()} (TMPDIR) needs room for two copies of the database, plus ${humanizeBytes(OVERHEAD_BYTES)}`,
+    cause: error,
+  });
+}
+
+/**
+ * No step of a restore keeps more than two copies of a database, which may not be compressible.
+ *
+ * @param databaseBytes size of the present database
+ * @param backup it is already in the folder, and is deleted before the present database is compressed
+ * @throws {ExternalError} if the temporary folder is too small
+ */
+export function requireTemporarySpace(databaseBytes: number, backup?: Snapshot): void {
+  const { bavail, bsize } = statfsSync(tmpdir());
+  const { sizeBytes = 0 } = backup ?? {};
+  const freeBytes = bavail * bsize + sizeBytes;
+  const neededBytes = 2 * Math.max(databaseBytes, sizeBytes) + OVERHEAD_BYTES;
+  if (freeBytes >= neededBytes) return;
+
+  throw new ExternalError(
+    `the restore needs ${humanizeBytes(neededBytes)} in ${tmpdir()}, which has ${humanizeBytes(freeBytes)} free`,
+    { remedy: "set TMPDIR to a folder with more space" },
+  );
+}
+
 /** A path that does not exist yet. */
 export const temporaryFile = ({ folder }: Pick<Workspace, "folder">): string =>
   join(mkdtempSync(join(folder, "f")), "db");
+
+const readChunks = (file: string) => createReadStream(file, { highWaterMark: CHUNK_BYTES });
 
 /** The first bytes of formats that other backup tools write. */
 const ARCHIVES = [
@@ -102,9 +134,12 @@ const ARCHIVES = [
  */
 export async function unpack(source: string, label: string, workspace: Workspace): Promise<Snapshot> {
   const file = temporaryFile(workspace);
-  const decoder = isGzip(await firstBytes(source)) ? createGunzip() : new PassThrough();
+  workspace.onStep?.(`unpacking ${label}`);
+  const decoder = isGzip(await firstBytes(source))
+    ? createGunzip({ chunkSize: CHUNK_BYTES })
+    : new PassThrough();
   try {
-    await pipeline(createReadStream(source), decoder, createWriteStream(file, { mode: 0o600 }), {
+    await pipeline(readChunks(source), decoder, createWriteStream(file, { mode: 0o600 }), {
       signal: workspace.signal,
     });
   } catch (error) {
@@ -116,6 +151,7 @@ export async function unpack(source: string, label: string, workspace: Workspace
 /** Checks a temporary file, and appends a checksum if it is a copy of a database. */
 export async function checkSnapshot(file: string, label: string, workspace: Workspace): Promise<Snapshot> {
   const { signal } = workspace;
+  workspace.onStep?.(`checking ${label}`);
   const start = await firstBytes(file);
   if (!isDatabase(start)) {
     const [format] = ARCHIVES.find(([, at, magic]) => start.toString("hex", at).startsWith(magic)) ?? [];
@@ -139,6 +175,7 @@ export async function checkSnapshot(file: string, label: string, workspace: Work
 
 /** Removes the free pages of a snapshot, whose file it takes over. */
 export async function defragment({ file, label }: Snapshot, workspace: Workspace): Promise<Snapshot> {
+  workspace.onStep?.(`defragmenting ${label}`);
   const dataDir = temporaryFile(workspace);
   const database = join(dataDir, "member", "snap", "db");
   await mkdir(dirname(database), { recursive: true });
@@ -154,13 +191,16 @@ async function runEtcdutl(
 ): Promise<ProgramResult> {
   // ETCDCTL_* variables of the shell would conflict with the flags.
   const env = { PATH: process.env["PATH"] };
-  const result = await runProgram(tools.etcdutl, args, { env, signal, timeoutMs: FILE_TIMEOUT_MS });
+  const result = await runProgram(tools.etcdutl, args, { env, signal, timeoutMs: TOOL_TIMEOUT_MS });
   return { ...result, failure: result.failure && (errorIn(result.stderr) ?? result.failure) };
 }
 
 /** Runs `etcdutl snapshot status`, which checks the structure of the database, but not its checksum. */
-export async function readStatus(file: string, label: string, workspace: Workspace): Promise<Snapshot> {
-  const { stdout, failure } = await runEtcdutl(["snapshot", "status", file, "--write-out=json"], workspace);
+async function readStatus(file: string, label: string, workspace: Workspace): Promise<Snapshot> {
+  const args = ["snapshot", "status", file, "--write-out=json"];
+  const { stdout, failure, exitCode } = await runEtcdutl(args, workspace);
+  // A program that timed out or was killed has found nothing.
+  if (exitCode === undefined) throw new ExternalError(`cannot check ${label} with etcdutl: ${failure}`);
   if (failure !== undefined) throw new DamagedSnapshotError(label, failure);
   const { revision, totalKey, totalSize, version } = JSON.parse(stdout) as {
     revision: number;
@@ -183,10 +223,19 @@ export const errorIn = (output: string): string | undefined =>
   /^(?:Error|panic|fatal error): (.*)/m.exec(output)?.[1] ??
   /"level":"fatal".*?"error":"(.*?)"[,}]/.exec(output)?.[1];
 
-export async function compress({ file }: Snapshot, signal: AbortSignal): Promise<string> {
-  const gzip = createGzip({ level: constants.Z_BEST_SPEED });
-  await pipeline(createReadStream(file), gzip, createWriteStream(`${file}.gz`, { mode: 0o600 }), { signal });
-  return `${file}.gz`;
+/** Calls `use` with a compressed copy, and then deletes it. */
+export async function withCompressed<T>(
+  { file }: Snapshot,
+  signal: AbortSignal,
+  use: (file: string) => Promise<T>,
+): Promise<T> {
+  const gzip = createGzip({ level: constants.Z_BEST_SPEED, chunkSize: CHUNK_BYTES });
+  try {
+    await pipeline(readChunks(file), gzip, createWriteStream(`${file}.gz`, { mode: 0o600 }), { signal });
+    return await use(`${file}.gz`);
+  } finally {
+    rmSync(`${file}.gz`, { force: true });
+  }
 }
 
 /** The flags of `etcdutl snapshot restore` for one member, without `--data-dir`. */

@@ -6,16 +6,17 @@ import { MAX_INSPECTED_KEYS } from "../cluster/bucket";
 import { quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError } from "../common/errors";
 import type { ClusterConnection } from "../verification";
+import { withHeartbeat } from "../common/heartbeat";
 import { humanizeBytes } from "../common/messages";
 import { getStatus, listMembers } from "../verification/probes/member-status";
 import { backupName, type Backup, type BackupFacts, type BackupKind, type BackupStore } from "./backup";
 import { saveSnapshotOf } from "./save-snapshot";
 import {
   checkSnapshot,
-  compress,
   DamagedSnapshotError,
   temporaryFile,
   unpack,
+  withCompressed,
   withTemporaryFolder,
   type Snapshot,
   type Workspace,
@@ -38,6 +39,8 @@ export interface SourceMember {
   readonly name: string;
   readonly release: string;
   readonly revision: number;
+  /** Size of its database, and so of its snapshot. */
+  readonly sizeBytes: number;
   /** Whether it served a linearizable read, which proves that it has every acknowledged write. */
   readonly hasQuorum: boolean;
   /** Whether an alarm names it, or the members differ and it does not belong to a majority. */
@@ -98,6 +101,7 @@ async function describeMember(client: MemberClient): Promise<SourceMember> {
     name: safe(members.find(({ id }) => id === status.memberId)?.name, /^[\w.-]{1,63}$/),
     release: safe(status.version, /^\d+\.\d+\.\d+/),
     revision: Number(status.revision),
+    sizeBytes: status.dbSizeBytes,
     hasQuorum: read.ok,
   };
 }
@@ -134,7 +138,9 @@ export async function backUpFirst(
   try {
     const [member] = await sourceMembers(client);
     const backup = await withTemporaryFolder((folder) =>
-      takeBackup(member, member.hasQuorum ? kind : "no-quorum", { ...context, folder }),
+      withHeartbeat({ ...context, folder }, (workspace) =>
+        takeBackup(member, member.hasQuorum ? kind : "no-quorum", workspace),
+      ),
     );
     context.onLine(savedMessage(backup, context.store));
     return backup;
@@ -153,17 +159,20 @@ export const savedMessage = (backup: Backup, { location }: BackupStore): string 
 export async function storeSnapshot(
   snapshot: Snapshot,
   facts: Omit<BackupFacts, "revision" | "keys">,
-  { store, signal }: StoreContext,
+  { store, signal, onStep }: StoreContext,
 ): Promise<Backup> {
-  const file = await compress(snapshot, signal);
-  const backup = await store.add(file, { ...facts, revision: snapshot.revision, keys: snapshot.keys });
-  rmSync(file, { force: true });
-  return backup;
+  const { label, revision, keys } = snapshot;
+  onStep?.(`compressing ${label}`);
+  return withCompressed(snapshot, signal, (file) => {
+    onStep?.(`storing ${label}`);
+    return store.add(file, { ...facts, revision, keys });
+  });
 }
 
 /** Downloads and checks a backup. */
 export async function fetchSnapshot(backup: Backup, context: StoreContext): Promise<Snapshot> {
   const file = temporaryFile(context);
+  context.onStep?.(`downloading ${backupName(backup)}`);
   await context.store.download(backup, file);
   const snapshot = await unpack(file, backupName(backup), context);
   rmSync(file);

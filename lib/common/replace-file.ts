@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { closeSync, fchmodSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
 /**
@@ -32,4 +33,10 @@ export function flushToDisk(path: string): void {
   } finally {
     closeSync(descriptor);
   }
+}
+
+/** Like {@link flushToDisk}, but progress and Ctrl-C keep working. */
+export async function flushLargeFile(path: string): Promise<void> {
+  const file = await open(path);
+  await file.sync().finally(() => file.close());
 }

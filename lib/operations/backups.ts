@@ -25,8 +25,9 @@ import { OPERATOR } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
 import { commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
+import { withHeartbeat, type StepProgress } from "../common/heartbeat";
 import { explainSystemError, joinAnd, quoteForShell } from "../common/messages";
-import { flushToDisk } from "../common/replace-file";
+import { flushLargeFile } from "../common/replace-file";
 import { clientUrls, withEndpoints, withMembers, type ConnectionOptions } from "../connection/connect";
 import { grantRootToOperator } from "../connection/denied";
 import { ensureCertificates } from "../project/certificates";
@@ -111,17 +112,18 @@ function withContext<T>(
   cluster: Cluster,
   store: BackupStore,
   options: DrillOptions,
-  { signal, onLine }: Io,
+  io: StepProgress,
   use: (context: BackupContext) => Promise<T>,
 ): Promise<T> {
-  return withTemporaryFolder(async (folder) =>
-    use({
-      store,
-      folder,
-      signal,
-      onLine,
-      tools: await (await targetOf(cluster)).findTools(signal, options.withoutPackage),
-      withClient: (work) => withMembers(connectionTo(cluster, options), signal, work),
+  return withTemporaryFolder((folder) =>
+    withHeartbeat(io, async ({ signal, onLine, onStep }) => {
+      onStep?.("looking for etcd and etcdutl");
+      const tools = await (await targetOf(cluster)).findTools(signal, options.withoutPackage);
+      const withClient: BackupContext["withClient"] = (work) =>
+        withMembers(connectionTo(cluster, options), signal, work);
+
+      onStep?.("waiting for the cluster");
+      return use({ store, folder, signal, onLine, onStep, tools, withClient });
     }),
   );
 }
@@ -219,10 +221,13 @@ export async function getBackup(options: BackupOptions & { readonly to: string }
     try {
       folder = mkdtempSync(join(dirname(file), ".backup-"));
       const part = join(folder, "part");
-      await store.download(backup, part);
-      if ((await checksumState(part, signal)) !== "whole")
-        throw new DamagedSnapshotError(backupName(backup), "wrong checksum");
-      flushToDisk(part);
+      await withHeartbeat(io, async ({ onStep }) => {
+        onStep?.(`downloading ${backupName(backup)}`);
+        await store.download(backup, part);
+        if ((await checksumState(part, signal)) !== "whole")
+          throw new DamagedSnapshotError(backupName(backup), "wrong checksum");
+        await flushLargeFile(part);
+      });
       renameSync(part, file);
       return file;
     } catch (error) {
@@ -269,6 +274,8 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
     const { cluster, savedMembers } = context;
     const record = await restoreMembers(request, last, context);
     const nextSteps = savedMembers === undefined ? [] : afterMove(cluster, savedMembers);
+    // The verification shows its own progress.
+    context.onStep?.();
     io.onLine("verifying the cluster; if this fails or is interrupted, do not restore again");
     // New machines may not be able to copy their backups yet.
     const checks = { ...connectionTo(cluster, options), skip: ["snapshot-age"], waitMs: DEFAULT_WAIT_MS };
@@ -312,7 +319,7 @@ async function withRestore<T>(
     withEndpoints(connectionTo(cluster, options), io.signal, (connection) =>
       findLeader(clientUrls(connection), connection),
     ).catch(() => undefined);
-  const run = async (deployment: Deployment, onChange: OnChange): Promise<T> => {
+  const run = async (deployment: Deployment, onChange: OnChange, io: Io): Promise<T> => {
     requireAllMembers("run this command again to restore the others", deployment.unreachable);
     const store = deployment.backups();
     await deployment.preflight(dryRun);
@@ -335,7 +342,11 @@ async function withRestore<T>(
   const target = await targetOf(cluster);
   // A restore stops all members in any case.
   return trackChanges((onChange) =>
-    target.open(mode, { ...open, allowDowntime: true }, io, (deployment) => run(deployment, onChange)),
+    withHeartbeat(io, (progress) =>
+      target.open(mode, { ...open, allowDowntime: true }, progress, (deployment) =>
+        run(deployment, onChange, progress),
+      ),
+    ),
   ).catch(explainAccess);
 }
 

@@ -10,6 +10,7 @@ import { failureTolerance, hasManagedPki, type Cluster } from "../cluster/cluste
 import { TRAITS } from "../cluster/traits";
 import { commandFor, quotedCommand } from "../common/advice";
 import { CdktfEtcdError } from "../common/errors";
+import { withHeartbeat } from "../common/heartbeat";
 import { counted, explainSystemError, humanizeBytes, joinAnd, oneLine } from "../common/messages";
 import { withMembers, type ConnectionOptions } from "../connection/connect";
 import { deployedOutputs } from "../connection/deployed";
@@ -178,8 +179,10 @@ function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
 async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
   const { backups } = await listBackups(options, io);
   if (!backups.some(({ kind }) => kind === "regular")) return { summary: "no backup yet", isSkipped: true };
-  const quiet = { ...io, onLine: () => undefined };
-  const { time, revision, keys } = await drillBackup({ ...options, withoutPackage: true }, quiet);
+  // Only the heartbeat is printed.
+  const { time, revision, keys } = await withHeartbeat(io, (progress) =>
+    drillBackup({ ...options, withoutPackage: true }, { ...progress, onLine: () => undefined }),
+  );
   return {
     summary: `restored the backup of ${formatTime(time)}: revision ${revision}, ${formatCount(keys, "key")}`,
   };

@@ -6,7 +6,7 @@ import { packageRoot } from "../common/package-root";
 import { MACHINE, type MachineFile } from "./machine-layout";
 
 /** Functions that several programs contain. */
-const PARTIALS = ["shake-hands.py", "is-protected.bash"];
+const PARTIALS = ["shake-hands.py", "is-protected.bash", "last-revision.bash"];
 
 type CompiledTemplate = (context: object) => string;
 

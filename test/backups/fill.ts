@@ -1,8 +1,15 @@
 import { randomBytes } from "node:crypto";
 import type { MemberClient } from "../../lib/client";
+import { MAX_HASHED_BYTES } from "../../lib/cluster/bucket";
 
 /** Size of a snapshot with its checksum, of which `verify` reads only the end. */
 export const LARGE_SNAPSHOT_BYTES = 33 * 2 ** 20 + 32;
+
+/** Shell commands for a member's machine, after which the database is too large for routine hashes. */
+export const FILL_ABOVE_LIMIT = `for key in $(seq ${Math.ceil(MAX_HASHED_BYTES / 1e6) + 2}); do
+  put() { head -c 750000 /dev/urandom | base64 | etcdctl --command-timeout=60s put /filler/$key; }
+  put || put || put
+done`;
 
 /** Below etcd's limit of 128 operations in a transaction. */
 const BATCH = 100;

@@ -1,7 +1,7 @@
 /** Backups and restores over SSH, with authentication. The tests share one cluster and run in this order. */
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { parseBackupName } from "../../lib/backups/backup";
-import { LARGE_SNAPSHOT_BYTES } from "../backups/fill";
+import { FILL_ABOVE_LIMIT, LARGE_SNAPSHOT_BYTES } from "../backups/fill";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { labProblem } from "./image/requirements";
 import { WriteLoad } from "./load/write-load";
@@ -40,11 +40,16 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
   const backupsOn = async (name: string): Promise<string[]> =>
     (await lab.on(name, `ls ${FOLDER} | grep '^[0-9]' || true`)).split("\n").filter(Boolean);
 
+  const startLoad = (): WriteLoad =>
+    new WriteLoad({
+      endpoints: [lab.endpoint("etcd01")],
+      tls: lab.tls,
+      wrap: (words) => lab.host.namespace.command(words, lab.folder),
+    });
+
   /** Takes a backup on etcd01 under load. After the action, only writes between it and the restore may be missing. */
   async function backUpAnd(action: () => Promise<unknown>): Promise<void> {
-    const wrap = (words: readonly string[]): [string, ...string[]] =>
-      lab.host.namespace.command(words, lab.folder);
-    const load = new WriteLoad({ endpoints: [lab.endpoint("etcd01")], tls: lab.tls, wrap });
+    const load = startLoad();
     try {
       await load.acknowledgedAfter(Date.now(), 20);
       await lab.on("etcd01", "etcd-backup");
@@ -79,6 +84,30 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
     await succeeds(lab, ...RESTORE, "--from", /to undo this, .* --from (\S+)/.exec(output)![1]!);
     expect(await colour()).toBe("");
     await etcdctl(lab, "put", "/app/colour", "green");
+  });
+
+  test("roll and restore: keep every write of a large database, the last ones in the undo", async () => {
+    const [, small = ""] = /saved (\S+)/.exec(await succeeds(lab, "backup", "take"))!;
+    await lab.on("etcd01", 'bash -lec "$1"', FILL_ABOVE_LIMIT);
+    const load = startLoad();
+    onTestFinished(() => load.stop());
+    await load.acknowledgedAfter(0, 3);
+    expect(await succeeds(lab, "roll", "--all", "--yes", "--timeout", TIMEOUT)).toContain("may pause");
+
+    await lab.on("etcd01", "etcd-backup");
+    const output = await succeeds(lab, ...RESTORE);
+    expect(output.match(/restored cluster prod|saved the final state/g)).toEqual([
+      "restored cluster prod",
+      "saved the final state",
+    ]);
+
+    const [, restoredRevision, undo = ""] = /revision is now (\d+)[^]*to undo.* --from (\S+)/.exec(output)!;
+    await succeeds(lab, ...RESTORE, "--from", undo);
+    const replaced = load.acknowledged.filter(({ revision }) => revision < Number(restoredRevision));
+    expect((await load.check(replaced)).problems, "lost write").toEqual([]);
+
+    // The other tests are faster with a small database.
+    await succeeds(lab, ...RESTORE, "--from", small);
   });
 
   test("restore and verify: report a truncated backup, and the cluster goes on", async () => {

@@ -10,7 +10,7 @@ import { editOf, firstDefinition } from "./model/edits";
 import { ALL_FAULTS, faultOf } from "./model/faults";
 import { expectCovered, forAll } from "./model/property";
 import { Restores, runRestore } from "./model/restore";
-import type { Run } from "./model/run";
+import { Run } from "./model/run";
 import { addBackup } from "./model/up";
 import { Simulation, type Interruption } from "./simulation";
 
@@ -27,7 +27,7 @@ const round = fc.record({
   command: fc.constantFrom("restore", "restore", "restore", "restore --start-over", "up"),
   backup: fc.nat(1),
   interruption: fc.option(
-    fc.record({ at: fc.nat(70), fault: fc.option(anyFault, { nil: undefined, freq: 2 }) }),
+    fc.record({ at: fc.nat(80), fault: fc.option(anyFault, { nil: undefined, freq: 2 }) }),
     { nil: undefined },
   ),
 });
@@ -61,18 +61,33 @@ test("restore: keeps an undo, never mixes old and new data, and finishes after a
 
     const restore = (request: RestoreRequest, interruption?: Interruption): Promise<Error | undefined> => {
       const command = async (run: Run): Promise<void> => {
+        let failure: CdktfEtcdError | undefined;
         await runRestore(restores, run, request)
+          .catch((error: CdktfEtcdError) => Promise.reject((failure = error)))
           .finally(() => {
             if (run.lines.some((line) => line.startsWith("continuing"))) covered.add("continued");
             if (project.restore?.phase !== "done" || !run.lines.some((line) => line.startsWith("restored")))
               return;
             expect(restores.sources.get(network.current!), "the restored backup").toBe(request.name);
+            const lines = [...run.lines, ...(failure?.remedy?.split("\n") ?? [])];
             const undos = project.backups.filter((one) =>
-              run.lines.some((line) => line.endsWith(`--from ${backupName(one)}`)),
+              lines.some((line) => line.endsWith(`--from ${backupName(one)}`)),
             );
-            const { revision = 0 } = restores.replaced[unfinishedSince] ?? {};
+            if (failure !== undefined) {
+              const { token } = project.restore;
+              expect(failure.remedy).toMatch(
+                new RegExp(`to undo this.*\n.*before-${token}[^]*do not restore again`),
+              );
+              return void covered.add("final state not saved");
+            }
+
+            const { revision = 0, token } = restores.replaced[unfinishedSince] ?? {};
             const hasOldData = undos.some((one) => one.revision >= revision && one.revision < revision + 1e6);
-            expect(revision === 0 || hasOldData, "lost write: no printed undo has the replaced data").toBe(
+            // A disk can fail after the first member has moved its data.
+            const existing = [...restores.oldData.values()].some(
+              (data) => data.revision === revision && !data.isDamaged,
+            );
+            expect(hasOldData || !existing, `lost write: no printed undo has the data before ${token}`).toBe(
               true,
             );
             if (undos.length > 1) covered.add("two undos");
@@ -110,7 +125,9 @@ test("restore: keeps an undo, never mixes old and new data, and finishes after a
       return simulation.repair();
     }
     const error = (await restore({ name })) as CdktfEtcdError | undefined;
-    if (error !== undefined) {
+    if (error?.remedy?.includes("do not restore again") === true) {
+      expect(error.message).toMatch(/the database of . is gone/);
+    } else if (error !== undefined) {
       const { entries = [] } = [...restores.sources.keys()].at(-1) ?? {};
       const { members } = project.definition;
       const isIntact =
@@ -133,6 +150,40 @@ test("restore: keeps an undo, never mixes old and new data, and finishes after a
     await simulation.repair();
   });
 
-  const expected = ["continued", "two undos", "up refused", "abandoned", "started over"];
+  const expected = [
+    "continued",
+    "two undos",
+    "up refused",
+    "abandoned",
+    "started over",
+    "final state not saved",
+  ];
   expectCovered(covered, expected);
+});
+
+test("restore: the revision never goes back, even if the members overtake it during any step", async () => {
+  const outcomes = new Set<string | undefined>();
+
+  for (let at = 0; at < 40; at += 1) {
+    resetClock(Date.UTC(2020, 0));
+    const simulation = new Simulation(firstDefinition(3, RELEASES[1]), [], new Set());
+    const { project, network } = simulation;
+    const restores = new Restores(project);
+    await simulation.up();
+    const old = network.current!;
+    const name = backupName(addBackup(project, "regular", old.revision));
+    const fault = (): void => {
+      if (network.isServing(old)) old.revision += 2e9;
+      network.pass(0);
+    };
+
+    const run = new Run(network, [], { at, fault });
+    const error = (await run.outcome(runRestore(restores, run, { name }))) as CdktfEtcdError | undefined;
+    outcomes.add(error?.remedy?.split(";")[0]);
+    if (error !== undefined)
+      await simulation.run("restore", (again) => runRestore(restores, again, { name }));
+    expect(network.current!.revision).toBeGreaterThan(old.revision);
+  }
+
+  expect([...outcomes]).toEqual([undefined, "no member was stopped", "members may be stopped"]);
 });

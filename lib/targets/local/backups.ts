@@ -24,7 +24,7 @@ import {
 } from "../../backups/backup";
 import { parseJson } from "../../common/parse-json";
 import { makePrivateFolder } from "../../common/private-folder";
-import { flushToDisk, replaceFile } from "../../common/replace-file";
+import { flushLargeFile, flushToDisk, replaceFile } from "../../common/replace-file";
 
 /** The backups of a local cluster. They are taken on request, and never pruned. */
 export class LocalBackupStore implements BackupStore {
@@ -54,7 +54,7 @@ export class LocalBackupStore implements BackupStore {
     const part = `${id}.${randomBytes(6).toString("hex")}.part`;
     try {
       await copy(file, part);
-      flushToDisk(part);
+      await flushLargeFile(part);
       renameSync(part, id);
       flushToDisk(this.location);
     } finally {
@@ -65,7 +65,7 @@ export class LocalBackupStore implements BackupStore {
 }
 
 /** Does not follow links, and creates a new file. */
-async function copy(from: string, to: string, start = 0): Promise<void> {
+export async function copy(from: string, to: string, start = 0): Promise<void> {
   const fd = openSync(from, constants.O_RDONLY | constants.O_NOFOLLOW);
   await pipeline(createReadStream(from, { fd, start }), createWriteStream(to, { flags: "wx", mode: 0o600 }));
 }

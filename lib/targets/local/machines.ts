@@ -49,8 +49,6 @@ interface LocalMachinesOptions extends Pick<OpenOptions, "user"> {
 /** The members of a local cluster, which are processes on this machine. A member is identified by its name. */
 export class LocalMachines implements Machines {
   readonly etcd: EtcdApi;
-  /** Where this run has moved the data of members. */
-  readonly oldDataDirs: string[] = [];
   private readonly stateDir: string;
   private readonly credentials: Credentials;
 
@@ -206,10 +204,9 @@ export class LocalMachines implements Machines {
     this.io.onLine(`${memberName}: ${message}`);
   }
 
-  setDataAside(memberName: string): void {
-    const path = setDataAside(memberFolder(this.stateDir, memberName));
+  setDataAside(memberName: string, to?: string): void {
+    const path = setDataAside(memberFolder(this.stateDir, memberName), to);
     if (path === undefined) return;
-    this.oldDataDirs.push(path);
     this.io.onLine(`${memberName}: moved its data to ${path}`);
   }
 

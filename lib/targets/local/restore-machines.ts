@@ -1,6 +1,6 @@
-import { existsSync, renameSync } from "node:fs";
-import { join } from "node:path";
-import { stopStateOf, type Restore, type RestoreMachines, type StopState } from "../../backups/backup";
+import { existsSync, renameSync, statSync } from "node:fs";
+import { join, relative } from "node:path";
+import { parseRevision, stopStateOf, type Restore, type RestoreMachines } from "../../backups/backup";
 import { createDataDir, restoreFlags, type Snapshot } from "../../backups/snapshot-file";
 import type { FoundEtcd } from "../../binaries/etcd-source";
 import type { EtcdTools } from "../../binaries/tools";
@@ -12,9 +12,11 @@ import { joinAnd } from "../../common/messages";
 import type { Progress } from "../../common/print";
 import { makePrivateFolder } from "../../common/private-folder";
 import { flushToDisk } from "../../common/replace-file";
+import { runProgram } from "../../common/run-program";
 import { stateDirOf } from "../../project/folders";
+import { renderTemplate } from "../../rendering/template";
 import type { OpenOptions } from "../target";
-import { discardPrepared, preparedDirOf, writeRestore } from "./backups";
+import { copy, discardPrepared, preparedDirOf, writeRestore } from "./backups";
 import { findLocalTools } from "./find-etcd";
 import { LocalMachines, stopMembers } from "./machines";
 import { databaseIn, hasLog, logFilesOf, memberFolder, writeDataRelease } from "./process/member-folder";
@@ -34,6 +36,16 @@ export class LocalRestoreMachines implements RestoreMachines {
   ) {
     this.stateDir = stateDirOf(cluster.name);
     this.staging = preparedDirOf(this.stateDir);
+  }
+
+  get databaseBytes(): number {
+    const files = this.names.map((name) => databaseIn(memberFolder(this.stateDir, name).dataDir));
+    return Math.max(0, ...files.filter(existsSync).map((file) => statSync(file).size));
+  }
+
+  /** Includes former members. */
+  private get names(): string[] {
+    return [...readRecords(this.stateDir).keys()];
   }
 
   async write(restore: Restore): Promise<void> {
@@ -69,23 +81,38 @@ export class LocalRestoreMachines implements RestoreMachines {
     }
   }
 
-  async stop(): Promise<StopState[]> {
+  async stop(): ReturnType<RestoreMachines["stop"]> {
     const { cluster, stateDir, io } = this;
     await stopMembers(cluster, (name, { message }) => io.onLine(`${name}: ${message}`));
-    return [...readRecords(stateDir).keys()].map((name) =>
-      stopStateOf(logFilesOf(memberFolder(stateDir, name))),
-    );
+
+    const script = `${renderTemplate("scripts/last-revision.bash")}last_revision "$0"`;
+    const stopped = this.names.map(async (member) => {
+      const folder = memberFolder(stateDir, member);
+      const file = databaseIn(folder.dataDir);
+      const revision = parseRevision((await runProgram("bash", ["-c", script, file])).stdout);
+      return {
+        state: stopStateOf(logFilesOf(folder)),
+        database: existsSync(file) ? { member, revision } : undefined,
+      };
+    });
+    return Promise.all(stopped);
   }
 
-  databases(): ReturnType<RestoreMachines["databases"]> {
-    const all = [...readRecords(this.stateDir).keys()].map((member) => ({
-      member,
-      file: databaseIn(memberFolder(this.stateDir, member).dataDir),
-    }));
-    return Promise.resolve(all.filter(({ file }) => existsSync(file)));
+  oldDataOf({ token }: Restore): string {
+    const paths = this.names.map((name) => this.oldDataDir(name, token));
+    return paths.filter(existsSync).join(", ");
   }
 
-  async start({ token }: Restore): Promise<string[]> {
+  copyOldDatabase({ token }: Restore, { member }: { member: string }, file: string): Promise<void> {
+    const old = this.oldDataDir(member, token);
+    return copy(databaseIn(existsSync(old) ? old : memberFolder(this.stateDir, member).dataDir), file);
+  }
+
+  private oldDataDir(name: string, token: string): string {
+    return relative("", `${memberFolder(this.stateDir, name).dataDir}.before-${token}`);
+  }
+
+  async start({ token }: Restore): Promise<void> {
     const { cluster, stateDir } = this;
     const [machines, tools] = [await this.machines(), await this.tools()];
     const names = cluster.members.map(({ name }) => name);
@@ -95,11 +122,12 @@ export class LocalRestoreMachines implements RestoreMachines {
     );
     if (missing.length > 0) throw new ExternalError(`the restored data of ${joinAnd(missing)} is missing`);
     for (const [name, { kind }] of readRecords(stateDir))
-      if (!names.includes(name) && kind !== "running") machines.setDataAside(name);
+      if (!names.includes(name) && kind !== "running")
+        machines.setDataAside(name, this.oldDataDir(name, token));
     for (const name of names.filter((one) => existsSync(prepared(one)))) {
       const folder = memberFolder(stateDir, name);
       makePrivateFolder(folder.path);
-      machines.setDataAside(name);
+      machines.setDataAside(name, this.oldDataDir(name, token));
       writeDataRelease(folder, tools);
       renameSync(prepared(name), folder.dataDir);
       flushToDisk(folder.path);
@@ -110,7 +138,6 @@ export class LocalRestoreMachines implements RestoreMachines {
         machines.start({ kind: "start", member, reason: "restored" }, { withAllOthers: true }),
       ),
     );
-    return machines.oldDataDirs;
   }
 
   private tools(): Promise<EtcdTools & FoundEtcd> {

@@ -188,9 +188,9 @@ export class Fleet {
   }
 
   /** Stops a member, so that it stays stopped after a reboot. */
-  stop(host: Host): Promise<Facts> {
+  async stop(host: Host): Promise<void> {
     const units = [BACKUP_TIMER, "etcd-backup.service", "etcd-backup-copy.service", "etcd.service"];
-    return host.change(["stop_units", ...units], ["log_files"]);
+    await host.change(["stop_units", ...units]);
   }
 
   /** Removes what `up` has installed. */

@@ -117,9 +117,14 @@ export class Host {
   }
 
   /** Copies a file of the machine to a new local one that only its owner can read. */
-  async download(path: string, file: string, offsetBytes = 0): Promise<void> {
+  download(path: string, file: string, offsetBytes = 0): Promise<void> {
+    return this.receive(["send", path, offsetBytes], file);
+  }
+
+  /** Like {@link download}, for the data that a function sends. */
+  async receive(call: Call, file: string): Promise<void> {
     const { signal } = this;
-    const child = this.start([["send", path, offsetBytes]]);
+    const child = this.start([call]);
     child.stdin.end();
     const copied = pipeline(child.stdout, sentData, createWriteStream(file, { mode: 0o600 }), { signal });
     const [stderr] = await Promise.all([text(child.stderr), copied, once(child, "close", { signal })]);

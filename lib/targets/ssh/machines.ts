@@ -265,16 +265,12 @@ export class SshMachines implements Machines {
   }
 
   /** Stops all members, so that they stay stopped after a reboot. */
-  async stopAll(onStopped: (host: Host) => void): Promise<Facts[]> {
+  async stopAll(onStopped: (host: Host) => void): Promise<void> {
     const { fleet } = this;
     await Promise.allSettled(fleet.running.map((host) => this.findWay(host)));
     const leader = this.hostAt(await findLeader(this.endpoints, this.connection));
-    const stop = async (host: Host): Promise<Facts> => {
-      const facts = await fleet.stop(host);
-      onStopped(host);
-      return facts;
-    };
-    return stopLeaderLast(fleet.own, leader, (some) => allDone(some.map(stop)));
+    const stop = (host: Host): Promise<void> => fleet.stop(host).then(() => onStopped(host));
+    await stopLeaderLast(fleet.own, leader, (some) => allDone(some.map(stop)));
   }
 
   async setDataAside(memberName: string): Promise<void> {

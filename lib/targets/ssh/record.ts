@@ -10,6 +10,12 @@ import { jsonIn } from "../../common/parse-json";
 
 const backupFile = z.string().refine((name) => parseBackupName(name) !== undefined);
 
+const oldDatabase = z.object({
+  member: z.string().regex(MEMBER_NAME),
+  address: memberAddress.optional(),
+  revision: z.int().nonnegative().optional(),
+});
+
 /** Its texts become part of paths, shell commands and advice. */
 const restoreSchema = z.object({
   backup: z
@@ -22,6 +28,7 @@ const restoreSchema = z.object({
   phase: z.enum(["stopping", "switching", "done"]),
   replacesUnfinished: z.boolean().optional(),
   undo: backupFile.optional(),
+  unsaved: z.array(oldDatabase).readonly().optional(),
   undoMayLackWrites: z.boolean().optional(),
   firstUndo: backupFile.optional(),
 } satisfies Record<keyof Restore, z.ZodType>);

@@ -1,10 +1,15 @@
 import { statSync } from "node:fs";
-import { join } from "node:path";
-import { stopStateOf, type Restore, type RestoreMachines, type StopState } from "../../backups/backup";
+import {
+  parseRevision,
+  stopStateOf,
+  type OldDatabase,
+  type Restore,
+  type RestoreMachines,
+} from "../../backups/backup";
 import { restoreFlags, type Snapshot } from "../../backups/snapshot-file";
 import { unaskedMember } from "../../changes/situation";
 import { quotedCommand } from "../../common/advice";
-import { CdktfEtcdError } from "../../common/errors";
+import { CdktfEtcdError, ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
 import { dataPaths, MACHINE } from "../../rendering/machine-layout";
 import type { Fleet } from "./fleet";
@@ -12,16 +17,26 @@ import type { SshMachines } from "./machines";
 
 /** Restores members over SSH. The record of the restore is part of the cluster's record on every machine. */
 export class SshRestore implements RestoreMachines {
+  /** The fleet forgets former machines when the restore is done, but one may have the last writes. */
+  private readonly hosts: Fleet["hosts"];
+
   constructor(
     private readonly fleet: Fleet,
     private readonly machines: SshMachines,
     private readonly io: Progress,
-  ) {}
+  ) {
+    this.hosts = fleet.hosts.filter(({ failure }) => failure === undefined);
+  }
+
+  get databaseBytes(): number {
+    return Math.max(0, ...this.hosts.map((host) => this.fleet.installedOn(host).databaseBytes));
+  }
 
   async write(restore: Restore): Promise<void> {
     const { fleet, machines } = this;
+    const wasDone = fleet.record.restore?.phase === "done";
     await fleet.save({ restore });
-    if (restore.phase !== "done") return;
+    if (restore.phase !== "done" || wasDone) return;
     try {
       const { listed } = await machines.observe();
       if (machines.users !== undefined) await machines.etcd.updateUsers(listed, machines.users);
@@ -51,36 +66,40 @@ export class SshRestore implements RestoreMachines {
     await Promise.all(steps);
   }
 
-  async stop(): Promise<StopState[]> {
-    const facts = await this.machines.stopAll((host) => {
+  async stop(): ReturnType<RestoreMachines["stop"]> {
+    await this.machines.stopAll((host) => {
       if (this.fleet.installedOn(host).isRunning) this.io.onLine(`${host.label}: stopped`);
     });
-    return facts.map(({ logFiles = "" }) => stopStateOf(logFiles.split("\n")));
+
+    const stopped = this.fleet.own.map(async (host) => {
+      const { logFiles = "", revision } = await host.run([["log_files"], ["database_revision"]]);
+      const { name: member, address } = host.machine;
+      const database =
+        revision === undefined ? undefined : { member, address, revision: parseRevision(revision) };
+      return { state: stopStateOf(logFiles.split("\n")), database };
+    });
+    return Promise.all(stopped);
   }
 
-  async databases(folder: string): ReturnType<RestoreMachines["databases"]> {
-    const hosts = this.fleet.own.filter((host) => this.fleet.installedOn(host).databaseBytes > 0);
-    return Promise.all(
-      hosts.map(async (host) => {
-        const file = join(folder, host.machine.address);
-        await host.download(`${dataPaths(this.fleet.cluster.dataDir).dataDir}/member/snap/db`, file);
-        return { member: host.machine.name, file };
-      }),
-    );
+  oldDataOf({ token }: Restore): string {
+    return `${dataPaths(this.fleet.cluster.dataDir).oldDataPrefix}*.${token}.* on each machine`;
   }
 
-  async start({ token }: Restore): Promise<string[]> {
+  async copyOldDatabase({ token }: Restore, { address }: OldDatabase, file: string): Promise<void> {
+    const host = this.hosts.find(({ machine }) => machine.address === address);
+    if (host === undefined) throw new ExternalError(`${address} is not reachable`);
+    await host.receive(["send_old_database", token], file);
+  }
+
+  async start({ token }: Restore): Promise<void> {
     const { machines, fleet, io } = this;
     await machines.stageEtcd();
     // No member starts before all have the new data.
-    const oldData = await Promise.all(
+    await Promise.all(
       fleet.own.map(async (host) => {
-        const { moved } = await host.change(
-          fleet.wanted.includes(host) ? ["switch_data", token] : ["set_data_aside"],
-        );
-        if (moved === undefined) return [];
-        io.onLine(`${host.label}: moved its data to ${moved}`);
-        return [`${moved} on ${host.label}`];
+        const action = fleet.wanted.includes(host) ? "switch_data" : "set_data_aside";
+        const { moved } = await host.change([action, token]);
+        if (moved !== undefined) io.onLine(`${host.label}: moved its data to ${moved}`);
       }),
     );
     const members = fleet.cluster.members.map(({ name, peerUrl }) => unaskedMember(name, peerUrl));
@@ -90,6 +109,5 @@ export class SshRestore implements RestoreMachines {
         machines.start({ kind: "start", member: name, reason: "restored" }, { withAllOthers: true }),
       ),
     );
-    return oldData.flat();
   }
 }

@@ -4,6 +4,7 @@
  */
 import { beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { MACHINE } from "../../../lib/rendering/machine-layout";
+import { FILL_ABOVE_LIMIT } from "../../backups/fill";
 import { awsDriver } from "../../scenarios/drivers/aws";
 import { Testbed } from "../../scenarios/testbed";
 import { etcdBinaries } from "../../support/etcd";
@@ -26,7 +27,11 @@ import {
   WAIT,
 } from "./shared-lab";
 
-const DEFINITION = { members: ["a", "b", "c"], settings: {}, auth: true } as const;
+const DEFINITION = {
+  members: ["a", "b", "c"],
+  settings: { quotaBackendBytes: "256MiB" },
+  auth: true,
+} as const;
 const NAMES = ["etcd-0", "etcd-1", "etcd-2"];
 
 let lab: Lab;
@@ -121,7 +126,7 @@ describe("scenarios on AWS", IN_LAB, () => {
     const before = instanceIds(lab);
     await bed.edit({
       members: ["a", "b", "c", "d"],
-      settings: { authToken: "jwt,pub-key=/missing.pub,sign-method=RS256" },
+      settings: { ...DEFINITION.settings, authToken: "jwt,pub-key=/missing.pub,sign-method=RS256" },
     });
     expect(await bed.fails(["up", "--yes", "--timeout", "20s"])).toContain("timed out");
     // The new machine adds itself as a learner.
@@ -131,6 +136,26 @@ describe("scenarios on AWS", IN_LAB, () => {
     expect(await memberList(lab)).toEqual(NAMES);
     expect(instanceIds(lab)).toEqual(before);
     await expectNoLoss(lab, load);
+  });
+
+  test("roll and restore: keep every write of a large database, the last ones in the undo", async () => {
+    await shell(lab, "etcd-0", FILL_ABOVE_LIMIT);
+    const load = await startLoad(lab);
+    expect(await succeeds(lab.change("roll", "etcd-1"))).toContain("may pause");
+    await expectNoLoss(lab, load);
+
+    const backup = await hourlyBackup(lab);
+    const output = await succeeds(lab.change("restore", "--from", backup));
+    expect(output.match(/restored cluster demo|uploaded its database/g)).toEqual([
+      "restored cluster demo",
+      "uploaded its database",
+    ]);
+    await expectRestored(lab, load, backup);
+
+    const [, restoredRevision, undo = ""] = /revision is now (\d+)[^]*to undo.* --from (\S+)/.exec(output)!;
+    await succeeds(lab.change("restore", "--from", undo));
+    const replaced = load.acknowledged.filter(({ revision }) => revision < Number(restoredRevision));
+    expect((await load.check(replaced)).problems, "lost write").toEqual([]);
   });
 
   test("up: refuses a quota below the size of the database", async () => {

@@ -1,5 +1,10 @@
 /** Runs the real sequence of `restore` against the model. */
-import { backupName, type Restore, type RestoreMachines, type StopState } from "../../../lib/backups/backup";
+import {
+  backupName,
+  type OldDatabase,
+  type Restore,
+  type RestoreMachines,
+} from "../../../lib/backups/backup";
 import { restore, type RestoreIo, type RestoreRequest } from "../../../lib/backups/restore";
 import type { RestoreContext } from "../../../lib/backups/review";
 import { DamagedSnapshotError, type Snapshot } from "../../../lib/backups/snapshot-file";
@@ -24,6 +29,8 @@ const snapshotOf = (file: string, revision: number): Snapshot => ({
 export class Restores {
   /** The new data directories, by token and member. */
   prepared = new Map<string, Data>();
+  /** The old data directories, by token and member. */
+  readonly oldData = new Map<string, Data>();
   /** The name of the backup from which each cluster was restored. */
   readonly sources = new Map<Cluster, string>();
   /** For each restore that has moved data aside, the highest revision on the members' disks before that. */
@@ -49,6 +56,13 @@ const readableDisks = ({ hosts }: Network): Host[] =>
   [...hosts.values()].filter(({ disk }) => disk !== undefined && disk.isDamaged !== true);
 
 class ModelRestoreMachines implements RestoreMachines {
+  readonly databaseBytes = 1;
+  /** The database in the temporary folder. */
+  copy: Data | undefined;
+  /** Whether this run has stored a snapshot of a member with a quorum. */
+  hasLiveUndo = false;
+  /** Whether clients wait for the start, and nothing justifies a delay. */
+  mustHurry = false;
   private readonly project: Project;
   private readonly network: Network;
 
@@ -77,7 +91,7 @@ class ModelRestoreMachines implements RestoreMachines {
     }
   }
 
-  async stop({ token }: Restore): Promise<StopState[]> {
+  async stop({ token, revision }: Restore): ReturnType<RestoreMachines["stop"]> {
     const { project, network, restores } = this;
     for (const host of network.running)
       await this.run.read(`stop ${host.name}`, () => {
@@ -85,18 +99,28 @@ class ModelRestoreMachines implements RestoreMachines {
           throw new Violation(`${host.name} is stopped before all members have the new data`);
         host.process = undefined;
       });
-    return [...network.hosts.values()].map(({ disk }) => (disk === undefined ? "no-data" : "clean"));
+    this.mustHurry = this.hasLiveUndo && network.current!.revision < revision;
+    // The damage may be in pages that the machine does not read for the revision.
+    return [...network.hosts.values()].map(({ name, disk }, index) => ({
+      state: disk === undefined ? "no-data" : "clean",
+      database: disk && { member: name, revision: disk.isDamaged && index % 2 ? undefined : disk.revision },
+    }));
   }
 
-  databases(): ReturnType<RestoreMachines["databases"]> {
-    return this.run.read("copy the databases", () =>
-      [...this.network.hosts.values()].flatMap(({ name, disk }) =>
-        disk ? { member: name, file: JSON.stringify(disk, ["revision", "isDamaged"]) } : [],
-      ),
-    );
+  oldDataOf({ token }: Restore): string {
+    return `data.before-${token}`;
   }
 
-  async start({ token }: Restore): Promise<string[]> {
+  copyOldDatabase({ token }: Restore, { member }: OldDatabase): Promise<void> {
+    return this.run.read(`copy the database of ${member}`, () => {
+      if (this.mustHurry) throw new Violation("a database is copied before the restore is reported");
+      const data = this.restores.oldData.get(`${token}/${member}`) ?? this.network.host(member).disk;
+      if (data === undefined) throw new ExternalError(`the database of ${member} is gone`);
+      this.copy = { ...data };
+    });
+  }
+
+  async start({ token }: Restore): Promise<void> {
     const { project, network, restores, run } = this;
     const { members } = project.definition;
     const preparedFor = (name: string): Data | undefined => restores.prepared.get(`${token}/${name}`);
@@ -121,7 +145,6 @@ class ModelRestoreMachines implements RestoreMachines {
     const machines = new ModelMachines(project, run);
     await machines.save(members.map((name) => unaskedMember(name, peerUrlOf(name))));
     for (const member of members) await machines.start({ member, kind: "start" });
-    return [];
   }
 
   private setAside(host: Host, token: string): Promise<void> {
@@ -131,27 +154,29 @@ class ModelRestoreMachines implements RestoreMachines {
       if (!restores.replaced.some((one) => one.token === token)) {
         const revision = Math.max(0, ...readableDisks(network).map(({ disk }) => disk!.revision));
         const undo = project.backups.find((one) => backupName(one) === project.restore?.undo);
-        if ((undo?.revision ?? 0) < revision)
+        const isPending = project.restore?.unsaved?.some((one) => one.revision === revision) === true;
+        if ((undo?.revision ?? 0) < revision && (undo === undefined || !isPending))
           throw new Violation(`lost write: no undo has revision ${revision}`);
         restores.replaced.push({ token, revision });
         restores.isMixed = true;
       }
+      if (host.disk !== undefined) restores.oldData.set(`${token}/${host.name}`, host.disk);
       host.disk = undefined;
       if (host.folder !== undefined) host.folder.dataRelease = undefined;
     });
   }
 }
 
-function ioOf(project: Project, run: Run): RestoreIo {
+function ioOf(project: Project, run: Run, machines: ModelRestoreMachines): RestoreIo {
   const { network } = project;
   const presentRevision = (): number =>
     Math.max(
       0,
       ...network.running.map(({ name, process }) => (responder(network, name) ? process!.data.revision : 0)),
     );
-  const readDatabase = (copy: string, label: string): Promise<Snapshot> =>
+  const readDatabase = (_: string, label: string): Promise<Snapshot> =>
     run.read(`read ${label}`, () => {
-      const { revision, isDamaged } = JSON.parse(copy) as Pick<Data, "revision" | "isDamaged">;
+      const { revision, isDamaged } = machines.copy!;
       if (isDamaged === true) throw new DamagedSnapshotError(label, "cannot open it");
       return snapshotOf(label, revision);
     });
@@ -164,7 +189,8 @@ function ioOf(project: Project, run: Run): RestoreIo {
     );
   };
   return {
-    mkdtempSync: (() => "memory") as never,
+    temporaryFile: () => "memory",
+    requireTemporarySpace: () => undefined,
     rmSync: () => undefined,
     fetchSnapshot: (backup) =>
       run.read("fetch the backup", () => snapshotOf(backupName(backup), backup.revision)),
@@ -173,11 +199,18 @@ function ioOf(project: Project, run: Run): RestoreIo {
       run.read("ask the members", () => {
         const revision = presentRevision();
         if (revision === 0) throw new ExternalError("no member responds");
-        return [{ client: undefined as never, name: "any", release: "3.6.0", revision, hasQuorum: true }];
+        const hasQuorum = network.isServing(network.current!);
+        return [
+          { client: undefined as never, name: "any", release: "3.6.0", revision, sizeBytes: 1, hasQuorum },
+        ];
       }),
-    takeBackup: ({ revision }, kind) => run.read("take a backup", () => addBackup(project, kind, revision)),
-    readStatus: readDatabase,
-    unpack: readDatabase,
+    takeBackup: ({ revision, hasQuorum }, kind) =>
+      run.read("take a backup", () => {
+        machines.hasLiveUndo = hasQuorum;
+        return addBackup(project, kind, revision);
+      }),
+    checkSnapshot: readDatabase,
+    unpack: notModelled,
     storeSnapshot: ({ revision, label }, { kind }) =>
       run.read(`store ${label}`, () => addBackup(project, kind, revision)),
     untilServing: async (revision) => {
@@ -191,9 +224,10 @@ function ioOf(project: Project, run: Run): RestoreIo {
 export function runRestore(restores: Restores, run: Run, request: RestoreRequest): Promise<Restore> {
   const { project } = restores;
   const release = project.definition.settings["etcd.release"]!;
+  const machines = new ModelRestoreMachines(restores, run);
   return restore(request, project.restore, {
-    io: ioOf(project, run),
-    machines: new ModelRestoreMachines(restores, run),
+    io: ioOf(project, run, machines),
+    machines,
     store: storeOf(project),
     cluster: {
       name: "demo",
@@ -202,7 +236,11 @@ export function runRestore(restores: Restores, run: Run, request: RestoreRequest
     tools: { release } as RestoreContext["tools"],
     folder: "memory",
     signal: run.signal,
-    onLine: run.onLine,
+    onLine(line) {
+      if (line.startsWith("restored cluster") && project.restore?.phase === "done")
+        machines.mustHurry = false;
+      run.onLine(line);
+    },
     timeoutMs: TIMEOUT_MS,
     confirm: () => Promise.resolve(),
     operator: notModelled,

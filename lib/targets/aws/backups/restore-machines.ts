@@ -1,8 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
-import { join } from "node:path";
-import { stopStateOf, type Restore, type RestoreMachines, type StopState } from "../../../backups/backup";
-import { compress, type Snapshot } from "../../../backups/snapshot-file";
+import { parseRevision, stopStateOf, type Restore, type RestoreMachines } from "../../../backups/backup";
+import { withCompressed, type Snapshot } from "../../../backups/snapshot-file";
 import { stopLeaderLast } from "../../../changes/stop-all";
 import { replyKeys, RESTORE_KEYS, RESTORE_POLL_SECONDS } from "../../../cluster/bucket";
 import { initialCluster } from "../../../cluster/cluster";
@@ -45,8 +44,9 @@ interface Request {
 interface Reply {
   readonly id: string;
   readonly error?: string;
-  /** Revision of a stopped member's database. */
-  readonly revision?: number;
+  readonly databaseBytes?: unknown;
+  /** Output of `last_revision`, if the stopped member has a database. */
+  readonly revision?: unknown;
   /** Paths of the files of a stopped member's write-ahead log. */
   readonly logFiles?: unknown;
 }
@@ -56,10 +56,9 @@ const PING_TIMEOUT_MS = (RESTORE_POLL_SECONDS + 15) * 1000;
 
 /** Restores the deployed members in place. Their machines read each step from the bucket, and reply there. */
 export class AwsRestoreMachines implements RestoreMachines {
+  databaseBytes = 0;
   private readonly bucket: BucketClient;
   private haveResponded = false;
-  /** The stopped members, ordered by revision. */
-  private newestFirst: readonly { readonly name: string; readonly restore: Restore }[] = [];
 
   constructor(
     private outputs: ClusterOutputs,
@@ -84,7 +83,7 @@ export class AwsRestoreMachines implements RestoreMachines {
     await this.options.checkLock();
     // Members cannot read the backups, which contain keys that have been deleted since.
     if (snapshot.isDefragmented === true)
-      await this.bucket.upload(await compress(snapshot, this.io.signal), RESTORE_KEYS.backup);
+      await withCompressed(snapshot, this.io.signal, (file) => this.bucket.upload(file, RESTORE_KEYS.backup));
     else await this.bucket.copy(objectOf(restore.backup), RESTORE_KEYS.backup);
     try {
       await this.complete(await this.send("prepare", restore, { sizeBytes: statSync(snapshot.file).size }));
@@ -95,33 +94,41 @@ export class AwsRestoreMachines implements RestoreMachines {
     }
   }
 
-  async stop(restore: Restore): Promise<StopState[]> {
+  async stop(restore: Restore): ReturnType<RestoreMachines["stop"]> {
     const { members } = this.outputs;
     const endpoint = await this.options.findLeader?.();
     const leader = members.find((member) => member.endpoint === endpoint);
     const replies = await stopLeaderLast(members, leader, async (some) => [
       ...(await this.complete(await this.send("stop", restore, { members: some.map(({ name }) => name) }))),
     ]);
-    this.newestFirst = replies
-      .flatMap(([name, { revision }]) => (typeof revision === "number" ? [{ name, revision, restore }] : []))
-      .toSorted((a, b) => b.revision - a.revision);
-    return replies.map(([, { logFiles }]) => stopStateOf([logFiles].flat().map(String)));
+    return replies.map(([member, { logFiles, revision }]) => ({
+      state: stopStateOf([logFiles].flat().map(String)),
+      database: revision === undefined ? undefined : { member, revision: parseRevision(revision) },
+    }));
   }
 
-  async databases(folder: string, unwanted: readonly string[]): Promise<{ member: string; file: string }[]> {
-    const newest = this.newestFirst.find(({ name }) => !unwanted.includes(name));
-    if (newest === undefined) return [];
-    const { name, restore } = newest;
-    const file = join(folder, `${name}.db`);
-    await this.complete(await this.send("upload", restore, { members: [name] }));
-    await this.bucket.download({ key: replyKeys({ name }).database }, file, { decompress: true });
-    return [{ member: name, file }];
+  oldDataOf({ token }: Restore): string {
+    return `${MACHINE.dataDir}.before-${token} on each machine`;
   }
 
-  async start(restore: Restore): Promise<string[]> {
+  async copyOldDatabase(restore: Restore, { member: name }: { member: string }, file: string): Promise<void> {
+    await this.ensureMachines(restore);
+    const request = await this.send("upload", restore, { members: [name] });
+    try {
+      await this.complete(request);
+      await this.bucket.download({ key: replyKeys({ name }).database }, file, { decompress: true });
+    } finally {
+      // The machine would repeat the request after each boot. This client also works after Ctrl-C.
+      if (restore.phase === "done") {
+        await this.options.checkLock();
+        await this.deleteCopiesAnd(RESTORE_KEYS.request, new BucketClient(this.outputs.aws!));
+      }
+    }
+  }
+
+  async start(restore: Restore): Promise<void> {
     await this.ensureMachines(restore);
     await this.complete(await this.send("start", restore));
-    return [`${MACHINE.dataDir}.before-${restore.token} on each machine`];
   }
 
   /** Starts the members with the data that they had. No member may have switched to the new data. */
@@ -143,9 +150,9 @@ export class AwsRestoreMachines implements RestoreMachines {
     await this.deleteCopiesAnd(RESTORE_KEYS.request);
   }
 
-  private async deleteCopiesAnd(last: string): Promise<void> {
+  private async deleteCopiesAnd(last: string, bucket = this.bucket): Promise<void> {
     const databases = this.outputs.members.map((member) => replyKeys(member).database);
-    for (const key of [RESTORE_KEYS.backup, ...databases, last]) await this.bucket.delete(key);
+    for (const key of [RESTORE_KEYS.backup, ...databases, last]) await bucket.delete(key);
   }
 
   private async ensureMachines(restore: Restore): Promise<void> {
@@ -213,6 +220,7 @@ export class AwsRestoreMachines implements RestoreMachines {
         if (reply.error !== undefined)
           throw new ExternalError(`${name}: step ${step} failed: ${reply.error}`);
         replies.set(name, reply);
+        this.databaseBytes = Math.max(this.databaseBytes, Number(reply.databaseBytes) || 0);
         onLine(`${name}: ${STEPS[step]}`);
       }
       return silent().length === 0;

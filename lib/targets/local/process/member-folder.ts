@@ -112,11 +112,12 @@ const timestamp = (): string => new Date().toISOString().slice(0, 19).replaceAll
 /**
  * Moves data away that etcd cannot start with.
  *
+ * @param to the new path. @default - one with the time
  * @returns the new path; undefined if the member has no data
  */
-export function setDataAside(folder: MemberFolder): string | undefined {
+export function setDataAside(folder: MemberFolder, to?: string): string | undefined {
   if (!hasData(folder)) return undefined;
-  const first = `${folder.dataDir}-${timestamp()}`;
+  const first = to ?? `${folder.dataDir}-${timestamp()}`;
   let path = first;
   for (let count = 2; existsSync(path); count += 1) path = `${first}-${count}`;
   renameSync(folder.dataDir, path);

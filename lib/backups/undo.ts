@@ -1,0 +1,151 @@
+/** Saves the data that a restore replaces: a live snapshot first, and then the database of a stopped member. */
+import { rmSync } from "node:fs";
+import { EndpointProblem } from "../client";
+import { minorVersion, PINNED_RELEASES } from "../cluster/etcd-release";
+import { commandFor } from "../common/advice";
+import { reasonOf } from "../common/messages";
+import { backupName, parseBackupName, type OldDatabase, type Restore } from "./backup";
+import type { RestoreContext } from "./review";
+import { checkSnapshot, DamagedSnapshotError, isNewerThanTools, temporaryFile } from "./snapshot-file";
+import { backupTime, sourceMembers, storeSnapshot, takeBackup } from "./take";
+
+/** A simulation replaces these with a model. */
+export const UNDO_IO = { temporaryFile, rmSync, checkSnapshot, storeSnapshot, sourceMembers, takeBackup };
+type Context = RestoreContext & { readonly io: typeof UNDO_IO };
+
+export interface RunningState extends Pick<Restore, "undo"> {
+  /** Names of the members whose data must not become the undo. */
+  readonly corrupt: readonly string[];
+  /** Whether the undo is from a member with a quorum, so that it lacks only later writes. @default false */
+  readonly isCurrent?: boolean;
+}
+
+/** @returns -1 without an undo */
+export const revisionOf = (undo: Restore["undo"]): number => parseBackupName(undo ?? "")?.revision ?? -1;
+
+/** A database whose revision is unknown may be the newest one. */
+const rankOf = ({ revision = Number.MAX_SAFE_INTEGER }: OldDatabase): number => revision;
+
+/** The databases that may have writes which the undo lacks, newest first. */
+export function newerThan({ undo, corrupt }: RunningState, databases: readonly OldDatabase[]): OldDatabase[] {
+  return databases
+    .filter((database) => !corrupt.includes(database.member) && rankOf(database) > revisionOf(undo))
+    .sort((a, b) => rankOf(b) - rankOf(a));
+}
+
+export function saveRunningState(context: Context): Promise<RunningState> {
+  return context.withClient(async (client) => {
+    const [member, ...others] = await context.io.sourceMembers(client);
+    const corrupt = member.isSuspect ? [] : others.flatMap(({ name, isSuspect }) => (isSuspect ? name : []));
+
+    try {
+      const name = backupName(await context.io.takeBackup(member, "before-restore", context));
+      context.onLine(`saved the present state as ${name}`);
+      return { undo: name, corrupt, isCurrent: member.hasQuorum };
+    } catch (error) {
+      // Damage may be the reason for the restore, and a login with a password needs a quorum.
+      const isExpected =
+        error instanceof DamagedSnapshotError || (error instanceof EndpointProblem && !member.hasQuorum);
+      if (!isExpected) throw error;
+      context.onLine(`warning: cannot save the state of ${member.name}: ${error.message}`);
+      return { corrupt };
+    }
+  });
+}
+
+/**
+ * Stores the newest usable database of `record.unsaved` as the undo.
+ *
+ * @returns the record with this undo, which the caller has to write
+ * @throws if the undo lacks writes of a database that is not damaged
+ */
+export async function saveFinalState(
+  { unsaved = [], ...record }: Restore,
+  context: Context,
+): Promise<Restore> {
+  const { io, machines } = context;
+  let { undo } = record;
+  const isMissing = (database: OldDatabase): boolean => rankOf(database) > revisionOf(undo);
+  const failedCopies = new Map<OldDatabase, unknown>();
+
+  for (const database of unsaved) {
+    if (!isMissing(database)) break;
+    const file = io.temporaryFile(context);
+    try {
+      context.onStep?.(`copying the database of ${database.member}`);
+      await machines.copyOldDatabase(record, database, file).catch((error: unknown) => {
+        failedCopies.set(database, error);
+        throw error;
+      });
+      undo = await saveDatabase(file, database, { ...record, undo }, context);
+    } catch (error) {
+      context.signal.throwIfAborted();
+      if (!(error instanceof DamagedSnapshotError || failedCopies.has(database))) throw error;
+      context.onLine(`warning: ${reasonOf(error)}`);
+    } finally {
+      io.rmSync(file, { force: true });
+    }
+  }
+
+  for (const [database, error] of failedCopies) if (isMissing(database)) throw error;
+  const lacksWrites = unsaved.some(({ revision = -1 }) => revision > revisionOf(undo));
+  return { ...record, undo, undoMayLackWrites: lacksWrites || record.undoMayLackWrites };
+}
+
+/** @returns the new undo, or that of the record if the database is not newer */
+async function saveDatabase(
+  file: string,
+  { member }: OldDatabase,
+  record: Restore,
+  context: Context,
+): Promise<Restore["undo"]> {
+  const { io, tools } = context;
+  const snapshot = await io.checkSnapshot(file, `the database of ${member}`, context);
+  if (snapshot.revision <= revisionOf(record.undo)) return record.undo;
+  // Without an old data directory, the machine has sent the restored data.
+  if (record.phase !== "stopping" && snapshot.revision >= record.revision) {
+    throw new DamagedSnapshotError(snapshot.label, "its old data directory is missing");
+  }
+
+  // The restore may return to an older release, whose tools these are.
+  const known = [parseBackupName(record.undo ?? "")?.release, snapshot.version];
+  const release = known.find((version) => isNewerThanTools(version, tools)) ?? tools.release;
+  const facts = { kind: "before-restore", time: backupTime(), member, release } as const;
+  const undo = backupName(await io.storeSnapshot(snapshot, facts, context));
+  context.onLine(`saved the final state of ${member} as ${undo}`);
+  return undo;
+}
+
+/** How to undo a restore, and where to find the writes that the undo lacks. */
+export function undoAdvice(record: Restore, context: Context): string[] {
+  const { undo, firstUndo, undoMayLackWrites = false } = record;
+  const lines = undo === undefined ? [] : [`to undo this, ${howToRestore(undo, context)}`];
+
+  lines.push(...laterWrites(record, context));
+  if (undo !== undefined && undoMayLackWrites) {
+    lines.push(
+      `warning: the undo may lack the last writes, because members were killed or damaged; the write-ahead logs in the old data directories have them: ${context.machines.oldDataOf(record)}`,
+    );
+  }
+  if (firstUndo !== undefined) {
+    lines.push(`to undo the unfinished restore as well, ${howToRestore(firstUndo, context)}`);
+  }
+  return lines;
+}
+
+/** @returns one line until the final state is saved, and none after that */
+export function laterWrites(record: Restore, { machines }: Context): string[] {
+  if (!record.unsaved?.length) return [];
+  return [`the writes after ${record.undo} are in the old data directories: ${machines.oldDataOf(record)}`];
+}
+
+function howToRestore(name: string, { cluster, tools }: Context): string {
+  const run = `run: ${commandFor("restore")} --from ${name}`;
+  const { release = tools.release } = parseBackupName(name) ?? {};
+  if (!isNewerThanTools(release, tools)) return run;
+  // The version of a file format is not that of a patch release.
+  const pinned = PINNED_RELEASES.find((one) => minorVersion(one) === minorVersion(release));
+  const wanted = release.endsWith(".0") ? (pinned ?? release) : release;
+  const hasPath = cluster.target === "local" && cluster.local.etcdPath !== undefined;
+  return `set etcd.release to ${wanted}${hasPath ? " and local.etcdPath to its binary" : ""}, then ${run}`;
+}

@@ -1,0 +1,44 @@
+import type { Progress } from "./print";
+
+/** Just above the 10 s at which downloads and Terraform report their own progress. */
+const MAX_SILENCE_MS = 11_000;
+
+export interface StepProgress extends Progress {
+  /** Names the work that begins, such as `checking the backup`. Without a name, the heartbeat pauses. */
+  readonly onStep?: ((step?: string) => void) | undefined;
+}
+
+interface Asking {
+  readonly ask?: (question: string, expected?: string) => Promise<void>;
+}
+
+/** Prints the current step whenever `work` has been silent for too long, except during a question. */
+export async function withHeartbeat<Io extends StepProgress & Asking, T>(
+  io: Io,
+  work: (io: Io & StepProgress) => Promise<T>,
+): Promise<T> {
+  if (io.onStep !== undefined) return work(io);
+
+  let step: string | undefined;
+  let beganMs = 0;
+  let isAsking = false;
+  const timer = setInterval(() => {
+    const seconds = Math.round((performance.now() - beganMs) / 1000);
+    if (step !== undefined && !isAsking) io.onLine(`still ${step} (${seconds} s)`);
+  }, MAX_SILENCE_MS);
+
+  return work({
+    ...io,
+    onLine(line: string) {
+      timer.refresh();
+      io.onLine(line);
+    },
+    onStep(name) {
+      [step, beganMs] = [name, performance.now()];
+    },
+    async ask(question: string, expected?: string) {
+      isAsking = true;
+      await io.ask!(question, expected).finally(() => (isAsking = false));
+    },
+  }).finally(() => clearInterval(timer));
+}

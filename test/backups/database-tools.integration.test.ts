@@ -1,0 +1,95 @@
+import { chmodSync, copyFileSync, truncateSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { parseRevision } from "../../lib/backups/backup";
+import { drill } from "../../lib/backups/drill";
+import { unpack } from "../../lib/backups/snapshot-file";
+import { ClusterClient } from "../../lib/client";
+import * as programs from "../../lib/common/run-program";
+import { renderTemplate } from "../../lib/rendering/template";
+import { BackupProject, TEST_MS } from "./backup-project";
+import { fill } from "./fill";
+
+const { runProgram } = programs;
+
+async function lastRevision(file: string): Promise<number | undefined> {
+  const script = `set -euo pipefail\n${renderTemplate("scripts/last-revision.bash")}echo "$(last_revision "$0")"`;
+  const { stdout, failure } = await runProgram("bash", ["-c", script, file]);
+  expect(failure).toBeUndefined();
+  return parseRevision(stdout);
+}
+
+test(
+  "last_revision: agrees with etcd, and prints nothing for a damaged file",
+  { timeout: TEST_MS },
+  async () => {
+    const project = await BackupProject.create({ members: 1 });
+    const file = join(project.cli.folder, "copy.db");
+    await project.run("up");
+    const client = ClusterClient.open({ ...project.connection(), callTimeoutMs: 60_000 });
+    onTestFinished(() => client.close());
+    const member = client.all[0]!;
+    const revision = async () =>
+      Number((await member.call(({ maintenance }, call) => maintenance.status(call))).header.revision);
+    const expectSame = async (): Promise<void> => {
+      await project.etcdctl(`snapshot save ${file}`);
+      expect(await lastRevision(file)).toBe(await revision());
+    };
+
+    await project.etcdctl("put a 1");
+    await expectSame();
+
+    // Small buckets are stored in their parent, which then needs several pages.
+    await member.call(async ({ auth, leaseClient }, call) => {
+      await auth.roleAdd({ name: "r".repeat(480) }, call);
+      await auth.userAdd({ name: "u".repeat(480), options: { no_password: true } }, call);
+      for (let count = 0; count < 25; count += 1) await leaseClient.leaseGrant({ TTL: 3600 }, call);
+    });
+    await expectSame();
+
+    await fill(member, 5000, 1000);
+    await project.etcdctl("del a");
+    await expectSame();
+
+    const last = await revision();
+    await project.run("down");
+    copyFileSync(join(project.cli.memberFolder("etcd-0").dataDir, "member/snap/db"), file);
+    expect(await lastRevision(file)).toBe(last);
+    for (const bytes of [8192, 2 ** 24, 10, 0, 2 ** 24]) {
+      truncateSync(file, bytes);
+      expect(await lastRevision(file)).toBeUndefined();
+    }
+  },
+);
+
+test("backups: a tool that times out neither proves a backup nor calls it damaged", async () => {
+  const project = await BackupProject.create({ members: 1 });
+  const { folder, etcd } = project.cli;
+  await project.run("up");
+  const backup = project.pathOf(await project.take());
+  const hanging = join(folder, "hanging");
+  await project.cli.write("hanging", "#!/bin/sh\nexec sleep 600\n");
+  chmodSync(hanging, 0o755);
+  const workspace = (tool: object) => ({
+    tools: { ...etcd, etcdutl: etcd.etcdutl!, ...tool },
+    folder,
+    signal: new AbortController().signal,
+    onLine: () => undefined,
+  });
+  // The real limit is an hour.
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(programs, "runProgram").mockImplementation((file, args, options) =>
+    runProgram(file, args, file === hanging ? { ...options, timeoutMs: 100 } : options),
+  );
+  const timeout = AbortSignal.timeout(100);
+  vi.spyOn(AbortSignal, "timeout").mockReturnValue(timeout);
+
+  await expect(unpack(backup, "it", workspace({ etcdutl: hanging }))).rejects.toThrow(
+    /^cannot check it .*timed out/,
+  );
+  const snapshot = await unpack(backup, "it", workspace({}));
+  await expect(drill(snapshot, workspace({ etcdutl: hanging }))).rejects.toThrow(
+    /^cannot restore it: timed out/,
+  );
+  await expect(drill(snapshot, workspace({ etcd: hanging }))).rejects.toThrow(/^cannot load it: timed out/);
+});
