@@ -2,6 +2,7 @@ import Table from "cli-table3";
 import { cpus } from "node:os";
 import { benchBackup } from "./backup";
 import { benchDeadMembers } from "./dead-members";
+import { benchLarge } from "./large/steps";
 import { benchRestore } from "./restore";
 import { benchRoll } from "./roll";
 import { benchServices } from "./services";
@@ -31,14 +32,18 @@ const benches: Readonly<Record<string, () => string[][] | Promise<string[][]>>> 
 /**
  * Prints the results as a table.
  *
- * @param names groups to run; all by default
+ * @param names groups to run; all except `large` by default
  */
 async function main(names: readonly string[]): Promise<void> {
+  if (names.join() === "large") return benchLarge();
+
   const table = new Table({ head: ["measured", "median", "compared with"], style: { head: [], border: [] } });
   for (const name of names.length === 0 ? Object.keys(benches) : names) {
     const bench = benches[name];
     if (bench === undefined)
-      throw new Error(`unknown group ${name}; groups are ${Object.keys(benches).join(", ")}`);
+      throw new Error(
+        `unknown group ${name}; groups are ${Object.keys(benches).join(", ")}, or large by itself`,
+      );
     table.push(...(await bench()));
   }
   process.stdout.write(

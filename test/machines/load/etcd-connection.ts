@@ -15,13 +15,13 @@ const CALL_TIMEOUT_MS = 2000;
  * A client for one endpoint, with one attempt per call. It does not use the project's own client, so that a bug there
  * cannot hide lost writes.
  */
-export function connect(endpoint: string, tls: TlsFiles | undefined): Etcd3 {
+export function connect(endpoint: string, tls: TlsFiles | undefined, timeoutMs = CALL_TIMEOUT_MS): Etcd3 {
   const { Etcd3 } = lazyRequire("etcd3") as typeof import("etcd3");
   const { noop } = lazyRequire("cockatiel") as typeof import("cockatiel");
   return new Etcd3({
     hosts: endpoint,
     // A function, because the deadline is an absolute time.
-    defaultCallOptions: () => ({ deadline: Date.now() + CALL_TIMEOUT_MS }),
+    defaultCallOptions: () => ({ deadline: Date.now() + timeoutMs }),
     // By default, etcd3 retries writes after a timeout: https://github.com/microsoft/etcd3#usage
     faultHandling: { host: () => noop, global: noop },
     grpcOptions: {

@@ -11,7 +11,7 @@ const TIMEOUT_MS = 600_000;
 const POLL_MS = 100;
 const SHOWN_FAILURES = 5;
 
-export interface WriteLoadOptions {
+export interface WriteLoadOptions extends Omit<WriteOptions, "prefix"> {
   /** Endpoints of all members. */
   readonly endpoints: readonly string[];
   /** @default - plain HTTP */
@@ -26,10 +26,15 @@ export class WriteLoad {
   private readonly wrap: Wrap;
   private options: WriteOptions;
 
-  constructor({ endpoints, tls, wrap = (words) => words }: WriteLoadOptions) {
+  constructor({ wrap = (words) => words, ...options }: WriteLoadOptions) {
     this.wrap = wrap;
-    this.options = { endpoints, tls, prefix: `/load/${randomUUID().slice(0, 8)}/` };
+    this.options = { ...options, prefix: `/load/${randomUUID().slice(0, 8)}/` };
     this.writer = new JsonProgram(programWords(wrap, "load/write-program.ts", this.options));
+  }
+
+  /** Acknowledged and failed writes, in the order of their responses. */
+  get records(): readonly WriteRecord[] {
+    return this.writer.lines;
   }
 
   /** In the order of their acknowledgments. */
@@ -66,10 +71,14 @@ export class WriteLoad {
   /**
    * Reads all written keys from every member, and checks them.
    * @param acknowledged the writes that must exist. Later ones may not be part of the read.
+   * @param cluster a different cluster to read from
    * @throws Error if no linearizable read succeeds in time
    */
-  async check(acknowledged: readonly AcknowledgedWrite[] = this.acknowledged): Promise<WriteCheck> {
-    const options: ReadOptions = { ...this.options, timeoutMs: TIMEOUT_MS };
+  async check(
+    acknowledged: readonly AcknowledgedWrite[] = this.acknowledged,
+    cluster?: Pick<WriteOptions, "endpoints" | "tls">,
+  ): Promise<WriteCheck> {
+    const options: ReadOptions = { ...this.options, ...cluster, timeoutMs: TIMEOUT_MS };
     const [file, ...args] = programWords(this.wrap, "load/read-program.ts", options);
     const { failure, stdout, stderr } = await runProgram(file, args, { timeoutMs: 3 * TIMEOUT_MS });
     if (failure !== undefined) throw new Error(`cannot read what the load wrote: ${failure}\n${stderr}`);

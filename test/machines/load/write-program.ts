@@ -6,6 +6,7 @@
 import { randomBytes } from "node:crypto";
 import { createInterface } from "node:readline";
 import type { Etcd3 } from "etcd3";
+import { keepConnections } from "../../../lib/client/etcd3-fixes";
 import { connect, type TlsFiles } from "./etcd-connection";
 import { Rotation } from "./rotation";
 
@@ -14,6 +15,12 @@ export interface WriteOptions {
   readonly tls?: TlsFiles | undefined;
   /** Prefix that only the keys of this load have. */
   readonly prefix: string;
+  /** @default 5 */
+  readonly writesPerSecond?: number;
+  /** @default 2000 */
+  readonly callTimeoutMs?: number;
+  /** Whether a connection is kept after a failure. At a high rate, an outage would open thousands. @default false */
+  readonly keepsConnections?: boolean;
 }
 
 interface Sent {
@@ -39,13 +46,18 @@ export type WriteRecord = AcknowledgedWrite | FailedWrite;
 const WRITES_PER_SECOND = 5;
 const VALUE_BYTES = 50;
 
-const { endpoints, tls, prefix } = JSON.parse(process.argv[2] ?? "") as WriteOptions;
+const options = JSON.parse(process.argv[2] ?? "") as WriteOptions;
+const { endpoints, tls, prefix, writesPerSecond = WRITES_PER_SECOND, keepsConnections = false } = options;
 let currentRotation = new Rotation(endpoints);
 const connections = new Map<string, Etcd3>();
 let count = 0;
 
 function connectionTo(endpoint: string): Etcd3 {
-  const connection = connections.get(endpoint) ?? connect(endpoint, tls);
+  const existing = connections.get(endpoint);
+  if (existing !== undefined) return existing;
+
+  const connection = connect(endpoint, tls, options.callTimeoutMs);
+  if (keepsConnections) keepConnections(connection);
   connections.set(endpoint, connection);
   return connection;
 }
@@ -66,7 +78,7 @@ async function write(): Promise<void> {
   } catch (error) {
     rotation.failed(endpoint, sentMs, Date.now());
     // TCP can take minutes to detect that a machine has lost power.
-    if (connections.get(endpoint) === connection) connections.delete(endpoint);
+    if (!keepsConnections && connections.get(endpoint) === connection) connections.delete(endpoint);
     print({ endpoint, sentMs, atMs: Date.now(), reason: String(error) });
   }
 }
@@ -80,4 +92,4 @@ process.noDeprecation = true;
 createInterface({ input: process.stdin })
   .on("line", (line) => (currentRotation = new Rotation(JSON.parse(line) as string[])))
   .on("close", () => process.exit());
-setInterval(() => void write(), 1000 / WRITES_PER_SECOND);
+setInterval(() => void write(), 1000 / writesPerSecond);

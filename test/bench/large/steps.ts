@@ -1,0 +1,203 @@
+import { rmSync } from "node:fs";
+import { cpus } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseBackupName } from "../../../lib/backups/backup";
+import { pollUntil } from "../../../lib/common/poll";
+import { CliProject } from "../../support/cli";
+import { LargeCluster, MEMBERS } from "./cluster";
+import { fragment } from "./data";
+import { log, runCommand, seconds } from "./programs";
+import { printAgainstIdle, printRow, Report, type Measurement } from "./report";
+import { checkUndo, newestBackup } from "./undo";
+
+const IDLE_WINDOWS = 5;
+const IDLE_MS = 3000;
+/** A restore raises the revision above this, and the load never does. */
+const RESTORED_REVISION = 1e9;
+
+/** `maintain` comes last, because it shrinks the database. */
+const STEPS = { cached, "paged-out": pagedOut, roll, "lost-member": lostMember, backup, restore, maintain };
+
+/** Times of the bare tools that several steps need. Each is measured once. */
+const bare: { saveMs?: number; restart?: { stopMs: number; startMs: number } } = {};
+
+/**
+ * Measures our commands on a large local cluster under load; see ../README.md.
+ *
+ * @throws Error at the end if a command has failed, or an acknowledged write is lost
+ */
+export async function benchLarge(): Promise<void> {
+  const sizeMB = Number(process.env["BENCH_MB"] ?? 2000);
+  if (!Number.isInteger(sizeMB) || sizeMB < 1) throw new Error("BENCH_MB must be a positive integer");
+  const names = process.env["BENCH_STEPS"]?.split(",") ?? Object.keys(STEPS);
+  const unknown = names.find((name) => !(name in STEPS));
+  if (unknown !== undefined)
+    throw new Error(`unknown step ${unknown}; steps are ${Object.keys(STEPS).join(", ")}`);
+
+  // Node warns about TLS connections to IP addresses (DEP0123).
+  process.noDeprecation = true;
+  // After Ctrl-C, the project's reaper stops its processes and deletes its folder.
+  const project = await CliProject.createKept({ name: "large" });
+  try {
+    log(`working in ${project.folder}`);
+    await runSteps(await LargeCluster.create(project, sizeMB), names);
+  } finally {
+    await project.dispose();
+    log("cleaned up");
+  }
+}
+
+async function runSteps(cluster: LargeCluster, names: readonly string[]): Promise<void> {
+  const { dbSize, version } = await cluster.clients[0]!.maintenance.status();
+  console.log(
+    `${(Number(dbSize) / 1e6).toFixed(0)} MB, etcd ${version}, Node ${process.version}, ${cpus().length} cores`,
+  );
+
+  const report = new Report(cluster);
+  for (const [name, step] of Object.entries(STEPS)) {
+    if (!names.includes(name)) continue;
+    log(`step ${name}`);
+    try {
+      // A failed command may have left members stopped.
+      if (cluster.running.length < MEMBERS) await runCommand(cluster.project, "up --yes");
+      await cluster.settle();
+      await step(cluster, report);
+    } catch (error) {
+      report.fail(`step ${name}`, [String(error)]);
+    }
+  }
+
+  await cluster.load.stop();
+  if (report.failures.length > 0) throw new Error(`the benchmark failed: ${report.failures.join("; ")}`);
+}
+
+async function cached(cluster: LargeCluster, report: Report): Promise<void> {
+  await cluster.pageIn();
+  await inspect(cluster, report, "cached");
+}
+
+async function pagedOut(cluster: LargeCluster, report: Report): Promise<void> {
+  await inspect(cluster, report, "paged out").finally(() => cluster.pageIn());
+}
+
+/** Compares the commands that change nothing with the idle cluster. */
+async function inspect(cluster: LargeCluster, report: Report, state: "cached" | "paged out"): Promise<void> {
+  const idle: Measurement[] = [];
+  while (idle.length < IDLE_WINDOWS) {
+    if (state === "paged out") await cluster.pageOut();
+    const window = await report.measure(`idle, ${state}`, () => sleep(IDLE_MS, undefined));
+    printRow(window);
+    idle.push(window);
+  }
+
+  const bareMs = await cluster.etcdctl(cluster.running, "endpoint", "health");
+  for (const command of ["verify", "up"]) {
+    if (state === "paged out") await cluster.pageOut();
+    const measured = await report.measureCommand(command, `${command}, ${state}`);
+    await report.add(measured, bareMs);
+    printAgainstIdle(measured, idle);
+  }
+}
+
+async function roll(cluster: LargeCluster, report: Report): Promise<void> {
+  const { stopMs, startMs } = (bare.restart ??= await restartFollower(cluster));
+  await report.add(await report.measureCommand("roll --all"), MEMBERS * (stopMs + startMs));
+}
+
+async function lostMember(cluster: LargeCluster, report: Report): Promise<void> {
+  const { project } = cluster;
+  bare.restart ??= await restartFollower(cluster);
+  bare.saveMs ??= await saveSnapshot(cluster);
+
+  const { member } = (await cluster.followers())[0]!;
+  await project.signal(member, "SIGKILL");
+  rmSync(project.memberFolder(member).dataDir, { recursive: true });
+  await report.add(
+    await report.measureCommand("up --yes", "up, lost member"),
+    bare.saveMs + bare.restart.startMs,
+  );
+}
+
+async function backup(cluster: LargeCluster, report: Report): Promise<void> {
+  bare.saveMs ??= await saveSnapshot(cluster);
+  await report.add(await report.measureCommand("backup take"), bare.saveMs);
+}
+
+async function restore(cluster: LargeCluster, report: Report): Promise<void> {
+  const source = await ensureBackup(cluster, report);
+  const saveMs = (bare.saveMs ??= await saveSnapshot(cluster));
+  const plain = await report.measure("stop and start", () => restartAll(cluster));
+  await report.add(plain);
+
+  const measured = await report.measureCommand(`restore --yes --from ${source}`, "restore");
+  const { code, output } = measured.command!;
+  const { acknowledged } = cluster.load;
+  if (code !== 0 && acknowledged.every(({ revision }) => revision < RESTORED_REVISION))
+    return report.add(measured);
+
+  const saved = parseBackupName(source)!.revision;
+  const replaced = acknowledged.filter(({ revision }) => revision > saved && revision < RESTORED_REVISION);
+  for (const write of replaced) report.excused.add(write);
+  const undo = await checkUndo(cluster, output, replaced).catch((error: unknown) => {
+    printRow(measured);
+    throw error;
+  });
+
+  await report.add(measured, undo.restoreMs && saveMs + MEMBERS * undo.restoreMs + plain.tookMs, undo);
+  console.log(
+    `  outage of ${seconds(measured.pauseMs)}: ${(measured.pauseMs / plain.pauseMs).toFixed(2)} × stop and start`,
+  );
+  console.log(`  the undo has ${replaced.length - undo.lost.length} of ${replaced.length} replaced writes`);
+  if (undo.problems.length > 0) report.fail("lost write in the undo", undo.problems);
+}
+
+async function maintain(cluster: LargeCluster, report: Report): Promise<void> {
+  await ensureBackup(cluster, report);
+  log("deleting half of the keys, and compacting");
+  await fragment(cluster.clients[0]!, cluster.sizeMB);
+  // The compaction has only waited for one member.
+  for (const { maintenance } of cluster.clients) {
+    const isFragmented = async (): Promise<boolean> => {
+      const { dbSize, dbSizeInUse } = await maintenance.status();
+      return Number(dbSizeInUse) < Number(dbSize) / 2;
+    };
+    await pollUntil(isFragmented, { timeoutMs: 30_000, intervalMs: 200 });
+  }
+
+  const measured = await report.measureCommand("maintain");
+  // A defragmentation copies what is in use, so a second one does the same work.
+  const defragMs = await cluster.etcdctl((await cluster.followers()).slice(0, 1), "defrag");
+  await report.add(measured, MEMBERS * defragMs);
+}
+
+async function ensureBackup(cluster: LargeCluster, report: Report): Promise<string> {
+  if (newestBackup(cluster, "regular") === undefined) await backup(cluster, report);
+  const name = newestBackup(cluster, "regular");
+  if (name === undefined) throw new Error("no backup found");
+  return name;
+}
+
+async function saveSnapshot(cluster: LargeCluster): Promise<number> {
+  const file = join(cluster.project.folder, "snapshot.db");
+  const tookMs = await cluster.etcdctl((await cluster.followers()).slice(0, 1), "snapshot", "save", file);
+  rmSync(file);
+  return tookMs;
+}
+
+async function restartFollower(cluster: LargeCluster): Promise<{ stopMs: number; startMs: number }> {
+  const members = (await cluster.followers()).slice(0, 1);
+  const beganMs = performance.now();
+  await cluster.stop(members);
+  const stoppedMs = performance.now();
+  await cluster.start(members);
+  return { stopMs: stoppedMs - beganMs, startMs: performance.now() - stoppedMs };
+}
+
+/** Stops the leader last, like a restore. Otherwise, it could wait for a stopping follower to take over. */
+async function restartAll(cluster: LargeCluster): Promise<undefined> {
+  const members = cluster.running;
+  await cluster.stop(await cluster.followers());
+  await cluster.stop(cluster.running);
+  await cluster.start(members);
+}
