@@ -531,7 +531,8 @@ aws:
   # Each member's data volume.
   # Default: 20GiB gp3, 3000 IOPS, 125 MiB/s
   dataVolume:
-    # Size in whole GiB. You can increase it while etcd is running, but not decrease it.
+    # Size in whole GiB: at least twice `etcd.settings.quotaBackendBytes`, and 4.5 times for hourly backups. You can
+    # increase it while etcd is running, but not decrease it.
     # Default: 20GiB
     size: 20GiB
 

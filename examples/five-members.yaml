@@ -15,6 +15,7 @@ aws:
   # 16 GiB of memory, because etcd maps the whole database into memory.
   instanceType: m7g.xlarge
   dataVolume:
+    # Hourly backups need 4.5 times the quota.
     size: 50GiB
   # Members get DNS names such as etcd-0.etcd.example.internal. Clients can find them with
   # etcdctl --discovery-srv etcd.example.internal

@@ -1,7 +1,7 @@
 import { EndpointProblem, type ClusterClient, type MemberClient } from "../client";
 import { failureTolerance } from "../cluster/cluster";
 import { ExternalError } from "../common/errors";
-import { humanizeBytes, joinAnd, quoteForShell } from "../common/messages";
+import { DELETE_OLD_DATA, humanizeBytes, joinAnd, quoteForShell } from "../common/messages";
 import type { ClusterConnection } from "../verification";
 import { haveSameAddress } from "../verification/addresses";
 import { humanizeDuration } from "../verification/printers/text";
@@ -106,7 +106,7 @@ function explainFullDisk(cause: unknown, name: string, status: MemberStatus): ne
     /^write (.*\/db\.tmp\.\d+): /.exec(cause.message) ?? [];
   const needed = humanizeBytes((status.dbSizeInUseBytes ?? status.dbSizeBytes) + LOG_FILE_BYTES);
   throw new ExternalError(`the disk of ${name} is full: defragmenting needs ${needed} of free space`, {
-    remedy: `on ${name}, delete the incomplete copy now: ${file}\nthen make room, and run the same command again`,
+    remedy: `on ${name}, delete the incomplete copy now: ${file}\nthen make room, and run the same command again\nto make room, ${DELETE_OLD_DATA}`,
     cause,
   });
 }

@@ -104,7 +104,11 @@ const metricsAccessKeys = keys({
  * @see https://github.com/kubernetes/kops/blob/master/pkg/model/master_volumes.go
  */
 const dataVolumeKeys = keys({
-  /** Size in whole GiB. You can increase it while etcd is running, but not decrease it. @default "20GiB" */
+  /**
+   * Size in whole GiB: at least twice `etcd.settings.quotaBackendBytes`, and 4.5 times for hourly backups. You can
+   * increase it while etcd is running, but not decrease it.
+   * @default "20GiB"
+   */
   size: volumeSize.prefault("20GiB"),
   /** IOPS, within the limits of gp3. @default 3000 */
   iops: integer({ min: 1 }).default(3000),

@@ -116,7 +116,7 @@ const backupKeys = keys({
   /** Over SSH: folder on each member's machine, ideally a network share. @default "/var/backups/etcd" */
   folder: absolutePath("/mnt/backups/etcd").default(DEFAULT_BACKUP.folder),
   /**
-   * Over SSH: how much of the folder's disk the backups may use, in percent. The latest backup is always kept.
+   * Over SSH: how much of the folder's disk hourly backups may fill, in percent. The latest backup is always kept.
    * @default 25
    */
   maxDiskPercent: integer({ min: 1, max: 100 }).default(DEFAULT_BACKUP.maxDiskPercent),

@@ -2,6 +2,10 @@
 import { getSystemErrorMap, stripVTControlCharacters } from "node:util";
 import { CdktfEtcdError, ExternalError } from "./errors";
 
+/** Advice for a member's full disk. No command deletes these files to make room. */
+export const DELETE_OLD_DATA =
+  "delete old data directories (next to the member's present one) or backups (before-*) that you no longer need";
+
 /** `a`, `a and b`, `a, b and c` */
 export function joinAnd(words: readonly string[]): string {
   return joinWith("and", words);

@@ -6,6 +6,7 @@ import type { CloudInitDefinition } from "../cluster/definition-cloud-init";
 import { evenCountWarning, zoneWarning } from "../cluster/members";
 import { outputsOf, type ClusterOutputs } from "../cluster/outputs";
 import { plainHttpWarning } from "../cluster/plain-http";
+import { dataVolumeWarning } from "../cluster/rules/sizing";
 import { pkiWarnings } from "../pki/mistakes";
 import { Account } from "./account";
 import { addAlarms } from "./alarms";
@@ -89,7 +90,7 @@ export class EtcdCluster extends Construct {
     const cluster = { ...clusterOf(this, props), stackOption: stackOption(this) };
     this.definition = cluster;
     this.endpoints = cluster.members.map(({ clientUrl }) => clientUrl);
-    this.addTlsWarnings();
+    this.addWarnings();
     useProvider(this, cluster.aws.region, props.provider);
     this.provider = props.provider;
     addDependencies(this, props.dependsOn);
@@ -227,12 +228,15 @@ export class EtcdCluster extends Construct {
     return [`the stack has another cluster with the name ${name} in ${aws.region}. Use a different name`];
   }
 
-  private addTlsWarnings(): void {
+  private addWarnings(): void {
     const { cluster } = this;
     for (const { message, remedy } of pkiWarnings(cluster))
       Annotations.of(this).addWarning(`${message}: ${remedy}`);
-    for (const warning of [plainHttpWarning(cluster), evenCountWarning(cluster), zoneWarning(cluster)])
+
+    for (const warningFor of [plainHttpWarning, evenCountWarning, zoneWarning, dataVolumeWarning]) {
+      const warning = warningFor(cluster);
       if (warning !== undefined) Annotations.of(this).addWarning(warning);
+    }
   }
 
   private addNetwork(storage: Storage, account: Account): Network {

@@ -23,6 +23,7 @@ export function renderBackupFiles(
   const isFolder = store !== "bucket";
   if (isFolder) refuseUnwritable([["etcd.backup.folder", store.folder]]);
   const program = renderTemplate("scripts/etcd-backup.sh", {
+    ...dataPaths(mountPoint),
     folder: isFolder && { path: quoteValue(store.folder), maxDiskPercent: store.maxDiskPercent },
     keys: BACKUP_KEYS,
     kept: KEPT_BACKUPS,

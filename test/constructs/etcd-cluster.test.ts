@@ -235,6 +235,18 @@ describe("EtcdCluster in a user's stack", () => {
     expect(etcd.node.metadata.filter(({ type }) => type === "@cdktf/warn")).toHaveLength(warnings);
   });
 
+  test("warns with the size that hourly backups need, if the data volume is smaller", () => {
+    const warnings = (size: `${number}GiB`, backup?: false): unknown[] => {
+      const etcd = { settings: { quotaBackendBytes: "7GiB" }, backup } as const;
+      const aws = { region: REGION, dataVolume: { size } };
+      const { node } = new EtcdCluster(userStack(), "etcd", { ...MINIMAL, tls: TLS, etcd, aws });
+      return node.metadata.filter(({ type }) => type === "@cdktf/warn").map(({ data }) => String(data));
+    };
+    expect(warnings("31GiB")).toEqual([expect.stringContaining("Increase aws.dataVolume.size to 32GiB")]);
+    expect(warnings("32GiB")).toEqual([]);
+    expect(warnings("14GiB", false)).toEqual([]);
+  });
+
   test("refuses to synthesize as HCL, which would lack checks", () => {
     const stack = userStack();
     new EtcdCluster(stack, "etcd", MINIMAL);

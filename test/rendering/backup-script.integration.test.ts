@@ -1,6 +1,5 @@
 /** The backup program with a folder that all members share. */
-import { copyFile, mkdir, mkdtemp, readdir, rm, stat, truncate, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { copyFile, mkdir, readdir, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { backupName, parseBackupName } from "../../lib/backups/backup";
@@ -11,41 +10,11 @@ import { MACHINE } from "../../lib/rendering/machine-layout";
 import { BackupProject, LONG_TIMEOUT } from "../backups/backup-project";
 import { fill } from "../backups/fill";
 import { raiseCorruptAlarm, replaceInDatabase } from "../support/corruption";
-import { defaultEtcd, etcdBinaries, type TestEtcd } from "../support/etcd";
-import { RawCluster, type RawClusterOptions } from "../support/raw-cluster";
-import { backupMachine } from "./support/backup-machine";
+import { defaultEtcd, etcdBinaries } from "../support/etcd";
+import { RETRY, setUp } from "./support/backup-cluster";
 import { isRoot, OPEN_ACL, PrivateMachine } from "./support/private-machine";
 
-/** On a busy machine, members can lose their leader for a moment. */
-const RETRY = { timeout: 120_000, interval: 200 };
-
-/** `date` with the time in $NOW. */
-const DATE = `#!/bin/sh
-case "$*" in *" -d "*) exec /bin/date -u -d "$NOW $3" "$4" ;; *) exec /bin/date -d "$NOW" "$@" ;; esac
-`;
-
 const nameAt = (time: string): string => `${time}0500Z_r1_k1_v3.6.17_etcd-9.db.gz`;
-
-async function setUp(options: Partial<RawClusterOptions> = {}) {
-  const binaries: TestEtcd = options.binaries ?? (await defaultEtcd());
-  const folder = await mkdtemp(join(tmpdir(), "etcd backups $-"));
-  onTestFinished(() => rm(folder, { recursive: true }));
-  const cluster = await RawCluster.start({ size: 1, ...options, binaries });
-  onTestFinished(() => cluster.stop());
-  const machines = await Promise.all(
-    cluster.members.map((one) => backupMachine(binaries, cluster, one, folder)),
-  );
-  for (const machine of machines) {
-    onTestFinished(() => machine.remove());
-    await machine.install("/usr/local/bin/date", DATE);
-  }
-  /** Returns all output. */
-  const run = async (commands: string, { member = 0, hour = 14 } = {}): Promise<string> => {
-    const env = { NOW: `2026-12-25 ${hour}:05 UTC`, BACKUPS: folder };
-    return (await machines[member]!.run(`exec 2>&1\n${commands}`, env)).stdout;
-  };
-  return { cluster, folder, run };
-}
 
 describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
   test("stores a private backup that etcd 3.5 and 3.6 can restore, even with a default ACL", async () => {
@@ -217,12 +186,34 @@ describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
     );
   });
 
+  test("makes room with hourly backups first, then with daily ones, then with the latest three", async () => {
+    const { run } = await setUp();
+    const order = ["24T01", "25T01", "01T00", "24T00", "25T00", "25T02", "25T03", "25T04"].map((time) =>
+      nameAt(`202612${time}`),
+    );
+    for (const count of [1, 3, 7]) {
+      const output = await run(`mount -t tmpfs -o size=100m tmpfs "$BACKUPS"; cd "$BACKUPS"
+        for FILE in ${order.join(" ")}; do head -c 1M /dev/urandom | gzip -1 >$FILE; done
+        truncate --size=${(41.5 + count) * 1024}K before-restore_${nameAt("20250101T00")}
+        etcd-backup`);
+      expect(output).toContain(`make room: ${order.slice(0, count).join(" ")}\netcd-backup: stored`);
+    }
+  });
+
+  test("stores a backup with a warning if the check of its structure times out", async () => {
+    const { run } = await setUp();
+    const output = await run(`cd /usr/local/bin; rm etcdutl; echo 'exec sleep 600' >etcdutl
+      echo 'case $2 in *etcdutl) shift; set -- 0.1 "$@" ;; esac; exec /usr/bin/timeout "$@"' >timeout
+      chmod +x etcdutl timeout; etcd-backup`);
+    expect(output).toMatch(/^.*warning: .* timed out; .*backup drill.*\n.*stored \S+$/);
+  });
+
   test("leaves etcd the space that it needs", async () => {
     const { run } = await setUp();
     const output = await run(`mount -t tmpfs -o size=500m tmpfs /var/cache; mkdir /var/cache/data
       echo ETCD_DATA_DIR=/var/cache/data >>/etc/etcd/etcd.env
       etcd-backup`);
-    expect(output).toContain("to spare for temporary files");
+    expect(output).toMatch(/to spare for temporary files.*etcd\/old-data-\*.*\/before-\*/);
   });
 });
 

@@ -14,7 +14,7 @@ const VALUES = {
   lockedExitCode: 75,
   tag: "tag",
 };
-const STORE = "echo secret | gzip | store_backup /var/lib/backups a.db.gz 30 100";
+const STORE = "echo secret | gzip | store_backup /var/lib/backups a.db.gz 30 true";
 
 describe.skipIf(!isRoot)("scripts of the ssh target", () => {
   let machine: PrivateMachine;
@@ -57,6 +57,15 @@ describe.skipIf(!isRoot)("scripts of the ssh target", () => {
         /fsync\(\d+<\S*\/(etcd|backups)>/,
       );
     }
+  });
+
+  test("store_backup: leaves the reserve only if asked, and only on etcd's disk", async () => {
+    const output = await run(`mount -t tmpfs -o size=600m tmpfs /var/lib
+      mount -t tmpfs -o size=300m tmpfs /var/cache
+      mkdir -p ${MACHINE.dataDir}/member/snap; truncate --size=100M ${MACHINE.dataDir}/member/snap/db
+      store() { echo | gzip | store_backup "$1" a.db.gz 30 "$2" 2>&1 && echo stored || :; }
+      store /var/lib/backups true; store /var/lib/backups false; store /var/cache/backups true`);
+    expect(output).toMatch(/^.* needs 13 MiB more .*etcd\/old-data-\*.*before-\*.*\nstored\nstored$/);
   });
 
   test("closed_folders: checks the way to your own certificates, and accepts the group before its user", async () => {

@@ -1,7 +1,28 @@
+import type { AwsCluster, EtcdConfig } from "../cluster";
 import { DEFAULT_RELEASE } from "../etcd-release";
 import { effectiveSettings } from "../settings";
 import { formatSize } from "../units";
 import { mistakeAt, type Rule } from "./rule";
+
+const GIB = 2 ** 30;
+
+/**
+ * The disk space for a database at its quota. Defragmenting needs a second copy. An hourly backup leaves room for that
+ * and for etcd's log, and writes a snapshot and its compressed copy.
+ */
+export function neededDiskSpace({ settings, backup }: EtcdConfig): { quota: number; bytes: number } {
+  const { quotaBackendBytes: quota = 0 } = effectiveSettings(settings, DEFAULT_RELEASE);
+  return { quota, bytes: Math.ceil(quota * (backup === undefined ? 2 : 4.5)) };
+}
+
+/** @returns undefined if the data volume is large enough for the hourly backups */
+export function dataVolumeWarning({ aws, etcd }: AwsCluster): string | undefined {
+  const { quota, bytes } = neededDiskSpace(etcd);
+  const neededGiB = Math.ceil(bytes / GIB);
+  if (aws.dataVolume.sizeGiB >= neededGiB) return undefined;
+
+  return `hourly backups can run out of disk space before the database reaches its quota of ${formatSize(quota)}. Increase aws.dataVolume.size to ${neededGiB}GiB`;
+}
 
 /** Disk size on AWS. */
 export const sizingRules: readonly Rule[] = [

@@ -38,20 +38,24 @@ interface Copy {
   readonly sha256: string | undefined;
 }
 
+interface StoreOptions extends OpenOptions {
+  /** Leave etcd as much of its disk as the hourly backups do. That must not prevent a restore. @default false */
+  readonly leavesReserve?: boolean;
+}
+
 /** The backup folders of all machines. They may be one network share, or each machine's own. */
 export class SshBackupStore implements BackupStore {
   readonly location: string;
   private readonly folder: string;
-  private readonly maxDiskPercent: number;
   private listings: Promise<Listing[]> | undefined;
 
   /** @param options `machine` is the name or address of the only machine from which backups are downloaded */
   constructor(
     private readonly fleet: Fleet,
-    private readonly options: OpenOptions,
+    private readonly options: StoreOptions,
     private readonly io: Progress,
   ) {
-    ({ folder: this.folder, maxDiskPercent: this.maxDiskPercent } = backupFolderOf(fleet.cluster));
+    this.folder = backupFolderOf(fleet.cluster).folder;
     this.location = `${this.folder} on the members' machines`;
   }
 
@@ -124,11 +128,11 @@ export class SshBackupStore implements BackupStore {
     });
   }
 
-  /** Each machine with a folder of its own gets a copy. */
+  /** Each machine with a folder of its own gets a copy. Only the hourly backups delete others to make room. */
   async add(file: string, facts: BackupFacts): Promise<Backup> {
     const backup = { ...facts, id: backupName(facts), sizeBytes: statSync(file).size };
-    // Hourly backups fill their share of the disk, which must not prevent a restore.
-    const percent = facts.kind === "regular" ? this.maxDiskPercent : 100;
+    // Backups of the other kinds are the first step of a recovery.
+    const leavesReserve = this.options.leavesReserve === true && facts.kind === "regular";
     // A former machine without a record may have a new owner.
     const { wanted, own } = this.fleet;
     const hosts = this.hosts.filter((host) => wanted.includes(host) || own.includes(host));
@@ -138,7 +142,7 @@ export class SshBackupStore implements BackupStore {
       await host
         .run(
           [
-            ["store_backup", this.folder, backup.id, backup.sizeBytes, percent],
+            ["store_backup", this.folder, backup.id, backup.sizeBytes, String(leavesReserve)],
             ...startCopy(this.fleet.cluster),
           ],
           file,

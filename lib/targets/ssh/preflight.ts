@@ -2,18 +2,18 @@
 import { urlHost } from "../../cluster/addresses";
 import { tlsFilesOf, type SshCluster } from "../../cluster/cluster";
 import { checksumsUrl, type Architecture } from "../../cluster/etcd-release";
-import { effectiveSettings } from "../../cluster/settings";
+import { neededDiskSpace } from "../../cluster/rules/sizing";
 import { quotedCommand } from "../../common/advice";
 import { renderColumns } from "../../common/columns";
 import { ExternalError } from "../../common/errors";
-import { counted, joinAnd } from "../../common/messages";
+import { counted, DELETE_OLD_DATA, joinAnd } from "../../common/messages";
 import { sshRecordFile } from "../../project/folders";
 import { backupFolderOf } from "../../rendering/backup-files";
 import { dataPaths, MACHINE } from "../../rendering/machine-layout";
 import { dataFolderProblems } from "./data-folder";
 import type { Fleet } from "./fleet";
 import type { Facts, Host, Problem } from "./host";
-import { installedPaths } from "./installation";
+import { installedPaths, type Installed } from "./installation";
 import { addressProblems, lookUp, resolveOwn } from "./network";
 import { oldEtcdProblem, oldPackageProblems } from "./old-package";
 
@@ -85,7 +85,7 @@ export async function preflight(
         ...found,
         ...ofFolder.map((problem) => (hasConflict ? { ...problem, isWarning: true } : problem)),
         ...backupFolderProblems(cluster, facts),
-        ...capacityProblems(cluster, facts, isNew(host)),
+        ...capacityProblems(cluster, facts, fleet.installedOn(host), isNew(host)),
       ].map((problem) => ({
         host,
         ...problem,
@@ -284,9 +284,14 @@ function* backupFolderProblems(cluster: SshCluster, facts: Facts): Iterable<Prob
 function* capacityProblems(
   { etcd, dataDir }: SshCluster,
   { mounts, memory = "", dd = "" }: Facts,
+  { variables, databaseBytes = 0 }: Installed,
   isNew: boolean,
 ): Iterable<Problem> {
-  const { quotaBackendBytes = 0 } = effectiveSettings(etcd.settings, etcd.release);
+  const { quota, bytes } = neededDiskSpace(etcd);
+  const hasNewQuota = isNew || variables.get("ETCD_QUOTA_BACKEND_BYTES") !== String(quota);
+  const forQuotaMiB = Math.ceil((bytes - databaseBytes) / MIB);
+  const cleanUp = isNew ? "" : `; you can ${DELETE_OLD_DATA}`;
+
   for (const [path = "", blocks, blockBytes, options = ""] of lines(mounts).map((line) => line.split(" "))) {
     const freeMiB = Math.floor((Number(blocks) * Number(blockBytes)) / MIB);
     const neededMiB = { [dataDir]: MIN_FREE_MIB.data, [MACHINE.binFolder]: MIN_FREE_MIB.programs }[path] ?? 1;
@@ -297,10 +302,13 @@ function* capacityProblems(
         remedy: "check `dmesg` for disk errors, and mount it read-write",
       };
     else if (freeMiB < neededMiB)
-      yield { message, remedy: `make room for ${neededMiB} MiB`, isWarning: !isNew };
-    // Defragmenting and restoring need a second copy.
-    else if (isNew && path === dataDir && freeMiB * MIB < 2 * quotaBackendBytes)
-      yield { message, remedy: "make room for twice etcd.settings.quotaBackendBytes", isWarning: true };
+      yield { message, remedy: `make room for ${neededMiB} MiB${cleanUp}`, isWarning: !isNew };
+    else if (hasNewQuota && path === dataDir && freeMiB < forQuotaMiB)
+      yield {
+        message,
+        remedy: `make room for ${forQuotaMiB} MiB, or lower etcd.settings.quotaBackendBytes${cleanUp}`,
+        isWarning: true,
+      };
     if (path === MACHINE.binFolder && options.split(",").includes("noexec"))
       yield { message: `${path} is mounted with noexec`, remedy: "mount it without noexec" };
   }

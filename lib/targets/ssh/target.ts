@@ -49,7 +49,8 @@ export class SshTarget implements DeploymentTarget {
       fleet.warnings.forEach((line) => printNotice(line));
       for (const { host, message } of unusable(fleet.hosts))
         printNotice(`warning: cannot read the backups on ${host.label}: ${message}`);
-      return use(new SshBackupStore(fleet, options, io));
+      // Only `backup take` adds to this store. Restores and upgrades use that of the deployment.
+      return use(new SshBackupStore(fleet, { ...options, leavesReserve: true }, io));
     });
   }
 

@@ -65,7 +65,8 @@ export interface LabDefinition {
   readonly etcd?: TestEtcd;
   /** More keys of `etcd`. */
   readonly keys?: ClusterDefinition["etcd"];
-  readonly backup?: false | { readonly folder?: string; readonly copyCommand?: string };
+  readonly backup?:
+    false | { readonly folder?: string; readonly maxDiskPercent?: number; readonly copyCommand?: string };
   readonly tls?: ClusterDefinition["tls"];
   readonly auth?: boolean | undefined;
 }

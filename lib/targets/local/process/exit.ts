@@ -5,12 +5,14 @@ import { DamagedDataError, RemovedMemberError } from "../../../changes/machines"
 import { compareReleases, minorVersion } from "../../../cluster/etcd-release";
 import { quotedCommand } from "../../../common/advice";
 import { ExternalError } from "../../../common/errors";
+import { DELETE_OLD_DATA } from "../../../common/messages";
 import { dataReleaseOf, OWNER_REMEDY, type MemberFolder } from "./member-folder";
 import type { ProcessRecord } from "./record";
 
 /** Advice never deletes data: a member gets it from the others when its folder was moved away. */
 const ADVICE: Readonly<Record<ExitCause, (folder: MemberFolder) => string>> = {
-  "full disk": () => "free some disk space, then run the same command again; the data is kept",
+  "full disk": () =>
+    `free some disk space, then run the same command again; the data is kept. You can ${DELETE_OLD_DATA}`,
   permissions: () => OWNER_REMEDY,
   "port in use": () =>
     "stop the program that uses the port, or set other ports with local.clientPort and local.peerPort in the definition",

@@ -1,0 +1,115 @@
+/** The backup program with a database that is too large to be hashed every hour. */
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { ClusterClient } from "../../lib/client";
+import { MAX_HASHED_BYTES } from "../../lib/cluster/bucket";
+import { fill } from "../backups/fill";
+import { corruptOnMachine, raiseCorruptAlarm } from "../support/corruption";
+import { etcdBinaries, type TestEtcd } from "../support/etcd";
+import { RETRY, setUp } from "./support/backup-cluster";
+import { isRoot, sh } from "./support/private-machine";
+
+const MEMBERS = [0, 1, 2];
+const VALUE_BYTES = 8192;
+const KEYS = MAX_HASHED_BYTES / VALUE_BYTES;
+
+const compactHashCheck = ({ release }: TestEtcd): string[] =>
+  release.startsWith("3.5.")
+    ? ["--experimental-compact-hash-check-enabled", "--experimental-compact-hash-check-time=1s"]
+    : ["--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=1s"];
+
+async function largeCluster(binaries: TestEtcd, flags: readonly string[] = []) {
+  const { cluster, run } = await setUp({ size: 3, binaries, flags });
+  const client = ClusterClient.open({ endpoints: cluster.endpoints, callTimeoutMs: 60_000 });
+  onTestFinished(() => client.close());
+  const etcdctl = (line: string) => cluster.etcdctl([...line.split(" "), "--command-timeout=60s"]);
+  await etcdctl("put a original");
+  await vi.waitFor(() => fill(client.all[0]!, KEYS, VALUE_BYTES), RETRY);
+
+  const compact = async (): Promise<void> => {
+    const revision = /"revision":(\d+)/.exec(await etcdctl("put b 1 --write-out=json"))![1]!;
+    await etcdctl(`compact ${revision} --physical`);
+  };
+  const hashes = (): Promise<number[]> =>
+    Promise.all(
+      cluster.endpoints.map(async (endpoint) => {
+        const metrics = await (await fetch(`${endpoint}/metrics`)).text();
+        return Number(/^etcd_mvcc_hash_rev_duration_seconds_count (\d+)/m.exec(metrics)![1]);
+      }),
+    );
+  /** Runs a shell command before each call of etcdctl on a member's machine. */
+  const beforeEtcdctl = (command: string, member: number): Promise<string> =>
+    run(
+      `cd /usr/local/bin; rm etcdctl
+      printf '#!/bin/sh\\n%s\\n' '${command}; exec "${binaries.etcdctl}" "$@"' >etcdctl; chmod +x etcdctl`,
+      { member },
+    );
+  /** Runs the program on all members, in the hour in which it is the turn of the given one. */
+  const inTurnOf = (index: number): Promise<string[]> => {
+    const hour = cluster.endpoints.toSorted().indexOf(cluster.endpoints[index]!);
+    return Promise.all(MEMBERS.map((member) => run("etcd-backup --in-turn", { member, hour })));
+  };
+  return { cluster, run, etcdctl, compact, hashes, beforeEtcdctl, inTurnOf };
+}
+
+const storing = (outputs: readonly string[]): number[] =>
+  MEMBERS.filter((member) => outputs[member]!.includes("stored"));
+
+describe.skipIf(!isRoot)("etcd-backup above the limit for hashes", { timeout: 600_000 }, () => {
+  test("counts the keys once, and hashes again only when less space is in use", async () => {
+    for (const binaries of await etcdBinaries()) {
+      const { cluster, run, etcdctl, compact, hashes, beforeEtcdctl, inTurnOf } =
+        await largeCluster(binaries);
+      // etcd's metrics do not show the range of a read.
+      for (const member of MEMBERS) await beforeEtcdctl('echo "$*" >>/run/calls', member);
+
+      expect(storing(await inTurnOf(1))).toEqual([1]);
+      expect(await hashes()).toEqual([0, 0, 0]);
+      const counts = MEMBERS.map((member) => run("grep -c from-key /run/calls", { member }));
+      expect(await Promise.all(counts)).toEqual(["0", "1", "0"]);
+
+      await etcdctl("del /filler/ --prefix");
+      await vi.waitFor(async () => {
+        await compact();
+        // etcd has cached the hash for the revision of the compaction.
+        await etcdctl("put b 2");
+        const before = await hashes();
+        expect(await run("etcd-backup")).toMatch(/^etcd-backup: stored \S+$/);
+        expect(await hashes()).toEqual(before.map((count) => count + 1));
+      }, RETRY);
+      await cluster.stop();
+    }
+  });
+
+  test.each(["follower", "leader"])("avoids a damaged %s that a compaction has found", async (role) => {
+    for (const binaries of await etcdBinaries()) {
+      const { cluster, etcdctl, compact, inTurnOf } = await largeCluster(
+        binaries,
+        compactHashCheck(binaries),
+      );
+      const leader = await cluster.leader();
+      const damaged = cluster.members.findIndex(({ name }) => (name === leader) === (role === "leader"));
+      await sh(corruptOnMachine(cluster.members[damaged]!.dataDir, "original", "modified"));
+      await compact();
+      await expect.poll(() => etcdctl("alarm list"), RETRY).toContain("CORRUPT");
+
+      const outputs = await inTurnOf(damaged);
+      expect(storing(outputs), outputs.join("\n")).toHaveLength(1);
+      expect(storing(outputs)).not.toContain(damaged);
+      expect(outputs[damaged]).toContain("requests may pause");
+      await cluster.stop();
+    }
+  });
+
+  test("hashes each member once after an alarm, and trusts no member without hashes", async () => {
+    const { cluster, run, hashes, beforeEtcdctl } = await largeCluster((await etcdBinaries())[0]!);
+    await sh(corruptOnMachine(cluster.members[0]!.dataDir, "original", "modified"));
+    // A corrupt leader can name a follower.
+    await raiseCorruptAlarm({ endpoints: [cluster.endpoints[1]!] });
+
+    expect(await run("etcd-backup")).toContain("etcd-1 may be corrupt");
+    expect(await hashes()).toEqual([1, 1, 1]);
+
+    await beforeEtcdctl("case $* in *hashkv*) exit 1 ;; esac", 0);
+    expect(await run("etcd-backup")).toContain("etcd-1 may be corrupt");
+  });
+});
