@@ -284,7 +284,7 @@ function* backupFolderProblems(cluster: SshCluster, facts: Facts): Iterable<Prob
 function* capacityProblems(
   { etcd, dataDir }: SshCluster,
   { mounts, memory = "", dd = "" }: Facts,
-  { variables, databaseBytes = 0 }: Installed,
+  { variables, databaseBytes }: Installed,
   isNew: boolean,
 ): Iterable<Problem> {
   const { quota, bytes } = neededDiskSpace(etcd);
