@@ -14,7 +14,7 @@ import { compareReleases, minorVersion, parseRelease } from "../cluster/etcd-rel
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import type { StepProgress } from "../common/heartbeat";
-import { explainSystemError, humanizeBytes, reasonOf } from "../common/messages";
+import { DELETE_OLD_DATA, explainSystemError, humanizeBytes, reasonOf } from "../common/messages";
 import { runProgram, type ProgramResult } from "../common/run-program";
 import { checksumState, firstBytes, isDamagedGzip, isDatabase, isGzip } from "./checksum";
 import { storageVersion, usedBytes } from "./database-format";
@@ -87,7 +87,7 @@ export function explainFileError(what: string, error: unknown): unknown {
     return explainSystemError(what, error);
 
   return new ExternalError(reasonOf(error), {
-    remedy: `free some disk space; ${tmpdir()} (TMPDIR) needs room for two copies of the database, plus ${humanizeBytes(OVERHEAD_BYTES)}`,
+    remedy: `free some disk space; ${tmpdir()} (TMPDIR) needs room for two copies of the database, plus ${humanizeBytes(OVERHEAD_BYTES)}\non a member's disk, you can ${DELETE_OLD_DATA}`,
     cause: error,
   });
 }
