@@ -4,7 +4,16 @@ import type { Finding, InstanceTable } from "./instances";
 
 export const CHECK_EVERY_MS = 500;
 /** A watch hangs if it has sent neither events nor its progress after so many checks. */
-const MAX_SILENT_CHECKS = 2;
+const SILENT_CHECKS = 2;
+/** That limit doubles with each watch in a row that hangs, because it may only be slow to read the history. */
+const MAX_SILENT_CHECKS = 32;
+/**
+ * Early 3.5 releases report progress before the events (https://github.com/etcd-io/etcd/issues/15220). They send those
+ * every 100 ms, so a report only counts if it is the first of so many without an event, which takes about 5 s.
+ */
+const PROGRESS_REPORTS = 10;
+/** With values of 1 kB, etcd reads this much history in about 50 ms. */
+const MAX_MISSED_REVISIONS = 10_000n;
 
 interface FeedListener {
   found(findings: readonly Finding[]): void;
@@ -21,6 +30,9 @@ export class Feed {
   /** The oldest check that the watch has not caught up with. */
   private awaited: { readonly revision: bigint; readonly at: number } | undefined;
   private silentChecks = 0;
+  private allowedSilentChecks = SILENT_CHECKS;
+  /** Revisions of the latest progress reports since the table's last update, the oldest first. */
+  private progress: bigint[] = [];
 
   constructor(
     private readonly client: ClusterClient,
@@ -32,10 +44,10 @@ export class Feed {
   async check(signal: AbortSignal): Promise<void> {
     this.throwIfBroken();
     const at = performance.now();
-    const { range, revision: known } = this.table;
+    const known = this.reached;
     // The read needs a quorum, so a different member responds first if this one is frozen or cut off. It also renews
     // an expired token, which a watch cannot do.
-    const read = (member: MemberClient): Promise<bigint> => readRevision(member, range.key);
+    const read = (member: MemberClient): Promise<bigint> => readRevision(member, this.table.range.key);
     const { member, value: revision } = await this.client.hedged(read, { first: this.member, signal });
     const isRestored = revision < known;
     if (this.watch !== undefined && member === this.member && !isRestored) {
@@ -47,7 +59,7 @@ export class Feed {
     }
     this.close();
     this.member = member;
-    await this.list(member, isRestored ? 0n : this.table.revision, signal);
+    await this.list(member, isRestored ? 0n : this.resumeRevision(revision), signal);
     if (this.table.revision >= revision) this.listener.confirmed(at);
     this.watch = await member.watch({
       reply: (reply) => this.receive(reply),
@@ -55,7 +67,7 @@ export class Feed {
     });
     // The watch starts one revision early, because a member reports no progress while a watch waits for its first
     // revision (`progressIfSync` in etcd's server/storage/mvcc/watchable_store.go).
-    this.watch.create({ ...range, watchId: 1, startRevision: this.table.revision });
+    this.watch.create({ ...this.table.range, watchId: 1, startRevision: this.table.revision });
     if (signal.aborted) this.close();
   }
 
@@ -65,11 +77,27 @@ export class Feed {
     this.silentChecks = 0;
   }
 
+  private get reached(): bigint {
+    return this.progress.at(-1) ?? this.table.revision;
+  }
+
+  /**
+   * Where the next watch starts, or 0 for the latest revision. It must be recent: etcd reads the later history of all
+   * keys, and blocks writes meanwhile (`syncWatchers` in etcd's server/storage/mvcc/watchable_store.go).
+   */
+  private resumeRevision(latest: bigint): bigint {
+    if (latest - this.reached > MAX_MISSED_REVISIONS) return 0n;
+
+    return this.progress.at(-PROGRESS_REPORTS) ?? this.table.revision;
+  }
+
   /** Gives up a watch that has ended or hangs. The next check prefers a different member, even if reads still work. */
   private throwIfBroken(): void {
-    const isHung = this.silentChecks >= MAX_SILENT_CHECKS;
-    const problem = this.problem ?? (isHung ? timedOut(MAX_SILENT_CHECKS * CHECK_EVERY_MS) : undefined);
+    const isHung = this.silentChecks >= this.allowedSilentChecks;
+    const problem = this.problem ?? (isHung ? timedOut(this.silentChecks * CHECK_EVERY_MS) : undefined);
     if (problem === undefined) return;
+
+    if (isHung) this.allowedSilentChecks = Math.min(2 * this.allowedSilentChecks, MAX_SILENT_CHECKS);
     this.close();
     this.member?.suspect();
     this.member = this.client.ranked()[0];
@@ -77,8 +105,8 @@ export class Feed {
   }
 
   /**
-   * Lists the keys at a revision, or at the latest one for 0. At the table's own revision, the list only differs if the
-   * cluster was restored and has passed that revision again, which nothing else would show.
+   * Lists the keys at a revision, or at the latest one for 0. At a revision that the watch has reached, the list only
+   * differs if events were still to come, or if the cluster was restored and has passed that revision again.
    */
   private async list(member: MemberClient, revision: bigint, signal: AbortSignal): Promise<void> {
     const request = { ...this.table.range, revision: String(revision) };
@@ -87,6 +115,7 @@ export class Feed {
     if (!list.ok && list.problem.kind === "compacted" && revision > 0n) return this.list(member, 0n, signal);
     if (!list.ok) throw list.problem;
     const { kvs, header } = list.value;
+    this.progress = [];
     this.listener.found(this.table.replace(kvs.map(keyValueOf), revision || BigInt(header.revision)));
   }
 
@@ -94,9 +123,15 @@ export class Feed {
     this.problem ??= problem;
     if (events.length > 0) this.silentChecks = 0;
     const unseen = events.filter(({ kv }) => kv.modRevision > this.table.revision);
+    if (unseen.length > 0) this.progress = [];
     this.listener.found(unseen.flatMap((event) => this.table.apply(event)));
+
     const isProgress = watchId === -1 && this.problem === undefined;
     if (!isProgress || this.awaited === undefined || revision < this.awaited.revision) return;
+
+    // Events can also overtake a report. Resuming from it would repeat them.
+    if (revision >= this.reached) this.progress = [...this.progress, revision].slice(-PROGRESS_REPORTS);
+    this.allowedSilentChecks = SILENT_CHECKS;
     this.listener.confirmed(this.awaited.at);
     this.awaited = undefined;
     this.silentChecks = 0;

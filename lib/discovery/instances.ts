@@ -45,7 +45,10 @@ export interface Change {
   readonly previous?: ServiceInstance | undefined;
   /** Revision of the change, or of the list if `isFromList`. */
   readonly revision: bigint;
-  /** Whether it was found by comparing two lists, after a compaction or a restore. Changes in between are unknown. */
+  /**
+   * Whether it was found by comparing two lists, after a compaction, a restore or a long interruption. Changes in
+   * between are unknown.
+   */
   readonly isFromList: boolean;
 }
 

@@ -14,6 +14,10 @@ export class GrpcProxy {
   muted: string | undefined;
   /** Requests of this method wait for `release()`. */
   held: string | undefined;
+  /** Responses that contain this text are dropped. */
+  dropped: string | undefined;
+  /** New watches reach the member this much later. */
+  watchDelayMs = 0;
   readonly waiting: (() => Promise<void>)[] = [];
   private readonly sessions: Http2Session[] = [];
 
@@ -25,12 +29,16 @@ export class GrpcProxy {
     server.on("session", (session) => proxy.sessions.push(session));
     server.on("stream", (stream, headers) => proxy.accept(stream, headers));
     onTestFinished(() => {
-      proxy.sessions.forEach((session) => session.destroy());
+      proxy.disconnect();
       server.close();
     });
     await once(server, "listening");
     proxy.endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     return proxy;
+  }
+
+  disconnect(): void {
+    this.sessions.splice(0).forEach((session) => session.destroy());
   }
 
   /** Sends the held requests, even if the client has given up, and waits for the member's responses. */
@@ -44,6 +52,7 @@ export class GrpcProxy {
     const send = (): Promise<void> => this.forward(client, headers, body);
     this.methods.push(methodOf(headers));
     if (methodOf(headers) === this.held) this.waiting.push(send);
+    else if (methodOf(headers) === "Watch") setTimeout(() => void send(), this.watchDelayMs);
     else void send();
   }
 
@@ -59,7 +68,10 @@ export class GrpcProxy {
       if (isHeard())
         client.respond(response, { waitForTrailers: true, endStream: "grpc-status" in response });
     });
-    member.on("data", (chunk: Buffer) => isHeard() && client.write(chunk));
+    member.on("data", (chunk: Buffer) => {
+      const isDropped = this.dropped !== undefined && chunk.includes(this.dropped);
+      if (isHeard() && !isDropped) client.write(chunk);
+    });
     member.on("trailers", (received: IncomingHttpHeaders) => (trailers = received));
     await once(member, "close").catch(() => undefined);
     if (isHeard()) client.end();
