@@ -155,7 +155,7 @@ export interface RestoreMachines {
    * Moves the old data aside and the new data in, where this is not done yet, and starts all members without their
    * initial corruption check.
    */
-  start(restore: Restore): Promise<void>;
+  start(restore: Restore, timeoutMs: number): Promise<void>;
   /** For messages: where `start` has moved the old data. */
   oldDataOf(restore: Restore): string;
   /** Copies a database to a new file with mode 0600: from there, or if it was not moved, from the data directory. */

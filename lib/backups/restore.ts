@@ -1,6 +1,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { basename } from "node:path";
+import { timeLimitMs, WAIT_LONGER } from "../changes/time-limit";
 import { isAboutUser, readRevision, settle } from "../client";
 import { initialCluster, quorum } from "../cluster/cluster";
 import { compareReleases } from "../cluster/etcd-release";
@@ -77,8 +78,8 @@ export async function restore(
   last: Restore | undefined,
   { io = IO, ...given }: RestoreContext & Partial<Context>,
 ): Promise<Restore> {
-  const context = { ...given, io };
-  const source = await openSource(request, last, context);
+  const source = await openSource(request, last, { ...given, io });
+  const context = { ...given, io, timeoutMs: timeLimitMs(given, source.snapshot.sizeBytes) };
   const mayContinue = request.startOver !== true && last?.members === membersHash(context);
   if (mayContinue && last.phase === "switching" && isSame(last.backup, source.facts)) {
     context.onLine(`continuing the restore of ${backupName(last.backup)}`);
@@ -256,7 +257,7 @@ async function finish(record: Restore, context: Context): Promise<Restore> {
     "the restore is not finished; run the same command again to continue it, or add --start-over if a member has lost its new data";
   const users = await withAdvice(advice, context, async () => {
     context.onStep?.("starting the members");
-    await machines.start(record);
+    await machines.start(record, context.timeoutMs);
     await io.untilServing(record.revision, context);
     // A failure must not leave the restore unfinished, because `up` has to repair it.
     const [applied] = await Promise.allSettled([context.users?.apply()]);
@@ -331,7 +332,7 @@ async function untilServing(
         return read.ok ? read.value >= revision : isAboutUser(read.problem.kind);
       };
       if (!(await pollUntil(serves, { signal, timeoutMs, intervalMs: POLL_MS })))
-        throw new ExternalError(`${member.endpoint.label}: ${problem}`);
+        throw new ExternalError(`${member.endpoint.label}: ${problem}`, { remedy: WAIT_LONGER });
     }
     // The members have skipped their initial corruption check.
     const { checks } = await verify({ ...connection, checks: ["same-data"] });

@@ -1,6 +1,7 @@
 /** What `restore` checks and prints before it asks. */
 import { managedUsers } from "../changes/member-users";
 import { needsRoot } from "../changes/membership";
+import type { TimeLimit } from "../changes/time-limit";
 import { EndpointProblem, isAboutUser } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { effectiveSettings } from "../cluster/settings";
@@ -23,14 +24,12 @@ import { formatCount, formatTime } from "./select";
 import { defragment, requireTemporarySpace, type Snapshot } from "./snapshot-file";
 import { AccessDeniedError, sourceMembers, type BackupContext, type SourceMember } from "./take";
 
-export interface RestoreContext extends BackupContext {
+export interface RestoreContext extends BackupContext, TimeLimit {
   readonly cluster: Cluster;
   readonly machines: RestoreMachines;
   readonly operator: () => Operator;
   /** What the definition and `pki/` require of the users. @default - nothing */
   readonly users?: RestoredUsers;
-  /** How long to wait for the restored members. */
-  readonly timeoutMs: number;
   /** Throws unless the user agrees. */
   readonly confirm: () => Promise<void>;
 }

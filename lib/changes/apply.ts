@@ -9,6 +9,7 @@ import { DamagedDataError, LostDataError, SituationChangedError, type Machines }
 import { abandonedDowngradeIn } from "./releases";
 import { votersOf, type Situation } from "./situation";
 import { carryOut, discardFirstAttempt, noQuorum, setDamagedDataAside, untilObserved } from "./steps";
+import { largestDatabaseBytes, timeLimitMs, type TimeLimit } from "./time-limit";
 import { mustWait } from "./unreachable";
 
 interface StepLimits {
@@ -17,9 +18,7 @@ interface StepLimits {
   readonly onlyRemovals: boolean;
 }
 
-interface ApplyOptions extends StepLimits, Pick<Situation, "restart" | "corruption"> {
-  /** How long to wait, each time, until the members are ready for the next change. */
-  readonly timeoutMs: number;
+interface ApplyOptions extends StepLimits, TimeLimit, Pick<Situation, "restart" | "corruption"> {
   /** Is called whenever steps are due. */
   readonly beforeSteps?: (situation: Situation) => Promise<void>;
 }
@@ -68,7 +67,7 @@ class Rollout {
   constructor(
     private readonly machines: Machines,
     private readonly options: ApplyOptions,
-    private readonly wait: WaitOptions,
+    private wait: WaitOptions,
   ) {
     this.restart = new Set(options.restart);
     this.corruption = options.corruption;
@@ -77,6 +76,8 @@ class Rollout {
   /** It also cancels an abandoned downgrade, which the plan cannot know about if the members were stopped. */
   async observe(): Promise<Situation> {
     const observed = await this.machines.observe();
+    this.wait = { ...this.wait, timeoutMs: timeLimitMs(this.options, largestDatabaseBytes(observed)) };
+
     const downgrade = abandonedDowngradeIn(observed);
     if (downgrade !== undefined) {
       await this.machines.etcd.cancelDowngrade(observed.listed);

@@ -19,7 +19,7 @@ export interface EtcdApi {
   /** @returns `ETCD_INITIAL_CLUSTER` for the start of the learner */
   addLearner(via: Via, member: NewMember): Promise<string>;
   /** Waits until a learner has all data, and gives it a vote. `onWait` is called meanwhile, and can throw to stop. */
-  promote(via: Via, member: ListedMember, onWait: () => Promise<void>): Promise<void>;
+  promote(via: Via, member: ListedMember, catchUpMs: number, onWait: () => Promise<void>): Promise<void>;
   remove(via: Via, member: ListedMember): Promise<void>;
   untilHealthy(members: Via, options: HealthOptions): Promise<void>;
   compareData(members: Via): Promise<DataComparison>;
@@ -47,11 +47,12 @@ export function etcdApi(credentials: () => Credentials, { signal, onLine }: Prog
   return {
     withClient,
     addLearner: (via, member) => withClient(via, (client) => addLearner(client, member, signal)),
-    promote: (via, { id, name }, onWait) =>
+    promote: (via, { id, name }, catchUpMs, onWait) =>
       sendVia(via, {
         purpose: `give ${name} a vote`,
         call: ({ cluster }, call) => cluster.memberPromote({ ID: decimal(id) }, call),
         done: /can only promote a learner member$/,
+        catchUpMs,
         onWait,
       }),
     remove: (via, { id, name }) =>

@@ -139,16 +139,20 @@ const DEFAULT_QUOTA_BYTES = 2 * 2 ** 30;
 /** The file of a database can be larger than its pages by this much: `AllocSize` in https://github.com/etcd-io/bbolt. */
 const PREALLOCATED_BYTES = 16 * 2 ** 20;
 
+/** The quota of the definition, in bytes. */
+export function quotaIn({ wanted }: Situation): number {
+  const parsed = parseSize(wanted[0]?.settings[QUOTA] ?? "0");
+  return (parsed.ok ? parsed.value : Infinity) || DEFAULT_QUOTA_BYTES;
+}
+
 /**
  * etcd would reject all writes. It compares the size of all pages, including free ones. A database that has filled its
  * present quota is not a reason to refuse other changes.
  */
-function smallQuota({
-  situation: { wanted, actual, listed, statuses },
-}: GuardContext): UsageError | undefined {
+function smallQuota({ situation }: GuardContext): UsageError | undefined {
+  const { wanted, actual, listed, statuses } = situation;
   const text = wanted[0]?.settings[QUOTA];
-  const parsed = parseSize(text ?? "0");
-  const quotaBytes = (parsed.ok ? parsed.value : Infinity) || DEFAULT_QUOTA_BYTES;
+  const quotaBytes = quotaIn(situation);
   const tooLarge = actual.find(({ name, settings, databaseBytes = 0 }) => {
     const id = listed.find((one) => one.name === name)?.id;
     const status = statuses?.find(({ memberId }) => memberId === id);

@@ -4,6 +4,8 @@ import type { EtcdApi } from "./etcd-api";
 import type { Situation } from "./situation";
 
 export interface StartOptions {
+  /** How long the start may take; see `timeLimitMs`. */
+  readonly timeoutMs: number;
   /** `ETCD_INITIAL_CLUSTER` for a new member of an existing cluster. */
   readonly existingCluster?: string;
   /**
@@ -22,13 +24,13 @@ export interface Machines {
   /** Saves the member list for times without a quorum. */
   save(listed: Situation["listed"]): Promise<void> | void;
   /** Starts a member, with its data if it has any. Resolves when etcd responds to the other members. */
-  start(step: Step, options?: StartOptions): Promise<void>;
+  start(step: Step, options: StartOptions): Promise<void>;
   /** Stops a member if it runs. A target can leave this to {@link start} and {@link setDataAside}. */
   stop(memberName: string): Promise<void> | void;
   /** Moves the data of a member away, which it cannot use any more. */
   setDataAside(memberName: string): Promise<void> | void;
   /** Waits until a new member has added itself as a learner. @default - the member is added, then started */
-  untilJoined?(step: Step): Promise<void>;
+  untilJoined?(step: Step, timeoutMs: number): Promise<void>;
   /** Throws if this run has lost the cluster's lock, e.g. while a laptop slept. */
   checkLock(): Promise<void> | void;
 }

@@ -5,14 +5,13 @@ import { ExternalError } from "../common/errors";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
 import { getStatus, listMembers } from "../verification/probes/member-status";
 import type { MembersAnswer } from "./situation";
+import { WAIT_LONGER } from "./time-limit";
 
 /**
  * After a restart, etcd rejects new members until its members have been connected for 5 s (`HealthInterval` in
  * etcdserver).
  */
 const ACCEPT_TIMEOUT_MS = 60_000;
-/** For a learner to get the largest database, 8 GiB, at 15 MiB/s. After that, the next run goes on waiting. */
-export const CATCH_UP_TIMEOUT_MS = 600_000;
 const RETRY_MS = 200;
 
 export const needsRoot = (): string =>
@@ -27,6 +26,8 @@ export interface EtcdRequest {
   readonly call: MemberRequest<unknown>;
   /** The error if an earlier attempt has already carried it out, without a response in time. */
   readonly done?: RegExp;
+  /** How long a learner may take to get all data. After that, the next run goes on waiting. */
+  readonly catchUpMs?: number;
   /** Is called before the request is repeated. Can throw to stop waiting. */
   readonly onWait?: () => Promise<void>;
 }
@@ -107,7 +108,7 @@ async function ask<T>(client: ClusterClient, request: MemberRequest<T>): Promise
 
 /** Repeats a request until the members accept it. A learner may need long to get all data. */
 export async function untilAccepted<T>(
-  { purpose, onWait }: Pick<EtcdRequest, "purpose" | "onWait">,
+  { purpose, catchUpMs = 0, onWait }: Pick<EtcdRequest, "purpose" | "catchUpMs" | "onWait">,
   signal: AbortSignal,
   request: () => Promise<T>,
 ): Promise<T> {
@@ -117,15 +118,18 @@ export async function untilAccepted<T>(
       return await request();
     } catch (error) {
       if (!(error instanceof EndpointProblem)) throw error;
-      const timeoutMs = isAbout(error, /in sync with leader/) ? CATCH_UP_TIMEOUT_MS : ACCEPT_TIMEOUT_MS;
+      const isCatchingUp = isAbout(error, /in sync with leader/);
+      const timeoutMs = isCatchingUp ? catchUpMs : ACCEPT_TIMEOUT_MS;
       const mayHelp = !isAboutUser(error.kind) && performance.now() - began < timeoutMs;
       if (mayHelp) await onWait?.();
       if (mayHelp && (await pause(RETRY_MS, signal))) continue;
       signal.throwIfAborted();
+
+      const retry = isCatchingUp
+        ? `run the same command again; ${WAIT_LONGER}`
+        : "run the same command again when the other members are healthy";
       throw new ExternalError(`cannot ${purpose}: ${error.message}`, {
-        remedy: isAboutUser(error.kind)
-          ? needsRoot()
-          : "run the same command again when the other members are healthy",
+        remedy: isAboutUser(error.kind) ? needsRoot() : retry,
         cause: error,
       });
     }

@@ -15,6 +15,7 @@ import {
   type StartOptions,
 } from "./machines";
 import { isAway, isUnreachable, votersOf, type Situation } from "./situation";
+import { WAIT_LONGER } from "./time-limit";
 
 interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOthers"> {
   readonly situation: Situation;
@@ -25,7 +26,7 @@ const POLL_MS = 100;
 
 export const noQuorum = (): ExternalError =>
   new ExternalError("the members have no quorum, so they cannot be changed", {
-    remedy: `see ${quotedCommand("verify")}; members that still run must be in the definition until the quorum is back\nif most members are lost, remove them from the definition, and run ${quotedCommand("restore")}`,
+    remedy: `see ${quotedCommand("verify")}; members that still run must be in the definition until the quorum is back\n${WAIT_LONGER}\nif most members are lost, remove them from the definition, and run ${quotedCommand("restore")}`,
   });
 
 /** @returns false if it timed out */
@@ -58,12 +59,13 @@ export async function discardFirstAttempt(
   if (machine.initialCluster !== initialCluster(situation.wanted)) await stopAndSetAside(member, machines);
 }
 
-const create = (step: Step, { machines }: StepContext): Promise<void> => machines.start(step);
+const create = (step: Step, { machines, timeoutMs }: StepContext): Promise<void> =>
+  machines.start(step, { timeoutMs });
 
 async function start(step: Step, context: StepContext): Promise<void> {
-  const { situation, machines, withAllOthers = false, signal, onLine } = context;
+  const { situation, machines, withAllOthers = false, timeoutMs, signal, onLine } = context;
   try {
-    await machines.start(step, { withAllOthers });
+    await machines.start(step, { withAllOthers, timeoutMs });
   } catch (error) {
     if (!(error instanceof ExternalError) || signal.aborted) throw error;
     // A member that leaves is only started in case the others need it. A removed one joins again if they do not.
@@ -105,21 +107,21 @@ export async function setDamagedDataAside(
 }
 
 async function restart(step: Step, context: StepContext): Promise<void> {
-  const { situation, machines, withAllOthers = false } = context;
+  const { situation, machines, withAllOthers = false, timeoutMs } = context;
   const { member: name } = step;
   if (situation.mustRestartTogether !== true) {
     await refuseUnstartedVoter(name, context);
     await untilOthersHealthy(name, context);
   }
   await machines.stop(name);
-  await machines.start(step, { withAllOthers });
+  await machines.start(step, { withAllOthers, timeoutMs });
 }
 
 async function add(step: Step, context: StepContext): Promise<void> {
-  const { situation, machines, onLine } = context;
+  const { situation, machines, timeoutMs, onLine } = context;
   const { member: name } = step;
   const [peerUrl, others] = [peerUrlOf(name, situation), othersThan(name, situation.listed)];
-  if (machines.untilJoined !== undefined) await machines.untilJoined(step);
+  if (machines.untilJoined !== undefined) await machines.untilJoined(step, timeoutMs);
   else if (!situation.listed.some((one) => one.name === name)) {
     await untilOthersHealthy(name, context);
     // A learner gets entries before it publishes its name. Without them, it would panic under the same ID.
@@ -128,11 +130,12 @@ async function add(step: Step, context: StepContext): Promise<void> {
     await stopAndSetAside(name, machines);
     await machines.start(step, {
       existingCluster: await machines.etcd.addLearner(others, { name, peerUrl }),
+      timeoutMs,
     });
   }
   const own = (await machines.observe()).listed.find(({ peerUrls }) => peerUrls.includes(peerUrl));
   if (own?.isLearner !== true) return;
-  await machines.etcd.promote(others, { ...own, name }, async () => {
+  await machines.etcd.promote(others, { ...own, name }, timeoutMs, async () => {
     if (isAway(name, await machines.observe())) throw new SituationChangedError();
   });
   onLine(`${name}: promoted to a voting member`);

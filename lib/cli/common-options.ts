@@ -22,7 +22,7 @@ export const OPTIONS = {
   cert: ["--cert <file>", "client certificate (PEM)"],
   key: ["--key <file>", "private key of the client certificate (PEM)"],
   callTimeout: ["--call-timeout <duration>", "timeout of each request (default: 5s)"],
-  timeout: ["--timeout <duration>", "how long to wait until members are healthy (default: 60s; 10m on AWS)"],
+  timeout: ["--timeout <duration>", "time limit per member (default: 60s, or 10m on AWS, plus 2m per GB)"],
   dryRun: ["--dry-run", "only print what would change"],
   allowDowntime: [
     "--allow-downtime",

@@ -16,9 +16,9 @@ export interface Traits {
   readonly hasHourlyBackups: boolean;
   /** Whether the members send requests themselves, for which they need users if authentication is enabled. */
   readonly hasMemberUsers: boolean;
-  /** Default of `--timeout` for each step of `up` and `roll`. */
+  /** Default of `--timeout` for each step of `up` and `roll`, with an empty database. */
   readonly stepTimeoutMs: number;
-  /** Default of `--timeout` for `restore`. */
+  /** Default of `--timeout` for `restore`, with an empty database. */
   readonly restoreTimeoutMs: number;
   /** Whether commands ask before they change the cluster, and an outage needs `--allow-downtime`. */
   readonly asks: boolean;

@@ -68,7 +68,7 @@ export interface RestoreOptions extends BackupOptions, Pick<ClusterOptions, "loc
   readonly from?: string | readonly string[] | undefined;
   /** Do not continue an unfinished restore. @default false */
   readonly startOver?: boolean | undefined;
-  /** How long to wait for the restored members. @default - 10m; 2m locally */
+  /** How long to wait for the restored members. @default - 10m, or 2m locally, plus 2m per GB of data */
   readonly timeout?: string | undefined;
 }
 
@@ -333,6 +333,7 @@ async function withRestore<T>(
         savedMembers: deployment.savedMembers,
         machines: deployment.restoreMachines(leader),
         timeoutMs: open.timeoutMs,
+        isTimeoutGiven: open.isTimeoutGiven,
         operator: () => operatorOf(cluster, options),
         users: restoredUsers(cluster, context),
         confirm: () => io.ask("To continue, type the cluster's name:", cluster.name),

@@ -23,7 +23,7 @@ const DEFAULT_TIMEOUT_MS = 60_000;
  * @throws {ExternalError} if the cluster is locked, or the members are not healthy in time
  */
 export function defrag(options: DefragOptions, io: Io): Promise<DefragmentedMember[]> {
-  const timeoutMs = timeoutOf(options, DEFAULT_TIMEOUT_MS);
+  const { timeoutMs } = timeoutOf(options, DEFAULT_TIMEOUT_MS);
   return withMembers(options, io.signal, async (client, connection, deployed) => {
     const run = (target = deployed?.target) => {
       const allowDowntime = options.allowDowntime === true || (target !== undefined && !TRAITS[target].asks);

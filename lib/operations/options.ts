@@ -1,3 +1,4 @@
+import type { TimeLimit } from "../changes/time-limit";
 import { userOption } from "../project/credentials";
 import type { DefinitionOptions } from "../project/definition-file";
 import type { Io } from "../project/io";
@@ -6,7 +7,7 @@ import type { OpenOptions } from "../targets/target";
 
 /** Options of the commands that change a cluster. They have the same formats as on the command line. */
 export interface ClusterOptions extends DefinitionOptions {
-  /** How long to wait until members are healthy, e.g. `2m`. @default - 60s; 10m on AWS */
+  /** How long to wait until members are healthy, e.g. `2m`. @default - 60s, or 10m on AWS, plus 2m per GB of data */
   readonly timeout?: string | undefined;
   /** For a cluster with authentication: a user with the role `root`, as `NAME` or `NAME:PASSWORD`. */
   readonly user?: string | undefined;
@@ -17,8 +18,10 @@ export interface ClusterOptions extends DefinitionOptions {
 }
 
 /** @throws {UsageError} if the option is not a duration */
-export const timeoutOf = ({ timeout }: ClusterOptions, defaultMs: number): number =>
-  timeout === undefined ? defaultMs : durationMs("--timeout", timeout);
+export const timeoutOf = ({ timeout }: ClusterOptions, defaultMs: number): TimeLimit => ({
+  timeoutMs: timeout === undefined ? defaultMs : durationMs("--timeout", timeout),
+  isTimeoutGiven: timeout !== undefined,
+});
 
 /** @throws {UsageError} if an option is invalid; the signal's reason if it is aborted */
 export function openOptions(options: ClusterOptions, { signal }: Io, defaultTimeoutMs: number): OpenOptions {
@@ -26,6 +29,6 @@ export function openOptions(options: ClusterOptions, { signal }: Io, defaultTime
   return {
     ...options,
     user: userOption(options.user),
-    timeoutMs: timeoutOf(options, defaultTimeoutMs),
+    ...timeoutOf(options, defaultTimeoutMs),
   };
 }

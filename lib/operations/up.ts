@@ -1,5 +1,6 @@
 /** The commands `up` and `roll`. */
 import { votersOf } from "../changes/situation";
+import { timeLimitMs } from "../changes/time-limit";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
 import { commandFor, quotedCommand } from "../common/advice";
@@ -99,7 +100,7 @@ export async function withCluster<T>(
   const { asks, stepTimeoutMs } = TRAITS[cluster.target];
   const open = openOptions(given, io, stepTimeoutMs);
   const { dryRun = false, allowDowntime = false } = given;
-  const options = { ...given, dryRun, allowDowntime: allowDowntime || !asks, timeoutMs: open.timeoutMs };
+  const options = { ...open, ...given, dryRun, allowDowntime: allowDowntime || !asks };
   io.onLine(headline(cluster));
   const target = await targetOf(cluster);
   return trackChanges((onChange) =>
@@ -126,7 +127,8 @@ export async function verifyChanges(
   const isBooting = resources.some(
     ({ type, action }) => type === "aws_volume_attachment" && action !== "delete",
   );
-  const waitMs = timeoutOf(options, isBooting ? TRAITS[target].stepTimeoutMs : DEFAULT_WAIT_MS);
+  const limit = timeoutOf(options, isBooting ? TRAITS[target].stepTimeoutMs : DEFAULT_WAIT_MS);
+  const waitMs = timeLimitMs(limit, result.databaseBytes ?? 0);
   const { cluster, stack, user } = options;
   const connection = { cluster, stack, target, user, deployed, afterDeploy: true };
   return verifyCluster({ ...connection, postDeploy: isRunByTerraform(), waitMs }, io);

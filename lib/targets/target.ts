@@ -7,6 +7,7 @@ import type { Step } from "../changes/compare";
 import type { Machines } from "../changes/machines";
 import type { MemberUsers } from "../changes/member-users";
 import type { Situation, UnreachableMember } from "../changes/situation";
+import type { TimeLimit } from "../changes/time-limit";
 import type { UserCredentials } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
 import type { DefinitionOptions } from "../project/definition-file";
@@ -66,11 +67,9 @@ export interface MemberFile {
   readonly content: string;
 }
 
-export interface OpenOptions extends DefinitionOptions {
+export interface OpenOptions extends DefinitionOptions, TimeLimit {
   /** For a cluster with authentication: a user with the role `root`. */
   readonly user?: UserCredentials | undefined;
-  /** How long to wait for a member. */
-  readonly timeoutMs: number;
   /** Restart members even with only one member or without a quorum. @default false */
   readonly allowDowntime?: boolean | undefined;
   /** If false, go on without a lock that needs credentials of its own. @default true */

@@ -66,7 +66,7 @@ function replaceFirst({ planned = ["etcd-1"], duringPlan = () => Promise.resolve
     options,
     progress,
   );
-  return machines.start({ kind: "restart", member: "etcd-1", reason: "as requested" });
+  return machines.start({ kind: "restart", member: "etcd-1", reason: "as requested" }, { timeoutMs: 0 });
 }
 
 /** Like `roll`, this tries again after an election, which a busy machine can cause. */

@@ -59,6 +59,7 @@ export async function localMembers(): Promise<LocalMembers> {
         etcd: etcd.etcd,
         release: etcd.release,
         trust: "",
+        timeoutMs: 60_000,
       };
       return { ...given, env, peerUrl, clientUrl, ...changes };
     },

@@ -13,7 +13,7 @@ export function declare(program: CliCommand, run: Run): void {
     .addOption(new Option(...OPTIONS.at).conflicts("from"))
     .option("--from <file...>", "name of a backup, or snapshot files or members' databases")
     .commonOptions("machine", "user", "cert", "key", "callTimeout")
-    .option("--timeout <duration>", "how long to wait for the restored members (default: 10m; 2m locally)")
+    .option("--timeout <duration>", "time limit per step (default: 10m, or 2m locally, plus 2m per GB)")
     .option("--start-over", "do not continue an unfinished restore")
     .commonOptions("dryRun", "noLock")
     .option("-y, --yes", "restore without asking for the cluster's name")

@@ -16,7 +16,7 @@ export function declare(program: CliCommand, run: Run): void {
     .addOption(new Option("--stack <folder>").hideHelp())
     .option(
       "--timeout <duration>",
-      "how long to wait until the cluster is healthy (default: 60s; 10m for new AWS instances)",
+      "time limit per member and for the final check (default: 60s, or 10m for new AWS instances, plus 2m per GB)",
     )
     .commonOptions("user", "dryRun")
     .option("-o, --output <format>", "with --dry-run: text or json", "text")

@@ -12,14 +12,14 @@ import type { Phase } from "./phase";
  */
 export const leavingMembers: Phase = (
   { scope, machines, leaving, users },
-  { options: { timeoutMs }, io },
+  { options: { timeoutMs, isTimeoutGiven }, io },
 ) => {
   if (scope === "infrastructure" || leaving.length === 0) return NO_WORK;
   const run = async (): Promise<void> => {
     requireRemainingQuorum(await machines.observe(), leaving);
     const { listed } = await applyChanges(
       machines,
-      { timeoutMs, allowDowntime: false, onlyRemovals: true },
+      { timeoutMs, isTimeoutGiven, allowDowntime: false, onlyRemovals: true },
       io,
     );
     // After the deploy, nothing has their names any more.

@@ -1,5 +1,6 @@
 import { applyChanges } from "../../changes/apply";
 import type { Situation } from "../../changes/situation";
+import { largestDatabaseBytes } from "../../changes/time-limit";
 import { TRAITS } from "../../cluster/traits";
 import { NO_WORK } from "../../targets/target";
 import type { Phase, RunState } from "./phase";
@@ -28,6 +29,7 @@ export const members: Phase = (survey, { cluster, options, io, backUp }) => {
     if (state.hasChanges) state.situation = await applyChanges(machines, apply, io);
     await updateUsers(state.situation, users?.former ?? []);
     state.outcome.hasChangedMembers = steps.some(({ kind }) => kind !== "create");
+    if (steps.length > 0) state.outcome.databaseBytes = largestDatabaseBytes(state.situation);
   };
   return { ...NO_WORK, needsConsent, run };
 };

@@ -3,6 +3,7 @@ import type { Backup, BackupKind } from "../../backups/backup";
 import type { Step } from "../../changes/compare";
 import type { EtcdApi } from "../../changes/etcd-api";
 import type { Situation } from "../../changes/situation";
+import type { TimeLimit } from "../../changes/time-limit";
 import type { Cluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import type { DefinitionOptions } from "../../project/definition-file";
@@ -31,11 +32,10 @@ export interface ChangeContext {
   readonly backUp: (kind: BackupKind, etcd: EtcdApi, situation: Situation) => Promise<Backup>;
 }
 
-export interface ChangeOptions extends DefinitionOptions, Omit<SurveyRequest, "plannedCertificates"> {
+export interface ChangeOptions
+  extends DefinitionOptions, TimeLimit, Omit<SurveyRequest, "plannedCertificates"> {
   /** Whether a restart may cost the quorum. */
   readonly allowDowntime: boolean;
-  /** How long to wait for a member. */
-  readonly timeoutMs: number;
 }
 
 /** What a phase passes on to the later ones. */
@@ -56,6 +56,8 @@ export interface Outcome {
   outputs?: ClusterOutputs | undefined;
   /** Whether the run has started or changed members of an existing cluster. */
   hasChangedMembers?: boolean | undefined;
+  /** Size of the largest database, if the run has started or changed members. */
+  databaseBytes?: number | undefined;
   /** Whether `auth` could not be applied, because no quorum was reachable. */
   isAuthPending?: boolean | undefined;
 }

@@ -1,10 +1,12 @@
 import { existsSync } from "node:fs";
 import type { BackupStore, Restore } from "../../backups/backup";
 import { fetchTarball } from "../../binaries/fetch-tarball";
+import { timeLimitMs } from "../../changes/time-limit";
 import { tarballKey, tarballRequest } from "../../cluster/bucket";
 import type { AwsCluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { pkiLayout } from "../../cluster/pki-layout";
+import { effectiveSettings } from "../../cluster/settings";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
@@ -100,7 +102,11 @@ export class AwsDeployment implements Deployment {
   restoreMachines(findLeader?: () => Promise<string | undefined>): AwsRestoreMachines {
     const { outputs, options, checkLock } = this.session;
     const recreateLost = (): Promise<ClusterOutputs> => this.recreateLost();
-    return new AwsRestoreMachines(outputs, { ...options, checkLock, recreateLost, findLeader }, this.io);
+
+    // The size of the present database is unknown if the members are down. The quota limits it, and the restored one.
+    const { settings, release } = this.cluster.etcd;
+    const timeoutMs = timeLimitMs(options, effectiveSettings(settings, release).quotaBackendBytes ?? 0);
+    return new AwsRestoreMachines(outputs, { timeoutMs, checkLock, recreateLost, findLeader }, this.io);
   }
 
   async teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {

@@ -1,9 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { compare, describe, isCorrupt, type Step } from "../../changes/compare";
 import { etcdApi, type EtcdApi } from "../../changes/etcd-api";
-import { LostDataError, SituationChangedError, type Machines } from "../../changes/machines";
+import { LostDataError, SituationChangedError } from "../../changes/machines";
+import type { Machines, StartOptions } from "../../changes/machines";
 import { askMembers, needsRoot } from "../../changes/membership";
 import { membershipOf, unaskedMember, type Situation } from "../../changes/situation";
+import { WAIT_LONGER } from "../../changes/time-limit";
 import { isAboutUser, pause } from "../../client";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { commandFor } from "../../common/advice";
@@ -18,8 +20,7 @@ import { consoleCommand } from "./deployed";
 import { refuseOtherChanges, type PlannedMember, type PlannedMembers } from "./planned-members";
 import type { Stack } from "./run-terraform";
 
-interface AwsMachinesOptions
-  extends Pick<Stack, "terraform">, Pick<OpenOptions, "timeoutMs" | "allowDowntime"> {
+interface AwsMachinesOptions extends Pick<Stack, "terraform">, Pick<OpenOptions, "allowDowntime"> {
   readonly access: AwsAccess;
   readonly checkLock: () => Promise<void>;
   /** Names of members whose instances are replaced even if they are up to date. */
@@ -144,13 +145,13 @@ export class AwsMachines implements Machines {
     return step.kind === "start" ? `${step.member}: wait for it, ${step.reason}` : describe(step);
   }
 
-  async start(step: Step): Promise<void> {
+  async start(step: Step, { timeoutMs }: StartOptions): Promise<void> {
     const { member: name } = step;
     const began = performance.now();
     const isReplaced = await this.replaceIfOutdated(step);
     if (step.kind === "restart" && !isReplaced) throw new SituationChangedError();
     let healthySince = Infinity;
-    await this.waitFor(name, "is healthy", () => {
+    await this.waitFor(name, "is healthy", timeoutMs, () => {
       if (this.rowOf(name)?.problem?.kind === "learner") return true;
       const hasLeader = this.rowOf(name)?.status?.leaderId !== undefined;
       healthySince = hasLeader ? Math.min(healthySince, performance.now()) : Infinity;
@@ -160,12 +161,12 @@ export class AwsMachines implements Machines {
     this.io.onLine(`${name}: healthy after ${humanizeDuration(performance.now() - began)}`);
   }
 
-  async untilJoined(step: Step): Promise<void> {
+  async untilJoined(step: Step, timeoutMs: number): Promise<void> {
     const hasStarted = (name: string): boolean =>
       this.listed.some((one) => one.name === name) && this.responds(name);
     if (hasStarted(step.member)) return;
     await this.replaceIfOutdated(step);
-    await this.waitFor(step.member, "has joined the cluster", (situation) => {
+    await this.waitFor(step.member, "has joined the cluster", timeoutMs, (situation) => {
       if (hasStarted(step.member)) return true;
       // etcd allows one learner at a time, and another new member may be first.
       if (compare(situation)[0]?.member !== step.member) throw new SituationChangedError();
@@ -226,10 +227,10 @@ export class AwsMachines implements Machines {
   private async waitFor(
     name: string,
     goal: string,
+    timeoutMs: number,
     isReached: (situation: Situation) => boolean,
   ): Promise<void> {
     const { signal, onLine } = this.io;
-    const { timeoutMs } = this.options;
     const until = performance.now() + timeoutMs;
     let reported: string | undefined;
     for (let situation = await this.observe(); !isReached(situation); situation = await this.observe()) {
@@ -239,18 +240,21 @@ export class AwsMachines implements Machines {
       const state = problem ?? `etcd responds, and must do so for ${STABLE_MS / 1000} s`;
       if (state !== reported) onLine(`${name}: waiting until it ${goal} (${state})`);
       reported = state;
-      if (performance.now() > until + (problem === undefined ? 2 * STABLE_MS : 0))
-        throw this.timeoutError(name, `${goal}: ${state}`, situation);
+      if (performance.now() > until + (problem === undefined ? 2 * STABLE_MS : 0)) {
+        const message = `timed out after ${humanizeDuration(timeoutMs)} waiting until ${name} ${goal}: ${state}`;
+        throw this.timeoutError(name, message, situation);
+      }
       await pause(POLL_MS, signal);
       signal.throwIfAborted();
     }
   }
 
   /** The members' disks cannot be read from here, so without a quorum, lost data is one of the possible causes. */
-  private timeoutError(name: string, goal: string, { hasQuorum, listed, wanted }: Situation): ExternalError {
-    const { access, timeoutMs } = this.options;
+  private timeoutError(name: string, message: string, situation: Situation): ExternalError {
+    const { hasQuorum, listed, wanted } = situation;
     const remedy = [
-      `to see why, run: ${consoleCommand(access.outputs, name)}`,
+      `to see why, run: ${consoleCommand(this.options.access.outputs, name)}`,
+      WAIT_LONGER,
       "fix the cause or undo the change in the definition, then run the same command again",
       ...listed
         .filter((one) => one.name === name && listed.length > 2)
@@ -261,7 +265,6 @@ export class AwsMachines implements Machines {
       `if the machine is broken or the member was removed, replace the instance: ${commandFor("roll", { target: "aws" })} ${name}${wanted.length < 3 ? " --allow-downtime" : ""}`,
       ...(hasQuorum ? [] : ["only if the data is damaged, and the cluster has no quorum without it:"]),
     ].join("\n");
-    const message = `timed out after ${humanizeDuration(timeoutMs)} waiting until ${name} ${goal}`;
     return new (hasQuorum ? ExternalError : LostDataError)(message, { remedy });
   }
 

@@ -168,7 +168,7 @@ export class LocalMachines implements Machines {
 
   async start(
     { member: name, kind }: Step,
-    { existingCluster, withAllOthers = false }: StartOptions = {},
+    { existingCluster, withAllOthers: skipCorruptCheck = false, timeoutMs }: StartOptions,
   ): Promise<void> {
     const { cluster, stateDir } = this;
     const { signal, onLine } = this.io;
@@ -178,7 +178,7 @@ export class LocalMachines implements Machines {
     if (kind !== "create" && kind !== "add" && !hasLog(folder))
       throw new ExternalError(`${name} has just lost its data`, { remedy: "run the same command again" });
     const member = this.memberNamed(name);
-    const common = { folder, memberName: name, signal, onProgress, skipCorruptCheck: withAllOthers };
+    const common = { folder, memberName: name, signal, onProgress, timeoutMs, skipCorruptCheck };
     if (member === undefined) {
       // It leaves the cluster after this start.
       const last = dataReleaseOf(folder) ?? this.options.etcd;

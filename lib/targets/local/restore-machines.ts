@@ -112,7 +112,7 @@ export class LocalRestoreMachines implements RestoreMachines {
     return relative("", `${memberFolder(this.stateDir, name).dataDir}.before-${token}`);
   }
 
-  async start({ token }: Restore): Promise<void> {
+  async start({ token }: Restore, timeoutMs: number): Promise<void> {
     const { cluster, stateDir } = this;
     const [machines, tools] = [await this.machines(), await this.tools()];
     const names = cluster.members.map(({ name }) => name);
@@ -135,7 +135,7 @@ export class LocalRestoreMachines implements RestoreMachines {
     machines.save(cluster.members.map(({ name, peerUrl }) => unaskedMember(name, peerUrl)));
     await allDone(
       names.map((member) =>
-        machines.start({ kind: "start", member, reason: "restored" }, { withAllOthers: true }),
+        machines.start({ kind: "start", member, reason: "restored" }, { withAllOthers: true, timeoutMs }),
       ),
     );
   }

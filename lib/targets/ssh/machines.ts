@@ -9,9 +9,10 @@ import {
   type StartOptions,
 } from "../../changes/machines";
 import { memberUsers, type MemberUsers } from "../../changes/member-users";
-import { askMembers, CATCH_UP_TIMEOUT_MS } from "../../changes/membership";
+import { askMembers } from "../../changes/membership";
 import { membershipOf, type Situation } from "../../changes/situation";
 import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
+import { WAIT_LONGER } from "../../changes/time-limit";
 import { addressOf, pause } from "../../client";
 import { failureTolerance, hasManagedPki } from "../../cluster/cluster";
 import { tarballUrl, type Architecture } from "../../cluster/etcd-release";
@@ -213,13 +214,12 @@ export class SshMachines implements Machines {
 
   async start(
     { member: name, kind }: Step,
-    { existingCluster, withAllOthers = false }: StartOptions = {},
+    { existingCluster, withAllOthers = false, timeoutMs }: StartOptions,
   ): Promise<void> {
     const { fleet } = this;
     const { onLine, signal } = this.io;
     const host = fleet.hosts.find(({ label }) => label === name)!;
     const installed = fleet.installedOn(host);
-    const timeoutMs = Math.max(this.options.timeoutMs, kind === "add" ? CATCH_UP_TIMEOUT_MS : 0);
     const start = [
       "start_etcd",
       Math.ceil(timeoutMs / 1000),
@@ -257,10 +257,8 @@ export class SshMachines implements Machines {
       : `${host.connection.command} sudo journalctl -u etcd`;
     const remedy = `see \`${logs}\`; fix the cause or undo the change in the definition, then run the same command again`;
     if (exitCauseIn(errors) === "removed") return new RemovedMemberError(message, { remedy });
-    const isDamaged =
-      status !== TIMED_OUT &&
-      dataRelease === this.fleet.cluster.etcd.release &&
-      exitCauseIn(errors) === "damage";
+    if (status === TIMED_OUT) return new ExternalError(message, { remedy: `${remedy}\n${WAIT_LONGER}` });
+    const isDamaged = dataRelease === this.fleet.cluster.etcd.release && exitCauseIn(errors) === "damage";
     return new (isDamaged ? DamagedDataError : ExternalError)(message, { remedy });
   }
 

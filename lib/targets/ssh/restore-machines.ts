@@ -91,7 +91,7 @@ export class SshRestore implements RestoreMachines {
     await host.receive(["send_old_database", token], file);
   }
 
-  async start({ token }: Restore): Promise<void> {
+  async start({ token }: Restore, timeoutMs: number): Promise<void> {
     const { machines, fleet, io } = this;
     await machines.stageEtcd();
     // No member starts before all have the new data.
@@ -105,8 +105,8 @@ export class SshRestore implements RestoreMachines {
     const members = fleet.cluster.members.map(({ name, peerUrl }) => unaskedMember(name, peerUrl));
     await fleet.save({ members });
     await Promise.all(
-      members.map(({ name }) =>
-        machines.start({ kind: "start", member: name, reason: "restored" }, { withAllOthers: true }),
+      members.map(({ name: member }) =>
+        machines.start({ kind: "start", member, reason: "restored" }, { withAllOthers: true, timeoutMs }),
       ),
     );
   }

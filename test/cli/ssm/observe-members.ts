@@ -16,7 +16,7 @@ async function main(before: ClusterOutputs, after: ClusterOutputs): Promise<void
   const io = { signal: new AbortController().signal, onLine: printNotice };
   const access = new AwsAccess(before, { ...io, readOutputs: () => Promise.resolve(after) });
   const terraform = new Terraform({ ...io, folder: "." });
-  const options = { access, terraform, checkLock: () => Promise.resolve(), requested: [], timeoutMs: 0 };
+  const options = { access, terraform, checkLock: () => Promise.resolve(), requested: [] };
   const machines = new AwsMachines(plannedMembers({}, before as PlannedOutput), options, io);
   const observe = async (): Promise<object> => {
     const { hasQuorum, actual } = await machines.observe();

@@ -112,7 +112,7 @@ export class ModelMachines implements Machines {
 
   start(
     { member: name, kind }: Pick<Step, "member" | "kind">,
-    { existingCluster }: StartOptions = {},
+    { existingCluster }: Partial<StartOptions> = {},
   ): Promise<void> {
     return this.run.change(`start ${name}`, () => {
       const host = this.network.host(name);

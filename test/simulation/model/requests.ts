@@ -126,7 +126,7 @@ export class ModelEtcdApi implements EtcdApi {
     });
   }
 
-  promote(via: Via, { id, name }: ListedMember, onWait: () => Promise<void>): Promise<void> {
+  promote(via: Via, { id, name }: ListedMember, _: number, onWait: () => Promise<void>): Promise<void> {
     const promote = (cluster: Cluster): void => {
       const entry = cluster.entry(id);
       if (entry === undefined) throw new Rejection("member not found");

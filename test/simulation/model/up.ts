@@ -90,6 +90,7 @@ export async function up(project: Project, run: Run, allowDowntime = false): Pro
     dryRun: false,
     allowDowntime,
     timeoutMs: TIMEOUT_MS,
+    isTimeoutGiven: true,
   } as const;
   const io = { signal: run.signal, onLine: run.onLine, ask: () => Promise.resolve() };
   const { steps } = await trackChanges((onChange) =>

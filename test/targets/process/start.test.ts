@@ -155,7 +155,7 @@ const SILENT = {
 };
 
 test("startMember: fails after a timeout, and stops etcd", async () => {
-  const options = await members.optionsFor("a", { readyTimeoutMs: 2_000, settings: SILENT });
+  const options = await members.optionsFor("a", { timeoutMs: 2_000, settings: SILENT });
   const error = await failureOf(members.start(options));
   expect(error.message).toContain("etcd does not respond on http://127.0.0.1:20003 after 2 s");
   expectRemoved(options);

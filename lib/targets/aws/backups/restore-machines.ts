@@ -3,6 +3,7 @@ import { statSync } from "node:fs";
 import { parseRevision, stopStateOf, type Restore, type RestoreMachines } from "../../../backups/backup";
 import { withCompressed, type Snapshot } from "../../../backups/snapshot-file";
 import { stopLeaderLast } from "../../../changes/stop-all";
+import { WAIT_LONGER } from "../../../changes/time-limit";
 import { replyKeys, RESTORE_KEYS, RESTORE_POLL_SECONDS } from "../../../cluster/bucket";
 import { initialCluster } from "../../../cluster/cluster";
 import type { ClusterOutputs } from "../../../cluster/outputs";
@@ -201,6 +202,7 @@ export class AwsRestoreMachines implements RestoreMachines {
       {
         remedy: [
           `to see why, run: ${consoleCommand(outputs, first)}`,
+          WAIT_LONGER,
           `if the instance is broken, terminate it; its data volume is kept: aws ec2 terminate-instances --region ${outputs.aws?.region} --instance-ids ${instanceId}`,
           "then run the same command again, which creates missing instances",
         ].join("\n"),

@@ -16,6 +16,7 @@ import {
 import { relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { lastErrors } from "../../../changes/log-errors";
+import { WAIT_LONGER } from "../../../changes/time-limit";
 import { addressOf, secureContextOf } from "../../../client";
 import { quotedCommand } from "../../../common/advice";
 import { ExternalError } from "../../../common/errors";
@@ -31,7 +32,6 @@ import { startTimeOf } from "../../../common/process-identity";
 import { isRunning, readRecord, removeRecord, writeRecord, type ProcessRecord } from "./record";
 import { stopProcess } from "./stop";
 
-const READY_TIMEOUT_MS = 30_000;
 const POLL_MS = 50;
 /** Sufficient for a member that is still starting. */
 const VERSION_TIMEOUT_MS = 1000;
@@ -54,8 +54,8 @@ export interface ProcessOptions {
   /** Aborts the start and stops the process. */
   readonly signal?: AbortSignal | undefined;
   readonly onProgress?: (line: string) => void;
-  /** How long to wait until etcd responds on its peer URL. @default 30000 */
-  readonly readyTimeoutMs?: number;
+  /** How long to wait until etcd responds on its peer URL. */
+  readonly timeoutMs: number;
 }
 
 /**
@@ -181,8 +181,7 @@ async function waitUntilServing(
   child: ChildProcess,
   options: ProcessOptions,
 ): Promise<void> {
-  const { memberName, folder, signal } = options;
-  const timeoutMs = options.readyTimeoutMs ?? READY_TIMEOUT_MS;
+  const { memberName, folder, signal, timeoutMs } = options;
   const connection = peerConnection(record.peerUrl, options);
   const isServing = async (): Promise<boolean> => {
     if (signal?.aborted) throw new ExternalError(`member "${memberName}": start interrupted`);
@@ -193,7 +192,7 @@ async function waitUntilServing(
   const reasons = lastErrors(folder.logFile, record.logOffset).map((line) => `\n    ${line}`);
   throw new ExternalError(
     `member "${memberName}": etcd does not respond on ${record.peerUrl} after ${timeoutMs / 1000} s${reasons.join("")}`,
-    { remedy: `see ${quotedCommand(`logs ${memberName}`)}` },
+    { remedy: `see ${quotedCommand(`logs ${memberName}`)}\n${WAIT_LONGER}` },
   );
 }
 

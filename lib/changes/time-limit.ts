@@ -1,0 +1,38 @@
+/** How long to wait for members, on every target. */
+import { quotaIn } from "./guards";
+import type { Situation } from "./situation";
+
+export interface TimeLimit {
+  /** How long to wait for a member: `--timeout`, or the default for an empty database. */
+  readonly timeoutMs: number;
+  /** Whether it is from `--timeout`, so that it does not grow with the database. @default false */
+  readonly isTimeoutGiven?: boolean | undefined;
+}
+
+/**
+ * 2 minutes per GB. A new member needs 64 s to receive a GB at 15 MiB/s. On two cores, we measured 6 s for etcd 3.6 to
+ * open it, and 39 s to hash it outside of the page cache, as the initial corruption check does after a reboot.
+ */
+const MS_PER_100_MB = 12_000;
+/** Members report their own sizes, and must not make a run wait forever. */
+const MAX_BYTES = 100e9;
+
+/** For the remedy of each error after such a limit. */
+export const WAIT_LONGER = "to wait longer, use --timeout; its default grows with the database";
+
+export function timeLimitMs({ timeoutMs, isTimeoutGiven = false }: TimeLimit, databaseBytes: number): number {
+  if (isTimeoutGiven) return timeoutMs;
+
+  return timeoutMs + Math.floor(Math.min(databaseBytes, MAX_BYTES) / 100e6) * MS_PER_100_MB;
+}
+
+/** The largest database counts for every member, because one that is new or far behind receives a copy of it. */
+export function largestDatabaseBytes(situation: Situation): number {
+  const { actual, statuses = [] } = situation;
+  const files = actual.map(({ databaseBytes = 0 }) => databaseBytes);
+  const sizes = [...files, ...statuses.map(({ dbSizeBytes }) => dbSizeBytes)].filter((bytes) => bytes > 0);
+  if (sizes.length > 0) return Math.max(...sizes);
+
+  // On AWS, the sizes are unknown while the members have no leader.
+  return actual.some(({ data }) => data === "kept") ? quotaIn(situation) : 0;
+}
