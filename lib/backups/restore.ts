@@ -335,7 +335,7 @@ async function untilServing(
         throw new ExternalError(`${member.endpoint.label}: ${problem}`, { remedy: WAIT_LONGER });
     }
     // The members have skipped their initial corruption check.
-    const { checks } = await verify({ ...connection, checks: ["same-data"] });
+    const { checks } = await verify({ ...connection, checks: ["same-data"], evenIfLarge: false });
     const { results = [] } = checks.find(({ id }) => id === "same-data") ?? {};
     const differing = results.find(({ outcome }) => outcome === "failed");
     if (differing !== undefined)

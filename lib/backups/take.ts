@@ -8,6 +8,7 @@ import { CdktfEtcdError, ExternalError } from "../common/errors";
 import type { ClusterConnection } from "../verification";
 import { withHeartbeat } from "../common/heartbeat";
 import { humanizeBytes } from "../common/messages";
+import { printNotice } from "../common/print";
 import { getStatus, listMembers } from "../verification/probes/member-status";
 import { backupName, type Backup, type BackupFacts, type BackupKind, type BackupStore } from "./backup";
 import { saveSnapshotOf } from "./save-snapshot";
@@ -55,6 +56,7 @@ export const PROBE_KEY = Buffer.from("health");
 
 /**
  * The members that respond, the best source first: it has the most recent data, and is not suspect unless all are.
+ * Large databases are only compared with the alarm CORRUPT.
  *
  * @throws {EndpointProblem} if no member responds
  * @throws {AccessDeniedError}
@@ -64,7 +66,7 @@ export async function sourceMembers({ all }: ClusterClient): Promise<[SourceMemb
   const found = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
   const { members, sound, differ, alarms } = await compareData(
     found.map(({ client }) => client),
-    { evenIfLarge: true },
+    { onNotice: printNotice },
   );
   const [best, ...others] = found
     .map((one) => ({

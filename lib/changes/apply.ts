@@ -2,7 +2,9 @@ import { failureTolerance } from "../cluster/cluster";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import type { Progress } from "../common/print";
-import { compare, describe, isWanted, restartCostsQuorum, type Step } from "./compare";
+import type { ListedMember } from "../verification/probes/member-status";
+import { compare, describe, isCorrupt, isWanted, restartCostsQuorum, type Step } from "./compare";
+import { inspectData, presentVoters } from "./data-guard";
 import { downtimeError } from "./guards";
 import type { WaitOptions } from "./health";
 import { DamagedDataError, LostDataError, SituationChangedError, type Machines } from "./machines";
@@ -18,7 +20,7 @@ interface StepLimits {
   readonly onlyRemovals: boolean;
 }
 
-interface ApplyOptions extends StepLimits, TimeLimit, Pick<Situation, "restart" | "corruption"> {
+interface ApplyOptions extends StepLimits, TimeLimit, Pick<Situation, "restart" | "corruption" | "compared"> {
   /** Is called whenever steps are due. */
   readonly beforeSteps?: (situation: Situation) => Promise<void>;
 }
@@ -61,6 +63,7 @@ class Rollout {
   /** Names of the members whose requested restart is still to come. */
   private readonly restart: Set<string>;
   private corruption: Situation["corruption"];
+  private compared: Situation["compared"];
   /** For example because the project's folder was moved, so that members no longer find their certificates. */
   private cannotElect = false;
 
@@ -71,6 +74,7 @@ class Rollout {
   ) {
     this.restart = new Set(options.restart);
     this.corruption = options.corruption;
+    this.compared = options.compared;
   }
 
   /** It also cancels an abandoned downgrade, which the plan cannot know about if the members were stopped. */
@@ -110,7 +114,8 @@ class Rollout {
         remedy: `see ${quotedCommand("logs")}`,
       });
     try {
-      await carryOutAll(steps, situation, machines, this.wait);
+      const requireCompared = (): Promise<void> => this.compareLateMembers(steps[0]!, situation);
+      await carryOutAll(steps, situation, machines, { ...this.wait, requireCompared });
     } catch (error) {
       if (!(error instanceof SituationChangedError)) throw error;
       if (this.cannotElect) throw noQuorum();
@@ -119,8 +124,43 @@ class Rollout {
     for (const step of steps) {
       done.set(describe(step), step);
       this.restart.delete(step.member);
+      // A new member has a copy of data that was compared.
+      if (step.kind === "add") this.compared = this.compared?.concat(step.member);
       if (step.kind === "disarm") this.corruption = undefined;
     }
+  }
+
+  /**
+   * Members that were away at the beginning can only be compared now. A restart keeps the data, so it is not worth a
+   * second comparison.
+   *
+   * @throws {SituationChangedError} after a comparison, which can take minutes
+   */
+  private async compareLateMembers(step: Step, situation: Situation): Promise<void> {
+    if (step.kind === "restart" && this.compared !== undefined) return;
+    const isUnknown = (voter: ListedMember): boolean =>
+      voter.name !== step.member && !isCorrupt(voter, situation) && !this.compared?.includes(voter.name);
+    if (!votersOf(situation.listed).some(isUnknown)) return;
+
+    const now = await this.observe();
+    if (!now.hasQuorum) throw new SituationChangedError();
+    const present = presentVoters(now);
+    if (!present.some(isUnknown)) return;
+
+    const findings = await inspectData(now, this.machines.etcd, { evenIfLarge: true });
+    this.compared = findings.compared;
+    const isLeaving = ({ name }: ListedMember): boolean => step.kind !== "restart" && name === step.member;
+    const corrupt = present.find(
+      (one) => isCorrupt(one, findings) && !isCorrupt(one, now) && !isLeaving(one),
+    );
+    if (corrupt === undefined) throw new SituationChangedError();
+
+    // The user has not agreed to a repair.
+    throw new ExternalError(`the data of ${corrupt.name} differs from the majority's`, {
+      remedy: this.options.onlyRemovals
+        ? `put the removed members back in the definition, and first run ${quotedCommand(`roll ${corrupt.name}`)}`
+        : "to replace it, run the same command again",
+    });
   }
 
   async requireQuorum(): Promise<void> {
@@ -176,7 +216,7 @@ async function carryOutAll(
   steps: readonly Step[],
   situation: Situation,
   machines: Machines,
-  options: WaitOptions,
+  options: WaitOptions & { readonly requireCompared: () => Promise<void> },
 ): Promise<void> {
   const withAllOthers =
     steps.length > 1 &&

@@ -1,15 +1,19 @@
 /** Finds members with corrupt data. Pages of the database have no checksums, so only a comparison shows the damage. */
 import { pause, settle, type MemberClient } from "../client";
-import { MAX_HASHED_BYTES } from "../cluster/bucket";
 import { quorum } from "../cluster/cluster";
-import { hashKv, lowestRevision } from "../verification/checks/same-data";
+import {
+  hashEach,
+  isCostlyToHash,
+  isLarge,
+  lowestRevision,
+  type HashOptions,
+} from "../verification/probes/hashes";
 import { getStatus, listMembers, type MemberStatus } from "../verification/probes/member-status";
 import type { Corruption } from "./situation";
 
-/** Allows for a disk that reads 20 MB/s. */
-const hashTimeoutMs = ({ dbSizeBytes }: MemberStatus): number => Math.ceil(30_000 + dbSizeBytes / 20_000);
+const HASH_TIMEOUT_MS = 30_000;
 /** Hashes also differ while the members compact their history. */
-const ROUNDS = 3;
+const ROUNDS = { small: 3, large: 2 };
 const ROUND_PAUSE_MS = 200;
 
 interface HashedMember {
@@ -32,15 +36,15 @@ export interface DataComparison {
   readonly voterIds: readonly string[];
 }
 
-/** @param options.evenIfLarge hash large databases even without an alarm */
+/** @param describe a simulation replaces it with a model */
 export async function compareData(
   clients: readonly MemberClient[],
-  { evenIfLarge = false } = {},
+  { evenIfLarge = false, onNotice }: HashOptions = {},
+  describe = (client: MemberClient) => Promise.all([getStatus(client), listMembers(client)]),
 ): Promise<DataComparison> {
+  let previous: readonly HashedMember[] = [];
   for (let round = 1; ; round += 1) {
-    const answers = await Promise.all(
-      clients.map((client) => settle(Promise.all([getStatus(client), listMembers(client)]))),
-    );
+    const answers = await Promise.all(clients.map((client) => settle(describe(client))));
     const found = answers.flatMap((answer, index) =>
       answer.ok ? [{ client: clients[index]!, status: answer.value[0], listed: answer.value[1] }] : [],
     );
@@ -49,34 +53,43 @@ export async function compareData(
     const voters = voterIds.flatMap((id) => found.find(({ status }) => status.memberId === id) ?? []);
     const raised = voters.flatMap(({ status }) => status.alarms).filter(({ type }) => type === "CORRUPT");
     const alarms = [...new Set(raised.map(({ memberId }) => memberId))];
-    const isLarge = voters.some(
-      ({ status }) => (status.dbSizeInUseBytes ?? status.dbSizeBytes) > MAX_HASHED_BYTES,
-    );
-    const isHashed = voters.length > 1 && (!isLarge || evenIfLarge || alarms.length > 0);
-    const { members, isSettled } = isHashed ? await hashAll(voters) : { members: voters, isSettled: true };
-    if (isSettled || round === ROUNDS) return judge(members, alarms, voterIds);
+    if (voters.length < 2 || (isCostlyToHash(voters) && !evenIfLarge)) return judge(voters, alarms, voterIds);
+
+    const isIdle =
+      round > 1 && new Set([...previous, ...voters].map(({ status }) => status.revision)).size === 1;
+    const members = await hashAll(voters, isIdle, onNotice);
+    const isSettled = largestGroup(members, ({ hash }) => hash).length === members.length;
+    if (isSettled || round >= ROUNDS[isLarge(voters) ? "large" : "small"])
+      return judge(members, alarms, voterIds);
+
+    previous = voters;
     await pause(ROUND_PAUSE_MS, undefined);
   }
 }
 
 async function hashAll(
   voters: readonly HashedMember[],
-): Promise<{ members: HashedMember[]; isSettled: boolean }> {
+  isIdle: boolean,
+  onNotice: HashOptions["onNotice"],
+): Promise<HashedMember[]> {
   // A member that is cut off may be at a revision that the others have compacted.
   const connected = voters.filter(({ status }) => status.leaderId !== undefined);
   const revision = lowestRevision(connected.length > 0 ? connected : voters);
-  const answers = await Promise.all(
-    voters.map(({ client, status }) =>
-      settle(hashKv(client, revision, { callTimeoutMs: hashTimeoutMs(status) })),
-    ),
+  // An idle cluster stays at the revision of its last compaction. For that revision, a member returns a stored hash,
+  // which is not comparable with that of a member that has restarted since. Revision 0 is always hashed anew.
+  const answers = await hashEach(voters, isIdle ? 0n : revision, {
+    onNotice,
+    callTimeoutMs: HASH_TIMEOUT_MS,
+  });
+  const hashes = answers.map((answer) =>
+    answer.ok && (!isIdle || answer.value.latestRevision === revision) ? answer.value : undefined,
   );
-  const hashes = answers.map((answer) => (answer.ok ? answer.value : undefined));
+
   const comparable = largestGroup(hashes, (one) => one?.compactRevision);
-  const members = voters.map((member, index) => ({
+  return voters.map((member, index) => ({
     ...member,
     hash: comparable.includes(hashes[index]) ? hashes[index]?.hash : undefined,
   }));
-  return { members, isSettled: largestGroup(members, ({ hash }) => hash).length === members.length };
 }
 
 /** Items whose key is `undefined` belong to no group. */
@@ -85,7 +98,7 @@ function largestGroup<T>(items: readonly T[], key: (item: T) => unknown): T[] {
   return groups.sort((a, b) => b.length - a.length)[0] ?? [];
 }
 
-export function judge(
+function judge(
   members: readonly HashedMember[],
   alarms: readonly string[],
   voterIds: readonly string[],
@@ -93,7 +106,7 @@ export function judge(
   const same = voterIds.length === 1 ? members : largestGroup(members, ({ hash }) => hash);
   const majority = same.length >= quorum(voterIds.length) ? same : [];
   const differ = members.some((member) => member.hash !== undefined && !same.includes(member));
-  const trusted = majority.length > 0 || differ || alarms.includes("0") ? majority : members;
+  const trusted = majority.length > 0 || differ || alarms.length > 0 ? majority : members;
   const sound = trusted.filter(({ status }) => !alarms.includes(status.memberId));
   return { members, differ, majority, sound, alarms, voterIds };
 }

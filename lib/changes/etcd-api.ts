@@ -1,5 +1,5 @@
 /** The requests with which a change talks to etcd. A simulation replaces them with a model. */
-import { ClusterClient } from "../client";
+import { ClusterClient, untilAborted } from "../client";
 import type { Progress } from "../common/print";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
 import type { ListedMember } from "../verification/probes/member-status";
@@ -22,7 +22,7 @@ export interface EtcdApi {
   promote(via: Via, member: ListedMember, catchUpMs: number, onWait: () => Promise<void>): Promise<void>;
   remove(via: Via, member: ListedMember): Promise<void>;
   untilHealthy(members: Via, options: HealthOptions): Promise<void>;
-  compareData(members: Via): Promise<DataComparison>;
+  compareData(members: Via, options?: { readonly evenIfLarge: boolean }): Promise<DataComparison>;
   /** Clears the alarms CORRUPT of these members. */
   disarm(via: Via, memberIds: readonly string[]): Promise<void>;
   /** Waits until all members have data in the format of this minor version. */
@@ -62,7 +62,10 @@ export function etcdApi(credentials: () => Credentials, { signal, onLine }: Prog
         done: /member not found/,
       }),
     untilHealthy: (members, options) => untilHealthy(connect(members), { ...options, signal, onLine }),
-    compareData: (members) => withClient(members, ({ all }) => compareData(all)),
+    compareData: (members, options) =>
+      withClient(members, ({ all }) =>
+        untilAborted(compareData(all, { ...options, onNotice: onLine }), signal),
+      ),
     disarm: (via, memberIds) => sendVia(via, ...memberIds.map(disarmRequest)),
     prepareDowngrade: (members, version, timeoutMs) =>
       withClient(members, (client) => prepareDowngrade(client, version, { signal, timeoutMs })),

@@ -7,7 +7,7 @@ import { verify, type ClusterConnection } from "../verification";
 import { needsRoot } from "./membership";
 
 /** Checks that matter for the quorum. `member-answers`, `no-alarms` and `authentication` always run. */
-const CHECKS = ["one-leader", "raft-term", "raft-lag", "same-data"];
+const CHECKS = ["one-leader", "raft-term", "raft-lag"];
 /** The repair of corrupt data depends on all members, and only some are checked here. */
 export const seeVerify = (): string => `run ${quotedCommand("verify")}, and follow its advice`;
 const POLL_MS = 100;
@@ -42,14 +42,19 @@ export async function untilHealthy(
 ): Promise<void> {
   const began = performance.now();
   let isReported = false;
-  for (;;) {
-    const { checks } = await check({ ...connection, signal, checks: CHECKS });
-    const failures = checks
+  const failuresOf = async (checks: readonly string[]) =>
+    (await check({ ...connection, signal, checks, evenIfLarge: false, onNotice: onLine })).checks
       .flatMap(({ id, results }) => results.map((result) => ({ id, ...result })))
       // A full database does not endanger the quorum, and the way out needs changes.
       .filter(({ outcome, kind }) => outcome === "failed" && kind !== "no-space")
       .filter(({ kind }) => !(isRepair && kind === "corrupt"));
+
+  for (;;) {
+    let failures = await failuresOf(CHECKS);
+    // Hashes block writes, so they are not part of the polling.
+    if (failures.length === 0) failures = await failuresOf(["same-data"]);
     if (failures.length === 0) return;
+
     await onUnhealthy?.();
     const reasons = joinAnd(failures.map(({ endpoint = "", reason }) => `${endpoint} ${reason}`.trim()));
     const waitedMs = performance.now() - began;

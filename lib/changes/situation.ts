@@ -62,6 +62,8 @@ export interface Situation {
   readonly restart?: ReadonlySet<string> | undefined;
   /** @default - none is known */
   readonly corruption?: Corruption | undefined;
+  /** Names of the members that need no further comparison in this run. @default - it has not compared the data */
+  readonly compared?: readonly string[] | undefined;
   /** Whether members with the old and the new settings cannot connect to each other. @default false */
   readonly mustRestartTogether?: boolean | undefined;
   /** They get no steps. In `actual`, they are stopped and have no data. @default - none */

@@ -3,9 +3,12 @@ import { failureTolerance, initialCluster, quorum } from "../cluster/cluster";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { pollUntil } from "../common/poll";
+import { noMajorityRemedy } from "../verification/checks/same-data";
+import { isCostlyToHash } from "../verification/probes/hashes";
 import type { ListedMember } from "../verification/probes/member-status";
 import { isCorrupt, isWanted, type Step } from "./compare";
-import { seeVerify, type WaitOptions } from "./health";
+import { notComparedError } from "./data-guard";
+import type { WaitOptions } from "./health";
 import {
   LostDataError,
   RemovedMemberError,
@@ -20,6 +23,8 @@ import { WAIT_LONGER } from "./time-limit";
 interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOthers"> {
   readonly situation: Situation;
   readonly machines: Machines;
+  /** The health check does not compare large databases. */
+  readonly requireCompared: () => Promise<void>;
 }
 
 const POLL_MS = 100;
@@ -95,13 +100,15 @@ export async function setDamagedDataAside(
   const canElect = actual.filter(({ isRunning }) => isRunning).length >= needed;
   if (!canElect || !(await untilObserved(machines, context, ({ hasQuorum }) => hasQuorum))) throw error;
   // etcd's initial corruption check also fails on a sound member, if a different one is corrupt.
-  const { differ, majority } = await machines.etcd.compareData(
+  const { differ, majority, members } = await machines.etcd.compareData(
     othersThan(name, (await machines.observe()).listed),
+    { evenIfLarge: true },
   );
   if (differ && majority.length === 0)
     throw new ExternalError(`${name} cannot start, and the others have different data`, {
-      remedy: seeVerify(),
+      remedy: noMajorityRemedy(isCostlyToHash(members)),
     });
+  if (majority.length === 0) throw notComparedError(`the members other than ${name}`);
   onLine(error.message);
   await machines.setDataAside(name);
 }
@@ -146,7 +153,8 @@ async function remove({ member: name }: Step, context: StepContext): Promise<voi
   const own = entryOf(name, situation);
   if (own !== undefined) {
     // While it still runs, its vote counts for its own removal.
-    if (!isAway(name, situation)) await untilOthersHealthy(name, context);
+    if (isAway(name, situation)) await context.requireCompared();
+    else await untilOthersHealthy(name, context);
     // If the run is killed, the next one must not count on its vote.
     await machines.save(situation.listed.map((one) => (one === own ? { ...own, isLearner: true } : one)));
     await machines.etcd.remove(othersThan(name, situation.listed), own);
@@ -201,7 +209,7 @@ async function refuseUnstartedVoter(memberName: string, context: StepContext): P
 /** So that two members are never away at once. */
 async function untilOthersHealthy(
   name: string,
-  { situation, machines, timeoutMs }: StepContext,
+  { situation, machines, timeoutMs, requireCompared }: StepContext,
 ): Promise<void> {
   const others = votersOf(othersThan(name, situation.listed)).filter(
     (one) => one.clientUrls.length > 0 && !isCorrupt(one, situation) && !isUnreachable(one.name, situation),
@@ -217,4 +225,5 @@ async function untilOthersHealthy(
         throw new SituationChangedError();
     },
   });
+  await requireCompared();
 }

@@ -79,8 +79,7 @@ export const KEPT_BACKUPS = { hourly: 24, days: 30 } as const;
  */
 export const MAX_INSPECTED_KEYS = 200_000;
 
-/** Like `verify`, hourly backups and `up` do not compare larger databases, unless the alarm CORRUPT is active. */
-export const MAX_HASHED_BYTES = 64 * 2 ** 20;
+export { MAX_HASHED_BYTES } from "../common/hash-limit";
 
 export const BACKUP_KEYS = {
   all: "backups/",

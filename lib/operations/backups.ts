@@ -195,7 +195,9 @@ async function takeFrom(
       `warning: the data of ${joinAnd(suspects.map(({ name }) => name).toSorted())} may be corrupt${member.isSuspect ? ", so this is not a regular backup" : ""}; for the repair, run ${quotedCommand("verify")}`,
     );
   // Without a majority, only the user can decide which version of the data is correct.
-  const versions = suspects.filter((one) => one === suspects.find(({ hash }) => hash === one.hash));
+  const versions = suspects.filter(
+    (one) => one.hash === undefined || one === suspects.find(({ hash }) => hash === one.hash),
+  );
   const taken: Backup[] = [];
   for (const source of member.isSuspect ? versions : [member]) {
     const saved = await takeBackup(source, source.hasQuorum ? "regular" : "no-quorum", context);

@@ -1,5 +1,6 @@
 /** The one sequence with which `up`, `roll` and `pki rotate-ca` change a cluster, on every target. */
 import { refuseDuringRestore } from "../backups/restore";
+import { inspectData, type DataFindings } from "../changes/data-guard";
 import { requireReachable } from "../changes/unreachable";
 import { APPLY_QUESTION } from "../project/io";
 import { afterFirstDeploy, afterMove } from "./next-steps";
@@ -44,13 +45,14 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
   const { deployment, cluster, options, io, onChange } = context;
   // An interrupted restore can be canceled if it has replaced no data. This has its own question and dry run.
   await cancelRestore(context);
-  const plan = await planChange(context);
+  let plan = await planChange(context);
   showPlan(plan, options, io);
   if (options.dryRun) {
     requireReachable(plan.survey.situation, options.allowDowntime);
     return { ...plan.changes, nextSteps: [] };
   }
   if (needsConsent(plan, cluster)) await io.ask(APPLY_QUESTION);
+  plan = await withComparedData(plan, context);
   // From here on, an error no longer ends with "nothing was changed".
   onChange("cluster");
   const { situation, outcome } = await withRestoreAdvice(deployment, plan.survey, options, () =>
@@ -64,17 +66,38 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
 }
 
 /** Changes nothing but the project's certificates, and in a dry run not even these. */
-export async function planChange(context: ChangeContext): Promise<ChangePlan> {
+export async function planChange(context: ChangeContext, known?: DataFindings): Promise<ChangePlan> {
   const { deployment, cluster, options, io, onChange } = context;
   refuseDuringRestore(await deployment.readRestore());
   await deployment.preflight();
   const certificates = await issueCertificates(cluster, options, io, onChange);
-  const survey = await surveyCluster(deployment, options, certificates);
+  const survey = await surveyCluster(deployment, options, certificates, known);
   const phases: PhaseWork[] = [];
   for (const phase of PHASES) phases.push(await phase(survey, context));
   const work = phases.flatMap(({ summary }) => summary);
   const resources = phases.flatMap((phase) => phase.resources);
   return { survey, phases, changes: { steps: survey.steps, work, certificates, resources } };
+}
+
+/**
+ * Comparing a large database pauses requests, so it waits until the user has agreed to change members. A repair needs
+ * a new plan.
+ */
+async function withComparedData(plan: ChangePlan, context: ChangeContext): Promise<ChangePlan> {
+  const { cluster, options, io } = context;
+  const { machines, situation, steps } = plan.survey;
+  if (machines === undefined || steps.length === 0 || situation.compared !== undefined) return plan;
+
+  const findings = await inspectData(situation, machines.etcd, { evenIfLarge: true });
+  if (findings.corruption === undefined) {
+    return { ...plan, survey: { ...plan.survey, situation: { ...situation, ...findings } } };
+  }
+
+  io.onLine("found corrupt data, so the plan has changed");
+  const repair = await planChange(context, findings);
+  showPlan(repair, options, io);
+  if (needsConsent(repair, cluster)) await io.ask(APPLY_QUESTION);
+  return { ...repair, changes: { ...repair.changes, certificates: plan.changes.certificates } };
 }
 
 async function runPhases({ phases, survey, changes }: ChangePlan): Promise<RunState> {

@@ -1,4 +1,5 @@
 /** The commands `up` and `roll`. */
+import { isCorrupt } from "../changes/compare";
 import { votersOf } from "../changes/situation";
 import { timeLimitMs } from "../changes/time-limit";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
@@ -105,10 +106,12 @@ export async function withCluster<T>(
   const target = await targetOf(cluster);
   return trackChanges((onChange) =>
     target.open(dryRun ? "read" : "change", open, io, (deployment) => {
-      const backUp: ChangeContext["backUp"] = async (kind, etcd, { listed }) => {
+      const backUp: ChangeContext["backUp"] = async (kind, etcd, situation) => {
         const context = { ...io, tools: await target.findTools(io.signal), store: deployment.backups() };
         const { backUpFirst } = await import("../backups/take.js");
-        return etcd.withClient(votersOf(listed), (client) => backUpFirst(client, kind, context));
+        // The backup itself does not compare large databases.
+        const sound = votersOf(situation.listed).filter((voter) => !isCorrupt(voter, situation));
+        return etcd.withClient(sound, (client) => backUpFirst(client, kind, context));
       };
       return use({ cluster, deployment, options, io, onChange, backUp });
     }),

@@ -3,7 +3,7 @@ import { ClusterClient, isOutOfReach, settle } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { commandFor } from "../common/advice";
 import { ExternalError } from "../common/errors";
-import type { Progress } from "../common/print";
+import { printNotice, type Progress } from "../common/print";
 import { clientOptions, withEndpoints, type ConnectionOptions } from "../connection/connect";
 import { MissingCredentials } from "../project/credentials";
 import { clusterOn, ignoreOwnError, loadCluster } from "../project/definition-file";
@@ -169,7 +169,7 @@ async function runChecks(
 ): Promise<VerificationReport> {
   const { checks, skip, strict, waitMs } = options;
   const all = { ...connection, checks, skip, strict, backups: backupsToVerify(options, outputs, signal) };
-  if (waitMs === undefined) return verify(all);
+  if (waitMs === undefined) return verify({ ...all, onNotice: printNotice });
   const defaultMs = connection.privateNetwork === true ? DEFAULT_WAIT_IN_PRIVATE_NETWORK_MS : DEFAULT_WAIT_MS;
   const timeoutMs = waitMs === "default" ? defaultMs : waitMs;
   const display = showWait?.(connection, timeoutMs);
@@ -181,6 +181,11 @@ async function runChecks(
       // Session Manager does not depend on the network of this machine.
       unreachableAfterMs: connection.connectTo === undefined ? UNREACHABLE_AFTER_MS : undefined,
       onProgress: display?.onProgress,
+      onNotice: (line) => {
+        // The wait is over, and its display would overwrite the line.
+        display?.end();
+        printNotice(line);
+      },
     });
   } finally {
     display?.end();

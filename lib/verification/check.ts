@@ -11,6 +11,7 @@ import { hasDefinition, quotedCommand } from "../common/advice";
 import { joinAnd } from "../common/messages";
 import { groupBy } from "./group-by";
 import type { BackupReport, ClusterExpectation } from "./options";
+import type { HashOptions } from "./probes/hashes";
 import type { ListedMember, MemberFacts, MemberStatus, StatusAnswer } from "./probes/member-status";
 import type { Metrics } from "./probes/metrics";
 import type { PeerPort } from "./probes/ports";
@@ -26,6 +27,8 @@ export type FindingKind =
   /** Skipped, because there is no status. `member-answers` or `authentication` reports the cause. */
   | "no-status"
   | "different-data"
+  /** Skipped, because hashing a large database would pause requests, or no two hashes were comparable. */
+  | "not-compared"
   /** The HTTP gateway was tested, and requires a password. */
   | "gateway-rejects-anonymous"
   /** Skipped, because the cluster does not have what the check is about. */
@@ -98,7 +101,7 @@ export interface CheckedMember {
   readonly metrics: () => Promise<Answer<Metrics>>;
 }
 
-export interface CheckContext {
+export interface CheckContext extends HashOptions {
   readonly expectation: ClusterExpectation | undefined;
   readonly members: readonly CheckedMember[];
   /** The responses of all endpoints: settles with the slowest one. */
@@ -124,7 +127,7 @@ export interface Check {
   readonly title: string;
   /** Why the check does not apply; `undefined` if it does. */
   readonly skip?: (context: CheckContext) => string | undefined;
-  /** Runs in parallel with all other checks. Rejects only because of a bug. */
+  /** Runs in parallel with the other checks; only `same-data` runs after them. Rejects only because of a bug. */
   readonly run: (context: CheckContext) => Promise<Finding[]>;
 }
 

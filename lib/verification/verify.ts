@@ -6,9 +6,11 @@ import { allChecks } from "./checks";
 import { authentication, authSetting } from "./checks/authentication";
 import { latestBackup } from "./checks/backups";
 import { memberAnswers, noAlarms } from "./checks/member-answers";
+import { sameData } from "./checks/same-data";
 import { certificateExpiries } from "./expiries";
 import type { BackupReport, ClusterConnection } from "./options";
 import { worstOutcome } from "./printers/summary";
+import type { HashOptions } from "./probes/hashes";
 import type { ListedMember, MemberFacts } from "./probes/member-status";
 import { memberMetrics } from "./probes/metrics";
 import { peerUrlsOf, probePeerPort } from "./probes/ports";
@@ -18,7 +20,9 @@ import { withSession, type Session } from "./session";
 import { statusRow } from "./status";
 import { randomKeyPrefix, TemporaryKeys } from "./temporary-keys";
 
-export type VerifyOptions = ClusterConnection & {
+export type VerifyOptions = ClusterConnection & CheckOptions;
+
+interface CheckOptions extends HashOptions {
   /**
    * IDs of the checks to run. `member-answers`, `no-alarms` and `authentication` always run.
    * @default "all"
@@ -36,10 +40,10 @@ export type VerifyOptions = ClusterConnection & {
   readonly strict?: boolean | undefined;
   /** Reads the backups to check. @default - backups are not checked */
   readonly backups?: (() => Promise<BackupReport | undefined>) | undefined;
-};
+}
 
 /**
- * Runs all checks once, in parallel. Writes only keys with a random prefix, and removes them.
+ * Runs all checks once. Writes only keys with a random prefix, and removes them.
  *
  * @returns a report, even if the cluster is unhealthy or unreachable
  * @throws UsageError if the options are wrong
@@ -49,11 +53,17 @@ export async function verify(options: VerifyOptions): Promise<VerificationReport
   return withSession(options, (session) => verifyOnce(session, checks, options));
 }
 
-/** Runs all checks once, with clients that are already open. */
+/**
+ * Runs all checks once, with clients that are already open. `same-data` runs last, because it blocks the requests of
+ * the other checks.
+ *
+ * @param isFinal gets the report of the other checks; if the caller will try again, the data is not compared
+ */
 export async function verifyOnce(
   session: Session,
   checks: readonly Check[],
   options: VerifyOptions,
+  isFinal: (report: VerificationReport) => boolean = () => true,
 ): Promise<VerificationReport> {
   const startedAt = new Date();
   const began = performance.now();
@@ -61,15 +71,14 @@ export async function verifyOnce(
   try {
     const answers = Promise.all([
       context.facts,
-      Promise.all(checks.map((check) => runCheck(check, context))),
+      Promise.all(checks.filter((check) => check !== sameData).map((check) => runCheck(check, context))),
       certificateExpiries(context, checks),
       // The check reports why backups cannot be read.
       checks.includes(latestBackup) ? context.backups?.().catch(() => undefined) : undefined,
     ]);
     const [facts, ran, certificates, backups] = await untilAborted(answers, options.signal);
-    const reports = withFinalOutcomes(ran, options);
     const endpoints = facts.map((fact) => statusRow(fact.endpoint, fact.status, options.expectation));
-    return {
+    const reportOf = (reports: CheckReport[]): VerificationReport => ({
       verdict: verdictOf(endpoints, reports, options),
       clusterName: options.expectation?.clusterName,
       endpoints,
@@ -78,7 +87,13 @@ export async function verifyOnce(
       latestBackupAt: backups?.latest?.time,
       startedAt,
       tookMs: performance.now() - began,
-    };
+    });
+
+    const report = reportOf(withFinalOutcomes(ran, options));
+    if (!isFinal(report) || !checks.includes(sameData)) return report;
+
+    const compared = await untilAborted(runCheck(sameData, context), options.signal);
+    return reportOf(withFinalOutcomes(ran.toSpliced(checks.indexOf(sameData), 0, compared), options));
   } finally {
     await context.keys.remove();
   }
@@ -156,6 +171,8 @@ function startRequests(session: Session, options: VerifyOptions): CheckContext {
     backups: options.backups && once(options.backups),
     userName: options.user?.name,
     signal: options.signal,
+    evenIfLarge: options.evenIfLarge ?? (options.checks !== "all" && options.checks?.includes(sameData.id)),
+    onNotice: options.onNotice,
   };
 }
 

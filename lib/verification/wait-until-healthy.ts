@@ -40,7 +40,8 @@ const longestRetryMs = 15_000;
 
 /**
  * Waits until the cluster is healthy. Polls the status of each member, and runs all checks when every member has a
- * leader. Repeats this until the checks pass, the time is up, or waiting cannot help.
+ * leader. Repeats this until the checks pass, the time is up, or waiting cannot help. Only then does it compare
+ * the data.
  *
  * @returns the last report, healthy or not
  * @throws UsageError if the options are wrong
@@ -61,11 +62,14 @@ export async function waitUntilHealthy(options: WaitOptions): Promise<Verificati
     const report = progressReporter(options.onProgress);
     for (let retryMs = firstRetryMs; ; retryMs = Math.min(2 * retryMs, longestRetryMs)) {
       await pollUntil(session, report, deadlines, options);
-      const verified = await verifyOnce(session, checks, options);
-      const left = until - performance.now();
-      const isGivenUp = verified.verdict === "unreachable" && performance.now() >= deadlines.unreachableUntil;
-      if (verified.verdict === "healthy" || left <= 0 || isGivenUp || isLasting(verified)) return verified;
-      await pause(Math.min(retryMs, left), options.signal);
+      const attempt = { isLast: false };
+      const verified = await verifyOnce(session, checks, options, (cheap) => {
+        const deadline = cheap.verdict === "unreachable" ? deadlines.unreachableUntil : until;
+        attempt.isLast = cheap.verdict === "healthy" || performance.now() >= deadline || isLasting(cheap);
+        return attempt.isLast;
+      });
+      if (attempt.isLast) return verified;
+      await pause(Math.max(0, Math.min(retryMs, until - performance.now())), options.signal);
     }
   });
 }

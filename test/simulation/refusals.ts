@@ -121,6 +121,11 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
     pattern: /its data is damaged|no quorum, so/,
     isTrue: (project) => lacksMajority(project, ({ disk }) => disk?.isDamaged !== true),
   },
+  "corrupt member that was stopped": {
+    pattern: /differs from the majority's/,
+    isTrue: ({ network }) => network.running.some(({ process }) => process!.data.isCorrupt),
+    follow: () => undefined,
+  },
   "no majority with the same data": {
     pattern: /have different data|CORRUPT/,
     isTrue: (project) =>

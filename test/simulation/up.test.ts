@@ -29,6 +29,7 @@ const round = fc.record({
 const sequences = fc.record({
   size: fc.constantFrom(1, 3, 3, 5, 2, 4),
   release: fc.constantFrom(...RELEASES),
+  isLarge: fc.boolean(),
   isNew: fc.constantFrom(false, false, false, true),
   rounds: fc.array(round, { maxLength: 4 }),
   last: fc.record({ edits, faults }),
@@ -37,8 +38,9 @@ const sequences = fc.record({
 test("up: keeps the data and the quorum, and repairs every sequence of edits, faults and kills", async () => {
   const covered = new Set<string>();
 
-  await forAll(sequences, 500, async ({ size, release, isNew, rounds, last }, trace) => {
+  await forAll(sequences, 500, async ({ size, release, isLarge, isNew, rounds, last }, trace) => {
     const simulation = new Simulation(firstDefinition(size, release), trace, covered);
+    simulation.network.isLarge = isLarge;
     if (!isNew) expect(await simulation.up()).toBeUndefined();
     for (const round of rounds) {
       simulation.change(round);
@@ -52,8 +54,9 @@ test("up: keeps the data and the quorum, and repairs every sequence of edits, fa
   });
 
   const steps = ["create", "start", "replace", "disarm", "add", "restart", "remove"];
-  // rare.test.ts has this one.
-  const refusals = Object.keys(REFUSALS).filter((one) => one !== "removal of the old release");
+  // rare.test.ts and large.test.ts have these.
+  const rare = ["removal of the old release", "corrupt member that was stopped"];
+  const refusals = Object.keys(REFUSALS).filter((one) => !rare.includes(one));
   const expected = [...steps, "promote", "enable the downgrade", "cancel the", ...refusals];
   expectCovered(covered, expected);
 });

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { MemberClient, openEtcd3, parseEndpoints } from "../../lib/client";
 import { status, verify, type EndpointStatus } from "../../lib/verification";
 import { allChecks } from "../../lib/verification/checks";
-import { hashKv } from "../../lib/verification/checks/same-data";
+import { hashKv } from "../../lib/verification/probes/hashes";
 import { listMembers } from "../../lib/verification/probes/member-status";
 import { parseExactly } from "../support/endpoint-status";
 import { etcdBinaries } from "../support/etcd";

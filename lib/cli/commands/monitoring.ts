@@ -3,8 +3,11 @@ import type { MonitoringOptions } from "../../operations/monitoring";
 import type { CliCommand } from "../common-options";
 import type { Run } from "../exit-codes";
 
-/** They try what etcd must reject. Every five minutes, that looks like an attack. */
-const ACCESS_CHECKS = "full-access,gateway-access,client-access,peer-access";
+/**
+ * The access checks try what etcd must reject. Every five minutes, that looks like an attack. `same-data` blocks
+ * writes.
+ */
+const SKIPPED_CHECKS = "full-access,gateway-access,client-access,peer-access,same-data";
 
 export function declare(program: CliCommand, run: Run): void {
   program
@@ -28,6 +31,6 @@ async function monitoring(options: MonitoringOptions): Promise<void> {
   printLine(`\nPrometheus must reach ${cluster.members.map(({ address }) => address).join(", ")}.`);
   printLine(`Run this every 5 minutes on the machine of node_exporter (${options.nodeExporter}):`);
   printLine(
-    `  ${verifyCommand} --skip ${ACCESS_CHECKS} --report prometheus=/var/lib/prometheus/node-exporter/etcd-${cluster.name}.prom`,
+    `  ${verifyCommand} --skip ${SKIPPED_CHECKS} --report prometheus=/var/lib/prometheus/node-exporter/etcd-${cluster.name}.prom`,
   );
 }

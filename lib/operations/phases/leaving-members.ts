@@ -4,7 +4,7 @@ import { quorum } from "../../cluster/cluster";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { NO_WORK } from "../../targets/target";
-import type { Phase } from "./phase";
+import type { Phase, RunState } from "./phase";
 
 /**
  * Removes the members whose machines the next phase destroys, so that they no longer count for the quorum. The plan
@@ -15,11 +15,11 @@ export const leavingMembers: Phase = (
   { options: { timeoutMs, isTimeoutGiven }, io },
 ) => {
   if (scope === "infrastructure" || leaving.length === 0) return NO_WORK;
-  const run = async (): Promise<void> => {
+  const run = async ({ situation: { compared } }: RunState): Promise<void> => {
     requireRemainingQuorum(await machines.observe(), leaving);
     const { listed } = await applyChanges(
       machines,
-      { timeoutMs, isTimeoutGiven, allowDowntime: false, onlyRemovals: true },
+      { timeoutMs, isTimeoutGiven, allowDowntime: false, onlyRemovals: true, compared },
       io,
     );
     // After the deploy, nothing has their names any more.

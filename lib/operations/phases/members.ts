@@ -8,7 +8,6 @@ import type { Phase, RunState } from "./phase";
 /** Carries out the steps, and keeps the members' users up to date. */
 export const members: Phase = (survey, { cluster, options, io, backUp }) => {
   const { scope, machines, users, steps } = survey;
-  const { restart, corruption } = survey.situation;
   const { asks, startsWithoutAsking } = TRAITS[cluster.target];
   const needsConsent =
     asks && steps.some(({ kind }) => !startsWithoutAsking || (kind !== "create" && kind !== "start"));
@@ -23,7 +22,15 @@ export const members: Phase = (survey, { cluster, options, io, backUp }) => {
       if (state.isBackupDue && now.hasQuorum)
         state.outcome.backup ??= await backUp("before-upgrade", machines.etcd, now);
     };
-    const apply = { ...options, onlyRemovals: scope === "removals", restart, corruption, beforeSteps };
+    const { restart, corruption, compared } = state.situation;
+    const apply = {
+      ...options,
+      onlyRemovals: scope === "removals",
+      restart,
+      corruption,
+      compared,
+      beforeSteps,
+    };
     // Members may need their users to join, and lose them only after they have left.
     if (steps.length > 0) await updateUsers(state.situation, []);
     if (state.hasChanges) state.situation = await applyChanges(machines, apply, io);

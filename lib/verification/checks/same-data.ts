@@ -1,25 +1,21 @@
-import type { ICallable } from "etcd3";
-import { settle, type CallOptions, type Endpoint } from "../../client";
+import { settle, type Endpoint } from "../../client";
 import { hasDefinition, quotedCommand } from "../../common/advice";
-import { humanizeBytes, joinAnd } from "../../common/messages";
+import { joinAnd } from "../../common/messages";
 import {
   describeGroups,
   groupLabels,
   noResponse,
+  notApplicable,
   passed,
   skipped,
   type Check,
+  type CheckContext,
   type CheckedMember,
   type Finding,
 } from "../check";
 import { groupBy } from "../group-by";
+import { hashEach, isCostlyToHash, lowestRevision } from "../probes/hashes";
 import { getStatus, type MemberStatus } from "../probes/member-status";
-
-/**
- * etcd's default quota (https://etcd.io/docs/v3.5/dev-guide/limit/). Hashing takes 0.1 to 0.2 s per GB in memory, and
- * much longer from a disk. During this time, etcd 3.4 does not commit writes.
- */
-const largestHashedBytes = 2 * 2 ** 30;
 
 const docs = "https://etcd.io/docs/v3.5/op-guide/data_corruption/";
 
@@ -56,52 +52,48 @@ export const sameData: Check = {
     const notAsked: Finding[] = [];
     for (const { endpoint, client, status } of context.members) {
       const answer = await status;
-      const finding = answer.ok ? skipIfNotHashed(answer.value) : noResponse;
-      if (finding !== undefined) notAsked.push({ ...finding, endpoint });
-      else if (answer.ok) members.push({ endpoint, client, status: answer.value });
+      if (!answer.ok) notAsked.push({ ...noResponse, endpoint });
+      // `isRPCSupportedForLearner` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/api/v3rpc/util.go
+      else if (answer.value.isLearner) notAsked.push(skipped("learners do not support hashes", endpoint));
+      else members.push({ endpoint, client, status: answer.value });
     }
     const clusters = groupBy(members, ({ status }) => status.clusterId);
-    const compared = [...clusters.values()].map(compare);
+    const compared = [...clusters.values()].map((cluster) => compare(cluster, context));
     return [...(await Promise.all(compared)).flat(), ...notAsked];
   },
 };
 
-function skipIfNotHashed({
-  isLearner,
-  dbSizeBytes,
-  dbSizeInUseBytes = dbSizeBytes,
-}: MemberStatus): Finding | undefined {
-  // `isRPCSupportedForLearner` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/api/v3rpc/util.go
-  if (isLearner) return skipped("learners do not support hashes");
-  if (dbSizeInUseBytes <= largestHashedBytes) return undefined;
-  const command = quotedCommand("etcdctl endpoint hashkv --command-timeout=10m");
-  return skipped(
-    `database too large to hash online (${humanizeBytes(dbSizeInUseBytes)}); run ${command} off-peak`,
-  );
+async function compare(members: readonly ComparedMember[], context: CheckContext): Promise<Finding[]> {
+  if (groupBy(members, ({ status }) => status.memberId).size === 1) {
+    return [notApplicable("no other member to compare with")];
+  }
+
+  const isCostly = isCostlyToHash(members);
+  if (isCostly && context.evenIfLarge !== true) {
+    const reason = `not compared, because requests may pause with a database of this size; to compare now, run ${quotedCommand("verify --checks same-data")}`;
+    return [{ ...skipped(reason), kind: "not-compared" }];
+  }
+
+  // Hashes also differ during a compaction.
+  const first = await hashAll(members, context);
+  return checkHashes(needsRepeat(first) ? await hashAgain(members, context) : first, isCostly);
 }
 
-/** Repeats the comparison if the hashes differ, because they also differ during a compaction. */
-async function compare(members: readonly ComparedMember[]): Promise<Finding[]> {
-  const first = await hashAll(members);
-  return checkHashes(needsRepeat(first) ? await hashAgain(members) : first);
-}
-
-async function hashAgain(members: readonly ComparedMember[]): Promise<Round> {
+async function hashAgain(members: readonly ComparedMember[], context: CheckContext): Promise<Round> {
   const again = members.map(async (member) => {
     const answer = await settle(getStatus(member.client));
     return answer.ok ? { ...member, status: answer.value } : member;
   });
-  return hashAll(await Promise.all(again));
+  return hashAll(await Promise.all(again), context);
 }
 
-async function hashAll(members: readonly ComparedMember[]): Promise<Round> {
+async function hashAll(members: readonly ComparedMember[], context: CheckContext): Promise<Round> {
   const revision = lowestRevision(members);
-  const answers = await Promise.all(
-    members.map(async (member) => ({ ...member, answer: await settle(hashKv(member.client, revision)) })),
-  );
+  const answers = await hashEach(members, revision, context);
   const hashed: Hashed[] = [];
   const notHashed: Finding[] = [];
-  for (const { endpoint, status, answer } of answers) {
+  for (const [index, { endpoint, status }] of members.entries()) {
+    const answer = answers[index]!;
     if (answer.ok) hashed.push({ endpoint, version: status.version, ...answer.value });
     else
       notHashed.push({
@@ -112,16 +104,12 @@ async function hashAll(members: readonly ComparedMember[]): Promise<Round> {
   return { revision, hashed, notHashed };
 }
 
-/** The latest revision that all of these members have. */
-export const lowestRevision = (members: readonly { readonly status: MemberStatus }[]): bigint =>
-  members.map(({ status }) => status.revision).reduce((lowest, value) => (value < lowest ? value : lowest));
-
 /** Whether the hashes differ, or a compaction made them incomparable. */
 const needsRepeat = ({ hashed, notHashed }: Round): boolean =>
   new Set(hashed.map(({ hash, compactRevision }) => `${hash} ${compactRevision}`)).size > 1 ||
   notHashed.some(({ kind }) => kind === "compacted");
 
-export function checkHashes({ revision, hashed, notHashed }: Round): Finding[] {
+export function checkHashes({ revision, hashed, notHashed }: Round, isCostly = false): Finding[] {
   const compactions = groupLabels(hashed, ({ compactRevision }) => String(compactRevision));
   const [compactRevision] = bySize(compactions)[0] ?? [];
   const isComparable = (member: Hashed): boolean => String(member.compactRevision) === compactRevision;
@@ -130,24 +118,24 @@ export function checkHashes({ revision, hashed, notHashed }: Round): Finding[] {
     ...notHashed,
     ...compacted.map(({ endpoint }) => skipped("compacted during the check", endpoint)),
   ];
-  return [
-    ...checkComparable(revision, hashed.filter(isComparable), notCompared.length === 0),
-    ...notCompared,
-  ];
+  return [...checkComparable(revision, hashed.filter(isComparable), isCostly), ...notCompared];
 }
 
-function checkComparable(revision: bigint, hashed: readonly Hashed[], isAll: boolean): Finding[] {
+function checkComparable(revision: bigint, hashed: readonly Hashed[], isCostly: boolean): Finding[] {
   const groups = bySize(groupLabels(hashed, ({ hash }) => hex(hash)));
   const [largest, second] = groups;
-  if (largest === undefined) return [];
+  if (largest === undefined) return [{ ...skipped("not compared"), kind: "not-compared" }];
   const [hash, labels] = largest;
   if (second === undefined) {
-    return hashed.length === 1 && !isAll
-      ? [skipped(`no other member to compare ${joinAnd(labels)} with`)]
+    return hashed.length === 1
+      ? [{ ...skipped(`no other member to compare ${joinAnd(labels)} with`), kind: "not-compared" }]
       : [passed(`hash ${hash} at revision ${revision}`)];
   }
   const hasMajority = labels.length * 2 > hashed.length;
-  const { outcome, remedy } = severityOf(hashed, corruptionRemedy(hasMajority));
+  const { outcome, remedy } = severityOf(
+    hashed,
+    corruptionRemedy(hasMajority, isCostly ? second[1][0] : undefined),
+  );
   if (!hasMajority) {
     const reason = `the members have different data at revision ${revision} (${describeGroups(groups)})`;
     return [{ outcome, kind: "different-data", reason, remedy, lasting: true }];
@@ -164,17 +152,30 @@ function checkComparable(revision: bigint, hashed: readonly Hashed[], isAll: boo
     }));
 }
 
-/** @param hasMajority whether most members have the same data; `undefined` if that is unknown */
-export function corruptionRemedy(hasMajority?: boolean): string {
+/**
+ * @param hasMajority whether most members have the same data; `undefined` if that is unknown
+ * @param toRoll a member whose data differs, if an `up` without changes would not compare it
+ */
+export function corruptionRemedy(hasMajority?: boolean, toRoll?: string): string {
   // Without a definition, `up` and `restore` would change a different cluster.
   if (!hasDefinition())
     return `If cdktf-etcd deployed this cluster, run \`verify\` with its definition. Otherwise, remove the member whose data differs (${quotedCommand("etcdctl endpoint hashkv")}), run ${quotedCommand("etcdctl alarm disarm")}, and add the member again with an empty data directory: ${docs}.`;
-  const [up, take, restore] = ["up", "backup take", "restore"].map((words) => quotedCommand(words));
-  const repair = `Run ${up}. It replaces data that differs from the majority's, keeps the old copy, and disarms the alarm CORRUPT.`;
-  const goBack = `${take}, which saves each version of the data. Then run ${restore} for the latest regular backup, or add --from NAME for one of these versions.`;
-  if (hasMajority === undefined) return `${repair} If no majority has the same data, run ${goBack}`;
-  return hasMajority ? repair : `Run ${goBack}`;
+
+  if (hasMajority === false) return noMajorityRemedy(toRoll !== undefined);
+
+  const command = quotedCommand(toRoll === undefined ? "up" : `roll ${toRoll}`);
+  const repair = `Run ${command}. It replaces data that differs from the majority's, keeps the old copy, and disarms the alarm CORRUPT.`;
+  return hasMajority ? repair : `${repair} If no majority has the same data, run ${saveAndRestore()}`;
 }
+
+/** @param isCostly whether backups do not compare the data, so that a new one could save the damage as regular */
+export const noMajorityRemedy = (isCostly: boolean): string =>
+  isCostly
+    ? `Run ${quotedCommand("restore --from NAME")} with a backup from before the damage. Recent backups can contain it: see docs/recovery.md#corrupt-members.`
+    : `Run ${saveAndRestore()}`;
+
+const saveAndRestore = (): string =>
+  `${quotedCommand("backup take")}, which saves each version of the data. Then run ${quotedCommand("restore")} for the latest regular backup, or add --from NAME for one of these versions.`;
 
 function severityOf(hashed: readonly Hashed[], remedy: string): Pick<Finding, "outcome" | "remedy"> {
   const versions = new Set(hashed.map(({ version }) => version));
@@ -191,26 +192,3 @@ const bySize = (groups: ReadonlyMap<string, readonly string[]>): (readonly [stri
   [...groups].sort(([, one], [, other]) => other.length - one.length);
 
 const hex = (hash: number): string => hash.toString(16).padStart(8, "0");
-
-/** The hash of all keys of this member at a revision; 0 is the latest one. */
-export async function hashKv(
-  client: CheckedMember["client"],
-  revision: bigint,
-  call: CallOptions = {},
-): Promise<{ hash: number; compactRevision: bigint }> {
-  const reply = await client.call(
-    (etcd, options) => {
-      // hashKV() of etcd3 fails with a TypeError, because it calls a method that does not exist.
-      const { client: calls } = etcd.maintenance as unknown as { client: ICallable<unknown> };
-      return calls.exec<HashKvReply>("Maintenance", "hashKv", { revision: String(revision) }, options);
-    },
-    { ...call, needsQuorum: false },
-  );
-  return { hash: reply.hash, compactRevision: BigInt(reply.compact_revision) };
-}
-
-interface HashKvReply {
-  readonly hash: number;
-  /** -1 if nothing has been compacted yet. */
-  readonly compact_revision: string;
-}

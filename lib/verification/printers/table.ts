@@ -29,7 +29,11 @@ export function renderTable(
   const problems = verdictFirst ? checks("failed", "warned") : checks("warned", "failed");
   const problemLines = problems.flatMap((check) => lines.ofProblem(check));
   const verdict = lines.ofVerdict(report);
-  const details = verbose ? others : [];
+  // "Healthy" must not suggest that the data was compared.
+  const notCompared = checks("skipped").filter(({ results }) =>
+    results.some(({ kind }) => kind === "not-compared"),
+  );
+  const details = verbose ? others : notCompared.flatMap((check) => lines.ofCheck(check));
   return (verdictFirst ? [verdict, problemLines, details] : [members, details, problemLines, verdict])
     .filter((paragraph) => paragraph.length > 0)
     .map((paragraph) => paragraph.join("\n"))

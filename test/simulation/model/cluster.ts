@@ -117,6 +117,12 @@ export class Network {
   readonly clusters = new Map<string, Cluster>();
   /** The cluster that has acknowledged the latest write. */
   current: Cluster | undefined;
+  /** Whether the database is above the limit for hashes. */
+  isLarge = false;
+  /** Whether there is a compaction between any two hashes. */
+  isCompacting = false;
+  /** The machine of each hash that a comparison has requested. */
+  hashed: string[] = [];
   /** Is called when a different cluster begins to serve. */
   onNewCluster = (cluster: Cluster): void => {
     if (this.current !== undefined)

@@ -1,11 +1,13 @@
 /** etcd's responses, including its rejections. */
-import { judge, type DataComparison } from "../../../lib/changes/corruption";
+import { compareData, type DataComparison } from "../../../lib/changes/corruption";
 import type { EtcdApi } from "../../../lib/changes/etcd-api";
 import { untilHealthy, type HealthOptions } from "../../../lib/changes/health";
 import type { MembersAnswer } from "../../../lib/changes/situation";
+import type { MemberClient } from "../../../lib/client";
 import { ExternalError } from "../../../lib/common/errors";
 import { pollUntil } from "../../../lib/common/poll";
-import type { FindingKind, VerificationReport } from "../../../lib/verification";
+import type { FindingKind, VerificationReport, VerifyOptions } from "../../../lib/verification";
+import { isCostlyToHash, type HashOptions } from "../../../lib/verification/probes/hashes";
 import type { ListedMember, MemberStatus } from "../../../lib/verification/probes/member-status";
 import {
   clientUrlOf,
@@ -62,7 +64,7 @@ function statusOf(network: Network, { cluster, entry }: Responder): MemberStatus
         ? undefined
         : `3.${cluster.downgradeTo}.0`,
     dbSizeBytes: DATABASE_BYTES,
-    dbSizeInUseBytes: DATABASE_BYTES,
+    dbSizeInUseBytes: network.isLarge ? DATABASE_BYTES : 2 ** 20,
     raftTerm: 1n,
     raftIndex: 1n,
     raftAppliedIndex: 1n,
@@ -88,13 +90,17 @@ const KINDS: Readonly<Record<string, FindingKind>> = {
 };
 
 /** The failed checks of `verify`. */
-function reportOf(network: Network, members: Via): VerificationReport {
+function reportOf(network: Network, members: Via, options: VerifyOptions): VerificationReport {
   const responders = respondersOf(network, members);
   const hashes = new Set(responders.map(({ entry }) => network.processOf(entry)!.data.isCorrupt));
+  const isCostly = isCostlyToHash(
+    responders.map((one) => ({ client: undefined as never, status: statusOf(network, one) })),
+  );
+  const isCompared = options.checks!.includes("same-data") && (!isCostly || options.evenIfLarge !== false);
   const reasons = {
     "member-answers": responders.length < members.length && "a member does not respond",
     "one-leader": responders.some(({ cluster }) => !network.isServing(cluster)) && "no leader",
-    "same-data": hashes.size > 1 && "the members have different data",
+    "same-data": isCompared && hashes.size > 1 && "the members have different data",
     "no-alarms": responders.some(({ cluster }) => cluster.alarms.length > 0) && "alarm CORRUPT",
   };
   const checks = Object.entries(reasons).flatMap(([id, reason]) =>
@@ -155,30 +161,44 @@ export class ModelEtcdApi implements EtcdApi {
 
   untilHealthy(members: Via, options: HealthOptions): Promise<void> {
     const { run } = this;
-    return untilHealthy({ endpoints: [] }, { ...options, signal: run.signal, onLine: run.onLine }, () =>
-      run.read("check health", () => {
-        run.hasUnseenFault = false;
-        return reportOf(this.network, members);
-      }),
+    return untilHealthy(
+      { endpoints: [] },
+      { ...options, signal: run.signal, onLine: run.onLine },
+      (selected) =>
+        run.read("check health", () => {
+          run.hasUnseenFault = false;
+          return reportOf(this.network, members, selected);
+        }),
     );
   }
 
-  compareData(via: Via): Promise<DataComparison> {
-    const { network } = this;
-    return this.run.read("compare data", () => {
-      const responders = respondersOf(network, via).filter(({ entry }) => !entry.isLearner);
-      const { voters = [], alarms = [] } = responders[0]?.cluster ?? {};
-      const members = responders.map((one) => ({
-        client: undefined as never,
-        status: statusOf(network, one),
-        hash: Number(network.processOf(one.entry)!.data.isCorrupt === true),
-      }));
-      return judge(
-        members,
-        alarms,
-        voters.map(({ id }) => id),
-      );
-    });
+  async compareData(via: Via, options?: HashOptions): Promise<DataComparison> {
+    const { network, run } = this;
+    const members = await run.read("compare data", () =>
+      respondersOf(network, via).map((one) => {
+        const { host } = one.entry;
+        const { isCorrupt = false, revision } = network.processOf(one.entry)!.data;
+        const hashKv = () => {
+          network.hashed.push(host);
+          const compacted = network.isCompacting ? network.hashed.length : -1;
+          return Promise.resolve({
+            hash: Number(isCorrupt),
+            compact_revision: compacted,
+            header: { revision },
+          });
+        };
+        const client = { endpoint: { label: host }, call: hashKv } as unknown as MemberClient;
+        return { client, status: statusOf(network, one), listed: listOf(one.cluster) };
+      }),
+    );
+    return compareData(
+      members.map(({ client }) => client),
+      options,
+      (client) => {
+        const { status, listed } = members.find((member) => member.client === client)!;
+        return Promise.resolve([status, listed]);
+      },
+    );
   }
 
   disarm(via: Via, memberIds: readonly string[]): Promise<void> {

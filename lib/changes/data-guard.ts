@@ -1,0 +1,79 @@
+/** Compares the members' data before steps copy or discard any of it. */
+import { quotedCommand } from "../common/advice";
+import { ExternalError } from "../common/errors";
+import { joinAnd } from "../common/messages";
+import { noMajorityRemedy } from "../verification/checks/same-data";
+import { isCostlyToHash } from "../verification/probes/hashes";
+import type { ListedMember } from "../verification/probes/member-status";
+import { compare, isCorrupt, type Step } from "./compare";
+import { isUndecided, repairOf, type DataComparison } from "./corruption";
+import type { EtcdApi } from "./etcd-api";
+import { isAway, votersOf, type Situation } from "./situation";
+
+export type DataFindings = Pick<Situation, "corruption" | "compared">;
+
+/** Whether the step copies data, discards it, or declares it sound. */
+const choosesData = ({ kind }: Step): boolean => !["create", "start", "restart"].includes(kind);
+
+export const presentVoters = (situation: Situation): ListedMember[] =>
+  votersOf(situation.listed).filter(
+    ({ name, clientUrls }) => clientUrls.length > 0 && !isAway(name, situation),
+  );
+
+/**
+ * Compares the data of the running members. That is too expensive to repeat before each step.
+ *
+ * @returns no findings without a quorum, or if the database is too large
+ * @throws {ExternalError} if a step depends on which data is correct, and the comparison does not show it
+ */
+export async function inspectData(
+  situation: Situation,
+  etcd: EtcdApi,
+  { evenIfLarge = false } = {},
+): Promise<DataFindings> {
+  const present = situation.listed.filter(
+    ({ name, clientUrls }) =>
+      clientUrls.length > 0 &&
+      !(situation.actual.some((one) => one.name === name) && isAway(name, situation)),
+  );
+  if (!situation.hasQuorum || present.length === 0) return {};
+
+  const comparison = await etcd.compareData(present, { evenIfLarge });
+  if (!evenIfLarge && isCostlyToHash(comparison.members)) return {};
+
+  const corruption = repairOf(comparison);
+  const steps = compare({ ...situation, corruption });
+  if (steps[0] !== undefined && isUndecided(comparison)) throw undecidedError(steps[0], comparison);
+
+  const isCompared = ({ id }: ListedMember): boolean =>
+    comparison.voterIds.length === 1 ||
+    comparison.members.some(({ status, hash }) => status.memberId === id && hash !== undefined);
+  // A member with a broken disk may have no hash, and must be able to leave.
+  const canLeave = ({ name }: ListedMember): boolean =>
+    comparison.majority.length > 0 &&
+    steps.some(({ kind, member }) => member === name && (kind === "remove" || kind === "replace"));
+  const unknown = presentVoters(situation).filter((voter) => !isCompared(voter) && !canLeave(voter));
+  if (unknown.length > 0 && steps.some(choosesData)) {
+    throw notComparedError(joinAnd(unknown.map(({ name }) => name)));
+  }
+
+  const compared = present.filter((one) => !unknown.includes(one) && !isCorrupt(one, { corruption }));
+  return { corruption, compared: compared.map(({ name }) => name) };
+}
+
+/**
+ * With a copy of the leader's data, a member would form a majority against the sound one. One that leaves may be the
+ * sound one.
+ */
+function undecidedError({ kind, member }: Step, { members }: DataComparison): ExternalError {
+  const message =
+    kind === "remove"
+      ? `${member} is not removed, because the running members have different data, and it could have the sound copy`
+      : `${member} is not ${kind === "restart" ? "restarted" : "started"}, because the running members have different data, and it could get a corrupt copy`;
+  return new ExternalError(message, { remedy: noMajorityRemedy(isCostlyToHash(members)) });
+}
+
+export const notComparedError = (names: string): ExternalError =>
+  new ExternalError(`cannot compare the data of ${names}, so no data is copied or discarded`, {
+    remedy: `run the same command again between two compactions; for other causes, see ${quotedCommand("verify --checks same-data --verbose")}`,
+  });

@@ -1,0 +1,78 @@
+/** When and how members are asked for the hash of their data, which blocks their writes. */
+import type { ICallable } from "etcd3";
+import { settle, type Answer, type CallOptions, type MemberClient } from "../../client";
+import { MAX_HASHED_BYTES } from "../../common/hash-limit";
+import type { MemberStatus } from "./member-status";
+
+export interface HashOptions {
+  /**
+   * Compare databases above 64 MiB even without the alarm CORRUPT. Requests may pause meanwhile.
+   * @default - only if `checks` names `same-data`
+   */
+  readonly evenIfLarge?: boolean | undefined;
+  /** Called before each member hashes such a database. @default - nothing is reported */
+  readonly onNotice?: ((line: string) => void) | undefined;
+}
+
+type Members = readonly { readonly client: MemberClient; readonly status: MemberStatus }[];
+
+interface Hash {
+  readonly hash: number;
+  /** Hashes are only comparable if this is the same; -1 if nothing has been compacted. */
+  readonly compactRevision: bigint;
+  readonly latestRevision: bigint;
+}
+
+export const isLarge = (members: Members): boolean =>
+  members.some(({ status }) => (status.dbSizeInUseBytes ?? status.dbSizeBytes) > MAX_HASHED_BYTES);
+
+/** Whether only `evenIfLarge` compares these members. With the alarm CORRUPT, etcd rejects writes anyway. */
+export const isCostlyToHash = (members: Members): boolean =>
+  isLarge(members) && !members.some(({ status }) => status.alarms.some(({ type }) => type === "CORRUPT"));
+
+/** The latest revision that all of these members have. */
+export const lowestRevision = (members: Members): bigint =>
+  members.map(({ status }) => status.revision).reduce((lowest, value) => (value < lowest ? value : lowest));
+
+/**
+ * Hashes large databases one at a time, so that the other members keep serving.
+ *
+ * @param options.callTimeoutMs the limit for a small database
+ */
+export async function hashEach(
+  members: Members,
+  revision: bigint,
+  { onNotice, callTimeoutMs }: HashOptions & { readonly callTimeoutMs: number },
+): Promise<Answer<Hash>[]> {
+  if (!isLarge(members)) {
+    return Promise.all(members.map(({ client }) => settle(hashKv(client, revision, { callTimeoutMs }))));
+  }
+
+  const answers: Answer<Hash>[] = [];
+  for (const { client, status } of members) {
+    onNotice?.(`${client.endpoint.label}: comparing its data; requests may pause`);
+    // etcd reads one page of 4 kB at a time, and a network disk can take a millisecond for each.
+    const readMs = Math.ceil(status.dbSizeBytes / 4096);
+    answers.push(await settle(hashKv(client, revision, { callTimeoutMs: callTimeoutMs + readMs })));
+  }
+  return answers;
+}
+
+/** The hash of all keys of this member at a revision; 0 is the latest one. */
+export async function hashKv(client: MemberClient, revision: bigint, call: CallOptions = {}): Promise<Hash> {
+  const { hash, compact_revision, header } = await client.call(
+    (etcd, options) => {
+      // hashKV() of etcd3 fails with a TypeError, because it calls a method that does not exist.
+      const { client: calls } = etcd.maintenance as unknown as { client: ICallable<unknown> };
+      return calls.exec<HashKvReply>("Maintenance", "hashKv", { revision: String(revision) }, options);
+    },
+    { ...call, needsQuorum: false },
+  );
+  return { hash, compactRevision: BigInt(compact_revision), latestRevision: BigInt(header?.revision ?? 0) };
+}
+
+interface HashKvReply {
+  readonly header: { readonly revision: string } | null;
+  readonly hash: number;
+  readonly compact_revision: string;
+}
