@@ -119,7 +119,7 @@ test("large databases without a majority: the documented steps restore the sound
   await damage(0);
   const refusal = await project.run("roll --all", 4);
 
-  await project.run(`etcdctl snapshot save sound.db --endpoints=${project.cli.endpoints(2)[1]}`);
+  await project.run(`etcdctl --endpoints ${project.cli.endpoints(2)[1]} snapshot save sound.db`);
   await follow(refusal.replace("NAME", "sound.db --yes"));
 
   await expectRepaired();
