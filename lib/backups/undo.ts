@@ -6,12 +6,21 @@ import { commandFor } from "../common/advice";
 import { reasonOf } from "../common/messages";
 import { backupName, parseBackupName, type OldDatabase, type Restore } from "./backup";
 import type { RestoreContext } from "./review";
-import { checkSnapshot, DamagedSnapshotError, isNewerThanTools, temporaryFile } from "./snapshot-file";
+import {
+  checkSnapshot,
+  DamagedSnapshotError,
+  isNewerThanTools,
+  temporaryFile,
+  type Snapshot,
+} from "./snapshot-file";
 import { backupTime, sourceMembers, storeSnapshot, takeBackup } from "./take";
 
 /** A simulation replaces these with a model. */
 export const UNDO_IO = { temporaryFile, rmSync, checkSnapshot, storeSnapshot, sourceMembers, takeBackup };
 type Context = RestoreContext & { readonly io: typeof UNDO_IO };
+
+/** EIO, as Node, dd and gzip report it. A retry would not help, and a broken disk must not block the restore. */
+const READ_ERROR = /(i\/o|input\/output) error/i;
 
 export interface RunningState extends Pick<Restore, "undo"> {
   /** Names of the members whose data must not become the undo. */
@@ -70,14 +79,21 @@ export async function saveFinalState(
 
   for (const database of unsaved) {
     if (!isMissing(database)) break;
+    const label = `the database of ${database.member}`;
     const file = io.temporaryFile(context);
     try {
-      context.onStep?.(`copying the database of ${database.member}`);
+      context.onStep?.(`copying ${label}`);
       await machines.copyOldDatabase(record, database, file).catch((error: unknown) => {
+        if (READ_ERROR.test(reasonOf(error))) throw new DamagedSnapshotError(label, reasonOf(error));
         failedCopies.set(database, error);
         throw error;
       });
-      undo = await saveDatabase(file, database, { ...record, undo }, context);
+      undo = await saveDatabase(
+        await io.checkSnapshot(file, label, context),
+        database,
+        { ...record, undo },
+        context,
+      );
     } catch (error) {
       context.signal.throwIfAborted();
       if (!(error instanceof DamagedSnapshotError || failedCopies.has(database))) throw error;
@@ -94,13 +110,12 @@ export async function saveFinalState(
 
 /** @returns the new undo, or that of the record if the database is not newer */
 async function saveDatabase(
-  file: string,
+  snapshot: Snapshot,
   { member }: OldDatabase,
   record: Restore,
   context: Context,
 ): Promise<Restore["undo"]> {
   const { io, tools } = context;
-  const snapshot = await io.checkSnapshot(file, `the database of ${member}`, context);
   if (snapshot.revision <= revisionOf(record.undo)) return record.undo;
   // Without an old data directory, the machine has sent the restored data.
   if (record.phase !== "stopping" && snapshot.revision >= record.revision) {

@@ -49,11 +49,12 @@ export class LocalRestoreMachines implements RestoreMachines {
   }
 
   async write(restore: Restore): Promise<void> {
+    if (restore.phase === "done") {
+      discardPrepared(this.stateDir);
+      // This records the new member list. If the backup has different users, the next `up` does it.
+      await (await this.machines()).observe().catch(() => undefined);
+    }
     writeRestore(this.stateDir, restore);
-    if (restore.phase !== "done") return;
-    discardPrepared(this.stateDir);
-    // This records the new member list. If the backup has different users, the next `up` does it.
-    await (await this.machines()).observe().catch(() => undefined);
   }
 
   async prepare(restore: Restore, snapshot: Snapshot): Promise<void> {

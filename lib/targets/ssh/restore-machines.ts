@@ -33,10 +33,14 @@ export class SshRestore implements RestoreMachines {
   }
 
   async write(restore: Restore): Promise<void> {
-    const { fleet, machines } = this;
-    const wasDone = fleet.record.restore?.phase === "done";
-    await fleet.save({ restore });
-    if (restore.phase !== "done" || wasDone) return;
+    // The record comes last, because after it, a second run would restore again.
+    if (restore.phase === "done" && this.fleet.record.restore?.phase !== "done") await this.cleanUp();
+    this.io.signal.throwIfAborted();
+    await this.fleet.save({ restore });
+  }
+
+  private async cleanUp(): Promise<void> {
+    const { machines } = this;
     try {
       const { listed } = await machines.observe();
       if (machines.users !== undefined) await machines.etcd.updateUsers(listed, machines.users);

@@ -75,8 +75,8 @@ class ModelRestoreMachines implements RestoreMachines {
   }
 
   async write(record: Restore): Promise<void> {
-    await this.run.read(`write the phase ${record.phase}`, () => (this.project.restore = record));
     if (record.phase === "done") await new ModelMachines(this.project, this.run).observe();
+    await this.run.read(`write the phase ${record.phase}`, () => (this.project.restore = record));
   }
 
   async prepare({ token, bumpRevision }: Restore, { file, revision }: Snapshot): Promise<void> {
@@ -116,6 +116,7 @@ class ModelRestoreMachines implements RestoreMachines {
       if (this.mustHurry) throw new Violation("a database is copied before the restore is reported");
       const data = this.restores.oldData.get(`${token}/${member}`) ?? this.network.host(member).disk;
       if (data === undefined) throw new ExternalError(`the database of ${member} is gone`);
+      if (data.isDamaged === true && member < "c") throw new ExternalError("dd: Input/output error");
       this.copy = { ...data };
     });
   }
