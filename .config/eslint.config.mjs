@@ -165,7 +165,6 @@ export default tseslint.config(
                 "./common/advice.ts",
                 "./common/columns.ts",
                 "./common/etcd-version.ts",
-                "./common/hash-limit.ts",
                 "./common/errors.ts",
                 "./common/lazy-require.ts",
                 "./common/messages.ts",

@@ -79,8 +79,6 @@ export const KEPT_BACKUPS = { hourly: 24, days: 30 } as const;
  */
 export const MAX_INSPECTED_KEYS = 200_000;
 
-export { MAX_HASHED_BYTES } from "../common/hash-limit";
-
 export const BACKUP_KEYS = {
   all: "backups/",
   /** One object, whose versions are the backups. Only replaced versions expire, so the latest backup never does. */

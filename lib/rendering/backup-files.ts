@@ -1,5 +1,6 @@
-import { BACKUP_KEYS, KEPT_BACKUPS, MAX_HASHED_BYTES, MAX_INSPECTED_KEYS } from "../cluster/bucket";
+import { BACKUP_KEYS, KEPT_BACKUPS, MAX_INSPECTED_KEYS } from "../cluster/bucket";
 import { DEFAULT_BACKUP, type EtcdConfig, type SshCluster } from "../cluster/cluster";
+import { MAX_HASHED_BYTES } from "../cluster/etcd-release";
 import { singleQuoted } from "../common/messages";
 import { dataPaths, MACHINE, type MachineFile } from "./machine-layout";
 import { escapeUnitValue, quoteValue, refuseUnwritable } from "./quoting";

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import type { MemberClient } from "../../lib/client";
-import { MAX_HASHED_BYTES } from "../../lib/cluster/bucket";
+import { MAX_HASHED_BYTES } from "../../lib/cluster/etcd-release";
 
 /** Size of a snapshot with its checksum, of which `verify` reads only the end. */
 export const LARGE_SNAPSHOT_BYTES = 33 * 2 ** 20 + 32;

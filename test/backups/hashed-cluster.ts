@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import { ClusterClient } from "../../lib/client";
-import { MAX_HASHED_BYTES } from "../../lib/common/hash-limit";
+import { MAX_HASHED_BYTES } from "../../lib/cluster/etcd-release";
 import { getStatus } from "../../lib/verification/probes/member-status";
 import type { ProjectOptions } from "../support/cli";
 import { corruptOnMachine } from "../support/corruption";

@@ -1,7 +1,7 @@
 /** The backup program with a database that is too large to be hashed every hour. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient } from "../../lib/client";
-import { MAX_HASHED_BYTES } from "../../lib/cluster/bucket";
+import { MAX_HASHED_BYTES } from "../../lib/cluster/etcd-release";
 import { fill } from "../backups/fill";
 import { corruptOnMachine, raiseCorruptAlarm } from "../support/corruption";
 import { etcdBinaries, type TestEtcd } from "../support/etcd";

@@ -1,7 +1,7 @@
 /** When and how members are asked for the hash of their data, which blocks their writes. */
 import type { ICallable } from "etcd3";
 import { settle, type Answer, type CallOptions, type MemberClient } from "../../client";
-import { MAX_HASHED_BYTES } from "../../common/hash-limit";
+import { MAX_HASHED_BYTES } from "../../cluster/etcd-release";
 import type { MemberStatus } from "./member-status";
 
 export interface HashOptions {
