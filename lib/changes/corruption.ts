@@ -1,27 +1,22 @@
 /** Finds members with corrupt data. Pages of the database have no checksums, so only a comparison shows the damage. */
 import { pause, settle, type MemberClient } from "../client";
 import { quorum } from "../cluster/cluster";
+import { largestGroup } from "../verification/group-by";
 import {
-  hashEach,
+  hashRound,
   isCostlyToHash,
   isLarge,
   lowestRevision,
+  type HashedMember,
   type HashOptions,
 } from "../verification/probes/hashes";
-import { getStatus, listMembers, type MemberStatus } from "../verification/probes/member-status";
+import { getStatus, listMembers } from "../verification/probes/member-status";
 import type { Corruption } from "./situation";
 
 const HASH_TIMEOUT_MS = 30_000;
 /** Hashes also differ while the members compact their history. */
 const ROUNDS = { small: 3, large: 2 };
 const ROUND_PAUSE_MS = 200;
-
-interface HashedMember {
-  readonly client: MemberClient;
-  readonly status: MemberStatus;
-  /** `undefined` if its data could not be compared. */
-  readonly hash?: number | undefined;
-}
 
 export interface DataComparison {
   /** The voting members that respond. */
@@ -55,9 +50,10 @@ export async function compareData(
     const alarms = [...new Set(raised.map(({ memberId }) => memberId))];
     if (voters.length < 2 || (isCostlyToHash(voters) && !evenIfLarge)) return judge(voters, alarms, voterIds);
 
-    const isIdle =
-      round > 1 && new Set([...previous, ...voters].map(({ status }) => status.revision)).size === 1;
-    const members = await hashAll(voters, isIdle, onNotice);
+    // A member that is cut off may be at a revision that the others have compacted.
+    const connected = voters.filter(({ status }) => status.leaderId !== undefined);
+    const revision = lowestRevision(connected.length > 0 ? connected : voters);
+    const members = await hashRound(voters, revision, { previous, onNotice, callTimeoutMs: HASH_TIMEOUT_MS });
     const isSettled = largestGroup(members, ({ hash }) => hash).length === members.length;
     if (isSettled || round >= ROUNDS[isLarge(voters) ? "large" : "small"])
       return judge(members, alarms, voterIds);
@@ -65,37 +61,6 @@ export async function compareData(
     previous = voters;
     await pause(ROUND_PAUSE_MS, undefined);
   }
-}
-
-async function hashAll(
-  voters: readonly HashedMember[],
-  isIdle: boolean,
-  onNotice: HashOptions["onNotice"],
-): Promise<HashedMember[]> {
-  // A member that is cut off may be at a revision that the others have compacted.
-  const connected = voters.filter(({ status }) => status.leaderId !== undefined);
-  const revision = lowestRevision(connected.length > 0 ? connected : voters);
-  // An idle cluster stays at the revision of its last compaction. For that revision, a member returns a stored hash,
-  // which is not comparable with that of a member that has restarted since. Revision 0 is always hashed anew.
-  const answers = await hashEach(voters, isIdle ? 0n : revision, {
-    onNotice,
-    callTimeoutMs: HASH_TIMEOUT_MS,
-  });
-  const hashes = answers.map((answer) =>
-    answer.ok && (!isIdle || answer.value.latestRevision === revision) ? answer.value : undefined,
-  );
-
-  const comparable = largestGroup(hashes, (one) => one?.compactRevision);
-  return voters.map((member, index) => ({
-    ...member,
-    hash: comparable.includes(hashes[index]) ? hashes[index]?.hash : undefined,
-  }));
-}
-
-/** Items whose key is `undefined` belong to no group. */
-function largestGroup<T>(items: readonly T[], key: (item: T) => unknown): T[] {
-  const groups = items.map((item) => items.filter((one) => key(one) !== undefined && key(one) === key(item)));
-  return groups.sort((a, b) => b.length - a.length)[0] ?? [];
 }
 
 function judge(

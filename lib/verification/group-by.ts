@@ -12,3 +12,9 @@ export function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K
   }
   return groups;
 }
+
+/** Items whose key is `undefined` belong to no group. */
+export function largestGroup<T>(items: readonly T[], key: (item: T) => unknown): T[] {
+  const groups = items.map((item) => items.filter((one) => key(one) !== undefined && key(one) === key(item)));
+  return groups.sort((a, b) => b.length - a.length)[0] ?? [];
+}

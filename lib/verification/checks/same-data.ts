@@ -10,34 +10,19 @@ import {
   skipped,
   type Check,
   type CheckContext,
-  type CheckedMember,
   type Finding,
 } from "../check";
 import { groupBy } from "../group-by";
-import { hashEach, isCostlyToHash, lowestRevision } from "../probes/hashes";
-import { getStatus, type MemberStatus } from "../probes/member-status";
+import { hashRound, isCostlyToHash, lowestRevision, type HashedMember } from "../probes/hashes";
+import { getStatus } from "../probes/member-status";
 
 const docs = "https://etcd.io/docs/v3.5/op-guide/data_corruption/";
 
-/** A member with its latest status. */
-interface ComparedMember extends Pick<CheckedMember, "endpoint" | "client"> {
-  readonly status: MemberStatus;
-}
-
 /** The hash of a member's data. */
-export interface Hashed {
+interface Hashed {
   readonly endpoint: Endpoint;
   readonly version: string;
   readonly hash: number;
-  /** Hashes are only comparable if this is the same; -1 if nothing has been compacted. */
-  readonly compactRevision: bigint;
-}
-
-/** The hashes of all members at the same revision. */
-interface Round {
-  readonly revision: bigint;
-  readonly hashed: readonly Hashed[];
-  readonly notHashed: readonly Finding[];
 }
 
 /**
@@ -48,14 +33,14 @@ export const sameData: Check = {
   id: "same-data",
   title: "data consistency",
   run: async (context) => {
-    const members: ComparedMember[] = [];
+    const members: HashedMember[] = [];
     const notAsked: Finding[] = [];
     for (const { endpoint, client, status } of context.members) {
       const answer = await status;
       if (!answer.ok) notAsked.push({ ...noResponse, endpoint });
       // `isRPCSupportedForLearner` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/api/v3rpc/util.go
       else if (answer.value.isLearner) notAsked.push(skipped("learners do not support hashes", endpoint));
-      else members.push({ endpoint, client, status: answer.value });
+      else members.push({ client, status: answer.value });
     }
     const clusters = groupBy(members, ({ status }) => status.clusterId);
     const compared = [...clusters.values()].map((cluster) => compare(cluster, context));
@@ -63,7 +48,7 @@ export const sameData: Check = {
   },
 };
 
-async function compare(members: readonly ComparedMember[], context: CheckContext): Promise<Finding[]> {
+async function compare(members: readonly HashedMember[], context: CheckContext): Promise<Finding[]> {
   if (groupBy(members, ({ status }) => status.memberId).size === 1) {
     return [notApplicable("no other member to compare with")];
   }
@@ -74,51 +59,35 @@ async function compare(members: readonly ComparedMember[], context: CheckContext
     return [{ ...skipped(reason), kind: "not-compared" }];
   }
 
+  const first = await hashRound(members, lowestRevision(members), context);
+  const isCompacted = first.some(({ hash, problem }) =>
+    problem === undefined ? hash === undefined : problem.kind === "compacted",
+  );
+  const differ = new Set(first.flatMap(({ hash }) => hash ?? [])).size > 1;
+  if (!isCompacted && !differ) return checkHashes(first, isCostly);
+
   // Hashes also differ during a compaction.
-  const first = await hashAll(members, context);
-  return checkHashes(needsRepeat(first) ? await hashAgain(members, context) : first, isCostly);
+  const again = await Promise.all(members.map(withLatestStatus));
+  // A single write spoils the round of an idle cluster, and would hide a difference.
+  const previous = differ ? [] : first;
+  return checkHashes(await hashRound(again, lowestRevision(again), { ...context, previous }), isCostly);
 }
 
-async function hashAgain(members: readonly ComparedMember[], context: CheckContext): Promise<Round> {
-  const again = members.map(async (member) => {
-    const answer = await settle(getStatus(member.client));
-    return answer.ok ? { ...member, status: answer.value } : member;
-  });
-  return hashAll(await Promise.all(again), context);
+async function withLatestStatus(member: HashedMember): Promise<HashedMember> {
+  const answer = await settle(getStatus(member.client));
+  return answer.ok ? { ...member, status: answer.value } : member;
 }
 
-async function hashAll(members: readonly ComparedMember[], context: CheckContext): Promise<Round> {
-  const revision = lowestRevision(members);
-  const answers = await hashEach(members, revision, context);
+export function checkHashes(members: readonly HashedMember[], isCostly = false): Finding[] {
   const hashed: Hashed[] = [];
-  const notHashed: Finding[] = [];
-  for (const [index, { endpoint, status }] of members.entries()) {
-    const answer = answers[index]!;
-    if (answer.ok) hashed.push({ endpoint, version: status.version, ...answer.value });
-    else
-      notHashed.push({
-        ...skipped(`no hash: ${answer.problem.message}`, endpoint),
-        kind: answer.problem.kind,
-      });
+  const notCompared: Finding[] = [];
+  for (const { client, status, hash, problem } of members) {
+    const { endpoint } = client;
+    if (hash !== undefined) hashed.push({ endpoint, version: status.version, hash });
+    else if (problem === undefined) notCompared.push(skipped("compacted during the check", endpoint));
+    else notCompared.push({ ...skipped(`no hash: ${problem.message}`, endpoint), kind: problem.kind });
   }
-  return { revision, hashed, notHashed };
-}
-
-/** Whether the hashes differ, or a compaction made them incomparable. */
-const needsRepeat = ({ hashed, notHashed }: Round): boolean =>
-  new Set(hashed.map(({ hash, compactRevision }) => `${hash} ${compactRevision}`)).size > 1 ||
-  notHashed.some(({ kind }) => kind === "compacted");
-
-export function checkHashes({ revision, hashed, notHashed }: Round, isCostly = false): Finding[] {
-  const compactions = groupLabels(hashed, ({ compactRevision }) => String(compactRevision));
-  const [compactRevision] = bySize(compactions)[0] ?? [];
-  const isComparable = (member: Hashed): boolean => String(member.compactRevision) === compactRevision;
-  const compacted = hashed.filter((member) => !isComparable(member));
-  const notCompared = [
-    ...notHashed,
-    ...compacted.map(({ endpoint }) => skipped("compacted during the check", endpoint)),
-  ];
-  return [...checkComparable(revision, hashed.filter(isComparable), isCostly), ...notCompared];
+  return [...checkComparable(lowestRevision(members), hashed, isCostly), ...notCompared];
 }
 
 function checkComparable(revision: bigint, hashed: readonly Hashed[], isCostly: boolean): Finding[] {
@@ -132,23 +101,19 @@ function checkComparable(revision: bigint, hashed: readonly Hashed[], isCostly: 
       : [passed(`hash ${hash} at revision ${revision}`)];
   }
   const hasMajority = labels.length * 2 > hashed.length;
-  const { outcome, remedy } = severityOf(
-    hashed,
-    corruptionRemedy(hasMajority, isCostly ? second[1][0] : undefined),
-  );
+  const toRoll = isCostly ? second[1][0] : undefined;
+  const severity = severityOf(hashed, corruptionRemedy(hasMajority, toRoll));
+  const difference = { ...severity, kind: "different-data", lasting: true } as const;
   if (!hasMajority) {
     const reason = `the members have different data at revision ${revision} (${describeGroups(groups)})`;
-    return [{ outcome, kind: "different-data", reason, remedy, lasting: true }];
+    return [{ ...difference, reason }];
   }
   return hashed
     .filter((member) => hex(member.hash) !== hash)
     .map((member) => ({
-      outcome,
-      kind: "different-data",
+      ...difference,
       endpoint: member.endpoint,
       reason: `data differs from ${joinAnd(labels)}: hash ${hex(member.hash)} instead of ${hash} at revision ${revision}`,
-      remedy,
-      lasting: true,
     }));
 }
 

@@ -1,7 +1,8 @@
 /** When and how members are asked for the hash of their data, which blocks their writes. */
 import type { ICallable } from "etcd3";
-import { settle, type Answer, type CallOptions, type MemberClient } from "../../client";
+import { settle, type Answer, type CallOptions, type EndpointProblem, type MemberClient } from "../../client";
 import { MAX_HASHED_BYTES } from "../../cluster/etcd-release";
+import { largestGroup } from "../group-by";
 import type { MemberStatus } from "./member-status";
 
 export interface HashOptions {
@@ -14,7 +15,23 @@ export interface HashOptions {
   readonly onNotice?: ((line: string) => void) | undefined;
 }
 
-type Members = readonly { readonly client: MemberClient; readonly status: MemberStatus }[];
+export interface HashedMember {
+  readonly client: MemberClient;
+  readonly status: MemberStatus;
+  /** `undefined` if its data could not be compared. */
+  readonly hash?: number | undefined;
+  /** Why the request for the hash failed. */
+  readonly problem?: EndpointProblem | undefined;
+}
+
+type Members = readonly HashedMember[];
+
+interface RoundOptions extends HashOptions {
+  /** The limit for a small database. */
+  readonly callTimeoutMs: number;
+  /** The members in the round before, which show whether the cluster is idle. @default - none */
+  readonly previous?: Members;
+}
 
 interface Hash {
   readonly hash: number;
@@ -34,16 +51,29 @@ export const isCostlyToHash = (members: Members): boolean =>
 export const lowestRevision = (members: Members): bigint =>
   members.map(({ status }) => status.revision).reduce((lowest, value) => (value < lowest ? value : lowest));
 
-/**
- * Hashes large databases one at a time, so that the other members keep serving.
- *
- * @param options.callTimeoutMs the limit for a small database
- */
-export async function hashEach(
-  members: Members,
-  revision: bigint,
-  { onNotice, callTimeoutMs }: HashOptions & { readonly callTimeoutMs: number },
-): Promise<Answer<Hash>[]> {
+/** Asks each member for its hash at a revision, and keeps the hashes that can be compared with each other. */
+export async function hashRound(members: Members, revision: bigint, options: RoundOptions): Promise<Members> {
+  const { previous = [] } = options;
+  const revisions = new Set([...previous, ...members].map(({ status }) => status.revision));
+  const isIdle = previous.length > 0 && revisions.size === 1;
+
+  // An idle cluster stays at the revision of its last compaction. For that revision, a member returns a stored hash,
+  // which is not comparable with that of a member that has restarted since. Revision 0 is always hashed anew.
+  const answers = await hashEach(members, isIdle ? 0n : revision, options);
+  const hashes = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
+  const atRevision = hashes.filter(({ latestRevision }) => !isIdle || latestRevision === revision);
+  const comparable = largestGroup(atRevision, ({ compactRevision }) => compactRevision);
+
+  return members.map((member, index) => {
+    const answer = answers[index]!;
+    if (!answer.ok) return { ...member, problem: answer.problem };
+    return comparable.includes(answer.value) ? { ...member, hash: answer.value.hash } : member;
+  });
+}
+
+/** Hashes large databases one at a time, so that the other members keep serving. */
+async function hashEach(members: Members, revision: bigint, options: RoundOptions): Promise<Answer<Hash>[]> {
+  const { onNotice, callTimeoutMs } = options;
   if (!isLarge(members)) {
     return Promise.all(members.map(({ client }) => settle(hashKv(client, revision, { callTimeoutMs }))));
   }

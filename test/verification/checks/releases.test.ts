@@ -1,5 +1,6 @@
 /** Checks of releases, and of data, whose hashes depend on the release. */
 import { describe, expect, test } from "vitest";
+import { EndpointProblem } from "../../../lib/client";
 import { defineCluster } from "../../../lib/cluster/define";
 import { parseVersion } from "../../../lib/cluster/etcd-release";
 import type { CheckContext } from "../../../lib/verification/check";
@@ -11,7 +12,8 @@ import {
   release,
   upgradePath,
 } from "../../../lib/verification/checks/releases";
-import { checkHashes, type Hashed } from "../../../lib/verification/checks/same-data";
+import { checkHashes } from "../../../lib/verification/checks/same-data";
+import { hashRound, type HashedMember } from "../../../lib/verification/probes/hashes";
 import { factsOf, describeFindings, run, withStatus } from "../support/facts";
 
 const findingsFor = (
@@ -104,13 +106,17 @@ test("parseVersion: accepts suffixes", () => {
 
 describe("same-data", () => {
   const [a, b, c] = factsOf().map(({ endpoint }) => endpoint);
-  const hashed = (endpoint: typeof a, hash: number, more: Partial<Hashed> = {}): Hashed => ({
-    ...{ endpoint: endpoint!, version: "3.5.30", hash, compactRevision: -1n },
-    ...more,
-  });
-  const notHashed = [{ outcome: "skipped" as const, endpoint: b!, reason: "no hash: timed out" }];
+  const member = (endpoint: typeof a, call: () => Promise<object>, version = "3.5.30"): HashedMember =>
+    ({ client: { endpoint, call }, status: { version, revision: 7n } }) as unknown as HashedMember;
+  const hashed = (endpoint: typeof a, hash: number, { version = "3.5.30", compactRevision = -1n } = {}) =>
+    member(endpoint, () => Promise.resolve({ hash, compact_revision: compactRevision }), version);
+  const notHashed = [
+    member(b, () =>
+      Promise.reject(new EndpointProblem("timed-out", "timed out", { detail: "", remedy: "" })),
+    ),
+  ];
 
-  test.each<[string, Hashed[], typeof notHashed, string[]]>([
+  test.each<[string, HashedMember[], HashedMember[], string[]]>([
     ["all are equal", [hashed(a, 255), hashed(b, 255)], [], ["passed: hash 000000ff at revision 7"]],
     [
       "one member differs from the majority",
@@ -143,9 +149,8 @@ describe("same-data", () => {
       notHashed,
       ["skipped: no other member to compare etcd-1 with", "skipped etcd-2: no hash: timed out"],
     ],
-  ])("hashes: %s", (_what, members, missing, expected) => {
-    expect(describeFindings(checkHashes({ revision: 7n, hashed: members, notHashed: missing }))).toEqual(
-      expected,
-    );
+  ])("hashes: %s", async (_what, members, missing, expected) => {
+    const round = await hashRound([...members, ...missing], 7n, { callTimeoutMs: 1000 });
+    expect(describeFindings(checkHashes(round))).toEqual(expected);
   });
 });
