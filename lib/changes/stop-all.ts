@@ -16,7 +16,8 @@ export async function findLeader(
 ): Promise<string | undefined> {
   const answers = endpoints.map(async (url) => {
     const [endpoint] = parseEndpoints({ endpoints: [url], connectTo });
-    if ((await memberMetrics(endpoint!, tls, TIMEOUT_MS)).value("etcd_server_is_leader") === 1) return url;
+    const metrics = await memberMetrics(endpoint!, { tls, callTimeoutMs: TIMEOUT_MS });
+    if (metrics.value("etcd_server_is_leader") === 1) return url;
     throw new Error(`${url} is not the leader`);
   });
   return Promise.any(answers).catch(() => undefined);

@@ -5,7 +5,6 @@ import {
   type EndpointProblem,
   type MemberClient,
   type ProblemKind,
-  type TlsOptions,
 } from "../client";
 import { hasDefinition, quotedCommand } from "../common/advice";
 import { joinAnd } from "../common/messages";
@@ -14,8 +13,8 @@ import type { BackupReport, ClusterExpectation } from "./options";
 import type { HashOptions } from "./probes/hashes";
 import type { ListedMember, MemberFacts, MemberStatus, StatusAnswer } from "./probes/member-status";
 import type { Metrics } from "./probes/metrics";
-import type { PeerPort } from "./probes/ports";
-import type { TlsContexts, TlsHandshake } from "./probes/tls-handshake";
+import type { PeerPort, ProbeOptions } from "./probes/ports";
+import type { TlsHandshake } from "./probes/tls-handshake";
 import type { TemporaryKeys } from "./temporary-keys";
 
 /** `warned`: the cluster works, but an operator should act. */
@@ -101,7 +100,7 @@ export interface CheckedMember {
   readonly metrics: () => Promise<Answer<Metrics>>;
 }
 
-export interface CheckContext extends HashOptions {
+export interface CheckContext extends HashOptions, ProbeOptions {
   readonly expectation: ClusterExpectation | undefined;
   readonly members: readonly CheckedMember[];
   /** The responses of all endpoints: settles with the slowest one. */
@@ -109,10 +108,6 @@ export interface CheckContext extends HashOptions {
   readonly keys: TemporaryKeys;
   /** The prefix of all keys that the checks write; ends with a slash. */
   readonly keyPrefix: string;
-  readonly callTimeoutMs: number;
-  readonly tls: TlsOptions | undefined;
-  /** Created from `tls`, for handshakes with and without the client certificate. */
-  readonly tlsContexts: TlsContexts;
   readonly backups?: (() => Promise<BackupReport | undefined>) | undefined;
   /** The user for all requests; `undefined`: none, or the common name of the client certificate. */
   readonly userName: string | undefined;

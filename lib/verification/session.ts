@@ -6,13 +6,13 @@ import { seeLogs } from "./check";
 import { callTimeoutOf, type ClusterConnection } from "./options";
 import { askStatus } from "./probes/diagnose";
 import { listMembers, type ListedMember, type StatusAnswer } from "./probes/member-status";
+import type { ProbeOptions } from "./probes/ports";
 import { TlsContexts } from "./probes/tls-handshake";
 
 /** A client for each endpoint, kept open over several rounds of requests. */
 export interface Session {
   readonly members: readonly MemberClient[];
-  readonly callTimeoutMs: number;
-  readonly tls: TlsContexts;
+  readonly probeOptions: ProbeOptions;
   readonly listMembers: (member: MemberClient) => Promise<ListedMember[]>;
   readonly askStatus: (member: MemberClient) => Promise<StatusAnswer>;
 }
@@ -30,7 +30,7 @@ export async function withSession<T>(
   // Each endpoint adds a listener, and Node warns if there are more than ten.
   if (options.signal !== undefined) setMaxListeners(0, options.signal);
   const endpoints = parseEndpoints(options);
-  const tls = new TlsContexts(options.tls);
+  const probeOptions = { tls: options.tls, tlsContexts: new TlsContexts(options.tls), callTimeoutMs };
   const connection = { tls: options.tls, user: options.user, callTimeoutMs: () => callTimeoutMs };
   // Without a definition, only the other members know the peer URLs of one that does not respond.
   let listed: readonly ListedMember[] = [];
@@ -42,15 +42,13 @@ export async function withSession<T>(
     for (const member of members) member.prepare();
     const session: Session = {
       members,
-      callTimeoutMs,
-      tls,
+      probeOptions,
       listMembers: async (member) => (listed = await listMembers(member)),
       askStatus: async (member) => {
         const { url } = member.endpoint;
         const askedAt = performance.now();
         const answer = await askStatus(member, {
-          callTimeoutMs,
-          tls,
+          ...probeOptions,
           peerUrls: () => peerUrlsOf(member.endpoint) ?? [],
           privateNetwork: options.privateNetwork ?? false,
           remedies: options.expectation?.certificateRemedies,

@@ -128,7 +128,8 @@ export function selectChecks({ checks = "all", skip = [] }: VerifyOptions): Chec
 
 /** Sends the first requests and returns at once, so that each check waits only for the responses that it needs. */
 function startRequests(session: Session, options: VerifyOptions): CheckContext {
-  const { callTimeoutMs } = session;
+  const { probeOptions } = session;
+  const { tlsContexts, callTimeoutMs } = probeOptions;
   const joiningUrls = options.expectation?.joining?.flatMap(({ peerUrls }) => peerUrls) ?? [];
   const withoutJoining = (list: readonly ListedMember[]): ListedMember[] =>
     list.filter(({ peerUrls }) => !peerUrls.some((url) => joiningUrls.includes(url)));
@@ -141,14 +142,14 @@ function startRequests(session: Session, options: VerifyOptions): CheckContext {
       client: member,
       status,
       memberList,
-      handshake: once(() => probeTls(endpoint, session.tls.own(), callTimeoutMs)),
+      handshake: once(() => probeTls(endpoint, tlsContexts.own(), callTimeoutMs)),
       peers: once(async () => {
         const urls = await peerUrlsOf(endpoint, options.expectation, status, memberList);
-        return Promise.all(urls.map((url) => probePeerPort(endpoint, url, session.tls, callTimeoutMs)));
+        return Promise.all(urls.map((url) => probePeerPort(endpoint, url, probeOptions)));
       }),
       metrics: once(async () => {
         const answer = await status;
-        return answer.ok ? settle(memberMetrics(endpoint, options.tls, callTimeoutMs)) : answer;
+        return answer.ok ? settle(memberMetrics(endpoint, probeOptions)) : answer;
       }),
     };
   });
@@ -165,9 +166,7 @@ function startRequests(session: Session, options: VerifyOptions): CheckContext {
     facts,
     keys: new TemporaryKeys(callTimeoutMs),
     keyPrefix: randomKeyPrefix(),
-    callTimeoutMs,
-    tls: options.tls,
-    tlsContexts: session.tls,
+    ...probeOptions,
     backups: options.backups && once(options.backups),
     userName: options.user?.name,
     signal: options.signal,

@@ -37,7 +37,7 @@ export function writeData(run: Commands, megabytes: number): Promise<void> {
 /** When the etcd of a member has started, by the member's own clock. */
 export async function startTimeSeconds(connection: ClusterConnection, member: string): Promise<number> {
   const endpoint = parseEndpoints(connection).find(({ label }) => label === member)!;
-  const metrics = await memberMetrics(endpoint, connection.tls, CALL_TIMEOUT_MS);
+  const metrics = await memberMetrics(endpoint, { tls: connection.tls, callTimeoutMs: CALL_TIMEOUT_MS });
   return metrics.value("process_start_time_seconds") ?? assert.fail(`${member} reports no start time`);
 }
 

@@ -48,7 +48,7 @@ test("metrics: interpolates quantiles like Prometheus", () => {
 
 async function problemAt(url: string): Promise<unknown> {
   const [endpoint] = parseEndpoints({ endpoints: [url] });
-  const answer = await settle(memberMetrics(endpoint!, undefined, 1000));
+  const answer = await settle(memberMetrics(endpoint!, { tls: undefined, callTimeoutMs: 1000 }));
   if (answer.ok) throw new Error(`${url} returned metrics`);
   return answer.problem;
 }

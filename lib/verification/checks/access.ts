@@ -105,11 +105,7 @@ async function checkPeerPort(context: CheckContext, port: PeerPort): Promise<Fin
           enableTls("--peer-cert-file, --peer-key-file, --peer-client-cert-auth and --peer-trusted-ca-file"),
         );
   }
-  const { toForeign, toClient, inTheClear } = await tryAsPeer(
-    port,
-    context.tlsContexts,
-    context.callTimeoutMs,
-  );
+  const { toForeign, toClient, inTheClear } = await tryAsPeer(port, context);
   if (inTheClear === "etcd") {
     return openToPeers(`${url} also accepts plain text`, "Remove the http:// URL from --listen-peer-urls.");
   }

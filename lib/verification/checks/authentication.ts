@@ -203,16 +203,14 @@ function accessFailures(context: CheckContext, all: readonly AuthenticationState
 
 /** etcd counts the changes to users and roles. A member with another count may accept other users. */
 async function differingRevisions(
-  { tls, callTimeoutMs }: CheckContext,
+  context: CheckContext,
   members: readonly AuthenticationState[],
 ): Promise<Finding[]> {
   // These members are up to date, because the check of permissions was linearizable.
   const current = members.filter(({ allowed }) => allowed?.ok === true).map(({ member }) => member);
   const first = await Promise.all(current.map(({ metrics }) => metrics()));
   if (revisions(current, first).size < 2) return [];
-  const second = await Promise.all(
-    current.map(({ endpoint }) => settle(memberMetrics(endpoint, tls, callTimeoutMs))),
-  );
+  const second = await Promise.all(current.map(({ endpoint }) => settle(memberMetrics(endpoint, context))));
   const differing = revisions(current, second);
   if (differing.size < 2) return [];
   return [

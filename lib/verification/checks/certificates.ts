@@ -71,7 +71,7 @@ async function gatewayFault(
   if (missing === undefined && hasCommonCa) return undefined;
   // This is only tried now, because etcd logs the rejected connection.
   if ((await probeTls(endpoint, tlsContexts.bare(), callTimeoutMs)).answer !== "refused") return undefined;
-  const status = await gatewayStatus(endpoint, tls, callTimeoutMs);
+  const status = await gatewayStatus(endpoint, { tls, callTimeoutMs });
   const isOff = status === undefined || status === 404;
   if (isOff || (missing === undefined && status !== 503)) return undefined;
   return permanentFailure(

@@ -40,11 +40,11 @@ export const turnOffGateway = (expectation: CheckContext["expectation"]): string
     : `If no client needs the gateway, set \`enableGrpcGateway: false\` in etcd.settings, and run ${quotedCommand("up")}.`;
 
 async function checkGateway(context: CheckContext, member: CheckedMember, version: string): Promise<Finding> {
-  const { expectation, tls, callTimeoutMs } = context;
+  const { expectation, tls } = context;
   const isEnabled = await settle(readAuthEnabled(context, member));
   if (!isEnabled.ok) return unanswered(isEnabled.problem);
   if (!isEnabled.value) return notApplicable("authentication is not enabled");
-  const status = await gatewayStatus(member.endpoint, tls, callTimeoutMs);
+  const status = await gatewayStatus(member.endpoint, context);
   if (status === undefined) return unfinished("no response over HTTP", `Check again. ${OR_SKIP}`);
   if (status === 404) return passed("the gateway is off");
   const turnOff = turnOffGateway(expectation);
@@ -53,7 +53,7 @@ async function checkGateway(context: CheckContext, member: CheckedMember, versio
   const client = { ...tls, ...expectation?.gatewayClient?.() };
   if (commonNameOf(client) !== undefined)
     return unfinished("requires a client certificate without a common name", `${turnOff} ${OR_SKIP}`);
-  const hasUser = await gatewayHasUser(member.endpoint, client, callTimeoutMs);
+  const hasUser = await gatewayHasUser(member.endpoint, { ...context, tls: client });
   if (hasUser === undefined)
     return unfinished("the gateway did not serve the request", `Check again. ${OR_SKIP}`);
   if (!hasUser)

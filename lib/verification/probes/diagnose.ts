@@ -9,19 +9,15 @@ import {
   type EndpointProblem,
   type MemberClient,
   type ProblemKind,
-  type TlsOptions,
 } from "../../client";
 import { seeLogs } from "../check";
 import type { CertificateRemedies } from "../options";
 import { clientCertificateFault, serverCertificateFaults } from "./certificate-faults";
 import { httpGet } from "./member-http";
 import { getStatus, type MemberStatus } from "./member-status";
-import { probeEndpoint, type EndpointProbe } from "./ports";
-import type { TlsContexts } from "./tls-handshake";
+import { probeEndpoint, type EndpointProbe, type ProbeOptions } from "./ports";
 
-interface AskStatusOptions {
-  readonly callTimeoutMs: number;
-  readonly tls: TlsContexts;
+interface AskStatusOptions extends ProbeOptions {
   /** The peer URLs of this member that are known when it is probed. */
   readonly peerUrls: () => readonly string[];
   /** Whether a proxy may respond instead of the member. */
@@ -35,34 +31,33 @@ interface AskStatusOptions {
  */
 export async function askStatus(
   member: MemberClient,
-  { callTimeoutMs, tls, peerUrls, ...others }: AskStatusOptions,
+  options: AskStatusOptions,
 ): Promise<Answer<MemberStatus>> {
   const { endpoint } = member;
+  const { callTimeoutMs, peerUrls } = options;
   const half = callTimeoutMs / 2;
   let probing: Promise<EndpointProbe> | undefined;
-  const probeFor = (timeoutMs: number) => probeEndpoint(endpoint, peerUrls(), tls, timeoutMs);
+  const probeFor = (ms: number) => probeEndpoint(endpoint, peerUrls(), { ...options, callTimeoutMs: ms });
   const timer = setTimeout(() => void (probing = probeFor(half)), half);
   const answer = await settle(getStatus(member));
   clearTimeout(timer);
   if (answer.ok || !needsProbe(answer.problem)) return answer;
   // A server that has ended the call does respond, but it may need more than half of the timeout.
   const probe = await (answer.problem.kind === "timed-out" && probing ? probing : probeFor(callTimeoutMs));
-  const circumstances = { endpoint, tls: tls.options, callTimeoutMs, ...others };
-  const problem = diagnose({ problem: answer.problem, probe, ...circumstances });
-  return { ok: false, problem: (await metricsPortProblem(problem, endpoint, tls.options, half)) ?? problem };
+  const evidence = { ...options, endpoint, probe, problem: answer.problem };
+  const problem = diagnose(evidence);
+  return { ok: false, problem: (await metricsPortProblem({ ...evidence, problem })) ?? problem };
 }
 
 /** On `--listen-metrics-urls`, etcd only serves /metrics and /health, which fails for an unhealthy member. */
-async function metricsPortProblem(
-  problem: EndpointProblem,
-  endpoint: Endpoint,
-  tls: TlsOptions | undefined,
-  timeoutMs: number,
-): Promise<EndpointProblem | undefined> {
+async function metricsPortProblem(evidence: Evidence): Promise<EndpointProblem | undefined> {
+  const { problem, endpoint, tls, callTimeoutMs } = evidence;
   if (problem.kind !== "not-etcd") return undefined;
   const inTheClear = { ...endpoint, url: endpoint.url.replace(/^https:/, "http:") };
   const answers = await Promise.allSettled(
-    [endpoint, inTheClear].map((each) => httpGet(each, "/metrics", tls, timeoutMs)),
+    [endpoint, inTheClear].map((each) =>
+      httpGet(each, "/metrics", { tls, callTimeoutMs: callTimeoutMs / 2 }),
+    ),
   );
   return answers.some((answer) => answer.status === "fulfilled" && answer.value.includes("\netcd_server_"))
     ? restate(problem, "not-etcd", "this port only serves metrics", {
@@ -83,12 +78,11 @@ function needsProbe({ kind }: EndpointProblem): boolean {
 }
 
 /** What is known about a failed call. */
-interface Evidence extends Pick<AskStatusOptions, "callTimeoutMs" | "privateNetwork" | "remedies"> {
+interface Evidence extends AskStatusOptions {
   /** The error of the client. */
   readonly problem: EndpointProblem;
   readonly probe: EndpointProbe;
   readonly endpoint: Endpoint;
-  readonly tls: TlsOptions | undefined;
 }
 
 /** The cause of a failed call, from the error of the client and from the probe. */

@@ -16,19 +16,19 @@ import {
 /** Far above any valid response: the metrics of a large member are about 200 kB. */
 const MAX_ANSWER_BYTES = 16 * 2 ** 20;
 
+export interface HttpOptions {
+  readonly tls: TlsOptions | undefined;
+  readonly callTimeoutMs: number;
+}
+
 /**
  * Sends an HTTP request to a member's client URL.
  *
  * @throws EndpointProblem without a response with status 200 in time
  */
-export async function httpGet(
-  endpoint: Endpoint,
-  path: string,
-  tls: TlsOptions | undefined,
-  timeoutMs: number,
-): Promise<string> {
+export async function httpGet(endpoint: Endpoint, path: string, options: HttpOptions): Promise<string> {
   try {
-    const { response, body } = await ask(endpoint, path, tls, timeoutMs);
+    const { response, body } = await ask(endpoint, path, options);
     const { statusCode = 0, headers } = response;
     if (statusCode !== 200) {
       throw notServed(`${path} returned HTTP status ${statusCode}`, `HTTP ${statusCode}`);
@@ -45,12 +45,8 @@ export async function httpGet(
  *
  * @returns undefined without a response in time
  */
-export async function gatewayStatus(
-  endpoint: Endpoint,
-  tls: TlsOptions | undefined,
-  timeoutMs: number,
-): Promise<number | undefined> {
-  const answer = await ask(endpoint, "/v3/maintenance/status", tls, timeoutMs, "{}").catch(() => undefined);
+export async function gatewayStatus(endpoint: Endpoint, options: HttpOptions): Promise<number | undefined> {
+  const answer = await ask(endpoint, "/v3/maintenance/status", options, "{}").catch(() => undefined);
   return answer?.response.statusCode;
 }
 
@@ -59,15 +55,11 @@ export async function gatewayStatus(
  * `Accept`: `AuthInfoFromTLS` in https://github.com/etcd-io/etcd/blob/release-3.6/server/auth/store.go. Authentication
  * must be enabled.
  *
- * @param tls with a certificate that has no common name
+ * @param options with a certificate that has no common name
  * @returns undefined if the response does not show it
  */
-export async function gatewayHasUser(
-  endpoint: Endpoint,
-  tls: TlsOptions,
-  timeoutMs: number,
-): Promise<boolean | undefined> {
-  const answer = await ask(endpoint, "/v3/auth/user/list", tls, timeoutMs, "{}").catch(() => undefined);
+export async function gatewayHasUser(endpoint: Endpoint, options: HttpOptions): Promise<boolean | undefined> {
+  const answer = await ask(endpoint, "/v3/auth/user/list", options, "{}").catch(() => undefined);
   const text = answer?.body.toString() ?? "";
   if (answer?.response.statusCode === 200 || /user name not found|permission denied/.test(text)) return true;
   return text.includes("user name is empty") ? false : undefined;
@@ -78,23 +70,18 @@ interface RawAnswer {
   readonly body: Buffer;
 }
 
-function ask(
-  { url, address, serverName }: Endpoint,
-  path: string,
-  tls: TlsOptions | undefined,
-  timeoutMs: number,
-  /** Sent with POST. @default - GET */
-  content?: string,
-): Promise<RawAnswer> {
+/** @param content is sent with POST. @default - GET */
+function ask(endpoint: Endpoint, path: string, options: HttpOptions, content?: string): Promise<RawAnswer> {
+  const { url, address, serverName } = endpoint;
   return new Promise((resolve, reject) => {
     // With gzip, the metrics are fifteen times smaller, which helps through a tunnel.
     const headers = { host: new URL(url).host, "accept-encoding": "gzip" };
     const method = content === undefined ? "GET" : "POST";
-    const options = { ...address, method, path, headers, agent: false } as const;
+    const request = { ...address, method, path, headers, agent: false } as const;
     const isTls = url.startsWith("https:");
     const call = isTls
-      ? requestOverTls({ ...options, ...identity(serverName, tls) })
-      : requestPlainText(options);
+      ? requestOverTls({ ...request, ...identity(serverName, options.tls) })
+      : requestPlainText(request);
     let isHttpAgreed = true;
     call.on("socket", (socket) => {
       socket.once("secureConnect", () => {
@@ -102,7 +89,7 @@ function ask(
       });
     });
     // The socket's idle timeout would not limit a server that sends single bytes.
-    const timer = setTimeout(() => call.destroy(timedOut(timeoutMs)), timeoutMs);
+    const timer = setTimeout(() => call.destroy(timedOut(options.callTimeoutMs)), options.callTimeoutMs);
     call.on("response", (response) => {
       const chunks: Buffer[] = [];
       let bytes = 0;

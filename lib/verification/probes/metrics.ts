@@ -1,5 +1,5 @@
-import type { Endpoint, TlsOptions } from "../../client";
-import { httpGet } from "./member-http";
+import type { Endpoint } from "../../client";
+import { httpGet, type HttpOptions } from "./member-http";
 
 interface Sample {
   readonly name: string;
@@ -64,12 +64,8 @@ const numberOf = (text: string): number => Number(text.replace("Inf", "Infinity"
  *
  * @throws EndpointProblem for example if the member serves HTTP on another port (`--listen-client-http-urls`)
  */
-export async function memberMetrics(
-  endpoint: Endpoint,
-  tls: TlsOptions | undefined,
-  timeoutMs: number,
-): Promise<Metrics> {
-  return new Metrics(await httpGet(endpoint, "/metrics", tls, timeoutMs));
+export async function memberMetrics(endpoint: Endpoint, options: HttpOptions): Promise<Metrics> {
+  return new Metrics(await httpGet(endpoint, "/metrics", options));
 }
 
 export interface Bucket {

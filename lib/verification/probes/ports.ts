@@ -5,8 +5,14 @@ import { addressOf, type Answer, type Endpoint, type TlsOptions } from "../../cl
 import { getVersion, type VersionReply } from "../../common/etcd-version";
 import { isLoopback, isPlainText, isUnspecified } from "../addresses";
 import type { ClusterExpectation } from "../options";
+import type { HttpOptions } from "./member-http";
 import type { ListedMember, StatusAnswer } from "./member-status";
 import { NO_HANDSHAKE, probeTls, type TlsContexts, type TlsHandshake } from "./tls-handshake";
+
+export interface ProbeOptions extends HttpOptions {
+  /** Created from `tls`, for handshakes with and without the client certificate. */
+  readonly tlsContexts: TlsContexts;
+}
 
 /** How an endpoint without a status responds to other requests. */
 export interface EndpointProbe {
@@ -22,17 +28,16 @@ export interface EndpointProbe {
 export async function probeEndpoint(
   endpoint: Endpoint,
   peerUrls: readonly string[],
-  contexts: TlsContexts,
-  timeoutMs: number,
+  { tlsContexts, callTimeoutMs }: ProbeOptions,
 ): Promise<EndpointProbe> {
   const [address] = peerUrls
     .filter((url) => !isPlainText(url) && whyUnreachable(endpoint, url) === undefined)
     .map(addressOf);
   const [tls, inTheClear, overTls, peer] = await Promise.all([
-    probeTls(endpoint, contexts.own(), timeoutMs),
-    getVersion(endpoint.address, timeoutMs),
-    getVersion(endpoint.address, timeoutMs, { tls: contexts.bare() }),
-    address && probeTls({ address, serverName: address.host }, contexts.peer(), timeoutMs),
+    probeTls(endpoint, tlsContexts.own(), callTimeoutMs),
+    getVersion(endpoint.address, callTimeoutMs),
+    getVersion(endpoint.address, callTimeoutMs, { tls: tlsContexts.bare() }),
+    address && probeTls({ address, serverName: address.host }, tlsContexts.peer(), callTimeoutMs),
   ]);
   return { tls, inTheClear, overTls, peerChain: peer?.chain ?? [] };
 }
@@ -88,31 +93,28 @@ export async function peerUrlsOf(
 export async function probePeerPort(
   endpoint: Endpoint,
   url: string,
-  contexts: TlsContexts,
-  timeoutMs: number,
+  options: ProbeOptions,
 ): Promise<PeerPort> {
+  const { tlsContexts, callTimeoutMs } = options;
   const why = whyUnreachable(endpoint, url);
   if (why !== undefined) return { url, host: "", unreached: why, tls: NO_HANDSHAKE };
   const address = addressOf(url);
   const { host } = address;
-  const tls = await probeTls({ address, serverName: host }, contexts.peer(), timeoutMs);
+  const tls = await probeTls({ address, serverName: host }, tlsContexts.peer(), callTimeoutMs);
   const unreached = tls.connected ? undefined : `${url} is not reachable from this machine`;
   return { url, host, unreached, tls };
 }
 
 /** For a reachable port with TLS. etcd logs each of these attempts. Never rejects. */
-export async function tryAsPeer(
-  { url, host }: PeerPort,
-  contexts: TlsContexts,
-  timeoutMs: number,
-): Promise<PeerAnswers> {
+export async function tryAsPeer({ url, host }: PeerPort, options: ProbeOptions): Promise<PeerAnswers> {
+  const { tlsContexts, callTimeoutMs } = options;
   const address = addressOf(url);
   const answerTo = async (context: SecureContext): Promise<TlsHandshake["answer"]> =>
-    (await probeTls({ address, serverName: host }, context, timeoutMs)).answer;
+    (await probeTls({ address, serverName: host }, context, callTimeoutMs)).answer;
   const [toForeign, toClient, inTheClear] = await Promise.all([
-    answerTo(contexts.foreign()),
-    isForClientsOnly(contexts.options) ? answerTo(contexts.own()) : undefined,
-    getVersion(address, timeoutMs),
+    answerTo(tlsContexts.foreign()),
+    isForClientsOnly(tlsContexts.options) ? answerTo(tlsContexts.own()) : undefined,
+    getVersion(address, callTimeoutMs),
   ]);
   return { toForeign, toClient, inTheClear };
 }
