@@ -196,6 +196,16 @@ export function checkEach(
   });
 }
 
+/** A check that compares the members that respond. It is skipped if none does. */
+export function checkTogether(
+  check: (members: RespondingMember[], context: CheckContext) => Finding[] | Promise<Finding[]>,
+): Check["run"] {
+  return async (context) => {
+    const members = respondingMembers(await context.facts);
+    return members.length === 0 ? [noMemberResponds] : check(members, context);
+  };
+}
+
 /** Checks each member by its metrics, without waiting for the others. Members without metrics are skipped. */
 export function checkEachByMetrics(
   context: CheckContext,

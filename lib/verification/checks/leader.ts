@@ -1,73 +1,67 @@
 import {
   areInDifferentClusters,
+  checkTogether,
   describeGroups,
   differentClusters,
   failed,
   groupLabels,
-  noMemberResponds,
   passed,
-  respondingMembers,
   seeLogs,
   type Check,
   type Finding,
 } from "../check";
-import type { MemberFacts } from "../probes/member-status";
 
 const electLeader =
   "Start the missing members. A leader needs the votes of more than half of the voting members.";
 
+/** Compares the leaders that the members report. */
 export const oneLeader: Check = {
   id: "one-leader",
   title: "leader",
-  run: async (context) => checkLeaders(await context.facts),
-};
+  run: checkTogether(async (members, context) => {
+    if (areInDifferentClusters(members)) return [differentClusters];
 
-/** Compares the leaders that the members report. */
-export function checkLeaders(facts: readonly MemberFacts[]): Finding[] {
-  const members = respondingMembers(facts);
-  if (members.length === 0) return [noMemberResponds];
-  if (areInDifferentClusters(members)) return [differentClusters];
-  const known = new Map(
-    facts.flatMap(({ memberList }) => (memberList.ok ? memberList.value : [])).map((one) => [one.id, one]),
-  );
-  const nameOf = (id: string): string => {
-    const name = known.get(id)?.name ?? "";
-    return name === "" ? id : `${name} (${id})`;
-  };
-  const leaderless: Finding[] = members
-    .filter(({ status }) => status.leaderId === undefined)
-    .map(({ endpoint }) => failed("has no leader", electLeader, endpoint));
-  const followers = members.filter(({ status }) => status.leaderId !== undefined);
-  const views = groupLabels(followers, ({ status }) => status.leaderId ?? "");
-  if (views.size > 1) {
-    const details = describeGroups([...views].map(([id, labels]) => [nameOf(id), labels]));
-    const reason = `the members report ${views.size} different leaders (${details})`;
-    const remedy = `This is normal during an election. If it persists, a member is partitioned: check the members' logs.${seeLogs()}`;
-    return [...leaderless, failed(reason, remedy)];
-  }
-  const [leaderId] = views.keys();
-  if (leaderless.length > 0 || leaderId === undefined) return leaderless;
-  if (members.some(({ status }) => status.isLeader)) return [passed(nameOf(leaderId))];
-  // The leader has no endpoint here, or does not respond, which `member-answers` reports.
-  const leader = known.get(leaderId);
-  const isSilent = facts.some(
-    ({ endpoint, status }) =>
-      !status.ok && (endpoint.label === leader?.name || leader?.clientUrls.includes(endpoint.url) === true),
-  );
-  const where = isSilent ? "does not respond" : "was not checked";
-  return [passed(`${nameOf(leaderId)}, which ${where}`)];
-}
+    const facts = await context.facts;
+    const known = new Map(
+      facts.flatMap(({ memberList }) => (memberList.ok ? memberList.value : [])).map((one) => [one.id, one]),
+    );
+    const nameOf = (id: string): string => {
+      const name = known.get(id)?.name ?? "";
+      return name === "" ? id : `${name} (${id})`;
+    };
+    const leaderless: Finding[] = members
+      .filter(({ status }) => status.leaderId === undefined)
+      .map(({ endpoint }) => failed("has no leader", electLeader, endpoint));
+    const followers = members.filter(({ status }) => status.leaderId !== undefined);
+    const views = groupLabels(followers, ({ status }) => status.leaderId ?? "");
+    if (views.size > 1) {
+      const details = describeGroups([...views].map(([id, labels]) => [nameOf(id), labels]));
+      const reason = `the members report ${views.size} different leaders (${details})`;
+      const remedy = `This is normal during an election. If it persists, a member is partitioned: check the members' logs.${seeLogs()}`;
+      return [...leaderless, failed(reason, remedy)];
+    }
+    const [leaderId] = views.keys();
+    if (leaderless.length > 0 || leaderId === undefined) return leaderless;
+    if (members.some(({ status }) => status.isLeader)) return [passed(nameOf(leaderId))];
+    // The leader has no endpoint here, or does not respond, which `member-answers` reports.
+    const leader = known.get(leaderId);
+    const isSilent = facts.some(
+      ({ endpoint, status }) =>
+        !status.ok && (endpoint.label === leader?.name || leader?.clientUrls.includes(endpoint.url) === true),
+    );
+    const where = isSilent ? "does not respond" : "was not checked";
+    return [passed(`${nameOf(leaderId)}, which ${where}`)];
+  }),
+};
 
 export const raftTerm: Check = {
   id: "raft-term",
   title: "Raft term",
-  run: async ({ facts }) => {
-    const members = respondingMembers(await facts);
+  run: checkTogether((members) => {
     const terms = groupLabels(members, ({ status }) => String(status.raftTerm));
     const [term] = terms.keys();
-    if (term === undefined) return [noMemberResponds];
     if (areInDifferentClusters(members)) return [differentClusters];
-    if (terms.size === 1) return [passed(term)];
+    if (terms.size === 1) return [passed(term!)];
     const details = describeGroups(terms);
     return [
       failed(
@@ -75,5 +69,5 @@ export const raftTerm: Check = {
         "A member in a different term is partitioned, or keeps starting elections: check the load, and the network between the members.",
       ),
     ];
-  },
+  }),
 };

@@ -2,10 +2,10 @@ import { isAboutUser, settle } from "../../client";
 import { hasDefinition, quotedCommand } from "../../common/advice";
 import {
   allMetrics,
+  checkTogether,
   describeGroups,
   failed,
   groupLabels,
-  noMemberResponds,
   passed,
   permanentFailure,
   respondingMembers,
@@ -34,12 +34,9 @@ export const memberAnswers: Check = {
 export const sameCluster: Check = {
   id: "same-cluster",
   title: "cluster ID",
-  run: async ({ facts }) => {
-    const members = respondingMembers(await facts);
+  run: checkTogether((members) => {
     const groups = groupLabels(members, ({ status }) => status.clusterId);
-    const [first, ...others] = [...groups];
-    if (first === undefined) return [noMemberResponds];
-    if (others.length === 0) return [passed(first[0])];
+    if (groups.size === 1) return [passed(members[0]!.status.clusterId)];
     const views = describeGroups(groups);
     return [
       permanentFailure(
@@ -47,16 +44,14 @@ export const sameCluster: Check = {
         "Correct the endpoints. If a member formed its own cluster, save a snapshot of it, then add it as a new member with an empty data directory.",
       ),
     ];
-  },
+  }),
 };
 
 export const learners: Check = {
   id: "learners",
   title: "learners",
-  run: async ({ facts, expectation }) => {
+  run: checkTogether(async (members, { facts, expectation }) => {
     const declared = new Set(expectation?.learners ?? []);
-    const members = respondingMembers(await facts);
-    if (members.length === 0) return [noMemberResponds];
     // The member lists also contain learners that were not checked.
     const lists = (await facts).flatMap(({ memberList }) => (memberList.ok ? [memberList.value] : []));
     const inList = lists.flat();
@@ -90,7 +85,7 @@ export const learners: Check = {
     if (lists.length === 0) return [skipped("no member returned its member list")];
     const count = inList.filter(({ isLearner }) => isLearner).length;
     return [passed(count === 0 ? "none" : "as declared")];
-  },
+  }),
 };
 
 /** etcd's `ErrNoLeader`, which `one-leader` reports. */
@@ -104,9 +99,7 @@ const ALARM_KINDS = new Map<string, Finding["kind"]>([
 export const noAlarms: Check = {
   id: "no-alarms",
   title: "alarms",
-  run: async (context) => {
-    const members = respondingMembers(await context.facts);
-    if (members.length === 0) return [noMemberResponds];
+  run: checkTogether(async (members, context) => {
     const alarms = members.flatMap(({ status }) => status.alarms);
     if (members.every(({ status }) => hasShortStatus(status))) {
       const { client } = context.members.find(({ endpoint }) => endpoint === members[0]?.endpoint)!;
@@ -140,7 +133,7 @@ export const noAlarms: Check = {
       };
     });
     return [...raised, ...others];
-  },
+  }),
 };
 
 const isNoSpace = ({ type }: { readonly type: string }): boolean => type === "NOSPACE";

@@ -14,13 +14,12 @@ import { hasDefinition, quotedCommand } from "../../common/advice";
 import { joinAnd } from "../../common/messages";
 import {
   areInDifferentClusters,
+  checkTogether,
   differentClusters,
   failed,
   groupLabels,
-  noMemberResponds,
   passed,
   permanentFailure,
-  respondingMembers,
   skipped,
   warned,
   type Check,
@@ -32,10 +31,8 @@ export const release: Check = {
   id: "release",
   title: "pinned release",
   skip: ({ expectation }) => (expectation?.release === undefined ? "no release pinned" : undefined),
-  run: async ({ facts, expectation }) => {
+  run: checkTogether((members, { expectation }) => {
     const pinned = expectation?.release?.replace(/^v/, "") ?? "";
-    const members = respondingMembers(await facts);
-    if (members.length === 0) return [noMemberResponds];
     const wrong = members.filter(({ status }) => status.version !== pinned);
     if (wrong.length === 0) return [passed(pinned)];
     const [oldest] = members
@@ -49,7 +46,7 @@ export const release: Check = {
         endpoint,
       ),
     );
-  },
+  }),
 };
 
 /** @param oldest the oldest release in the cluster */
@@ -71,9 +68,7 @@ interface Running extends ReportedVersion {
 export const knownReleases: Check = {
   id: "known-releases",
   title: "release support",
-  run: async (context) => {
-    const members = respondingMembers(await context.facts);
-    if (members.length === 0) return [noMemberResponds];
+  run: checkTogether((members, context) => {
     if (areInDifferentClusters(members)) return [differentClusters];
     const groups = groupLabels(members, ({ status }) => status.version);
     const running = [...groups].flatMap(([text, labels]): Running[] => {
@@ -88,7 +83,7 @@ export const knownReleases: Check = {
     const downgrade = unfinishedDowngrade(members);
     if (downgrade === undefined) return [...findings, ...unknown];
     return [downgrade, ...findings.filter(({ outcome }) => outcome !== "passed"), ...unknown];
-  },
+  }),
 };
 
 /** etcd ends a downgrade by itself only when all members run the older version. */

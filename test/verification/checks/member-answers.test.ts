@@ -1,6 +1,6 @@
 /** Checks of members and leaders with many cases. The fault matrix would need a cluster for each of them. */
 import { describe, expect, test } from "vitest";
-import { checkLeaders } from "../../../lib/verification/checks/leader";
+import { oneLeader } from "../../../lib/verification/checks/leader";
 import { learners, noAlarms } from "../../../lib/verification/checks/member-answers";
 import { compareMembership } from "../../../lib/verification/checks/membership";
 import type { MemberFacts, ListedMember } from "../../../lib/verification/probes/member-status";
@@ -166,8 +166,8 @@ test.each<[string, MemberFacts[], string]>([
     [first, second, withStatus(third, { clusterId: "c2", leaderId: "b0" })],
     "skipped: the endpoints belong to different clusters",
   ],
-])("one-leader: %s", (_what, facts, expected) => {
-  expect(describeFindings(checkLeaders(facts))).toEqual([expected]);
+])("one-leader: %s", async (_what, facts, expected) => {
+  expect(await run(oneLeader, facts)).toEqual([expected]);
 });
 
 test.each<[string, MemberFacts, string]>([
