@@ -44,11 +44,14 @@ export interface EtcdSearch {
   readonly onProgress: (line: string) => void;
 }
 
-/** A binary that runs on this machine and has the right release. */
-export interface FoundEtcd {
+export interface EtcdBinary {
   /** Absolute path. */
   readonly etcd: string;
   readonly release: string;
+}
+
+/** A binary that runs on this machine and has the right release. */
+export interface FoundEtcd extends EtcdBinary {
   readonly origin: EtcdOrigin;
   /** Release and source, for the user. */
   readonly detail: string;

@@ -3,15 +3,13 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { compareReleases, minorVersion } from "../cluster/etcd-release";
 import { printNotice } from "../common/print";
-import type { FoundEtcd } from "./etcd-source";
+import type { EtcdBinary, FoundEtcd } from "./etcd-source";
 import { resolveEtcd, resolveProgram, type ResolveEtcdOptions } from "./resolve-etcd";
 
 /** The programs of the cluster's etcd release, on this machine. */
-export interface EtcdTools {
-  readonly etcd: string;
+export interface EtcdTools extends EtcdBinary {
   /** Before 3.6, this may be etcdctl. */
   readonly etcdutl: string;
-  readonly release: string;
 }
 
 type Source = Pick<ResolveEtcdOptions, "release" | "sha256" | "downloadBaseUrl" | "withoutPackage">;

@@ -11,6 +11,7 @@ import { DamagedDataError, LostDataError, SituationChangedError, type Machines }
 import { abandonedDowngradeIn } from "./releases";
 import { votersOf, type Situation } from "./situation";
 import { carryOut, discardFirstAttempt, noQuorum, setDamagedDataAside, untilObserved } from "./steps";
+import type { StepContext } from "./steps";
 import { largestDatabaseBytes, timeLimitMs, type TimeLimit } from "./time-limit";
 import { mustWait } from "./unreachable";
 
@@ -115,7 +116,7 @@ class Rollout {
       });
     try {
       const requireCompared = (): Promise<void> => this.compareLateMembers(steps[0]!, situation);
-      await carryOutAll(steps, situation, machines, { ...this.wait, requireCompared });
+      await carryOutAll(steps, { ...this.wait, situation, machines, requireCompared });
     } catch (error) {
       if (!(error instanceof SituationChangedError)) throw error;
       if (this.cannotElect) throw noQuorum();
@@ -212,18 +213,14 @@ function nextSteps(steps: readonly Step[], { hasQuorum, mustRestartTogether }: S
   return starts.length > 0 || !hasQuorum ? starts : steps.slice(0, 1);
 }
 
-async function carryOutAll(
-  steps: readonly Step[],
-  situation: Situation,
-  machines: Machines,
-  options: WaitOptions & { readonly requireCompared: () => Promise<void> },
-): Promise<void> {
+async function carryOutAll(steps: readonly Step[], options: StepContext): Promise<void> {
+  const { situation } = options;
   const withAllOthers =
     steps.length > 1 &&
     situation.actual.every(
       ({ name, isRunning }) => !isRunning || steps.some(({ member }) => member === name),
     );
-  const context = { ...options, situation, machines, withAllOthers };
+  const context = { ...options, withAllOthers };
   for (const step of steps) await discardFirstAttempt(step, context);
   const results = await Promise.allSettled(steps.map((step) => carryOut(step, context)));
   const errors: unknown[] = [];

@@ -4,7 +4,7 @@ import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
 import { getStatus, listMembers } from "../verification/probes/member-status";
-import type { MembersAnswer } from "./situation";
+import type { MembersAnswer, WantedMember } from "./situation";
 import { WAIT_LONGER } from "./time-limit";
 
 /**
@@ -32,10 +32,7 @@ export interface EtcdRequest {
   readonly onWait?: () => Promise<void>;
 }
 
-export interface NewMember {
-  readonly name: string;
-  readonly peerUrl: string;
-}
+export type NewMember = Omit<WantedMember, "settings">;
 
 /** @returns undefined if no member that responds has a leader */
 export async function askMembers(

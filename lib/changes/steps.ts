@@ -20,7 +20,7 @@ import {
 import { isAway, isUnreachable, votersOf, type Situation } from "./situation";
 import { WAIT_LONGER } from "./time-limit";
 
-interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOthers"> {
+export interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOthers"> {
   readonly situation: Situation;
   readonly machines: Machines;
   /** The health check does not compare large databases. */

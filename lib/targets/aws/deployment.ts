@@ -11,8 +11,7 @@ import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
 import { CLUSTER_TAG } from "../../constructs/tags";
-import { APPLY_QUESTION } from "../../project/io";
-import type { Io } from "../../project/io";
+import { APPLY_QUESTION, type Io } from "../../project/io";
 import type { PlanJson, PlannedChange } from "../../terraform/json-output";
 import { terraformBinary } from "../../terraform/terraform-binary";
 import {

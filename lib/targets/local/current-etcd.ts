@@ -1,4 +1,5 @@
 import { statSync } from "node:fs";
+import type { EtcdBinary } from "../../binaries/etcd-source";
 import type { LocalCluster } from "../../cluster/cluster";
 import { compareReleases } from "../../cluster/etcd-release";
 import { readLocalRecord } from "../../project/local-record";
@@ -18,9 +19,7 @@ export interface CurrentEtcd {
   readonly running: "all" | "some" | "none";
 }
 
-interface LastRun {
-  readonly release: string;
-  readonly etcd: string;
+interface LastRun extends EtcdBinary {
   /** ISO 8601; undefined if it is not running. */
   readonly startedAt?: string | undefined;
 }

@@ -10,8 +10,7 @@ import {
 import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { joinAnd, joinOr } from "../../common/messages";
-import { printNotice } from "../../common/print";
-import type { Progress } from "../../common/print";
+import { printNotice, type Progress } from "../../common/print";
 import { sha256OfFile } from "../../downloads/tarball";
 import { backupFolderOf } from "../../rendering/backup-files";
 import { ignoreOwnError } from "../../project/definition-file";

@@ -1,5 +1,6 @@
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join, relative, resolve } from "node:path";
+import type { EtcdBinary } from "../../../binaries/etcd-source";
 import type { ActualMember } from "../../../changes/situation";
 import { parseRelease } from "../../../cluster/etcd-release";
 import { ExternalError, orUndefined } from "../../../common/errors";
@@ -39,19 +40,12 @@ export function membersFolder(stateDir: string): string {
   return resolve(stateDir, "members");
 }
 
-/** The etcd that last used a member's data. */
-interface DataRelease {
-  readonly release: string;
-  /** Path of the binary. */
-  readonly etcd: string;
-}
-
 /** If a file belongs to another user, for example after `sudo cdktf-etcd up`. */
 export const OWNER_REMEDY =
   'run the command as the owner of the files, or change their owner: sudo chown -R "$(id -un)" .cdktf-etcd';
 
 /** @returns undefined if there is no data, or its release is unknown */
-export function dataReleaseOf(folder: MemberFolder): DataRelease | undefined {
+export function dataReleaseOf(folder: MemberFolder): EtcdBinary | undefined {
   if (!hasData(folder)) return undefined;
   const text = orUndefined(() => readFileSync(folder.dataReleaseFile, "utf8")) ?? "";
   const [release = "", etcd = ""] = text.split("\n");
@@ -62,7 +56,7 @@ export function dataReleaseOf(folder: MemberFolder): DataRelease | undefined {
  * Written to a separate file, because the process record is deleted when the member stops. The file also shows that the
  * member has had a write-ahead log.
  */
-export function writeDataRelease(folder: MemberFolder, { release, etcd }: DataRelease): void {
+export function writeDataRelease(folder: MemberFolder, { release, etcd }: EtcdBinary): void {
   writeFileSync(folder.dataReleaseFile, `${release}\n${etcd}\n`);
 }
 

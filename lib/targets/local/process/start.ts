@@ -15,6 +15,7 @@ import {
 } from "node:fs";
 import { relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { EtcdBinary } from "../../../binaries/etcd-source";
 import { lastErrors } from "../../../changes/log-errors";
 import { WAIT_LONGER } from "../../../changes/time-limit";
 import { addressOf, secureContextOf } from "../../../client";
@@ -39,12 +40,9 @@ const VERSION_TIMEOUT_MS = 1000;
 const REPLAY_MS = 2_000;
 const LOG_KEPT_BYTES = 10 * 1024 * 1024;
 
-export interface ProcessOptions {
+export interface ProcessOptions extends EtcdBinary {
   readonly folder: MemberFolder;
   readonly memberName: string;
-  /** Path of the binary. */
-  readonly etcd: string;
-  readonly release: string;
   /** Content of `etcd.env`. `ETCD_DATA_DIR` must be `folder.dataDir`. */
   readonly env: string;
   /** Hash of the CAs; see `trustOf`. */
