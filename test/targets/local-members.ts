@@ -55,7 +55,6 @@ export async function localMembers(): Promise<LocalMembers> {
         .join("");
       const given = {
         folder,
-        memberName,
         etcd: etcd.etcd,
         release: etcd.release,
         trust: "",
@@ -67,9 +66,7 @@ export async function localMembers(): Promise<LocalMembers> {
     async stopAll() {
       for (const memberName of readRecords(stateDir).keys()) {
         const folder = memberFolder(stateDir, memberName);
-        await stopMember({ folder, memberName, timeoutMs: 5_000 }).catch((error: unknown) =>
-          console.error(error),
-        );
+        await stopMember(folder, 5_000).catch((error: unknown) => console.error(error));
       }
       await rm(stateDir, { recursive: true, force: true });
     },

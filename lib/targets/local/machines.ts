@@ -178,7 +178,7 @@ export class LocalMachines implements Machines {
     if (kind !== "create" && kind !== "add" && !hasLog(folder))
       throw new ExternalError(`${name} has just lost its data`, { remedy: "run the same command again" });
     const member = this.memberNamed(name);
-    const common = { folder, memberName: name, signal, onProgress, timeoutMs, skipCorruptCheck };
+    const common = { folder, signal, onProgress, timeoutMs, skipCorruptCheck };
     if (member === undefined) {
       // It leaves the cluster after this start.
       const last = dataReleaseOf(folder) ?? this.options.etcd;
@@ -200,7 +200,7 @@ export class LocalMachines implements Machines {
   async stop(memberName: string): Promise<void> {
     const folder = memberFolder(this.stateDir, memberName);
     if (readRecord(folder).kind === "none") return;
-    const { message } = await stopMember({ folder, memberName });
+    const { message } = await stopMember(folder);
     this.io.onLine(`${memberName}: ${message}`);
   }
 
@@ -242,7 +242,7 @@ export async function stopMembers(
   const running = new Map(runningMembers(stateDir).map(({ clientUrl, member }) => [clientUrl, member]));
   const leader = await findLeader([...running.keys()], { tls: operatorTls(cluster) });
   const stop = async (memberName: string): Promise<void> =>
-    onStopped(memberName, await stopMember({ folder: memberFolder(stateDir, memberName), memberName }));
+    onStopped(memberName, await stopMember(memberFolder(stateDir, memberName)));
   const names = records.map(([name]) => name);
   await stopLeaderLast(names, running.get(leader ?? ""), (some) => allDone(some.map(stop)));
 }

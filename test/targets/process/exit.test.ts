@@ -26,15 +26,13 @@ test.each([
   const folder = memberFolder(stateDir, "a");
   mkdirSync(folder.path, { recursive: true });
   writeFileSync(folder.logFile, `${log}\n`);
-  expect(exitError("a", folder, { how: "with code 2", release: "3.6.17", logOffset: 0 }).remedy).toContain(
-    advice,
-  );
+  expect(exitError(folder, { how: "with code 2", release: "3.6.17", logOffset: 0 }).remedy).toContain(advice);
 
   // The same message after an upgrade is probably not caused by damage.
   mkdirSync(folder.dataDir);
   writeFileSync(join(folder.dataDir, "member"), "");
   writeFileSync(folder.dataReleaseFile, "3.5.33\n/usr/bin/etcd\n");
-  expect(exitError("a", folder, { how: "with code 2", release: "3.6.17", logOffset: 0 }).remedy).toContain(
+  expect(exitError(folder, { how: "with code 2", release: "3.6.17", logOffset: 0 }).remedy).toContain(
     advice.includes("damaged") ? "set etcd.release to 3.5.33 and run `cdktf-etcd up`" : advice,
   );
 });

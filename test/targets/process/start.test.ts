@@ -76,7 +76,7 @@ describe("startMember with mutual TLS", () => {
   test("fails if etcd cannot open its data", async () => {
     const options = await withTls();
     await members.start(options);
-    await stopMember({ folder: options.folder, memberName: "a" });
+    await stopMember(options.folder);
     writeFileSync(join(options.folder.dataDir, "member", "snap", "db"), "damaged");
     expect((await failureOf(members.start(options))).message).toMatch(/^member "a": etcd exited/);
   });
@@ -124,7 +124,7 @@ test("startMember: reports an invalid setting, and cleans up", async () => {
 test("startMember: fails if the port is in use, and keeps existing data", async () => {
   const options = await members.optionsFor("a");
   await members.start(options);
-  await stopMember({ folder: options.folder, memberName: "a" });
+  await stopMember(options.folder);
   const server = createServer().listen(Number(new URL(options.peerUrl).port), "127.0.0.1");
   await once(server, "listening");
   try {
@@ -178,7 +178,7 @@ test("startMember: stops etcd if the start is interrupted", async () => {
 test("startMember: records the new release if an upgrade is interrupted, because it may have changed the data", async () => {
   const options = await members.optionsFor("a");
   await members.start(options);
-  await stopMember({ folder: options.folder, memberName: "a" });
+  await stopMember(options.folder);
 
   await failureOf(members.start({ ...options, release: "3.9.0", signal: AbortSignal.abort() }));
 
@@ -188,7 +188,7 @@ test("startMember: records the new release if an upgrade is interrupted, because
 test("startMember: replaces an invalid record", async () => {
   const options = await members.optionsFor("a");
   await members.start(options);
-  await stopMember({ folder: options.folder, memberName: "a" });
+  await stopMember(options.folder);
   writeFileSync(options.folder.recordFile, "\0\0{");
   const lines: string[] = [];
   await members.start({ ...options, onProgress: (line) => lines.push(line) });

@@ -17,7 +17,7 @@ afterEach(() => members.stopAll());
 test("stopMember: stops the process and keeps the data", async () => {
   const { folder } = await members.optionsFor("a");
   const record = await members.start(await members.optionsFor("a"));
-  const result = await stopMember({ folder, memberName: "a" });
+  const result = await stopMember(folder);
 
   expect(result.message).toBe(`process ${record.pid} stopped`);
   expect(result.data).toMatch(/^data kept in .*\/members\/a\/data \(\d+ MB\)$/);
@@ -41,19 +41,19 @@ test.runIf(process.platform === "linux")("isRunning: is true until the last thre
 test("stopMember: stops a paused process without SIGKILL", async () => {
   const record = await members.start(await members.optionsFor("a"));
   process.kill(record.pid, "SIGSTOP");
-  const result = await stopMember({ folder: memberFolder(members.stateDir, "a"), memberName: "a" });
+  const result = await stopMember(memberFolder(members.stateDir, "a"));
   expect(result.message).toBe(`process ${record.pid} stopped`);
 });
 
 test("stopMember: kills a process that does not exit after SIGTERM", async () => {
   const folder = memberFolder(members.stateDir, "a");
   const etcd = await members.start(await members.optionsFor("a"));
-  await stopMember({ folder, memberName: "a" });
+  await stopMember(folder);
   const hanging = spawn("sh", ["-c", "trap '' TERM; echo; read line"]);
   await once(hanging.stdout, "data");
   const record = { ...etcd, pid: hanging.pid!, startTime: startTimeOf(hanging.pid!)! };
   writeRecord(folder, record);
-  const result = await stopMember({ folder, memberName: "a", timeoutMs: 500 });
+  const result = await stopMember(folder, 500);
   expect(result.message).toBe(`process ${record.pid} killed, because it did not exit after SIGTERM`);
   expect(isRunning(record)).toBe(false);
 });
@@ -63,7 +63,7 @@ test("stopMember: deletes the record of a process that has exited", async () => 
   process.kill(record.pid, "SIGKILL");
   const folder = memberFolder(members.stateDir, "a");
   while (isRunning(record)) await new Promise((resolve) => setTimeout(resolve, 10));
-  const result = await stopMember({ folder, memberName: "a" });
+  const result = await stopMember(folder);
   expect(result.message).toBe(`process ${record.pid} was not running`);
   expect(existsSync(folder.recordFile)).toBe(false);
   expect(existsSync(folder.dataDir)).toBe(true);
@@ -72,13 +72,11 @@ test("stopMember: deletes the record of a process that has exited", async () => 
 test("stopMember: does not stop another process with the recorded PID", async () => {
   const record = await members.start(await members.optionsFor("a"));
   const folder = memberFolder(members.stateDir, "a");
-  await stopMember({ folder, memberName: "a" });
+  await stopMember(folder);
   const other = spawn("sleep", ["60"]);
   try {
     writeRecord(folder, { ...record, pid: other.pid! });
-    expect((await stopMember({ folder, memberName: "a" })).message).toBe(
-      `process ${other.pid!} was not running`,
-    );
+    expect((await stopMember(folder)).message).toBe(`process ${other.pid!} was not running`);
     expect(startTimeOf(other.pid!)).toBeDefined();
   } finally {
     other.kill("SIGKILL");
@@ -89,7 +87,7 @@ test("stopMember: fails if the record is invalid", async () => {
   const record = await members.start(await members.optionsFor("a"));
   const folder = memberFolder(members.stateDir, "a");
   writeFileSync(folder.recordFile, '{"pid": "one"}');
-  await expect(stopMember({ folder, memberName: "a" })).rejects.toThrow(
+  await expect(stopMember(folder)).rejects.toThrow(
     `member "a": ${folder.recordFile} is not a record of an etcd process, so its process is unknown`,
   );
   expect(isRunning(record)).toBe(true);

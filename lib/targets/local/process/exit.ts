@@ -45,15 +45,11 @@ interface Exit extends Pick<ProcessRecord, "release" | "logOffset"> {
   readonly how: string;
 }
 
-export function exitError(
-  memberName: string,
-  folder: MemberFolder,
-  { how, release, logOffset }: Exit,
-): ExternalError {
+export function exitError(folder: MemberFolder, { how, release, logOffset }: Exit): ExternalError {
   const errors = lastErrors(folder.logFile, logOffset);
-  const log = `see ${quotedCommand(`logs ${memberName}`)}`;
+  const log = `see ${quotedCommand(`logs ${folder.memberName}`)}`;
   const previous = upgradedFrom(folder, release);
-  const message = `member "${memberName}": etcd exited ${how}${errors.map((line) => `\n    ${line}`).join("")}`;
+  const message = `member "${folder.memberName}": etcd exited ${how}${errors.map((line) => `\n    ${line}`).join("")}`;
   const cause = exitCauseIn(errors);
   if (previous !== undefined && errors.length > 0 && (cause ?? "damage") === "damage")
     return new ExternalError(message, {

@@ -9,6 +9,7 @@ import { readPart } from "../../../common/read-part";
 
 /** Files of a local member. */
 export interface MemberFolder {
+  readonly memberName: string;
   readonly path: string;
   /** All settings as `ETCD_*` variables, in the format of systemd. */
   readonly envFile: string;
@@ -25,6 +26,7 @@ export interface MemberFolder {
 export function memberFolder(stateDir: string, memberName: string): MemberFolder {
   const path = join(membersFolder(stateDir), memberName);
   return {
+    memberName,
     path,
     envFile: join(path, "etcd.env"),
     logFile: join(path, "etcd.log"),

@@ -42,7 +42,6 @@ const LOG_KEPT_BYTES = 10 * 1024 * 1024;
 
 export interface ProcessOptions extends EtcdBinary {
   readonly folder: MemberFolder;
-  readonly memberName: string;
   /** Content of `etcd.env`. `ETCD_DATA_DIR` must be `folder.dataDir`. */
   readonly env: string;
   /** Hash of the CAs; see `trustOf`. */
@@ -63,7 +62,7 @@ export interface ProcessOptions extends EtcdBinary {
  * @throws ExternalError if it does not start. Only the log is kept.
  */
 export async function startMember(options: ProcessOptions): Promise<ProcessRecord> {
-  const { folder, memberName, onProgress } = options;
+  const { folder, onProgress } = options;
   const state = readRecord(folder);
   if (state.kind === "running") return state.record;
   if (state.kind === "unknown") onProgress?.(`${state.problem}; replacing it`);
@@ -74,12 +73,13 @@ export async function startMember(options: ProcessOptions): Promise<ProcessRecor
     onProgress?.(`started as process ${record.pid}, log file ${relative("", folder.logFile)}`);
     return record;
   } catch (error) {
-    throw explainSystemError(`member "${memberName}"`, error);
+    throw explainSystemError(`member "${folder.memberName}"`, error);
   }
 }
 
 async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
-  const { folder, memberName: member, etcd, release, trust } = options;
+  const { folder, etcd, release, trust } = options;
+  const member = folder.memberName;
   const hadData = hasData(folder);
   const lastEnv = hadData && existsSync(folder.envFile) ? readFileSync(folder.envFile) : undefined;
   const environment = writeEnvironment(options);
@@ -117,12 +117,7 @@ async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
 }
 
 /** Writes the file and parses its content, so that etcd gets the same variables as on a server. */
-function writeEnvironment({
-  folder,
-  env,
-  memberName,
-  skipCorruptCheck,
-}: ProcessOptions): Map<string, string> {
+function writeEnvironment({ folder, env, skipCorruptCheck }: ProcessOptions): Map<string, string> {
   writeFileSync(folder.envFile, env, { mode: 0o600 });
   chmodSync(folder.envFile, 0o600);
   const variables = parseEnvFile(
@@ -131,7 +126,7 @@ function writeEnvironment({
   );
   if (variables.get("ETCD_DATA_DIR") !== folder.dataDir) {
     throw new Error(
-      `${memberName}: ETCD_DATA_DIR must be ${folder.dataDir}, got ${variables.get("ETCD_DATA_DIR")}`,
+      `${folder.memberName}: ETCD_DATA_DIR must be ${folder.dataDir}, got ${variables.get("ETCD_DATA_DIR")}`,
     );
   }
   return variables;
@@ -147,13 +142,13 @@ function prepareLog(logFile: string): number {
 
 /** The shell becomes etcd when it gets a line, so a run that is killed cannot leave a process without a record. */
 function launch(options: ProcessOptions, environment: Map<string, string>): ChildProcess {
-  const { folder, etcd, memberName } = options;
+  const { folder, etcd } = options;
   try {
     accessSync(etcd, constants.X_OK);
     if (!statSync(etcd).isFile()) throw new Error("not a file");
   } catch (cause) {
     const { code = "EACCES" } = cause as NodeJS.ErrnoException;
-    throw new ExternalError(`member "${memberName}": cannot start ${etcd} (${code})`, { cause });
+    throw new ExternalError(`member "${folder.memberName}": cannot start ${etcd} (${code})`, { cause });
   }
   const log = openSync(folder.logFile, "a");
   try {
@@ -179,18 +174,21 @@ async function waitUntilServing(
   child: ChildProcess,
   options: ProcessOptions,
 ): Promise<void> {
-  const { memberName, folder, signal, timeoutMs } = options;
+  const { folder, signal, timeoutMs } = options;
   const connection = peerConnection(record.peerUrl, options);
   const isServing = async (): Promise<boolean> => {
-    if (signal?.aborted) throw new ExternalError(`member "${memberName}": start interrupted`);
-    if (!isRunning(record)) throw exitError(memberName, folder, { ...record, how: await endingOf(child) });
-    return servesPeers(record.peerUrl, connection);
+    if (signal?.aborted) throw new ExternalError(`member "${folder.memberName}": start interrupted`);
+    if (!isRunning(record)) throw exitError(folder, { ...record, how: await endingOf(child) });
+
+    // A connection is not sufficient, because etcd listens before it has opened its data, which may fail. The
+    // response does not need a quorum.
+    return (await getVersion(addressOf(record.peerUrl), VERSION_TIMEOUT_MS, connection)) === "etcd";
   };
   if (await pollUntil(isServing, { timeoutMs, intervalMs: POLL_MS })) return;
   const reasons = lastErrors(folder.logFile, record.logOffset).map((line) => `\n    ${line}`);
   throw new ExternalError(
-    `member "${memberName}": etcd does not respond on ${record.peerUrl} after ${timeoutMs / 1000} s${reasons.join("")}`,
-    { remedy: `see ${quotedCommand(`logs ${memberName}`)}\n${WAIT_LONGER}` },
+    `member "${folder.memberName}": etcd does not respond on ${record.peerUrl} after ${timeoutMs / 1000} s${reasons.join("")}`,
+    { remedy: `see ${quotedCommand(`logs ${folder.memberName}`)}\n${WAIT_LONGER}` },
   );
 }
 
@@ -218,12 +216,4 @@ function peerConnection(peerUrl: string, { env, folder }: ProcessOptions): Versi
   return new URL(peerUrl).protocol === "https:"
     ? { tls: secureContextOf({ ca, cert, key }), localAddress: new URL(peerUrl).hostname }
     : {};
-}
-
-/**
- * Whether etcd responds on its peer URL. A connection is not sufficient, because etcd listens before it has opened its
- * data, which may fail. The response does not need a quorum.
- */
-async function servesPeers(peerUrl: string, connection: VersionOptions): Promise<boolean> {
-  return (await getVersion(addressOf(peerUrl), VERSION_TIMEOUT_MS, connection)) === "etcd";
 }

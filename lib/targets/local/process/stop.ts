@@ -22,30 +22,22 @@ export interface StopResult {
   readonly message: string;
 }
 
-export interface StopOptions {
-  readonly folder: MemberFolder;
-  readonly memberName: string;
-  /** How long to wait before SIGKILL. @default 90000 */
-  readonly timeoutMs?: number;
-}
-
 /**
  * Stops the recorded process of a member. Its data and log are kept.
  *
+ * @param timeoutMs how long to wait before SIGKILL. @default 90000
  * @throws ExternalError if the process is unknown or belongs to another user
  */
-export async function stopMember(options: StopOptions): Promise<StopResult> {
-  const { folder, memberName } = options;
+export async function stopMember(folder: MemberFolder, timeoutMs?: number): Promise<StopResult> {
   const state = readRecord(folder);
   // A run that was killed during the start has only recorded the process.
   if ("record" in state && hasLog(folder)) writeDataRelease(folder, state.record);
   if (state.kind === "unknown")
-    throw new ExternalError(`member "${memberName}": ${state.problem}, so its process is unknown`, {
+    throw new ExternalError(`member "${folder.memberName}": ${state.problem}, so its process is unknown`, {
       remedy: `stop the etcd that uses ${folder.path} (see "ps -ef"), and delete ${folder.recordFile}`,
     });
   if (state.kind === "none") return { message: "not running", data: await dataOf(folder) };
-  const outcome =
-    state.kind === "stale" ? "was not running" : await stopProcess(state.record, options.timeoutMs);
+  const outcome = state.kind === "stale" ? "was not running" : await stopProcess(state.record, timeoutMs);
   removeRecord(folder);
   const how = outcome === "killed" ? "killed, because it did not exit after SIGTERM" : outcome;
   return { message: `process ${state.record.pid} ${how}`, data: await dataOf(folder) };
