@@ -180,7 +180,6 @@ export async function checkAll(
 
 /** `member-answers` reports the cause. */
 export const noResponse: Finding = { ...skipped("does not respond"), kind: "no-status" };
-export const noMemberResponds: Finding = { ...skipped("no member responds"), kind: "no-status" };
 
 /** A member that rejects the user is not silent. */
 export const isSilent = (status: StatusAnswer): boolean => !status.ok && !isAboutUser(status.problem.kind);
@@ -202,7 +201,8 @@ export function checkTogether(
 ): Check["run"] {
   return async (context) => {
     const members = respondingMembers(await context.facts);
-    return members.length === 0 ? [noMemberResponds] : check(members, context);
+    if (members.length === 0) return [{ ...skipped("no member responds"), kind: "no-status" }];
+    return check(members, context);
   };
 }
 

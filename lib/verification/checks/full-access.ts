@@ -11,15 +11,7 @@ import {
 } from "../../client";
 import { quotedCommand } from "../../common/advice";
 import { joinAnd, quoteForShell } from "../../common/messages";
-import {
-  noMemberResponds,
-  passed,
-  respondingMembers,
-  unfinished,
-  warned,
-  type Check,
-  type Finding,
-} from "../check";
+import { checkTogether, passed, unfinished, warned, type Check, type Finding } from "../check";
 
 /** etcd writes each request for a user to its log. */
 const MAX_USERS = 200;
@@ -32,9 +24,7 @@ const KUBERNETES_USERS = ["kube-apiserver", "k3s"];
 export const fullAccess: Check = {
   id: "full-access",
   title: "users with full access",
-  run: async ({ members, facts, userName, tls, expectation }) => {
-    const responding = respondingMembers(await facts);
-    if (responding.length === 0) return [noMemberResponds];
+  run: checkTogether(async (responding, { members, userName, tls, expectation }) => {
     const voter = responding.find(({ status }) => !status.isLearner);
     const member = members.find(({ endpoint }) => endpoint === voter?.endpoint)?.client;
     if (member === undefined)
@@ -78,7 +68,7 @@ export const fullAccess: Check = {
         `If this is intended, use ${SKIP}. Otherwise, revoke it: ${joinAnd(revoke)}.`,
       ),
     ];
-  },
+  }),
 };
 
 /** These users should have the role root and no password. None is needed without authentication. */

@@ -94,7 +94,7 @@ function diagnose(evidence: Evidence): EndpointProblem {
 function diagnoseConnection({ problem, probe, callTimeoutMs }: Evidence): EndpointProblem {
   const { tls } = probe;
   // The reset can arrive before Node reports the connection.
-  if (problem.kind !== "timed-out") return closedConnection(problem, probe) ?? problem;
+  if (problem.kind !== "timed-out") return closedConnection(problem, probe);
   if (tls.error !== undefined) return classify(tls.error);
   return restate(problem, "unreachable", `no connection within ${callTimeoutMs / 1000} s`, {
     remedy: "Check that the machine runs, then check routes, security groups and firewalls.",
@@ -115,7 +115,7 @@ function diagnoseTls(evidence: Evidence): EndpointProblem {
     }
     if (probe.inTheClear === "other") return notEtcd(problem);
     if (tls.error === undefined && problem.kind !== "speaks-plain-text") return diagnoseSilence(evidence);
-    return privateNetwork ? notEtcd(problem) : (closedConnection(problem, probe) ?? problem);
+    return privateNetwork ? notEtcd(problem) : closedConnection(problem, probe);
   }
   const faultOfServer = serverCertificateFaults(tls, {
     hosts: [endpoint.serverName],
@@ -164,15 +164,12 @@ function diagnosePlainText(evidence: Evidence): EndpointProblem {
   }
   if (probe.inTheClear === "other") return notEtcd(problem);
   if (problem.kind === "timed-out") return diagnoseSilence(evidence);
-  return privateNetwork ? notEtcd(problem) : (closedConnection(problem, probe) ?? problem);
+  return privateNetwork ? notEtcd(problem) : closedConnection(problem, probe);
 }
 
 /** A load balancer without a healthy member accepts connections, and closes them without a response. */
-function closedConnection(
-  problem: EndpointProblem,
-  { tls, inTheClear }: EndpointProbe,
-): EndpointProblem | undefined {
-  if (inTheClear !== "closed" || !["ECONNRESET", "EPIPE"].includes(tls.error ?? "")) return undefined;
+function closedConnection(problem: EndpointProblem, { tls, inTheClear }: EndpointProbe): EndpointProblem {
+  if (inTheClear !== "closed" || !["ECONNRESET", "EPIPE"].includes(tls.error ?? "")) return problem;
   return restate(problem, "disconnected", "accepts connections, and closes them without a response", {
     remedy: "If this is a load balancer or a proxy, check the members behind it, or use their client URLs.",
   });

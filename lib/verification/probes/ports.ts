@@ -93,9 +93,8 @@ export async function peerUrlsOf(
 export async function probePeerPort(
   endpoint: Endpoint,
   url: string,
-  options: ProbeOptions,
+  { tlsContexts, callTimeoutMs }: ProbeOptions,
 ): Promise<PeerPort> {
-  const { tlsContexts, callTimeoutMs } = options;
   const why = whyUnreachable(endpoint, url);
   if (why !== undefined) return { url, host: "", unreached: why, tls: NO_HANDSHAKE };
   const address = addressOf(url);
