@@ -44,7 +44,11 @@ export async function checksumState(path: string, signal: AbortSignal): Promise<
     if (!isDatabase(content)) return "broken";
     const rest = (await stat(path)).size % SECTOR_BYTES;
     if (!isCompressed && rest !== CHECKSUM_BYTES) return rest === 0 ? "no-checksum" : "broken";
-    return await verifyChecksum(path, isCompressed, signal);
+
+    const file = createReadStream(path, { highWaterMark: 2 ** 20, signal });
+    // The iteration reports errors of both streams.
+    const unpacked = isCompressed ? pipeline(file, createGunzip(), () => undefined) : file;
+    return await verifyChecksum(unpacked);
   } catch (error) {
     signal.throwIfAborted();
     if (isDamagedGzip(error)) return "broken";
@@ -52,19 +56,12 @@ export async function checksumState(path: string, signal: AbortSignal): Promise<
   }
 }
 
-async function verifyChecksum(
-  path: string,
-  isCompressed: boolean,
-  signal: AbortSignal,
-): Promise<ChecksumState> {
-  const file = createReadStream(path, { highWaterMark: 2 ** 20, signal });
-  // The iteration below reports errors of both streams.
-  const content = isCompressed ? pipeline(file, createGunzip(), () => undefined) : file;
+async function verifyChecksum(content: AsyncIterable<Buffer>): Promise<ChecksumState> {
   const hash = createHash("sha256");
   let size = 0;
   /** The last bytes so far, which may be the checksum. */
   let last = Buffer.alloc(0);
-  for await (const chunk of content as AsyncIterable<Buffer>) {
+  for await (const chunk of content) {
     const bytes = Buffer.concat([last, chunk]);
     const end = Math.max(0, bytes.length - CHECKSUM_BYTES);
     hash.update(bytes.subarray(0, end));

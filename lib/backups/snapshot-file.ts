@@ -32,6 +32,8 @@ export interface Workspace extends StepProgress {
   readonly folder: string;
 }
 
+type ToolContext = Pick<Workspace, "tools" | "signal">;
+
 /** A checked snapshot that has a checksum and is not compressed. */
 export interface Snapshot {
   /** Name for messages. */
@@ -185,10 +187,7 @@ export async function defragment({ file, label }: Snapshot, workspace: Workspace
   return { ...(await checkSnapshot(database, label, workspace)), isDefragmented: true };
 }
 
-async function runEtcdutl(
-  args: readonly string[],
-  { tools, signal }: Pick<Workspace, "tools" | "signal">,
-): Promise<ProgramResult> {
+async function runEtcdutl(args: readonly string[], { tools, signal }: ToolContext): Promise<ProgramResult> {
   // ETCDCTL_* variables of the shell would conflict with the flags.
   const env = { PATH: process.env["PATH"] };
   const result = await runProgram(tools.etcdutl, args, { env, signal, timeoutMs: TOOL_TIMEOUT_MS });
@@ -257,7 +256,7 @@ export function restoreFlags(
 export async function createDataDir(
   label: string,
   args: readonly string[],
-  workspace: Pick<Workspace, "tools" | "signal">,
+  workspace: ToolContext,
 ): Promise<void> {
   const { failure } = await runEtcdutl(["snapshot", "restore", ...args], workspace);
   if (failure !== undefined) throw new ExternalError(`cannot restore ${label}: ${failure}`);

@@ -21,7 +21,9 @@ interface StepLimits {
   readonly onlyRemovals: boolean;
 }
 
-interface ApplyOptions extends StepLimits, TimeLimit, Pick<Situation, "restart" | "corruption" | "compared"> {
+interface ApplyOptions extends StepLimits, TimeLimit {
+  /** What the plan knows, and the machines cannot observe. */
+  readonly planned: Pick<Situation, "restart" | "corruption" | "compared">;
   /** Is called whenever steps are due. */
   readonly beforeSteps?: (situation: Situation) => Promise<void>;
 }
@@ -73,9 +75,9 @@ class Rollout {
     private readonly options: ApplyOptions,
     private wait: WaitOptions,
   ) {
-    this.restart = new Set(options.restart);
-    this.corruption = options.corruption;
-    this.compared = options.compared;
+    this.restart = new Set(options.planned.restart);
+    this.corruption = options.planned.corruption;
+    this.compared = options.planned.compared;
   }
 
   /** It also cancels an abandoned downgrade, which the plan cannot know about if the members were stopped. */

@@ -9,17 +9,10 @@ import { rehearse, restore as restoreMembers, type RestoreRequest } from "../bac
 import type { RestoreContext } from "../backups/review";
 import { formatCount, oldestFirst, parseTime, selectBackup, type Selection } from "../backups/select";
 import { DamagedSnapshotError, withTemporaryFolder } from "../backups/snapshot-file";
-import {
-  fetchSnapshot,
-  savedMessage,
-  sourceMembers,
-  takeBackup,
-  type BackupContext,
-  type SourceMember,
-} from "../backups/take";
+import { fetchSnapshot, savedMessage, sourceMembers, takeBackup, type BackupContext } from "../backups/take";
 import { findLeader } from "../changes/stop-all";
 import { requireAllMembers } from "../changes/unreachable";
-import { commonNameOf } from "../client";
+import { commonNameOf, type ClusterClient } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
@@ -173,16 +166,17 @@ export async function backup(options: TakeOptions, io: Io): Promise<Backup[]> {
   const cluster = await loadCluster(options);
   return withStore(cluster, options, io, (store) =>
     withContext(cluster, store, options, io, (context) =>
-      context.withClient(async (client) => takeFrom(await sourceMembers(client), options, context)),
+      context.withClient((client) => takeFrom(client, options, context)),
     ),
   );
 }
 
 async function takeFrom(
-  members: readonly [SourceMember, ...SourceMember[]],
+  client: ClusterClient,
   options: TakeOptions,
   context: BackupContext,
 ): Promise<Backup[]> {
+  const members = await sourceMembers(client);
   const [member] = members;
   const { onLine } = context;
   if (!member.hasQuorum && options.withoutQuorum !== true)

@@ -10,18 +10,12 @@ import type { Phase, RunState } from "./phase";
  * Removes the members whose machines the next phase destroys, so that they no longer count for the quorum. The plan
  * lists them among the steps.
  */
-export const leavingMembers: Phase = (
-  { scope, machines, leaving, users },
-  { options: { timeoutMs, isTimeoutGiven }, io },
-) => {
+export const leavingMembers: Phase = ({ scope, machines, leaving, users }, { options, io }) => {
   if (scope === "infrastructure" || leaving.length === 0) return NO_WORK;
   const run = async ({ situation: { compared } }: RunState): Promise<void> => {
     requireRemainingQuorum(await machines.observe(), leaving);
-    const { listed } = await applyChanges(
-      machines,
-      { timeoutMs, isTimeoutGiven, allowDowntime: false, onlyRemovals: true, compared },
-      io,
-    );
+    const removals = { ...options, allowDowntime: false, onlyRemovals: true, planned: { compared } };
+    const { listed } = await applyChanges(machines, removals, io);
     // After the deploy, nothing has their names any more.
     if (users !== undefined) await machines.etcd.updateUsers(listed, { wanted: [], former: leaving });
   };

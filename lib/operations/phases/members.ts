@@ -22,15 +22,7 @@ export const members: Phase = (survey, { cluster, options, io, backUp }) => {
       if (state.isBackupDue && now.hasQuorum)
         state.outcome.backup ??= await backUp("before-upgrade", machines.etcd, now);
     };
-    const { restart, corruption, compared } = state.situation;
-    const apply = {
-      ...options,
-      onlyRemovals: scope === "removals",
-      restart,
-      corruption,
-      compared,
-      beforeSteps,
-    };
+    const apply = { ...options, onlyRemovals: scope === "removals", planned: state.situation, beforeSteps };
     // Members may need their users to join, and lose them only after they have left.
     if (steps.length > 0) await updateUsers(state.situation, []);
     if (state.hasChanges) state.situation = await applyChanges(machines, apply, io);
