@@ -6,13 +6,7 @@ import { commandFor } from "../common/advice";
 import { reasonOf } from "../common/messages";
 import { backupName, parseBackupName, type OldDatabase, type Restore } from "./backup";
 import type { RestoreContext } from "./review";
-import {
-  checkSnapshot,
-  DamagedSnapshotError,
-  isNewerThanTools,
-  temporaryFile,
-  type Snapshot,
-} from "./snapshot-file";
+import { checkSnapshot, DamagedSnapshotError, isNewerThanTools, temporaryFile } from "./snapshot-file";
 import { backupTime, sourceMembers, storeSnapshot, takeBackup } from "./take";
 
 /** A simulation replaces these with a model. */
@@ -88,12 +82,18 @@ export async function saveFinalState(
         failedCopies.set(database, error);
         throw error;
       });
-      undo = await saveDatabase(
-        await io.checkSnapshot(file, label, context),
-        database,
-        { ...record, undo },
-        context,
-      );
+
+      const snapshot = await io.checkSnapshot(file, label, context);
+      if (snapshot.revision <= revisionOf(undo)) continue;
+      // Without an old data directory, the machine has sent the restored data.
+      if (record.phase !== "stopping" && snapshot.revision >= record.revision) {
+        throw new DamagedSnapshotError(label, "its old data directory is missing");
+      }
+
+      const release = releaseOf(undo, snapshot.version, context);
+      const facts = { kind: "before-restore", time: backupTime(), member: database.member, release } as const;
+      undo = backupName(await io.storeSnapshot(snapshot, facts, context));
+      context.onLine(`saved the final state of ${database.member} as ${undo}`);
     } catch (error) {
       context.signal.throwIfAborted();
       if (!(error instanceof DamagedSnapshotError || failedCopies.has(database))) throw error;
@@ -108,27 +108,10 @@ export async function saveFinalState(
   return { ...record, undo, undoMayLackWrites: lacksWrites || record.undoMayLackWrites };
 }
 
-/** @returns the new undo, or that of the record if the database is not newer */
-async function saveDatabase(
-  snapshot: Snapshot,
-  { member }: OldDatabase,
-  record: Restore,
-  context: Context,
-): Promise<Restore["undo"]> {
-  const { io, tools } = context;
-  if (snapshot.revision <= revisionOf(record.undo)) return record.undo;
-  // Without an old data directory, the machine has sent the restored data.
-  if (record.phase !== "stopping" && snapshot.revision >= record.revision) {
-    throw new DamagedSnapshotError(snapshot.label, "its old data directory is missing");
-  }
-
-  // The restore may return to an older release, whose tools these are.
-  const known = [parseBackupName(record.undo ?? "")?.release, snapshot.version];
-  const release = known.find((version) => isNewerThanTools(version, tools)) ?? tools.release;
-  const facts = { kind: "before-restore", time: backupTime(), member, release } as const;
-  const undo = backupName(await io.storeSnapshot(snapshot, facts, context));
-  context.onLine(`saved the final state of ${member} as ${undo}`);
-  return undo;
+/** The release of the replaced data. The restore may return to an older one, whose tools these are. */
+function releaseOf(undo: Restore["undo"], fileVersion: string | undefined, { tools }: Context): string {
+  const known = [parseBackupName(undo ?? "")?.release, fileVersion];
+  return known.find((version) => isNewerThanTools(version, tools)) ?? tools.release;
 }
 
 /** How to undo a restore, and where to find the writes that the undo lacks. */

@@ -92,7 +92,8 @@ class Rollout {
     }
     if (observed.hasQuorum) this.cannotElect = false;
     const mustRestartTogether = observed.mustRestartTogether === true || this.cannotElect;
-    return { restart: this.restart, ...observed, corruption: this.corruption, mustRestartTogether };
+    const { restart, corruption, compared } = this;
+    return { restart, ...observed, corruption, compared, mustRestartTogether };
   }
 
   dueSteps(steps: readonly Step[], situation: Situation): readonly Step[] {

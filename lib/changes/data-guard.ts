@@ -2,6 +2,7 @@
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { joinAnd } from "../common/messages";
+import { printNotice } from "../common/print";
 import { noMajorityRemedy } from "../verification/checks/same-data";
 import { isCostlyToHash } from "../verification/probes/hashes";
 import type { ListedMember } from "../verification/probes/member-status";
@@ -53,8 +54,11 @@ export async function inspectData(
     comparison.majority.length > 0 &&
     steps.some(({ kind, member }) => member === name && (kind === "remove" || kind === "replace"));
   const unknown = presentVoters(situation).filter((voter) => !isCompared(voter) && !canLeave(voter));
-  if (unknown.length > 0 && steps.some(choosesData)) {
-    throw notComparedError(joinAnd(unknown.map(({ name }) => name)));
+  if (unknown.length > 0) {
+    const names = joinAnd(unknown.map(({ name }) => name));
+    if (steps.some(choosesData)) throw notComparedError(names);
+    // Restarts must stay possible, because they change the settings of compactions.
+    if (evenIfLarge) printNotice(`warning: cannot compare the data of ${names}`);
   }
 
   const compared = present.filter((one) => !unknown.includes(one) && !isCorrupt(one, { corruption }));
@@ -75,5 +79,5 @@ function undecidedError({ kind, member }: Step, { members }: DataComparison): Ex
 
 export const notComparedError = (names: string): ExternalError =>
   new ExternalError(`cannot compare the data of ${names}, so no data is copied or discarded`, {
-    remedy: `run the same command again between two compactions; for other causes, see ${quotedCommand("verify --checks same-data --verbose")}`,
+    remedy: `run the same command again; it needs the role root, and a pause in compactions. For the cause, see ${quotedCommand("verify --checks same-data --verbose")}`,
   });

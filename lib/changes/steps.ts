@@ -99,18 +99,29 @@ export async function setDamagedDataAside(
   // If it was the leader, the others may still be electing a new one.
   const canElect = actual.filter(({ isRunning }) => isRunning).length >= needed;
   if (!canElect || !(await untilObserved(machines, context, ({ hasQuorum }) => hasQuorum))) throw error;
-  // etcd's initial corruption check also fails on a sound member, if a different one is corrupt.
-  const { differ, majority, members } = await machines.etcd.compareData(
-    othersThan(name, (await machines.observe()).listed),
-    { evenIfLarge: true },
-  );
+
+  if (!areKnownToAgree(others, context.situation)) await requireSameData(name, machines);
+  onLine(error.message);
+  await machines.setDataAside(name);
+}
+
+/** Whether this run has compared these members. Different releases may have differed without a verdict. */
+const areKnownToAgree = (
+  members: readonly ListedMember[],
+  { compared = [], statuses = [] }: Situation,
+): boolean =>
+  members.every(({ name }) => compared.includes(name)) &&
+  statuses.every(({ version }) => version === statuses[0]!.version);
+
+/** etcd's initial corruption check also fails on a sound member, if a different one is corrupt. */
+async function requireSameData(name: string, machines: Machines): Promise<void> {
+  const others = othersThan(name, (await machines.observe()).listed);
+  const { differ, majority, members } = await machines.etcd.compareData(others, { evenIfLarge: true });
   if (differ && majority.length === 0)
     throw new ExternalError(`${name} cannot start, and the others have different data`, {
       remedy: noMajorityRemedy(isCostlyToHash(members)),
     });
   if (majority.length === 0) throw notComparedError(`the members other than ${name}`);
-  onLine(error.message);
-  await machines.setDataAside(name);
 }
 
 async function restart(step: Step, context: StepContext): Promise<void> {

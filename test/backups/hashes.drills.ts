@@ -124,3 +124,23 @@ test("large databases without a majority: the documented steps restore the sound
 
   await expectRepaired();
 });
+
+test(
+  "up: finds damage in an idle cluster, although the hashes of its last compaction agree",
+  OPTIONS,
+  async () => {
+    const { project, statuses, damage, expectRepaired } = await hashedCluster();
+    await expectRepaired();
+    await project.etcdctl(`compact --physical ${(await statuses())[0]!.revision}`);
+    for (const name of ["etcd-0", "etcd-1", "etcd-2"]) {
+      await expect
+        .poll(() => readFileSync(project.cli.memberFolder(name).logFile, "utf8"), WAIT)
+        .toContain("storing new hash");
+    }
+    await damage(1);
+
+    expect(await project.run("verify --checks same-data", 1)).toContain("data differs");
+    expect(await project.run("up")).toContain("etcd-1: replace");
+    await expectRepaired();
+  },
+);

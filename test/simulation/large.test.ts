@@ -90,3 +90,12 @@ test("up: keeps damaged data if the other members cannot be compared", async () 
 
   expect(simulation.network.host("c").disk).toBeDefined();
 });
+
+test("up: hashes the other members only once if one cannot start with its data", async () => {
+  const simulation = await editedCluster("undo");
+  simulation.change({ edits: [], faults: [{ fault: "damage the data", machine: 2 }] });
+
+  expect(await simulation.up()).toBeUndefined();
+
+  expect(simulation.network.hashed).toEqual(["a", "b"]);
+});

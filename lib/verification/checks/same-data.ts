@@ -79,13 +79,15 @@ async function withLatestStatus(member: HashedMember): Promise<HashedMember> {
 }
 
 export function checkHashes(members: readonly HashedMember[], isCostly = false): Finding[] {
+  // The user has asked for this comparison, and a member without a hash may be the one with a bad disk.
+  const outcome = isCostly ? "warned" : "skipped";
   const hashed: Hashed[] = [];
   const notCompared: Finding[] = [];
   for (const { client, status, hash, problem } of members) {
     const { endpoint } = client;
+    const reason = problem === undefined ? "compacted during the check" : `no hash: ${problem.message}`;
     if (hash !== undefined) hashed.push({ endpoint, version: status.version, hash });
-    else if (problem === undefined) notCompared.push(skipped("compacted during the check", endpoint));
-    else notCompared.push({ ...skipped(`no hash: ${problem.message}`, endpoint), kind: problem.kind });
+    else notCompared.push({ outcome, reason, endpoint, kind: problem?.kind });
   }
   return [...checkComparable(lowestRevision(members), hashed, isCostly), ...notCompared];
 }

@@ -55,10 +55,11 @@ export const lowestRevision = (members: Members): bigint =>
 export async function hashRound(members: Members, revision: bigint, options: RoundOptions): Promise<Members> {
   const { previous = [] } = options;
   const revisions = new Set([...previous, ...members].map(({ status }) => status.revision));
-  const isIdle = previous.length > 0 && revisions.size === 1;
+  const isIdle = revisions.size === 1 && (previous.length > 0 || (await isCompacted(members[0]!)));
 
   // An idle cluster stays at the revision of its last compaction. For that revision, a member returns a stored hash,
-  // which is not comparable with that of a member that has restarted since. Revision 0 is always hashed anew.
+  // which misses later damage, and is not comparable with that of a member that has restarted since. Revision 0 is
+  // always hashed anew.
   const answers = await hashEach(members, isIdle ? 0n : revision, options);
   const hashes = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
   const atRevision = hashes.filter(({ latestRevision }) => !isIdle || latestRevision === revision);
@@ -69,6 +70,13 @@ export async function hashRound(members: Members, revision: bigint, options: Rou
     if (!answer.ok) return { ...member, problem: answer.problem };
     return comparable.includes(answer.value) ? { ...member, hash: answer.value.hash } : member;
   });
+}
+
+/** Whether the member has no history before its revision. */
+async function isCompacted({ client, status }: HashedMember): Promise<boolean> {
+  const request = { key: Buffer.from("health"), revision: String(status.revision - 1n), serializable: true };
+  const read = await settle(client.call(({ kv }, call) => kv.range(request, call), { needsQuorum: false }));
+  return !read.ok && read.problem.kind === "compacted";
 }
 
 /** Hashes large databases one at a time, so that the other members keep serving. */

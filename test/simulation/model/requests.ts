@@ -187,7 +187,9 @@ export class ModelEtcdApi implements EtcdApi {
             header: { revision },
           });
         };
-        const client = { endpoint: { label: host }, call: hashKv } as unknown as MemberClient;
+        const etcd = { maintenance: { client: { exec: hashKv } }, kv: { range: () => Promise.resolve({}) } };
+        const call = (request: (client: object) => unknown) => request(etcd);
+        const client = { endpoint: { label: host }, call } as unknown as MemberClient;
         return { client, status: statusOf(network, one), listed: listOf(one.cluster) };
       }),
     );
