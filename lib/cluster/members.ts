@@ -1,5 +1,5 @@
 import { joinAnd } from "../common/messages";
-import { failureTolerance, type AwsCluster, type AwsSubnet, type Cluster } from "./cluster";
+import { failureTolerance, type AwsCluster, type AwsSubnet, type Cluster, type Member } from "./cluster";
 import type { ParsedAws, ParsedDefinition } from "./definition";
 import {
   contains,
@@ -155,10 +155,7 @@ export function localPorts(definition: ParsedDefinition, index: number): Listene
 }
 
 /** A local member and the index that determines its ports. */
-export interface MemberIndex {
-  readonly name: string;
-  readonly index: number;
-}
+export type MemberIndex = Pick<Member, "name" | "index">;
 
 /**
  * Members keep their ports when others are added or removed. A new name is a new member, with ports of its own.

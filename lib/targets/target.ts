@@ -12,6 +12,7 @@ import type { UserCredentials } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
 import type { DefinitionOptions } from "../project/definition-file";
 import type { Io } from "../project/io";
+import type { MachineFile } from "../rendering/machine-layout";
 import type { PlannedChange } from "../terraform/json-output";
 import type { StateLocation } from "../terraform/state";
 
@@ -62,10 +63,7 @@ export interface MemberLog {
   readonly chunks: AsyncIterable<Buffer>;
 }
 
-export interface MemberFile {
-  readonly path: string;
-  readonly content: string;
-}
+export type MemberFile = Omit<MachineFile, "mode">;
 
 export interface OpenOptions extends DefinitionOptions, TimeLimit {
   /** For a cluster with authentication: a user with the role `root`. */
