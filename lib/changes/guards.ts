@@ -1,7 +1,7 @@
 /** Refuses changes that would lose data or the quorum, on every target, before anything is changed. */
 import { quorum } from "../cluster/cluster";
 import { canDowngrade, compareReleases, minorVersion } from "../cluster/etcd-release";
-import { formatSize, parseSize } from "../cluster/units";
+import { formatSize } from "../cluster/units";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
@@ -9,6 +9,7 @@ import { describe, isWanted, restartCostsQuorum, type Step } from "./compare";
 import { LostDataError } from "./machines";
 import { dataReleasesIn, releaseRefusal, wantedReleaseIn } from "./releases";
 import { isRunning, isUnreachable, votersOf, type ActualMember, type Situation } from "./situation";
+import { QUOTA, quotaIn } from "./time-limit";
 import { otherMinorRelease, unreachableMajorityError } from "./unreachable";
 
 export interface GuardContext {
@@ -133,17 +134,8 @@ function removalWithNewCas({ situation, steps }: GuardContext): UsageError | und
   });
 }
 
-const QUOTA = "etcd.settings.quotaBackendBytes";
-/** `DefaultQuotaBytes` in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/quota.go. */
-const DEFAULT_QUOTA_BYTES = 2 * 2 ** 30;
 /** The file of a database can be larger than its pages by this much: `AllocSize` in https://github.com/etcd-io/bbolt. */
 const PREALLOCATED_BYTES = 16 * 2 ** 20;
-
-/** The quota of the definition, in bytes. */
-export function quotaIn({ wanted }: Situation): number {
-  const parsed = parseSize(wanted[0]?.settings[QUOTA] ?? "0");
-  return (parsed.ok ? parsed.value : Infinity) || DEFAULT_QUOTA_BYTES;
-}
 
 /**
  * etcd would reject all writes. It compares the size of all pages, including free ones. A database that has filled its

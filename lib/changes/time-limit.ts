@@ -1,5 +1,5 @@
 /** How long to wait for members, on every target. */
-import { quotaIn } from "./guards";
+import { parseSize } from "../cluster/units";
 import type { Situation } from "./situation";
 
 export interface TimeLimit {
@@ -35,4 +35,14 @@ export function largestDatabaseBytes(situation: Situation): number {
 
   // On AWS, the sizes are unknown while the members have no leader.
   return actual.some(({ data }) => data === "kept") ? quotaIn(situation) : 0;
+}
+
+export const QUOTA = "etcd.settings.quotaBackendBytes";
+/** `DefaultQuotaBytes` in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/quota.go. */
+const DEFAULT_QUOTA_BYTES = 2 * 2 ** 30;
+
+/** The quota of the definition, in bytes. */
+export function quotaIn({ wanted }: Situation): number {
+  const parsed = parseSize(wanted[0]?.settings[QUOTA] ?? "0");
+  return (parsed.ok ? parsed.value : Infinity) || DEFAULT_QUOTA_BYTES;
 }
