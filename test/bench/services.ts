@@ -1,7 +1,8 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { openEtcd3, parseEndpoints } from "../../lib/client";
+import { parseEndpoints } from "../../lib/client";
+import { openEtcd3 } from "../../lib/client/open-etcd3";
 import { ServiceRegistry } from "../../lib/discovery";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";

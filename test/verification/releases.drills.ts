@@ -2,7 +2,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Etcd3 } from "etcd3";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { MemberClient, openEtcd3, parseEndpoints } from "../../lib/client";
+import { MemberClient, parseEndpoints } from "../../lib/client";
+import { openEtcd3 } from "../../lib/client/open-etcd3";
 import { status, verify, type EndpointStatus } from "../../lib/verification";
 import { allChecks } from "../../lib/verification/checks";
 import { hashKv } from "../../lib/verification/probes/hashes";

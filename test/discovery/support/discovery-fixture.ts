@@ -1,5 +1,6 @@
 import type { Etcd3 } from "etcd3";
-import { openEtcd3, parseEndpoints } from "../../../lib/client";
+import { parseEndpoints } from "../../../lib/client";
+import { openEtcd3 } from "../../../lib/client/open-etcd3";
 import {
   ServiceRegistry,
   type Change,
