@@ -44,10 +44,10 @@ describe("one member", OPTIONS, () => {
   test("up: cancels a restore that has stopped the member, and deletes the prepared data", async () => {
     await succeeds(lab, "backup", "take");
     await etcdctl(lab, "put", "colour", "red");
-    const failingDd = '#!/bin/sh\ncase $* in */snap/db*) exit 1 ;; esac\nexec /bin/dd "$@"';
-    await lab.on("etcd01", 'echo "$1" | install /dev/stdin /usr/local/sbin/dd', failingDd);
+    const failsAfterStop = '#!/bin/sh\n/bin/systemctl "$@" && [ "$1" != disable ]';
+    await lab.on("etcd01", 'echo "$1" | install /dev/stdin /usr/local/sbin/systemctl', failsAfterStop);
     expect((await lab.run(...RESTORE)).output).toContain("to keep the present data");
-    await lab.on("etcd01", "rm /usr/local/sbin/dd");
+    await lab.on("etcd01", "rm /usr/local/sbin/systemctl; ! systemctl is-active etcd");
     await up(lab);
     expect(await colour()).toContain("red");
     expect(await lab.on("etcd01", "ls /var/lib/etcd")).toBe("data");
