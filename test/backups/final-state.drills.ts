@@ -46,7 +46,7 @@ test(
 
     const running = project.cli.start(RESTORE.split(" "), { timeoutMs: TEST_MS });
     await expect
-      .poll(running.output, WAIT)
+      .poll(() => running.output(), WAIT)
       .toMatch(/restored cluster[^]*still checking the database of etcd-\d/);
     await load.acknowledgedAfter(Date.now());
     await project.cli.write("go", "");

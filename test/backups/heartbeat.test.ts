@@ -4,7 +4,9 @@ import { withHeartbeat } from "../../lib/common/heartbeat";
 test("heartbeat: reports a series of short steps, but not during output, a question or after the end", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const pass = async (seconds: number) => void (await vi.advanceTimersByTimeAsync(seconds * 1000));
+  const pass = async (seconds: number) => {
+    await vi.advanceTimersByTimeAsync(seconds * 1000);
+  };
   const lines: string[] = [];
   const io = {
     signal: new AbortController().signal,

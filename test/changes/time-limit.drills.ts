@@ -1,5 +1,6 @@
 /** The time limits that the commands give to the members of a real local cluster with more than 100 MB. */
-import { delimiter, dirname } from "node:path";
+import { rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { delimiter, dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient } from "../../lib/client";
 import { LocalMachines } from "../../lib/targets/local/machines";
@@ -37,8 +38,17 @@ test("time limits: grow with the database, unless --timeout is given", { timeout
 
   await backups.take();
   await backups.run("down --delete-data --yes");
-  const failed = await cli("restore", "--yes", "--timeout", "1ms");
+  // The members hang while this file exists. The temporary etcd has no ETCD_NAME.
+  const [hang, etcdPath] = [join(project.folder, "hang"), join(project.folder, "etcd")];
+  const script = `#!/bin/sh\n[ -n "$ETCD_NAME" ] && [ -e ${hang} ] && exec sleep 600\nexec ${project.etcd.etcd} "$@"\n`;
+  writeFileSync(etcdPath, script, { mode: 0o755 });
+  writeFileSync(hang, "");
+  symlinkSync(project.etcd.etcdutl!, join(project.folder, "etcdutl"));
+  await project.define({ members: 2, local: { etcdPath } });
+
+  const failed = await cli("restore", "--yes", "--timeout", "1s");
   expect(failed.stderr).toContain("to wait longer, use --timeout");
+  rmSync(hang);
   expect(await secondsFor(`restore --yes ${LONG_TIMEOUT}`), "a continued restore").toEqual([132, 132]);
   expect(await backups.keys(), "lost write").toHaveLength(110);
 });

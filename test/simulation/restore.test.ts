@@ -63,7 +63,7 @@ test("restore: keeps an undo, never mixes old and new data, and finishes after a
       const command = async (run: Run): Promise<void> => {
         let failure: CdktfEtcdError | undefined;
         await runRestore(restores, run, request)
-          .catch((error: CdktfEtcdError) => Promise.reject((failure = error)))
+          .catch((error: unknown) => Promise.reject((failure = error as CdktfEtcdError)))
           .finally(() => {
             if (run.lines.some((line) => line.startsWith("continuing"))) covered.add("continued");
             if (project.restore?.phase !== "done" || !run.lines.some((line) => line.startsWith("restored")))

@@ -95,16 +95,6 @@ export function printRow(measured: Measurement, bareMs?: number, lost?: number):
   ]);
 }
 
-/** Prints whether a command disturbed the writer more than the worst idle window. */
-export function printAgainstIdle(measured: Measurement, idle: readonly Measurement[]): void {
-  const compare = (field: "pauseMs" | "slowestMs"): string => {
-    const values = idle.map((window) => window[field]);
-    const [min, max] = [Math.min(...values), Math.max(...values)];
-    return `${measured[field] > max ? "ABOVE" : "not above"} the idle ${min} to ${max} ms`;
-  };
-  console.log(`  pause ${compare("pauseMs")}; slowest write ${compare("slowestMs")}`);
-}
-
 function printCells(label: string, cells: readonly (string | number | undefined)[]): void {
   console.log(label.padEnd(20) + cells.map((cell) => String(cell ?? "–").padStart(11)).join(""));
 }

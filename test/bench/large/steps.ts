@@ -8,10 +8,10 @@ import { CliProject } from "../../support/cli";
 import { LargeCluster, MEMBERS } from "./cluster";
 import { fragment } from "./data";
 import { log, runCommand, seconds } from "./programs";
-import { printAgainstIdle, printRow, Report, type Measurement } from "./report";
+import { printRow, Report, type Measurement } from "./report";
 import { checkUndo, newestBackup } from "./undo";
 
-const IDLE_WINDOWS = 5;
+const ROUNDS = 5;
 const IDLE_MS = 3000;
 /** A restore raises the revision above this, and the load never does. */
 const RESTORED_REVISION = 1e9;
@@ -83,20 +83,23 @@ async function pagedOut(cluster: LargeCluster, report: Report): Promise<void> {
 
 /** Compares the commands that change nothing with the idle cluster. */
 async function inspect(cluster: LargeCluster, report: Report, state: "cached" | "paged out"): Promise<void> {
-  const idle: Measurement[] = [];
-  while (idle.length < IDLE_WINDOWS) {
-    if (state === "paged out") await cluster.pageOut();
-    const window = await report.measure(`idle, ${state}`, () => sleep(IDLE_MS, undefined));
-    printRow(window);
-    idle.push(window);
+  const bareMs = await cluster.etcdctl(cluster.running, "endpoint", "health");
+  const runs: Record<"idle" | "verify" | "up", Measurement[]> = { idle: [], verify: [], up: [] };
+
+  // They take turns, because the pauses of a shared disk come in bursts.
+  for (let round = 0; round < ROUNDS; round += 1) {
+    for (const [name, measured] of Object.entries(runs)) {
+      if (state === "paged out") await cluster.pageOut();
+      const work = () => (name === "idle" ? sleep(IDLE_MS, undefined) : runCommand(cluster.project, name));
+      measured.push(await report.measure(`${name}, ${state}`, work));
+    }
   }
 
-  const bareMs = await cluster.etcdctl(cluster.running, "endpoint", "health");
-  for (const command of ["verify", "up"]) {
-    if (state === "paged out") await cluster.pageOut();
-    const measured = await report.measureCommand(command, `${command}, ${state}`);
-    await report.add(measured, bareMs);
-    printAgainstIdle(measured, idle);
+  for (const measured of Object.values(runs)) {
+    const worst = measured.toSorted((a, b) => b.pauseMs - a.pauseMs)[0]!;
+    const failed = measured.reduce((sum, run) => sum + run.failed, 0);
+    await report.add({ ...worst, failed }, worst.command && bareMs);
+    console.log(`  pauses: ${measured.map(({ pauseMs }) => pauseMs).join(", ")} ms`);
   }
 }
 
