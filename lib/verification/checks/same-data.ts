@@ -55,7 +55,7 @@ async function compare(members: readonly HashedMember[], context: CheckContext):
 
   const isCostly = isCostlyToHash(members);
   if (isCostly && context.evenIfLarge !== true) {
-    const reason = `not compared, because requests may pause with a database of this size; to compare now, run ${quotedCommand("verify --checks same-data")}`;
+    const reason = `not compared by this check, because requests may pause with a database of this size; to compare now, run ${quotedCommand("verify --checks same-data")}`;
     return [{ ...skipped(reason), kind: "not-compared" }];
   }
 
