@@ -1,8 +1,9 @@
 # yaml-language-server: $schema=./lib/cluster/cluster.schema.json
 #
-# `npm run up` deploys this cluster on your machine, and `npm run up -- --target aws` deploys it to AWS.
+# Three VMs on AWS, which `npx cdktf deploy` creates. For a cluster on this machine, see examples/local.yaml.
 # examples/cluster-full.yaml documents all keys.
-name: demo
+name: shop
+target: aws
 members: 3
 
 etcd:

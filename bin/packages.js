@@ -1,7 +1,7 @@
 "use strict";
 /**
- * The npm packages of this checkout. As a program, installs them if they are missing or outdated. Only `npm run up` and
- * `npm test` start it, so that no other command downloads packages unexpectedly.
+ * The npm packages of this checkout. As a program, installs them if they are missing or outdated. Only npm scripts
+ * start it, so that no other command downloads packages unexpectedly.
  */
 const { spawn } = require("node:child_process");
 const fs = require("node:fs");

@@ -5,6 +5,7 @@ import { timeLimitMs, WAIT_LONGER } from "../changes/time-limit";
 import { isAboutUser, readRevision, settle } from "../client";
 import { initialCluster, quorum } from "../cluster/cluster";
 import { compareReleases } from "../cluster/etcd-release";
+import { labelOf } from "../cluster/traits";
 import { addToSelection, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
@@ -269,7 +270,7 @@ async function finish(record: Restore, context: Context): Promise<Restore> {
   const { kind, time } = record.backup;
   // The time of a file may be that of its download.
   const source = kind === "imported" ? "from the file" : `to ${formatTime(time)}`;
-  onLine(`restored cluster ${cluster.name} ${source}; its revision is now ${record.revision}`);
+  onLine(`restored cluster ${labelOf(cluster)} ${source}; its revision is now ${record.revision}`);
   // Applications may be locked out, and must not wait for the backups.
   context.users?.advise();
 

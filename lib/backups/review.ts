@@ -5,6 +5,7 @@ import type { TimeLimit } from "../changes/time-limit";
 import { EndpointProblem, isAboutUser } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { effectiveSettings } from "../cluster/settings";
+import { labelOf } from "../cluster/traits";
 import { formatSize } from "../cluster/units";
 import { commandFor, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, UsageError } from "../common/errors";
@@ -72,9 +73,7 @@ export async function review(
   const [defined, restored] = [cluster.members, context.machines.members ?? cluster.members].map((members) =>
     joinAnd(members.map(({ name }) => name).toSorted()),
   );
-  onLine(
-    `this stops cluster ${cluster.name} (target ${cluster.target}), and replaces the data of ${restored}`,
-  );
+  onLine(`this stops cluster ${labelOf(cluster)}, and replaces the data of ${restored}`);
   if (defined !== restored)
     onLine(`to change the members to ${defined}, run ${quotedCommand("up")} afterwards`);
   onLine(`will be lost: ${describeLoss({ ...facts, revision: snapshot.revision }, member, last)}`);

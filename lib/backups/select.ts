@@ -51,7 +51,7 @@ export async function selectBackup(store: BackupStore, { name, at }: Selection):
     {
       remedy:
         all.length === 0
-          ? `check --target, --cluster and --stack; ${quotedCommand("backup take")} creates a backup`
+          ? `check --cluster and --stack; ${quotedCommand("backup take")} creates a backup`
           : `${quotedCommand("backup")} lists the backups`,
     },
   );

@@ -5,10 +5,6 @@ import { Command } from "commander";
 export const OPTIONS = {
   cluster: ["-c, --cluster <file>", "cluster definition (default: $CDKTF_ETCD_CLUSTER, then cluster.yaml)"],
   stack: ["--stack <folder>", "synthesized stack with your own EtcdCluster; NAME=FOLDER if it has several"],
-  target: [
-    "-t, --target <target>",
-    "aws, ssh or local (default: $CDKTF_ETCD_TARGET, then `target` in cluster.yaml, then local)",
-  ],
   outputsFile: [
     "--outputs-file <file>",
     "outputs of the deployed cluster, written by `terraform output -json` or `cdktf deploy --outputs-file FILE --outputs-file-include-sensitive-outputs`; - for stdin",
@@ -50,7 +46,7 @@ export const repeated = (value: string, before: readonly string[] | undefined): 
 export const ENDPOINTS_HELP = `
 Endpoints are taken from the first of:
   1. --endpoints
-  2. the cluster selected by --outputs-file, --cluster, --stack or --target, or by their variables
+  2. the cluster selected by --outputs-file, --cluster, --stack or CDKTF_ETCD_CLUSTER
   3. ETCDCTL_ENDPOINTS
   4. the deployed cluster that cluster.yaml defines
 In cases 1 and 3, ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_USER also apply.
@@ -108,7 +104,7 @@ export class CliCommand extends Command {
   /** Adds the options of `ConnectionOptions`, and help on where the endpoints come from. */
   connectionOptions(examples: readonly string[], details = ""): this {
     return this.examples(examples, `${details}${ENDPOINTS_HELP}`)
-      .commonOptions("cluster", "stack", "target")
+      .commonOptions("cluster", "stack")
       .endpointOptions()
       .commonOptions("callTimeout")
       .optionsGroup("Options:");

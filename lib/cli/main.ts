@@ -1,7 +1,9 @@
 import { CommanderError, type Command } from "commander";
+import { basename, relative } from "node:path";
 import { withSelection, type RunContext } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { printNotice } from "../common/print";
+import { findOnPath } from "../common/run-program";
 import { writeStepError } from "../terraform/step-error";
 import { EXIT } from "./exit-codes";
 import { howToContinue } from "./interruption";
@@ -46,11 +48,14 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
     checkNode(process.versions.node);
     const { program } = await import("./program.js");
     const commands = await program(argv, async (body) => {
-      const code = await withSelection(command.optsWithGlobals(), (context) => {
-        running = context;
-        context.afterInterruption = howToContinue(command);
-        return body(signal);
-      });
+      const code = await withSelection(
+        { ...command.optsWithGlobals(), program: programPath() },
+        (context) => {
+          running = context;
+          context.afterInterruption = howToContinue(command);
+          return body(signal);
+        },
+      );
       if (typeof code === "number") result = code;
     });
     commands.hook("preAction", (_, selected) => void (command = selected));
@@ -63,6 +68,13 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
     writeStepError(message);
     return signal.aborted ? reportInterruption() : code;
   }
+}
+
+/** The path of a checkout's `bin/cdktf-etcd` if it is running, but is not in PATH, as after `npm run local`. */
+function programPath(): string | undefined {
+  const file = require.main?.filename ?? "";
+  if (basename(file) !== "cdktf-etcd" || findOnPath("cdktf-etcd").length > 0) return undefined;
+  return relative(".", file);
 }
 
 /** Debian 12 and Ubuntu 24.04 have Node 18, with which the other modules cannot be loaded. */

@@ -76,15 +76,15 @@ Examples:
   cdktf-etcd up        deploy and verify the cluster defined in cluster.yaml
   cdktf-etcd verify    check the health of every member
   cdktf-etcd pki list  list certificates and when they expire
-  cdktf-etcd down      stop the local cluster and keep its data
+  cdktf-etcd down      stop the cluster; on AWS, destroy it
 
 Exit codes: ${EXIT.ok} success, ${EXIT.unhealthy} cluster unhealthy or nothing found, ${EXIT.usage} invalid definition or options,
             ${EXIT.unreachable} cluster not reachable, ${EXIT.external} external error (e.g. Terraform or a download failed,
             or a port is in use), ${EXIT.bug} internal error, ${EXIT.interrupted} interrupted`,
     )
-    // `npm run up --target aws` passes on the argument `aws`, which would be reported first.
-    .hook("preSubcommand", (_, command) => refuseOptionsTakenByNpm(command))
-    .hook("preAction", (_, command) => refuseOptionsTakenByNpm(command));
+    // `npm run verify --cluster FILE` passes on the argument FILE, which would be reported first.
+    .hook("preSubcommand", (_, command) => refuseOptionsTakenByNpm(command, argv))
+    .hook("preAction", (_, command) => refuseOptionsTakenByNpm(command, argv));
   const commandName = argv.find((each) => each !== "help" && !each.startsWith("-"));
   const hint = HINTS.get(commandName ?? "");
   if (hint !== undefined) root.error(`error: unknown command '${commandName}'\n(Did you mean ${hint}?)`);
@@ -98,31 +98,26 @@ Exit codes: ${EXIT.ok} success, ${EXIT.unhealthy} cluster unhealthy or nothing f
 const NPM_OPTIONS = ["--cert", "--key", "--prefix", "--user", "--yes"];
 
 /**
- * `npm run up --target=aws` lacks a `--`, so npm takes the option and leaves only `npm_config_target=aws` in the
- * environment. Without this check, the command would use another cluster.
+ * `npm run verify --cluster=FILE` lacks a `--`, so npm takes the option and leaves only `npm_config_cluster=FILE` in
+ * the environment. Without this check, the command would use another cluster.
  *
  * @throws {UsageError}
  */
-function refuseOptionsTakenByNpm(command: Command): void {
-  const { npm_lifecycle_event: script, npm_config_call: call = "", npm_config_t: t = "" } = process.env;
+function refuseOptionsTakenByNpm(command: Command, argv: readonly string[]): void {
+  const { npm_lifecycle_event: script, npm_config_call: call = "" } = process.env;
   // Commands that Terraform runs inherit the environment of `up`, which has been checked.
   if (script === undefined || script === "npx" || isStep()) return;
+
+  const isDefinition = (word: string): boolean => /^\S+\.ya?ml$/.test(word);
   // npm's own -c is --call.
-  const short: Readonly<Record<string, string>> = {
-    "--cluster": /^\S+\.ya?ml$/.test(call) ? call : "",
-    "--target": t,
-  };
+  const short: Readonly<Record<string, string>> = { "--cluster": isDefinition(call) ? call : "" };
   const taken = command.options.flatMap(({ long }) => {
     if (long == null || NPM_OPTIONS.includes(long)) return [];
     const value = process.env[`npm_config_${long.slice(2).replaceAll("-", "_")}`] ?? short[long] ?? "";
-    // Electron's packages have their own `target`, and .npmrc can have a `timeout` in milliseconds.
-    if (
-      value === "" ||
-      /^[\d.]+$/.test(value) ||
-      (long === "--target" && !/^(aws|local|ssh|true)$/.test(value))
-    )
-      return [];
-    return [value === "true" ? long : `${long} ${value}`];
+    // .npmrc can have a `timeout` in milliseconds, and Electron's packages have a version in `target`.
+    if (/^[\d.]*$/.test(value)) return [];
+    if (value !== "true") return [`${long} ${value}`];
+    return [long === "--cluster" ? `${long} ${argv.findLast(isDefinition) ?? "FILE"}` : long];
   });
   if (taken.length === 0) return;
   throw new UsageError(`npm took ${joinAnd(taken)} for itself`, {

@@ -6,11 +6,6 @@ import type { Immutable } from "./value-types";
 /** Where the members run: `aws` on EC2 instances, `local` as processes on this machine, `ssh` on existing ones. */
 export const TARGETS = ["aws", "local", "ssh"] as const;
 export type Target = (typeof TARGETS)[number];
-/** If neither options, environment nor definition select a target. */
-export const DEFAULT_TARGET: Target = "local";
-
-/** `remote-first` is `aws` or `ssh` if the definition has this key, and otherwise `local`. */
-export type DefaultTarget = Target | "remote-first";
 
 /** A member of the cluster. */
 export interface Member {
@@ -235,12 +230,15 @@ export function tlsFilesOf(files: TlsFiles, memberName: string): TlsFiles {
   return { caFile: fill(files.caFile), certFile: fill(files.certFile), keyFile: fill(files.keyFile) };
 }
 
-/** Name of the stack and of its folder, one for each target. */
-export function stackId({ name, target }: Pick<Cluster, "name" | "target">): string {
+/** Two clusters can have the same name, so only both values identify one. */
+export type ClusterIdentity = Pick<Cluster, "name" | "target">;
+
+/** Name of the stack and of its folder. */
+export function stackId({ name, target }: ClusterIdentity): string {
   return `${name}-${target}`;
 }
 
 /** File name of Terraform's local state. */
-export function stateFileName(cluster: Pick<Cluster, "name" | "target">): string {
+export function stateFileName(cluster: ClusterIdentity): string {
   return `terraform.${stackId(cluster)}.tfstate`;
 }

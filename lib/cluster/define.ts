@@ -1,5 +1,5 @@
 import { DefinitionError, type Mistake } from "../common/errors";
-import { TARGETS, type AwsCluster, type Cluster, type DefaultTarget, type Target } from "./cluster";
+import type { AwsCluster, Cluster } from "./cluster";
 import { definitionSchema, type ClusterDefinition } from "./definition";
 import { cloudInitKeys, type CloudInitDefinition } from "./definition-cloud-init";
 import { resolve, resolveCloudInit, type KnownMembers } from "./resolve";
@@ -14,12 +14,9 @@ import { readYaml } from "./yaml";
  * @throws {DefinitionError} with all invalid values, or else all broken rules
  */
 export function defineCluster(definition: ClusterDefinition & { readonly target: "aws" }): AwsCluster;
-export function defineCluster(definition: ClusterDefinition, target?: Target): Cluster;
-export function defineCluster(
-  definition: ClusterDefinition,
-  target: Target = targetOf(definition) ?? "aws",
-): Cluster {
-  const { cluster, mistakes } = examine(definition, target, "typescript");
+export function defineCluster(definition: ClusterDefinition): Cluster;
+export function defineCluster(definition: ClusterDefinition): Cluster {
+  const { cluster, mistakes } = examine(definition, "typescript");
   if (cluster === undefined) throw definitionError(mistakes);
   return cluster;
 }
@@ -37,8 +34,8 @@ export function definitionError(mistakes: readonly PlacedMistake[]): DefinitionE
  * @throws {DefinitionError} with all mistakes in the additions
  */
 export function withCloudInit(cluster: AwsCluster, cloudInit: CloudInitDefinition = {}): AwsCluster {
-  const { name, aws } = cluster;
-  const mistakes = schemaMistakes(definitionSchema, { name, aws: { region: aws.region, cloudInit } });
+  const { name, target, aws } = cluster;
+  const mistakes = schemaMistakes(definitionSchema, { name, target, aws: { region: aws.region, cloudInit } });
   if (mistakes.length > 0)
     throw definitionError(mistakes.map((one) => ({ ...one, path: one.path.slice(2) })));
   return {
@@ -51,7 +48,6 @@ export function withCloudInit(cluster: AwsCluster, cloudInit: CloudInitDefinitio
  * Validates the text of a `cluster.yaml`.
  *
  * @param file only named in the mistakes
- * @param target wins over the definition's own
  * @param localMembers members of existing local clusters, which keep their ports. @default - there are none
  * @param readMembers reads the file that `ssh.membersFrom` names. @default - the key is ignored
  * @throws {DefinitionError} with all invalid values, or else all broken rules, each with its line
@@ -59,8 +55,6 @@ export function withCloudInit(cluster: AwsCluster, cloudInit: CloudInitDefinitio
 export function parseCluster(
   text: string,
   file: string,
-  target: Target | undefined,
-  defaultTarget: DefaultTarget,
   localMembers?: KnownMembers,
   readMembers?: (file: string) => unknown,
 ): Cluster {
@@ -77,7 +71,6 @@ export function parseCluster(
       : source.place(mistake);
   const { cluster, mistakes } = examine(
     isImported ? { ...(source.value as object), members: readMembers(from) } : source.value,
-    target ?? targetOf(source.value) ?? resolveDefault(defaultTarget, source.value),
     "yaml",
     localMembers,
   );
@@ -88,26 +81,13 @@ export function parseCluster(
 /** Validates in two rounds: first all values, and if they are valid, all rules between them. */
 export function examine(
   input: unknown,
-  target: Target,
   definedIn: DefinedIn,
   localMembers?: KnownMembers,
 ): { cluster: Cluster | undefined; mistakes: PlacedMistake[] } {
   const { success, data } = definitionSchema.safeParse(input);
   if (!success) return { cluster: undefined, mistakes: schemaMistakes(definitionSchema, input) };
-  const mistakes = RULES.flatMap((rule) => [...rule(data, target, definedIn)]);
-  return { cluster: mistakes.length === 0 ? resolve(data, target, localMembers) : undefined, mistakes };
-}
-
-export const definedTarget = (text: string, file: string): Target | undefined =>
-  targetOf(readYaml(text, file).value);
-
-function targetOf(value: unknown): Target | undefined {
-  return TARGETS.find((known) => known === valueAt(value, ["target"]));
-}
-
-function resolveDefault(target: DefaultTarget, definition: unknown): Target {
-  if (target !== "remote-first") return target;
-  return (["aws", "ssh"] as const).find((key) => valueAt(definition, [key]) !== undefined) ?? "local";
+  const mistakes = RULES.flatMap((rule) => [...rule(data, definedIn)]);
+  return { cluster: mistakes.length === 0 ? resolve(data, localMembers) : undefined, mistakes };
 }
 
 function inFileOrder(mistakes: readonly Mistake[]): Mistake[] {

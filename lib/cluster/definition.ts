@@ -258,11 +258,10 @@ export const definitionSchema = keys({
     "a name of at most 32 lowercase letters, digits and hyphens, starting with a letter and not ending with a hyphen",
   ),
   /**
-   * Where the members run: `aws` (EC2), `ssh` (your own machines) or `local` (this machine). `--target` and the
-   * environment variable `CDKTF_ETCD_TARGET` take precedence.
-   * @default - `aws` for `cdktf`, `local` for the `cdktf-etcd` commands
+   * Where the members run: `aws` (EC2), `ssh` (your own machines) or `local` (this machine). A different target or name
+   * is a different cluster.
    */
-  target: oneOf(TARGETS).optional(),
+  target: oneOf(TARGETS),
   /**
    * Number of members (1 to 7), or a list of members. Three tolerate one failure, five tolerate two. An even number
    * tolerates no more than the odd number below it.

@@ -8,7 +8,6 @@ import {
   type Cluster,
   type EtcdConfig,
   type Member,
-  type Target,
   type Tls,
   type TlsFiles,
 } from "./cluster";
@@ -34,13 +33,9 @@ import { TRAITS } from "./traits";
 export type KnownMembers = (clusterName: string) => readonly MemberIndex[];
 
 /** Resolves names, addresses and defaults of a valid definition. */
-export function resolve(
-  definition: ParsedDefinition,
-  target: Target,
-  localMembers: KnownMembers = () => [],
-): Cluster {
-  const tls = resolveTls(definition, target);
-  const { etcd, learners, auth, postDeployCheck } = definition;
+export function resolve(definition: ParsedDefinition, localMembers: KnownMembers = () => []): Cluster {
+  const tls = resolveTls(definition);
+  const { target, etcd, learners, auth, postDeployCheck } = definition;
   const common = { name: definition.name, learners, tls, auth, postDeployCheck };
   const scheme = tls === undefined ? "http" : "https";
   if (target === "local") {
@@ -184,7 +179,7 @@ function resolveState(clusterName: string, region: string, state: NonNullable<Pa
 }
 
 /** Paths of certificates: managed by `cdktf-etcd pki`, or from the definition; undefined for plain HTTP. */
-function resolveTls({ name, tls }: ParsedDefinition, target: Target): Tls | undefined {
+function resolveTls({ name, target, tls }: ParsedDefinition): Tls | undefined {
   if (tls === false) return undefined;
   const { extraNames, lifetime, client, peer, operator } = tls ?? {};
   if (client && peer && operator) return { pkiFolder: undefined, client, peer, operator };

@@ -1,5 +1,5 @@
 /** The intended differences between the targets. Everything else is the same for all of them. */
-import type { Target } from "./cluster";
+import type { ClusterIdentity, Target } from "./cluster";
 
 export interface Traits {
   /** For messages: "cluster demo …". */
@@ -32,6 +32,8 @@ export interface Traits {
   readonly deploysWithoutKeys: boolean;
   /** Whether a project must install CDKTF to deploy. */
   readonly needsCdktf: boolean;
+  /** Whether a deploy creates resources that cost money. */
+  readonly isBilled: boolean;
 }
 
 export const TRAITS: Readonly<Record<Target, Traits>> = {
@@ -53,6 +55,7 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     hasBackupsPerMachine: false,
     deploysWithoutKeys: false,
     needsCdktf: false,
+    isBilled: false,
   },
   ssh: {
     location: "over SSH",
@@ -72,6 +75,7 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     hasBackupsPerMachine: true,
     deploysWithoutKeys: false,
     needsCdktf: false,
+    isBilled: false,
   },
   aws: {
     location: "on AWS",
@@ -95,5 +99,9 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     hasBackupsPerMachine: false,
     deploysWithoutKeys: true,
     needsCdktf: true,
+    isBilled: true,
   },
 };
+
+/** For messages: `shop on AWS`. */
+export const labelOf = ({ name, target }: ClusterIdentity): string => `${name} ${TRAITS[target].location}`;

@@ -8,7 +8,7 @@ import { quoteForShell } from "./messages";
 
 export const DEFAULT_DEFINITION_FILE = "cluster.yaml";
 
-const CLUSTER_OPTIONS = ["cluster", "stack", "target"] as const;
+const CLUSTER_OPTIONS = ["cluster", "stack"] as const;
 const LOGIN_OPTIONS = ["client", "cacert", "cert", "key", "user"] as const;
 const ALL_OPTIONS = ["endpoints", ...CLUSTER_OPTIONS, "outputsFile", "via", ...LOGIN_OPTIONS] as const;
 /** These commands also accept the options of a connection. Only `etcdctl` has `--client`. */
@@ -22,18 +22,24 @@ export const AS_OPERATOR: Selection = { client: undefined, cert: undefined, key:
 
 /** What advice needs to know about this run. */
 export interface RunContext extends Selection {
-  readonly hasTargetOption?: boolean;
-  /** `target` in the definition. */
-  readonly definedTarget?: string | undefined;
+  /** How the user's shell starts this CLI. @default "cdktf-etcd" */
+  readonly program?: string | undefined;
+  /** The cluster is known only from its outputs. The definition is missing, or is that of a different cluster. */
+  readonly lacksDefinition?: boolean;
+  /** Name the definition even if it is `cluster.yaml`, for a shell whose variables are not known. */
+  readonly isExplicit?: boolean;
   /** The last line after Ctrl-C. */
   afterInterruption?: string | undefined;
 }
 
+/** For commands in Terraform's state, which must be the same for `up` and for `cdktf`, and in every shell. */
+export const IN_ANY_SHELL: RunContext = { ...AS_OPERATOR, program: undefined, isExplicit: true };
+
 const selections = new AsyncLocalStorage<RunContext>();
 
 /** Runs a command of the CLI, or a public operation. */
-export function withSelection<T>(options: Selection, run: (context: RunContext) => T): T {
-  const context = { ...options, hasTargetOption: options.target !== undefined };
+export function withSelection<T>(options: RunContext, run: (context: RunContext) => T): T {
+  const context = { ...options };
   return selections.run(context, run, context);
 }
 
@@ -69,7 +75,7 @@ export function commandFor(words: string, instead: RunContext = {}): string {
   }
   const options = optionsOf(name, selection);
   // A project with its own stack has the package in node_modules, which is not in PATH.
-  const program = stack === undefined ? "cdktf-etcd" : "npx cdktf-etcd";
+  const program = stack === undefined ? quoteForShell(selection.program ?? "cdktf-etcd") : "npx cdktf-etcd";
   // Everything after etcdctl's subcommand is passed to etcdctl.
   return [program, name, ...(name === "etcdctl" ? [...options, ...rest] : [...rest, ...options])].join(" ");
 }
@@ -82,26 +88,31 @@ export function quotedCommand(words: string, instead: Selection = {}): string {
 }
 
 function optionsOf(command: string, selection: RunContext): string[] {
-  const { endpoints, cluster, stack, target, client, user } = selection;
-  // The variables become options, because they may be set for only one command.
-  const { CDKTF_ETCD_CLUSTER, CDKTF_ETCD_TARGET } = (endpoints ?? stack) === undefined ? process.env : {};
-  // Unlike other commands, `pki` does not default to the local cluster.
-  const implied = command === "pki" ? "local" : undefined;
-  const selected = target ?? (CDKTF_ETCD_TARGET || (selection.definedTarget ?? implied));
-  // Without --target, these variables would take precedence over the definition.
-  const hasVariable =
-    CDKTF_ETCD_TARGET || (CLIENT_COMMANDS.includes(command) && target && process.env["ETCDCTL_ENDPOINTS"]);
-  const isRedundant = selected === selection.definedTarget && !selection.hasTargetOption && !hasVariable;
+  const { client, user } = selection;
+  const isClient = CLIENT_COMMANDS.includes(command);
   const values: Selection = {
     ...selection,
-    cluster: cluster ?? (CDKTF_ETCD_CLUSTER === DEFAULT_DEFINITION_FILE ? undefined : CDKTF_ETCD_CLUSTER),
-    target: stack === undefined && !isRedundant ? selected : undefined,
+    cluster: clusterOption(isClient, selection),
     client: command === "etcdctl" ? client : undefined,
     // The password follows the colon.
     user: user?.split(":")[0],
   };
-  return (CLIENT_COMMANDS.includes(command) ? ALL_OPTIONS : CLUSTER_OPTIONS).flatMap((name) => {
+  return (isClient ? ALL_OPTIONS : CLUSTER_OPTIONS).flatMap((name) => {
     const value = values[name];
     return value ? [name === "outputsFile" ? "--outputs-file" : `--${name}`, quoteForShell(value)] : [];
   });
+}
+
+/** The value of `--cluster`; undefined if the command finds the same cluster without it. */
+function clusterOption(isClient: boolean, selection: RunContext): string | undefined {
+  const { endpoints, cluster, stack, outputsFile, lacksDefinition, isExplicit } = selection;
+  if ((endpoints ?? stack) !== undefined || (isClient && outputsFile !== undefined)) return cluster;
+  if (lacksDefinition) return "FILE";
+
+  // The variable becomes an option, because it may be set for only one command.
+  const { CDKTF_ETCD_CLUSTER, ETCDCTL_ENDPOINTS, ETCDCTL_DISCOVERY_SRV } = process.env;
+  const file = CDKTF_ETCD_CLUSTER || DEFAULT_DEFINITION_FILE;
+  const isOverridden = isClient && Boolean(ETCDCTL_ENDPOINTS || ETCDCTL_DISCOVERY_SRV);
+  const isNeeded = file !== DEFAULT_DEFINITION_FILE || isOverridden || isExplicit;
+  return cluster ?? (isNeeded ? file : undefined);
 }

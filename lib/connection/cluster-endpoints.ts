@@ -6,9 +6,9 @@ import type { Cluster, TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
-import { quotedCommand } from "../common/advice";
+import { addToSelection, quotedCommand } from "../common/advice";
 import { clientFiles, readTlsFiles } from "../project/credentials";
-import { clusterOn } from "../project/definition-file";
+import { definitionOf } from "../project/definition-file";
 import type { ClusterExpectation, TlsOptions } from "../verification";
 import { deployedOutputs } from "./deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
@@ -17,13 +17,15 @@ import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
 export async function fromDeploy(options: EndpointOptions): Promise<Omit<ResolvedEndpoints, "user">> {
   const outputs = await deployedOutputs(options);
   const { name, target, members, learners, release } = outputs;
+  const defined = await definitionOf(outputs, options);
+  addToSelection({ lacksDefinition: defined === undefined });
   const tls = readClusterTls(options, outputs);
-  const cluster = await clusterOn(target, options);
-  const defined = cluster?.name === name ? cluster : undefined;
+
   return {
     cluster: {
       expectation: {
         clusterName: name,
+        location: TRAITS[target].location,
         members: members.map(({ name, endpoint, peerUrl, aws }) => ({
           name,
           endpoint,
@@ -68,19 +70,18 @@ function certificateRemedies(
   client: TlsOptions | undefined,
 ): ClusterExpectation["certificateRemedies"] {
   if (tls?.pkiFolder === undefined) return undefined;
-  const onTarget = (words: string): string => quotedCommand(words, { target });
   const install = {
     local: ". Members use the new certificates without a restart.",
-    ssh: `, then ${onTarget("up")}.`,
-    aws: `, then ${onTarget("up")}. Members fetch the new certificates within two hours, or immediately with \`systemctl start etcd-sync\`.`,
+    ssh: `, then ${quotedCommand("up")}.`,
+    aws: `, then ${quotedCommand("up")}. Members fetch the new certificates within two hours, or immediately with \`systemctl start etcd-sync\`.`,
   }[target];
   return {
-    expired: `Run ${onTarget("pki renew")}${install}`,
-    "not-yet-valid": `Check the clock of this machine. If it is correct, run ${onTarget("pki renew --all")}${install}`,
-    "outdated-ca": `Check the clock of this machine. If the CA has expired, run ${onTarget("pki rotate-ca --allow-downtime")}.`,
+    expired: `Run ${quotedCommand("pki renew")}${install}`,
+    "not-yet-valid": `Check the clock of this machine. If it is correct, run ${quotedCommand("pki renew --all")}${install}`,
+    "outdated-ca": `Check the clock of this machine. If the CA has expired, run ${quotedCommand("pki rotate-ca --allow-downtime")}.`,
     client:
       client?.certFile?.startsWith(`${tls.pkiFolder}/`) === true
-        ? `Run ${onTarget("pki renew")}.`
+        ? `Run ${quotedCommand("pki renew")}.`
         : undefined,
   };
 }
@@ -88,10 +89,7 @@ function certificateRemedies(
 /** The certificates to connect with. Includes the CA for peers if we have it. */
 function readClusterTls(options: EndpointOptions, outputs: ClusterOutputs): TlsOptions | undefined {
   const { caFile, certFile, keyFile } = clientFiles(options, outputs) ?? {};
-  const tls = readTlsFiles(options, {
-    files: { cacert: caFile, cert: certFile, key: keyFile },
-    target: outputs.target,
-  });
+  const tls = readTlsFiles(options, { files: { cacert: caFile, cert: certFile, key: keyFile } });
   const { clientCa, peerCa } = pkiLayout(outputs);
   const hasPeerCa = outputs.tls?.caFile === clientCa.certFile && existsSync(peerCa.certFile);
   return tls && hasPeerCa ? { ...tls, peerCa: readFileSync(peerCa.certFile) } : tls;

@@ -69,7 +69,7 @@ export async function tunnelsIfNeeded(
   const owner = via === undefined ? undefined : TARGETS.find((target) => TRAITS[target].via === via);
   if (owner !== undefined && owner !== outputs?.target)
     throw new UsageError(`--via ${via} is only for clusters ${TRAITS[owner].location}`, {
-      remedy: `omit --via, or use --target ${owner}`,
+      remedy: "omit --via",
     });
   if (outputs === undefined) return undefined;
   const { route } = await deployedOn(outputs.target);

@@ -1,7 +1,7 @@
 import type { Advice } from "../certificates/files";
 import { commonNameOf, type TlsOptions } from "../client";
 import { OPERATOR } from "../cluster/pki-layout";
-import { AS_OPERATOR, commandFor, type Selection } from "../common/advice";
+import { AS_OPERATOR, commandFor } from "../common/advice";
 import { quoteForShell } from "../common/messages";
 import type { EndpointOptions } from "./endpoint-options";
 
@@ -34,10 +34,10 @@ export function explainDenied(options: EndpointOptions, { tls, user }: Client): 
 }
 
 /** Commands that need no password: the user root always exists, and a certificate with its name logs in as it. */
-export function grantRootToOperator(userExists = false, cluster: Selection = {}): string[] {
+export function grantRootToOperator(userExists = false): string[] {
   const etcdctl = commandFor("etcdctl", { ...AS_OPERATOR, client: "root" });
   return [
-    `${commandFor("pki issue", cluster)} --client root`,
+    `${commandFor("pki issue")} --client root`,
     ...(userExists ? [] : [`${etcdctl} user add ${OPERATOR} --no-password`]),
     `${etcdctl} user grant-role ${OPERATOR} root`,
   ];

@@ -106,15 +106,13 @@ function checkConflicts({ endpoints, outputsFile, via, client }: EndpointOptions
 
 /** Whether our own options or variables select a cluster. They take precedence over etcdctl's variables. */
 function selectsCluster(options: EndpointOptions): boolean {
-  const variables = ["CDKTF_ETCD_CLUSTER", "CDKTF_ETCD_TARGET", OUTPUTS_VARIABLE].map(
-    (name) => process.env[name],
-  );
+  const variables = ["CDKTF_ETCD_CLUSTER", OUTPUTS_VARIABLE].map((name) => process.env[name]);
   return hasClusterOption(options) || variables.some((value) => value !== undefined && value !== "");
 }
 
 function hasClusterOption(options: EndpointOptions): boolean {
-  const { cluster, stack, target, outputsFile, deployed, via, client } = options;
-  return [cluster, stack, target, outputsFile, deployed, via, client].some((value) => value !== undefined);
+  const { cluster, stack, outputsFile, deployed, via, client } = options;
+  return [cluster, stack, outputsFile, deployed, via, client].some((value) => value !== undefined);
 }
 
 /**
@@ -131,13 +129,7 @@ function reportIgnored(options: EndpointOptions, variables: EtcdctlVariables, ha
     ([name]) => variables[name] !== undefined && given[name] === undefined && (hasTls || name !== "user"),
   ).map(([, variable]) => variable);
   if (ignored.length === 0) return;
-  const selecting = ["CDKTF_ETCD_CLUSTER", "CDKTF_ETCD_TARGET"].filter(
-    (name) => (process.env[name] ?? "") !== "",
-  );
-  const reason =
-    selecting.length === 0
-      ? ""
-      : `, because ${joinAnd(selecting)} ${selecting.length === 1 ? "is" : "are"} set`;
+  const reason = process.env["CDKTF_ETCD_CLUSTER"] ? ", because CDKTF_ETCD_CLUSTER is set" : "";
   printNotice(`using the cluster in ${definitionFile(options)}${reason}; ignoring ${joinAnd(ignored)}`);
 }
 

@@ -6,7 +6,7 @@ import { S3BucketMetric } from "@cdktf/provider-aws/lib/s3-bucket-metric";
 import type { Construct } from "constructs";
 import { BACKUP_KEYS } from "../cluster/bucket";
 import type { AwsCluster } from "../cluster/cluster";
-import { commandFor } from "../common/advice";
+import { commandFor, IN_ANY_SHELL } from "../common/advice";
 import type { Account } from "./account";
 import type { Storage } from "./bucket";
 import type { MemberInstance } from "./member-instance";
@@ -28,7 +28,7 @@ const BACKUP_PERIOD_SECONDS = 300;
 
 /** It has no `--cluster`, because a different path to the definition must not change the alarms. */
 const verifyCommand = ({ stackOption }: AwsCluster): string =>
-  commandFor("verify", { cluster: "", stack: stackOption, target: "aws", definedTarget: undefined });
+  commandFor("verify", { ...IN_ANY_SHELL, cluster: "", stack: stackOption });
 
 interface AlarmsProps {
   readonly account: Account;

@@ -14,7 +14,6 @@ const PLAIN_WORD = /^[A-Za-z0-9@%+=:,./_-]+$/;
  * The command is plain text. It must not refer to values in Terraform's state: everyone who can change the state could
  * run shell commands.
  *
- * @param args arguments without spaces or quotes
  * @param input values for the command, by environment variable. They are written as JSON. @default {}
  */
 export function cliCommand(

@@ -107,7 +107,7 @@ function define(
 ): AwsCluster | undefined {
   const region = valueAt(aws, ["region"]) ?? providerRegion(scope, provider);
   const input = { ...definition, aws: isRecord(aws) ? { ...aws, region } : aws };
-  const { cluster, mistakes: found } = examine(input, "aws", "typescript");
+  const { cluster, mistakes: found } = examine({ ...input, target: "aws" }, "typescript");
   const indexes = Array.isArray(input.members) ? [...input.members.keys()] : [];
   const omitted = OMITTED_KEYS.flatMap((place) =>
     place.includes("[]") ? indexes.map((index) => place.replace("[]", `.${index}`)) : [place],

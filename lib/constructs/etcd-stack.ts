@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { stackId, stateFileName, type Cluster } from "../cluster/cluster";
 import { CLUSTER_OUTPUT, type ClusterOutputs } from "../cluster/outputs";
-import { commandFor } from "../common/advice";
+import { commandFor, IN_ANY_SHELL } from "../common/advice";
 import { authReminder, uncheckedWarning } from "../project/deploy-warnings";
 import { unescapedProjectFolder } from "./cli-command";
 
@@ -67,8 +67,7 @@ export function stackOption(scope: Construct): string | undefined {
 }
 
 /** The command that changes the members of a cluster in this scope. */
-export const rollCommand = (scope: Construct): string =>
-  commandFor("roll", { stack: stackOption(scope), target: "aws", definedTarget: undefined });
+export const rollCommand = (scope: Construct): string => commandFor("roll", { stack: stackOption(scope) });
 
 /** @param write gets the stack's folder */
 export function afterSynthesis(stack: TerraformStack, write: (folder: string) => void): void {
@@ -87,7 +86,7 @@ export function afterSynthesis(stack: TerraformStack, write: (folder: string) =>
  * @returns the one that the commands read
  */
 export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterOutputs): TerraformOutput {
-  const { name, target, members, aws } = outputs;
+  const { name, members, aws } = outputs;
   const output = new TerraformOutput(scope, CLUSTER_OUTPUT, {
     // With a plain object, CDKTF 0.21 calls `util.isArray`, for which Node 24 prints a deprecation warning.
     value: Lazy.anyValue({ produce: () => outputs }),
@@ -103,8 +102,7 @@ export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterO
       .filter(({ node }) => node.id === CLUSTER_OUTPUT);
     const folder = stackOption(scope);
     const stack = folder && all.length > 1 ? `${name}=${folder}` : folder;
-    // The output must be the same for `up` and for `cdktf`, so it always has the target.
-    return commandFor(words, { stack, target, definedTarget: undefined });
+    return commandFor(words, { ...IN_ANY_SHELL, stack });
   };
   new TerraformOutput(scope, "etcd_verify", {
     value: Lazy.stringValue({ produce: () => command("verify") }),
@@ -112,7 +110,7 @@ export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterO
   if (cluster.postDeployCheck) return output;
   const { auth } = cluster;
   const produce = (): string =>
-    uncheckedWarning(name) + (auth === undefined ? "" : `; ${authReminder(auth, command("roll"))}`);
+    uncheckedWarning(cluster) + (auth === undefined ? "" : `; ${authReminder(auth, command("roll"))}`);
   new TerraformOutput(scope, "etcd_warning", { value: Lazy.stringValue({ produce }) });
   return output;
 }

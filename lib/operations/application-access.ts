@@ -12,7 +12,7 @@ import { deployedOutputs } from "../connection/deployed";
 import type { EndpointOptions } from "../connection/endpoint-options";
 import { clientLeaf } from "../pki/inventory";
 import type { LeafPlan } from "../pki/plan";
-import { clusterOn } from "../project/definition-file";
+import { definitionOf } from "../project/definition-file";
 import { listMembers } from "../verification/probes/member-status";
 import { usersWithPassword } from "./authentication";
 import { listPermissions, passwordCommands, passwordFileOf, prefixOf } from "./grant";
@@ -38,8 +38,8 @@ export async function applicationConfiguration(
   const isPatroni = application === "patroni";
   const deployed = await deployedOutputs(given);
   const options = { ...given, deployed };
-  const { target, tls } = deployed;
-  const cluster = await clusterOn(target, given);
+  const { tls } = deployed;
+  const cluster = await definitionOf(deployed, given);
   if (isPatroni && !(cluster?.etcd.settings.enableGrpcGateway ?? tls !== undefined))
     printWarning({
       message: "Patroni needs etcd's HTTP gateway, which is off",
@@ -65,7 +65,7 @@ export async function applicationConfiguration(
   const found = await readUser(
     user,
     isPatroni,
-    { cluster: given.cluster, stack: given.stack, target, deployed },
+    { cluster: given.cluster, stack: given.stack, deployed },
     signal,
   );
   const hasAuth = found?.isAuthEnabled === true || cluster?.auth === true;
@@ -76,9 +76,7 @@ export async function applicationConfiguration(
   if (mustIssue)
     missing.unshift({
       what: needsPassword ? "a certificate without a common name" : "a certificate",
-      commands: [
-        `${commandFor("pki issue", { target })} --client ${client}${needsPassword ? " --no-common-name" : ""}`,
-      ],
+      commands: [`${commandFor("pki issue")} --client ${client}${needsPassword ? " --no-common-name" : ""}`],
     });
   const message = `${client} needs ${joinAnd(missing.map(({ what }) => what))}`;
   const remedy = ["run:", ...missing.flatMap(({ commands }) => commands)].join(mustIssue ? "\n  " : "\n    ");

@@ -3,7 +3,7 @@ import { untilAborted } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { TRAITS } from "../cluster/traits";
 import type { ConnectionOptions } from "../connection/connect";
-import { clusterOn } from "../project/definition-file";
+import { definitionOf } from "../project/definition-file";
 import { deployedOn, targetOf } from "../targets";
 import type { VerifyOptions } from "../verification";
 
@@ -24,8 +24,8 @@ export function backupsToVerify(
     if (folder !== undefined && !existsSync(folder))
       return { location: folder, isHourly: false, problems: [] };
     const { reportBackups } = await import("../backups/report.js");
-    const cluster = await clusterOn(target, options);
-    if (cluster?.name !== name || cluster.etcd.backup === undefined) return undefined;
+    const cluster = await definitionOf(deployed, options);
+    if (cluster?.etcd.backup === undefined) return undefined;
     const signal = AbortSignal.any([interruption, AbortSignal.timeout(TIMEOUT_MS)]);
     const io = { signal, onLine: () => undefined, ask: () => Promise.resolve() };
     const open = { deployed, timeoutMs: TIMEOUT_MS };

@@ -15,7 +15,7 @@ import { requireAllMembers } from "../changes/unreachable";
 import { commonNameOf, type ClusterClient } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
-import { TRAITS } from "../cluster/traits";
+import { labelOf, TRAITS } from "../cluster/traits";
 import { commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { withHeartbeat, type StepProgress } from "../common/heartbeat";
@@ -24,7 +24,7 @@ import { flushLargeFile } from "../common/replace-file";
 import { clientUrls, withEndpoints, withMembers, type ConnectionOptions } from "../connection/connect";
 import { grantRootToOperator } from "../connection/denied";
 import { ensureCertificates } from "../project/certificates";
-import { loadCluster } from "../project/definition-file";
+import { explicitDefinition, loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { Deployment, OpenOptions } from "../targets/target";
@@ -38,7 +38,7 @@ import { DEFAULT_WAIT_MS, verifyCluster } from "./verify";
 
 export interface BackupOptions extends Pick<
   ConnectionOptions,
-  "cluster" | "stack" | "target" | "user" | "via" | "cert" | "key" | "callTimeout"
+  "cluster" | "stack" | "user" | "via" | "cert" | "key" | "callTimeout"
 > {
   /** Name of a backup. @default - the latest one */
   readonly name?: string | undefined;
@@ -86,20 +86,11 @@ async function withStore<T>(
     .catch(explainAccess);
 }
 
-/** Without the target, the members could be those of ETCDCTL_ENDPOINTS or of a different deployment. */
-const connectionTo = (
-  { target }: Cluster,
-  { cluster, stack, user, via, cert, key, callTimeout }: BackupOptions,
-): ConnectionOptions => ({
-  cluster,
-  stack,
-  target,
-  user,
-  via,
-  cert,
-  key,
-  callTimeout,
-});
+/** The members must be those of the cluster that owns the backups, and never those of ETCDCTL_ENDPOINTS. */
+function connectionTo(options: BackupOptions): ConnectionOptions {
+  const { user, via, cert, key, callTimeout } = options;
+  return { ...explicitDefinition(options), user, via, cert, key, callTimeout };
+}
 
 function withContext<T>(
   cluster: Cluster,
@@ -113,7 +104,7 @@ function withContext<T>(
       onStep?.("looking for etcd and etcdutl");
       const tools = await (await targetOf(cluster)).findTools(signal, options.withoutPackage);
       const withClient: BackupContext["withClient"] = (work) =>
-        withMembers(connectionTo(cluster, options), signal, work);
+        withMembers(connectionTo(options), signal, work);
 
       onStep?.("waiting for the cluster");
       return use({ store, folder, signal, onLine, onStep, tools, withClient });
@@ -121,7 +112,7 @@ function withContext<T>(
   );
 }
 
-function operatorOf({ tls, target }: Cluster, options: BackupOptions): Operator {
+function operatorOf({ tls }: Cluster, options: BackupOptions): Operator {
   const { user, cert } = options;
   const login = user ?? (tls === undefined ? process.env["ETCDCTL_USER"] || undefined : undefined);
   const file = cert ?? tls?.operator.certFile ?? "";
@@ -129,8 +120,7 @@ function operatorOf({ tls, target }: Cluster, options: BackupOptions): Operator 
   return {
     name: login?.split(":")[0] ?? commonName,
     hasPassword: login !== undefined,
-    grantRoot: (users) =>
-      tls?.pkiFolder === undefined ? [] : grantRootToOperator(users.includes(OPERATOR), { target }),
+    grantRoot: (users) => (tls?.pkiFolder === undefined ? [] : grantRootToOperator(users.includes(OPERATOR))),
   };
 }
 
@@ -240,7 +230,7 @@ export async function drillBackup(
   io: Io,
 ): Promise<{ time: string; revision: number; keys: number }> {
   const selection = selectionOf(options);
-  const cluster = await loadCluster(options, "local");
+  const cluster = await loadCluster(options);
   return withStore(cluster, options, io, (store) =>
     withContext(cluster, store, options, io, async (context) => {
       const selected = await selectBackup(store, selection);
@@ -274,12 +264,12 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
     context.onStep?.();
     io.onLine("verifying the cluster; if this fails or is interrupted, do not restore again");
     // New machines may not be able to copy their backups yet.
-    const checks = { ...connectionTo(cluster, options), skip: ["snapshot-age"], waitMs: DEFAULT_WAIT_MS };
+    const checks = { ...connectionTo(options), skip: ["snapshot-age"], waitMs: DEFAULT_WAIT_MS };
     const verification = await verifyCluster(checks, io);
     const { results = [] } = verification.report.checks.find(({ id }) => id === "authentication") ?? {};
     const denied = results.find(({ lasting }) => lasting);
     if (denied === undefined) return { ...record, nextSteps, verification };
-    io.onLine(`warning: cluster ${cluster.name} is not verified: ${denied.reason}`);
+    io.onLine(`warning: cluster ${labelOf(cluster)} is not verified: ${denied.reason}`);
     return { ...record, nextSteps };
   });
 }
@@ -309,10 +299,10 @@ async function withRestore<T>(
     startOver,
   };
   const dryRun = mode === "read";
-  const cluster = await loadCluster(options, "local");
+  const cluster = await loadCluster(options);
   const open = backupOpenOptions(cluster, options, io);
   const leader = (): Promise<string | undefined> =>
-    withEndpoints(connectionTo(cluster, options), io.signal, (connection) =>
+    withEndpoints(connectionTo(options), io.signal, (connection) =>
       findLeader(clientUrls(connection), connection),
     ).catch(() => undefined);
   const run = async (deployment: Deployment, onChange: OnChange, io: Io): Promise<T> => {
@@ -332,7 +322,7 @@ async function withRestore<T>(
         isTimeoutGiven: open.isTimeoutGiven,
         operator: () => operatorOf(cluster, options),
         users: restoredUsers(cluster, context),
-        confirm: () => io.ask("To continue, type the cluster's name:", cluster.name),
+        confirm: () => io.ask(`To restore ${labelOf(cluster)}, type the cluster's name:`, cluster.name),
       }),
     );
   };

@@ -25,16 +25,15 @@ const DEFAULT_TIMEOUT_MS = 60_000;
 export function defrag(options: DefragOptions, io: Io): Promise<DefragmentedMember[]> {
   const { timeoutMs } = timeoutOf(options, DEFAULT_TIMEOUT_MS);
   return withMembers(options, io.signal, async (client, connection, deployed) => {
-    const run = (target = deployed?.target) => {
-      const allowDowntime = options.allowDowntime === true || (target !== undefined && !TRAITS[target].asks);
-      return defragment(client, connection, { ...io, timeoutMs, allowDowntime });
-    };
-    if (connection.expectation === undefined) return run();
+    const allowDowntime =
+      options.allowDowntime === true || (deployed !== undefined && !TRAITS[deployed.target].asks);
+    const run = () => defragment(client, connection, { ...io, timeoutMs, allowDowntime });
+    if (deployed === undefined) return run();
+
     const open = { ...options, user: connection.user, timeoutMs, deployed };
-    const { withLock } = deployed === undefined ? {} : await deployedOn(deployed.target);
-    if (deployed !== undefined && withLock !== undefined) return withLock(deployed, open, io, () => run());
+    const { withLock } = await deployedOn(deployed.target);
+    if (withLock !== undefined) return withLock(deployed, open, io, run);
     if (options.outputsFile !== undefined) return run();
-    const cluster = await loadCluster({ ...options, target: deployed?.target ?? options.target });
-    return (await targetOf(cluster)).open("change", open, io, () => run(cluster.target));
+    return (await targetOf(await loadCluster(options))).open("change", open, io, run);
   });
 }

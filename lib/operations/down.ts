@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import type { Cluster } from "../cluster/cluster";
-import { TRAITS } from "../cluster/traits";
-import { alsoDeployedOn } from "../connection/deployed";
+import { labelOf, TRAITS } from "../cluster/traits";
 import { loadCluster } from "../project/definition-file";
-import { APPLY_QUESTION, type Io } from "../project/io";
+import { applyQuestion, type Io } from "../project/io";
+import { otherClustersHint } from "../project/not-deployed";
 import { targetOf } from "../targets";
 import type { DeploymentTarget } from "../targets/target";
 import type { PlannedChange } from "../terraform/json-output";
@@ -39,11 +39,11 @@ export async function down(options: DownOptions, io: Io): Promise<DownResult> {
     target.open("change", open, io, async (deployment) => {
       const teardown = await deployment.teardown({ deleteData, deleteBackups });
       const { isDeployed, notes, resources, summary } = teardown;
-      if (!isDeployed) await reportNotDeployed(cluster, target, options, io);
+      if (!isDeployed) notDeployedLines(cluster, target).forEach((line) => onLine(line));
       notes.forEach((line) => onLine(line));
       if (resources.length > 0) io.onResources?.(resources);
       summary.forEach((line) => onLine(line));
-      if (traits.asks && summary.length + resources.length > 0) await io.ask(APPLY_QUESTION);
+      if (traits.asks && summary.length + resources.length > 0) await io.ask(applyQuestion(cluster));
       onChange("cluster");
       signal.throwIfAborted();
       await teardown.run();
@@ -55,16 +55,7 @@ export async function down(options: DownOptions, io: Io): Promise<DownResult> {
   return result;
 }
 
-async function reportNotDeployed(
-  cluster: Cluster,
-  { state }: DeploymentTarget,
-  options: DownOptions,
-  { onLine }: Io,
-): Promise<void> {
+function notDeployedLines(cluster: Cluster, { state }: DeploymentTarget): string[] {
   const reason = state.isRemote ? "" : ` (no ${state.name})`;
-  onLine(`cluster ${cluster.name} is not deployed ${TRAITS[cluster.target].location}${reason}`);
-  for (const other of await alsoDeployedOn(cluster, options))
-    onLine(
-      `it ${other.state.isRemote ? "may be" : "is"} deployed to the target ${other.target} (${other.state.name}); to destroy it there, use --target ${other.target}`,
-    );
+  return [`cluster ${labelOf(cluster)} is not deployed${reason}`, ...otherClustersHint(cluster)];
 }

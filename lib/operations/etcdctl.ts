@@ -142,7 +142,7 @@ async function releaseOf(
 ): Promise<ResolveEtcdOptions> {
   const isMissing = (options.cluster ?? options.stack) === undefined && !existsSync(definitionFile(options));
   if (options.outputsFile !== undefined || isMissing) return { release: outputs?.release };
-  const cluster = await loadCluster({ ...options, target: outputs?.target ?? options.target });
+  const cluster = await loadCluster(options);
   const { release, sha256, downloadBaseUrl } = cluster.etcd;
   const { installedEtcd } = await deployedOn(cluster.target);
   return { release, sha256, downloadBaseUrl, hasDefinition: true, ...installedEtcd(cluster) };

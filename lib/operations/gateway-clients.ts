@@ -12,6 +12,7 @@ import { issueLeaves, type PkiWriteOptions } from "../pki/issue";
 import { clientPlan, planPki } from "../pki/plan";
 import type { DefinitionOptions } from "../project/definition-file";
 import type { Io } from "../project/io";
+import { notDeployedError } from "../project/not-deployed";
 import { targetOf } from "../targets";
 import { verify } from "../verification";
 import { gatewayAccess } from "../verification/checks/gateway";
@@ -31,22 +32,21 @@ export async function issueWithoutCommonName(
   checkClientNames(names);
   if (names.includes(OPERATOR) || names.includes(ROOT))
     throw new UsageError(`${OPERATOR} and ${ROOT} log in with the common name of their certificates`);
-  if ((await (await targetOf(cluster)).state.readOutput()) === undefined)
-    throw refusal(`cluster ${cluster.name} is not deployed`);
+  const { state } = await targetOf(cluster);
+  if ((await state.readOutput()) === undefined)
+    throw notDeployedError(cluster, state.name, "--no-common-name has to check the running members");
   const unsafe = await unconfirmedMembers(cluster, options, io);
-  if (unsafe.length > 0) throw refusal(`gateway certificate not confirmed for ${joinAnd(unsafe)}`);
+  if (unsafe.length > 0)
+    throw new ExternalError(
+      `gateway certificate not confirmed for ${joinAnd(unsafe)}; --no-common-name is safe only if each member's HTTP gateway has its own certificate`,
+      { remedy: `run ${quotedCommand("up")} with etcd 3.5 or newer, then this command again` },
+    );
   await issueLeaves(
     pki,
     [...new Set(names)].map((name) => clientPlan(pki.layout, name, false)),
     io,
   );
 }
-
-const refusal = (reason: string): ExternalError =>
-  new ExternalError(
-    `${reason}; --no-common-name is safe only if each member's HTTP gateway has its own certificate`,
-    { remedy: `run ${quotedCommand("up")} with etcd 3.5 or newer, then this command again` },
-  );
 
 async function unconfirmedMembers(cluster: Cluster, options: DefinitionOptions, io: Io): Promise<string[]> {
   const { verdict, checks } = await withEndpoints(options, io.signal, (connection) =>

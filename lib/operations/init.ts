@@ -2,14 +2,14 @@ import { randomUUID } from "node:crypto";
 import { existsSync, lstatSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { stringify } from "yaml";
-import { DEFAULT_TARGET, TARGETS, type Target } from "../cluster/cluster";
+import { TARGETS, type Target } from "../cluster/cluster";
 import { examine } from "../cluster/define";
 import { TRAITS } from "../cluster/traits";
 import { DEFAULT_DEFINITION_FILE } from "../common/advice";
 import { orUndefined, UsageError } from "../common/errors";
 import { explainSystemError, quoteForShell } from "../common/messages";
 import { packageManifest, packageRoot } from "../common/package-root";
-import { definitionFile, selectedTarget, type DefinitionOptions } from "../project/definition-file";
+import { definitionFile } from "../project/definition-file";
 import { renderTemplate } from "../rendering/template";
 
 const IGNORED = [
@@ -24,7 +24,6 @@ const IGNORED = [
 const NODE_PTY = "@cdktf/node-pty-prebuilt-multiarch";
 
 export interface NewProject {
-  readonly target: Target;
   readonly written: readonly string[];
   /** Lines that an existing .gitignore lacks. */
   readonly notIgnored: readonly string[];
@@ -39,8 +38,7 @@ export interface NewProject {
  *
  * @throws {UsageError} before it writes, if the name is invalid, or the folder has a different definition or app
  */
-export function init(name: string, options: DefinitionOptions): NewProject {
-  const target = selectedTarget(options) ?? DEFAULT_TARGET;
+export function init(name: string, target: Target): NewProject {
   checkName(name);
   const { needsCdktf } = TRAITS[target];
   const installed = orUndefined(() => findModules("."));
@@ -60,9 +58,8 @@ export function init(name: string, options: DefinitionOptions): NewProject {
     // Without this file, npm would change the project of a parent folder.
     if (installed === undefined) files.set("package.json", '{ "private": true }\n');
   }
-  // The variables would make the next commands act on a different cluster.
-  if (definitionFile({}) !== DEFAULT_DEFINITION_FILE || (selectedTarget({}) ?? target) !== target)
-    setup.unshift("unset CDKTF_ETCD_CLUSTER CDKTF_ETCD_TARGET");
+  // The variable would make the next commands act on a different cluster.
+  if (definitionFile({}) !== DEFAULT_DEFINITION_FILE) setup.unshift("unset CDKTF_ETCD_CLUSTER");
   const missing = [...files].filter(([file]) => !exists(file));
   try {
     for (const [file, text] of missing) writeFileSync(file, text, { flag: "wx" });
@@ -71,11 +68,11 @@ export function init(name: string, options: DefinitionOptions): NewProject {
   }
   const ignored = textOf(".gitignore").split(/\r?\n/);
   const notIgnored = IGNORED.filter((line) => !ignored.includes(line));
-  return { target, written: missing.map(([file]) => file), notIgnored, modules, setup };
+  return { written: missing.map(([file]) => file), notIgnored, modules, setup };
 }
 
 function checkName(name: string): void {
-  const [mistake] = examine({ name }, "local", "yaml").mistakes;
+  const [mistake] = examine({ name, target: "local" }, "yaml").mistakes;
   if (mistake !== undefined)
     throw new UsageError(`the argument ${mistake.message}`, { remedy: mistake.remedy });
   if (TARGETS.some((target) => target === name))

@@ -19,7 +19,6 @@ import { authoritiesOf, listCertificates } from "../pki/inventory";
 import { reissue } from "../pki/issue";
 import { planPki } from "../pki/plan";
 import { rotationOf } from "../pki/rotation-state";
-import { checkOtherCertificates } from "../project/certificates";
 import { loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { targetOf } from "../targets";
@@ -69,11 +68,9 @@ const HEALTH_TIMEOUT_MS = 60_000;
  * @throws {ExternalError} before any task, if the cluster is not deployed, is locked, or has an unfinished restore
  */
 export async function maintain(given: MaintainOptions, io: MaintainIo): Promise<MaintenanceTask[]> {
-  const deployed = await deployedOutputs(given);
-  // With a target, the connections ignore ETCDCTL_ENDPOINTS.
-  const options = { ...given, deployed, target: deployed.target };
-  const cluster = await loadCluster(options, deployed.target);
-  await checkOtherCertificates(cluster, given, io.onLine);
+  const cluster = await loadCluster(given);
+  // With the outputs, the connections ignore ETCDCTL_ENDPOINTS.
+  const options = { ...given, deployed: await deployedOutputs(given) };
   const tasks: MaintenanceTask[] = [];
   const run = async (task: MaintenanceTask["task"], work: () => Promise<Result>): Promise<void> => {
     const result = await work().catch((error: unknown) => failure(error, io));

@@ -1,9 +1,9 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { DEFAULT_TARGET, failureTolerance, type Cluster } from "../cluster/cluster";
+import { failureTolerance, type Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
-import { commandFor } from "../common/advice";
+import { commandFor, quotedCommand } from "../common/advice";
 import { allOf, UsageError } from "../common/errors";
 import { explainSystemError, quote } from "../common/messages";
 import { replaceFile } from "../common/replace-file";
@@ -38,9 +38,7 @@ export async function writeMonitoring(options: MonitoringOptions): Promise<Monit
     nodeExporter: () => parseAddress(options.nodeExporter),
     runbookUrl: () => parseUrl(options.runbookUrl ?? pathToFileURL(join(folder, RUNBOOK_FILE)).href),
   });
-  const defined = await loadCluster(options, DEFAULT_TARGET);
-  const selection = defined.target === DEFAULT_TARGET ? {} : { target: defined.target };
-  const cluster = monitored(defined, commandFor("up", selection));
+  const cluster = monitored(await loadCluster(options));
   const files = monitoringFiles(cluster, nodeExporter, runbookUrl).map((file) => ({
     ...file,
     path: join(folder, file.name),
@@ -51,16 +49,16 @@ export async function writeMonitoring(options: MonitoringOptions): Promise<Monit
   } catch (error) {
     throw explainSystemError(`cannot write to ${folder}`, error);
   }
-  return { cluster, files, verifyCommand: commandFor("verify", selection) };
+  return { cluster, files, verifyCommand: commandFor("verify") };
 }
 
-function monitored(cluster: Cluster, up: string): MonitoredCluster {
+function monitored(cluster: Cluster): MonitoredCluster {
   const { name, target, etcd } = cluster;
   const members = cluster.members.map((member) => {
     if (member.metricsUrl !== undefined)
       return { name: member.name, address: member.metricsUrl.replace("http://", "") };
     throw new UsageError(`cluster ${name} has no port for metrics`, {
-      remedy: `set etcd.metricsPort to 2381 in the definition, run \`${up}\`, then this command again`,
+      remedy: `set etcd.metricsPort to 2381 in the definition, run ${quotedCommand("up")}, then this command again`,
     });
   });
   const { hasHourlyBackups, stepTimeoutMs } = TRAITS[target];

@@ -1,5 +1,5 @@
 import { DEFAULT_RELEASE } from "../cluster/etcd-release";
-import { DefinitionError, UsageError } from "../common/errors";
+import { UsageError } from "../common/errors";
 import { printNotice } from "../common/print";
 import { loadCluster, type DefinitionOptions } from "../project/definition-file";
 import { targetOf } from "../targets";
@@ -16,12 +16,7 @@ export interface RenderOptions extends DefinitionOptions {
  */
 export async function renderMember(name: string, options: RenderOptions): Promise<string> {
   const { file } = options;
-  const cluster = await loadCluster(options, "aws").catch((error: unknown) => {
-    // Without the section `aws`, the definition is only for local clusters.
-    const isLocal = error instanceof DefinitionError && error.mistakes.some(({ path }) => path === "aws");
-    if (isLocal) return loadCluster(options, "local");
-    throw error;
-  });
+  const cluster = await loadCluster(options);
   const names = cluster.members.map((member) => member.name);
   if (!names.includes(name))
     throw new UsageError(`member "${name}" not found; members are ${names.join(", ")}`);

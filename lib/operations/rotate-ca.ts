@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { downtimeError } from "../changes/guards";
 import { requireAllMembers } from "../changes/unreachable";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
-import { TRAITS } from "../cluster/traits";
+import { labelOf, TRAITS } from "../cluster/traits";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { planPki, type Pki } from "../pki/plan";
@@ -11,6 +11,7 @@ import { endRotation, hasExpiredCa, nextStep, rotateCas } from "../pki/rotate";
 import { rotationOf, type Rotation } from "../pki/rotation-state";
 import { loadForPki } from "../project/certificates";
 import type { Io } from "../project/io";
+import { notDeployedError } from "../project/not-deployed";
 import { targetOf } from "../targets";
 import type { ChangeContext } from "./phases/phase";
 import { change, planChange } from "./sequence";
@@ -26,9 +27,8 @@ export interface RotationResult {
 }
 
 /** Writes and deploys the next step of a CA rotation, or finishes the present one. */
-export async function rotateCa(given: UpOptions, io: UpIo): Promise<RotationResult> {
-  const cluster = await loadForPki(given, io.onLine);
-  const options = { ...given, target: cluster.target };
+export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationResult> {
+  const cluster = await loadForPki(options, io.onLine);
   const pki = planPki(cluster);
   const isExpired = hasExpiredCa(pki);
   await requireDeployed(cluster, isExpired ? pki.layout.folder : undefined);
@@ -85,7 +85,7 @@ async function rotate(
   const step = isUnfinished ? rotation.step : isExpired ? 3 : nextStep(rotation);
   const again = `run ${quotedCommand(rotateCommand(options.allowDowntime))} again`;
   const isAtOnce = isExpired || (isUnfinished && hasSkippedSteps(rotation, pki));
-  const { title, question, next } = stepTexts(pki, again)[isAtOnce ? "expired" : step];
+  const { title, question, next } = stepTexts(pki, labelOf(cluster), again)[isAtOnce ? "expired" : step];
   onLine(`${isUnfinished ? "continuing " : ""}step ${step} of 3: ${title}`);
   if (!isUnfinished) await ask(question);
   onChange("certificates");
@@ -117,26 +117,26 @@ function hasSkippedSteps({ step, newCas }: Rotation, { layout: { previousCasFile
 const rotateCommand = (allowDowntime = false): string =>
   `pki rotate-ca${allowDowntime ? " --allow-downtime" : ""}`;
 
-function stepTexts({ clusterName, layout: { folder, clientCa } }: Pki, again: string) {
+function stepTexts({ layout: { folder, clientCa } }: Pki, label: string, again: string) {
   return {
     1: {
       title: "create new CAs, and trust both the old and the new ones",
-      question: `Start replacing the CAs of ${clusterName}?`,
+      question: `Start replacing the CAs of ${label}?`,
       next: `back up ${folder}, give all applications the new ${clientCa.certFile}, then ${again}`,
     },
     2: {
       title: "issue all certificates with the new CAs",
-      question: `Do all applications use the new ${clientCa.certFile}?`,
+      question: `Do all applications of ${label} use the new ${clientCa.certFile}?`,
       next: `back up ${folder}, give all applications their new certificates and keys from ${folder}/clients, then ${again}`,
     },
     3: {
       title: "remove the old CAs",
-      question: "Members will reject the old certificates. Do all clients use new ones?",
+      question: `The members of ${label} will reject the old certificates. Do all clients use new ones?`,
       next: `back up ${folder}, and give all applications ${clientCa.certFile}, which no longer contains the old CA`,
     },
     expired: {
       title: "replace the CAs and all certificates at once, because a CA has expired",
-      question: "All members will restart at once, and all clients will need new certificates. Continue?",
+      question: `All members of ${label} will restart at once, and all clients will need new certificates. Continue?`,
       next: `back up ${folder}, and give all applications ${clientCa.certFile} and their new certificates and keys from ${folder}/clients`,
     },
   };
@@ -144,9 +144,7 @@ function stepTexts({ clusterName, layout: { folder, clientCa } }: Pki, again: st
 
 async function requireDeployed(cluster: Cluster, expiredFolder?: string): Promise<void> {
   const { state } = await targetOf(cluster);
-  const moveFirst = expiredFolder === undefined ? "" : `, after you have moved ${expiredFolder} away`;
-  if ((await state.readOutput()) === undefined)
-    throw new UsageError(`cluster ${cluster.name} is not deployed (no ${state.name})`, {
-      remedy: `select its target with --target, or run ${quotedCommand("up")} first${moveFirst}`,
-    });
+  const moveFirst =
+    expiredFolder === undefined ? [] : [`a CA has expired, so move ${expiredFolder} away before you deploy`];
+  if ((await state.readOutput()) === undefined) throw notDeployedError(cluster, state.name, ...moveFirst);
 }

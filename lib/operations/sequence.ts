@@ -2,7 +2,7 @@
 import { refuseDuringRestore } from "../backups/restore";
 import { inspectData, type DataFindings } from "../changes/data-guard";
 import { requireReachable } from "../changes/unreachable";
-import { APPLY_QUESTION } from "../project/io";
+import { applyQuestion } from "../project/io";
 import { afterFirstDeploy, afterMove } from "./next-steps";
 import { authentication } from "./phases/authentication";
 import { backupFirst } from "./phases/backup-first";
@@ -51,7 +51,7 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
     requireReachable(plan.survey.situation, options.allowDowntime);
     return { ...plan.changes, nextSteps: [] };
   }
-  if (needsConsent(plan, cluster)) await io.ask(APPLY_QUESTION);
+  if (needsConsent(plan, cluster)) await io.ask(applyQuestion(cluster));
   plan = await withComparedData(plan, context);
   // From here on, an error no longer ends with "nothing was changed".
   onChange("cluster");
@@ -96,7 +96,7 @@ async function withComparedData(plan: ChangePlan, context: ChangeContext): Promi
   io.onLine("found corrupt data, so the plan has changed");
   const repair = await planChange(context, findings);
   showPlan(repair, options, io);
-  if (needsConsent(repair, cluster)) await io.ask(APPLY_QUESTION);
+  if (needsConsent(repair, cluster)) await io.ask(applyQuestion(cluster));
   return { ...repair, changes: { ...repair.changes, certificates: plan.changes.certificates } };
 }
 

@@ -3,7 +3,7 @@ import { isCorrupt } from "../changes/compare";
 import { votersOf } from "../changes/situation";
 import { timeLimitMs } from "../changes/time-limit";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
-import { TRAITS } from "../cluster/traits";
+import { labelOf, TRAITS } from "../cluster/traits";
 import { commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { counted } from "../common/messages";
@@ -52,7 +52,7 @@ export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
     throw new UsageError("`up` does not deploy your own stack", {
       remedy: `run ${quotedCommand(options.dryRun === true ? "up --dry-run" : "up")}`,
     });
-  return deploy(await loadCluster(options, "local"), { command: "up", restart: [] }, options, io);
+  return deploy(await loadCluster(options), { command: "up", restart: [] }, options, io);
 }
 
 /**
@@ -61,16 +61,17 @@ export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
  * @throws {UsageError} if a member does not exist, or other changes have to be deployed first
  */
 export async function roll({ members = [], ...options }: RollOptions, io: UpIo): Promise<UpResult> {
-  const cluster = await loadCluster(options, "local");
+  const cluster = await loadCluster(options);
   const finishesDeploy = TRAITS[cluster.target].rollFinishesDeploy || cluster.auth !== undefined;
   if (selectMembers(cluster, members).length === 0 && !finishesDeploy)
     throw new UsageError("name the members to restart, or use --all");
   return deploy(cluster, { command: "roll", restart: members }, options, io);
 }
 
-function headline({ name, target, members: { length } }: Cluster): string {
+function headline(cluster: Cluster): string {
+  const { length } = cluster.members;
   const size = `${counted(length, "member")}, tolerates ${counted(failureTolerance(length), "failure")}`;
-  return `cluster ${name} ${TRAITS[target].location}: ${size}`;
+  return `cluster ${labelOf(cluster)}: ${size}`;
 }
 
 async function deploy(
@@ -84,10 +85,10 @@ async function deploy(
   // Only the check waits for the last member of a roll, and compares the data of members that have started together.
   if (cluster.postDeployCheck || dryRun || request.command === "roll" || result.hasChangedMembers === true)
     return { ...result, verification: await verifyChanges(result, options, io) };
-  io.onLine(uncheckedWarning(cluster.name));
+  io.onLine(uncheckedWarning(cluster));
   if (cluster.auth === undefined || result.isAuthPending !== true) return result;
   throw new ExternalError("the resources exist, but auth was not applied: cannot connect to a quorum", {
-    remedy: authReminder(cluster.auth, commandFor("roll", { target: cluster.target })),
+    remedy: authReminder(cluster.auth, commandFor("roll")),
   });
 }
 
@@ -133,6 +134,6 @@ export async function verifyChanges(
   const limit = timeoutOf(options, isBooting ? TRAITS[target].stepTimeoutMs : DEFAULT_WAIT_MS);
   const waitMs = timeLimitMs(limit, result.databaseBytes ?? 0);
   const { cluster, stack, user } = options;
-  const connection = { cluster, stack, target, user, deployed, afterDeploy: true };
+  const connection = { cluster, stack, user, deployed, afterDeploy: true };
   return verifyCluster({ ...connection, postDeploy: isRunByTerraform(), waitMs }, io);
 }

@@ -1,12 +1,13 @@
 /** Checks a cluster, for `verify` and at the end of a deploy. */
 import { ClusterClient, isOutOfReach, settle } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
+import { labelOf } from "../cluster/traits";
 import { commandFor } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { printNotice, type Progress } from "../common/print";
 import { clientOptions, withEndpoints, type ConnectionOptions } from "../connection/connect";
 import { MissingCredentials } from "../project/credentials";
-import { clusterOn, ignoreOwnError, loadCluster } from "../project/definition-file";
+import { definitionOf } from "../project/definition-file";
 import { authReminder } from "../project/deploy-warnings";
 import { deployedOn } from "../targets";
 import {
@@ -73,10 +74,7 @@ export async function verifyCluster(
     return await withEndpoints(options, io.signal, async (all, outputs) => {
       const connection = options.postDeploy === true ? await withoutJoiningMembers(beforeRoll(all)) : all;
       const checked = await runChecks(connection, outputs, options, io);
-      const report = await withPkiCertificates(checked, {
-        ...options,
-        target: outputs?.target ?? options.target,
-      });
+      const report = await withPkiCertificates(checked, outputs, options);
       const isUnreachable = report.verdict === "unreachable";
       const aws = isUnreachable && options.afterDeploy === true ? outputs?.aws : undefined;
       const wayOut = `${aws?.sessionManager === true ? "fix Session Manager" : "set aws.sessionManager: true"} (see docs/aws.md#your-machine), or use a machine with a route to the members`;
@@ -101,8 +99,8 @@ const beforeRoll = (connection: ClusterConnection): ClusterConnection =>
     : { ...connection, expectation: { ...connection.expectation, isRollPending: true } };
 
 async function notVerified(reason: string, wayOut: string, options: ConnectionOptions) {
-  const { name, target } = await (await import("../connection/deployed.js")).deployedOutputs(options);
-  const { auth, postDeployCheck = true } = (await clusterOn(target, options)) ?? {};
+  const deployed = await (await import("../connection/deployed.js")).deployedOutputs(options);
+  const { auth, postDeployCheck = true } = (await definitionOf(deployed, options)) ?? {};
   const remedy = [
     "the resources exist, and only the check is missing",
     `${wayOut}; then run the same command again`,
@@ -110,7 +108,7 @@ async function notVerified(reason: string, wayOut: string, options: ConnectionOp
     auth === undefined ? [] : authReminder(auth, commandFor("roll")),
     postDeployCheck ? "to deploy without the check, set postDeployCheck: false" : [],
   ];
-  return new ExternalError(`cluster ${name} is not verified: ${reason}`, {
+  return new ExternalError(`cluster ${labelOf(deployed)} is not verified: ${reason}`, {
     remedy: remedy.flat().join("\n"),
   });
 }
@@ -118,11 +116,12 @@ async function notVerified(reason: string, wayOut: string, options: ConnectionOp
 /** Adds the certificates in `pki/` that no connection shows. Those of members only count as they are served. */
 async function withPkiCertificates(
   report: VerificationReport,
+  outputs: ClusterOutputs | undefined,
   options: ConnectionOptions,
 ): Promise<VerificationReport> {
-  if (report.clusterName === undefined || options.afterDeploy === true) return report;
-  const cluster = await loadCluster(options).catch(ignoreOwnError);
-  if (cluster?.name !== report.clusterName || cluster.tls?.pkiFolder === undefined) return report;
+  if (outputs === undefined || options.afterDeploy === true) return report;
+  const cluster = await definitionOf(outputs, options);
+  if (cluster?.tls?.pkiFolder === undefined) return report;
   const { listCertificates } = await import("../pki/inventory.js");
   const listed = listCertificates(cluster).flatMap(({ purpose, owner, certificate }) =>
     certificate === undefined || purpose === "server" || purpose === "peer" || purpose === "gateway"

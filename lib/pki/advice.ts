@@ -16,8 +16,8 @@ export interface PkiAdvice {
   readonly issueClient: (name: string) => string;
 }
 
-export function pkiAdvice({ target, stackOption }: Pick<Cluster, "target" | "stackOption">): PkiAdvice {
-  const run = (words: string): string => `run ${commandFor(`pki ${words}`, { target, stack: stackOption })}`;
+export function pkiAdvice({ stackOption }: Pick<Cluster, "stackOption">): PkiAdvice {
+  const run = (words: string): string => `run ${commandFor(`pki ${words}`, { stack: stackOption })}`;
   return {
     init: run("init"),
     rotate: run("rotate-ca"),

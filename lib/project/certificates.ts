@@ -2,14 +2,15 @@ import { existsSync } from "node:fs";
 import { DAY_MS } from "../certificates/facts";
 import type { Cluster } from "../cluster/cluster";
 import { pkiLayout } from "../cluster/pki-layout";
-import { TRAITS } from "../cluster/traits";
-import { addToSelection } from "../common/advice";
-import { UsageError } from "../common/errors";
+import { labelOf, TRAITS } from "../cluster/traits";
+import { ExternalError } from "../common/errors";
 import { counted } from "../common/messages";
 import type { Progress } from "../common/print";
+import { pkiAdvice } from "../pki/advice";
 import type { PkiChange } from "../pki/issue";
 import { humanizeDuration } from "../verification/printers/text";
-import { clusterOn, loadCluster, selectedTarget, type DefinitionOptions } from "./definition-file";
+import { loadCluster, type DefinitionOptions } from "./definition-file";
+import { otherClustersHint } from "./not-deployed";
 
 /** Its last third has two nights. */
 const MIN_NIGHTLY_LIFETIME_MS = 6 * DAY_MS;
@@ -73,37 +74,21 @@ function summarize({ target, tls }: Cluster, changes: readonly PkiChange[], dryR
   ];
 }
 
-/**
- * Loads the cluster of a `pki` command, and prints its folder. The default is not the local cluster, so that
- * `pki renew` cannot succeed while the real certificates expire.
- */
+/** Loads the cluster of a `pki` command, and prints its folder. */
 export async function loadForPki(options: DefinitionOptions, onLine: Progress["onLine"]): Promise<Cluster> {
-  const cluster = await loadCluster(options, "remote-first");
-  const { target, tls } = cluster;
-  addToSelection({ target });
-  if (tls?.pkiFolder !== undefined) onLine(`using ${tls.pkiFolder} (target ${target})`);
+  const cluster = await loadCluster(options);
+  const folder = cluster.tls?.pkiFolder;
+  if (folder !== undefined) onLine(`using ${folder} (${labelOf(cluster)})`);
   return cluster;
 }
 
-/**
- * Without a target, a job that renews certificates could get the local cluster, and succeed while the real ones expire.
- *
- * @throws {UsageError} if it has got the local cluster, and the certificates of the real one are due
- */
-export async function checkOtherCertificates(
-  found: Cluster,
-  options: DefinitionOptions,
-  onLine: Progress["onLine"],
-): Promise<void> {
-  if (!TRAITS[found.target].isOnThisMachine || selectedTarget(options) !== undefined) return;
-  const other = (await clusterOn("aws", options)) ?? (await clusterOn("ssh", options));
-  const folder = other?.tls?.pkiFolder;
-  if (other === undefined || folder === undefined || !existsSync(folder)) return;
-  const { listCertificates } = await import("../pki/inventory.js");
-  const remedy = `for that cluster, add --target ${other.target}; for the local one, add --target local`;
-  if (listCertificates(other).some(({ certificate }) => certificate?.endsSoon))
-    throw new UsageError(`certificates in ${folder} are due, but this run is for the local cluster`, {
-      remedy,
-    });
-  onLine(`warning: this run does not renew ${folder}; ${remedy}`);
+/** @throws {ExternalError} if `pki` manages the certificates of the cluster, and this checkout has none */
+export function requirePkiFolder(cluster: Cluster): void {
+  const folder = cluster.tls?.pkiFolder;
+  if (folder === undefined || existsSync(folder)) return;
+
+  const create = `if ${cluster.name} is deployed, copy its folder here; otherwise, ${pkiAdvice(cluster).init}`;
+  throw new ExternalError(`${folder} does not exist`, {
+    remedy: [...otherClustersHint(cluster), create].join("\n"),
+  });
 }

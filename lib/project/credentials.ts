@@ -14,7 +14,7 @@ import {
   type PemFiles,
 } from "../certificates/files";
 import { certificatesIn, privateKeyIn } from "../certificates/pem";
-import type { Target, TlsFiles } from "../cluster/cluster";
+import type { TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { PKI_ROOT, pkiLayout } from "../cluster/pki-layout";
 import { quotedCommand } from "../common/advice";
@@ -73,8 +73,6 @@ export type TlsFileOptions = { readonly [K in FileKind]?: string | undefined };
 
 interface TlsFileSource {
   readonly files: TlsFileOptions;
-  /** The target of the cluster, for advice. @default - unknown */
-  readonly target?: Target;
   /** The option or variable that names the file. @default - the files belong to the cluster */
   readonly originOf?: (kind: FileKind) => string;
 }
@@ -105,7 +103,7 @@ export function readTlsFiles(options: TlsFileOptions, fallback: TlsFileSource): 
   });
   const problems = [...pairProblems(named, cert), ...tlsProblems({ ca, cert, key })];
   if (problems.length > 0) {
-    const { message, remedy } = summarize(problems.map((each) => withPkiRemedy(each, named, fallback)));
+    const { message, remedy } = summarize(problems.map((each) => withPkiRemedy(each, named)));
     if (named.some(({ origin }) => origin !== undefined)) throw new UsageError(message, { remedy });
     const isMissing = problems.every(({ kind }) => kind === "missing" || kind === "unreadable");
     throw isMissing ? new MissingCredentials(message, { remedy }) : new ExternalError(message, { remedy });
@@ -151,7 +149,7 @@ export function clientFiles(
   const { certFile, keyFile } = layout.client(client);
   const missing = [operator.caFile, certFile, keyFile].filter((file) => !existsSync(file));
   if (missing.length === 0) return { caFile: operator.caFile, certFile, keyFile };
-  const advice = pkiAdvice({ target, stackOption: stack }).issueClient(client);
+  const advice = pkiAdvice({ stackOption: stack }).issueClient(client);
   throw new ExternalError(`${missing.join(", ")} not found`, {
     remedy: `${UPDATE_PKI}\nto create it, ${advice} on the machine with the CA keys`,
   });
@@ -187,7 +185,7 @@ function pairProblems(named: readonly NamedFile[], cert: PemFiles["cert"]): File
   ];
 }
 
-function withPkiRemedy(problem: FileProblem, named: readonly NamedFile[], { target }: TlsFileSource) {
+function withPkiRemedy(problem: FileProblem, named: readonly NamedFile[]) {
   const file = named.find(({ kind, path }) =>
     problem.kind === "missing" ? path === problem.path : problem.kind === "wrong-key" && kind === "key",
   );
@@ -196,7 +194,7 @@ function withPkiRemedy(problem: FileProblem, named: readonly NamedFile[], { targ
   const remedy =
     file.kind === "cacert"
       ? `copy the cluster's folder in ${PKI_ROOT}/ from the machine that deployed it, or use other files with --cacert, --cert and --key`
-      : `run ${quotedCommand(`pki issue --client ${parse(file.path).name}`, { target })} on the machine with the CA keys, or use other files with --cert and --key`;
+      : `run ${quotedCommand(`pki issue --client ${parse(file.path).name}`)} on the machine with the CA keys, or use other files with --cert and --key`;
   return { ...problem, remedy: `${UPDATE_PKI}\nor ${remedy}` };
 }
 
@@ -212,14 +210,14 @@ function warnAboutClientCertificate(cert: PemFile, source: TlsFileSource): void 
 function warnAboutExpiry(
   path: string,
   certificates: readonly X509Certificate[],
-  { target }: TlsFileSource,
+  { originOf }: TlsFileSource,
 ): void {
   const now = new Date();
   const end = new Date(Math.max(...certificates.map((certificate) => endOf(certificate).getTime())));
   if (!certificates.every((certificate) => endsSoon(certificate, now))) return;
   const expires = end < now ? "has expired" : `expires in ${timeUntil(end, now)}`;
   const advice =
-    target && path.startsWith(`${PKI_ROOT}/`) ? `; see ${quotedCommand("pki list", { target })}` : "";
+    originOf === undefined && path.startsWith(`${PKI_ROOT}/`) ? `; see ${quotedCommand("pki list")}` : "";
   printWarning({ message: `${path} ${expires}, on ${formatDay(end)}${advice}` });
 }
 

@@ -1,22 +1,18 @@
 import { readFileSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
-import { DEFAULT_TARGET, TARGETS, type Cluster, type DefaultTarget, type Target } from "../cluster/cluster";
-import { addToSelection, DEFAULT_DEFINITION_FILE } from "../common/advice";
+import { stackId, type Cluster, type ClusterIdentity } from "../cluster/cluster";
+import { labelOf } from "../cluster/traits";
+import { DEFAULT_DEFINITION_FILE } from "../common/advice";
 import { CdktfEtcdError, UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
+import { STACK_ID_VARIABLE } from "../terraform/deploy-variables";
 import { stateDirOf } from "./folders";
 import { readLocalRecord } from "./local-record";
-import { oneOf } from "./options";
 
-/**
- * Options that select the definition. The first two also have environment variables, because `cdktf` does not accept
- * our options.
- */
+/** Options that select the definition. */
 export interface DefinitionOptions {
-  /** @default - `$CDKTF_ETCD_CLUSTER`, else `cluster.yaml` */
+  /** Path of the definition. @default - `$CDKTF_ETCD_CLUSTER`, else `cluster.yaml` */
   readonly cluster?: string | undefined;
-  /** @default - `$CDKTF_ETCD_TARGET`, else from the definition */
-  readonly target?: string | undefined;
   /** `[NAME=]FOLDER` of a synthesized stack with an `EtcdCluster`, instead of `cluster`. */
   readonly stack?: string | undefined;
 }
@@ -25,56 +21,54 @@ export function definitionFile(options: DefinitionOptions): string {
   return options.stack ?? options.cluster ?? (process.env["CDKTF_ETCD_CLUSTER"] || DEFAULT_DEFINITION_FILE);
 }
 
-/**
- * The target from the option or the environment.
- *
- * @throws {UsageError} if it is unknown
- */
-export function selectedTarget(options: DefinitionOptions): Target | undefined {
-  const name =
-    options.target ?? (options.stack === undefined ? process.env["CDKTF_ETCD_TARGET"] || undefined : "aws");
-  if (name === undefined) return undefined;
-  const origin = options.target === undefined ? "the environment variable CDKTF_ETCD_TARGET" : "--target";
-  return oneOf(origin, name, TARGETS);
-}
+/** Options that name the same definition even if it is the default, so that a connection ignores ETCDCTL_ENDPOINTS. */
+export const explicitDefinition = (options: DefinitionOptions): DefinitionOptions =>
+  options.stack === undefined ? { cluster: definitionFile(options) } : { stack: options.stack };
 
 /**
  * Reads and validates the definition, from its file or from a synthesized stack.
  *
- * @param defaultTarget if neither options, environment nor definition select one
  * @param alternative more advice if the file cannot be read
  * @throws {UsageError} if the file cannot be read
  * @throws {DefinitionError} with all errors in the definition
  */
-export async function loadCluster(
-  options: DefinitionOptions,
-  defaultTarget: DefaultTarget = DEFAULT_TARGET,
-  alternative?: string,
-): Promise<Cluster> {
+export async function loadCluster(options: DefinitionOptions, alternative?: string): Promise<Cluster> {
   const file = definitionFile(options);
-  const target = selectedTarget(options);
   if (options.stack !== undefined) {
     if (options.cluster !== undefined) throw new UsageError("--stack cannot be combined with --cluster");
-    if (target !== "aws") throw new UsageError(`--stack cannot be combined with --target ${target}`);
     return (await import("./stack-file.js")).readStackFile(options.stack);
   }
+
   const text = readDefinition(options, alternative);
   const { readMembers } = await import("./outputs-file.js");
-  const { definedTarget, parseCluster } = await import("../cluster/define.js");
-  addToSelection({ definedTarget: definedTarget(text, file) });
-  return parseCluster(
+  const { parseCluster } = await import("../cluster/define.js");
+  const cluster = parseCluster(
     text,
     file,
-    target,
-    defaultTarget,
     (name) => readLocalRecord(stateDirOf(name))?.indexes ?? [],
     (path) => readMembers(besideDefinition(file, path)),
   );
+  requireSameStack(cluster, file);
+  return cluster;
 }
 
-/** The cluster on another target; undefined if the definition is not valid for it. */
-export function clusterOn(target: Target, options: DefinitionOptions): Promise<Cluster | undefined> {
-  return loadCluster({ ...options, target }, target).catch(ignoreOwnError);
+/** Terraform runs `up` and `down` for a local stack, whose definition may have been edited since the synthesis. */
+function requireSameStack(cluster: Cluster, file: string): void {
+  const expected = process.env[STACK_ID_VARIABLE];
+  if (expected === undefined || expected === JSON.stringify(stackId(cluster))) return;
+
+  throw new UsageError(`${file} now defines ${labelOf(cluster)}, not the cluster of the stack ${expected}`, {
+    remedy: "undo the edit of name or target, and run the same command again",
+  });
+}
+
+/** The selected definition; undefined if it is missing or invalid, or is that of a different cluster. */
+export async function definitionOf(
+  deployed: ClusterIdentity,
+  options: DefinitionOptions,
+): Promise<Cluster | undefined> {
+  const cluster = await loadCluster(options).catch(ignoreOwnError);
+  return cluster?.name === deployed.name && cluster.target === deployed.target ? cluster : undefined;
 }
 
 export function ignoreOwnError(error: unknown): undefined {

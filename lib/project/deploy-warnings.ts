@@ -1,7 +1,9 @@
 /** Warnings about a deploy that does not verify the cluster, or may be unable to. */
 import { networkInterfaces } from "node:os";
+import type { ClusterIdentity } from "../cluster/cluster";
 import { contains, parseCidr, parseIpv4 } from "../cluster/ipv4";
 import type { ClusterOutputs } from "../cluster/outputs";
+import { labelOf } from "../cluster/traits";
 import { joinAnd } from "../common/messages";
 import { findOnPath } from "../common/run-program";
 
@@ -17,8 +19,8 @@ function isInClientRange({ aws }: ClusterOutputs): boolean {
     .some((own) => own.ok && ranges.some((range) => contains(range, own.value)));
 }
 
-export const uncheckedWarning = (clusterName: string): string =>
-  `cluster ${clusterName} is not verified, because postDeployCheck is false`;
+export const uncheckedWarning = (cluster: ClusterIdentity): string =>
+  `cluster ${labelOf(cluster)} is not verified, because postDeployCheck is false`;
 
 export const authReminder = (auth: boolean, rollCommand: string): string =>
   `if auth: ${auth} is new, apply it with \`${rollCommand}\` on a machine that can connect to the members`;

@@ -1,3 +1,5 @@
+import type { ClusterIdentity } from "../cluster/cluster";
+import { labelOf } from "../cluster/traits";
 import type { Progress } from "../common/print";
 import type { PlannedChange } from "../terraform/json-output";
 
@@ -13,4 +15,4 @@ export interface Io extends Progress {
   readonly ask: (question: string, expected?: string) => Promise<void>;
 }
 
-export const APPLY_QUESTION = "Apply this plan?";
+export const applyQuestion = (cluster: ClusterIdentity): string => `Apply this plan to ${labelOf(cluster)}?`;

@@ -20,7 +20,7 @@ export interface LocalRecord {
   readonly trigger?: string | undefined;
 }
 
-const recordFile = (stateDir: string): string => resolve(stateDir, "cluster.json");
+export const recordFile = (stateDir: string): string => resolve(stateDir, "cluster.json");
 
 /** The same data as Terraform's output of a cluster on AWS. It exists while the cluster is up. */
 export const outputsFile = (stateDir: string): string => join(stateDir, "outputs.json");

@@ -64,7 +64,7 @@ export function refuseOutdatedFolder(
   if (outdated.length === 0) return;
   const { folder } = pki.layout;
   const members = [...new Set(outdated.map(({ member }) => member))].join(" ");
-  const renew = commandFor(`pki renew ${members}`, { target: cluster.target });
+  const renew = commandFor(`pki renew ${members}`);
   const lines = [`${folder} is out of date`, ...outdated.map(({ line }) => line)];
   throw new UsageError(lines.join("\n    "), {
     remedy: [

@@ -9,6 +9,9 @@ export const TIMEOUT_VARIABLE = "CDKTF_ETCD_TIMEOUT";
 /** The trigger of a local deploy with `cdktf`. */
 export const TRIGGER_VARIABLE = "CDKTF_ETCD_TRIGGER";
 
+/** The ID of the local stack whose provisioner runs this command, as JSON. */
+export const STACK_ID_VARIABLE = "CDKTF_ETCD_STACK_ID";
+
 /** `cdktf deploy` runs `up` for local clusters. */
 export const isRunByTerraform = (): boolean => process.env[TRIGGER_VARIABLE] !== undefined;
 

@@ -108,16 +108,16 @@ const allAdvice = (): readonly Advice[] => [
     // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/Using_ChangingDisableAPITermination.html
     pattern:
       /^(?!.*Resource aws_(?!instance\.)\w+\.).*Resource aws_instance\.\S+ (?:\(\S+\) )?has lifecycle\.prevent_destroy|disableApiTermination/,
-    remedy: `the instances have termination protection: set aws.terminationProtection: false, run ${quotedCommand("up", { target: "aws" })}, then run the same command again`,
+    remedy: `the instances have termination protection: set aws.terminationProtection: false, run ${quotedCommand("up")}, then run the same command again`,
   },
   {
     // https://developer.hashicorp.com/terraform/language/meta-arguments/lifecycle#prevent_destroy
     pattern: /Instance cannot be destroyed|lifecycle\.prevent_destroy/,
-    remedy: `nothing was destroyed, because aws.preventDestroy protects the data volumes, the bucket and its key. If this was a deploy, undo the change in the definition. After Ctrl-C, see docs/aws.md#an-interrupted-deploy of cdktf-etcd. To delete the data, set aws.preventDestroy: false, run ${quotedCommand("up", { target: "aws" })}, then ${quotedCommand("down", { target: "aws" })}`,
+    remedy: `nothing was destroyed, because aws.preventDestroy protects the data volumes, the bucket and its key. If this was a deploy, undo the change in the definition. After Ctrl-C, see docs/aws.md#an-interrupted-deploy of cdktf-etcd. To delete the data, set aws.preventDestroy: false, run ${quotedCommand("up")}, then ${quotedCommand("down")}`,
   },
   {
     pattern: /BucketNotEmpty/,
-    remedy: `the bucket is still protected: run ${quotedCommand("up", { target: "aws" })} once with aws.preventDestroy: false, then ${quotedCommand("down", { target: "aws" })}`,
+    remedy: `the bucket is still protected: run ${quotedCommand("up")} once with aws.preventDestroy: false, then ${quotedCommand("down")}`,
   },
   {
     pattern:

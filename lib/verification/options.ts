@@ -121,6 +121,8 @@ export interface ExpectedMember {
 export interface ClusterExpectation {
   /** Shown in the report. */
   readonly clusterName?: string | undefined;
+  /** Where the cluster is, for the verdict, e.g. `on AWS`. @default - omitted */
+  readonly location?: string | undefined;
   readonly members: readonly ExpectedMember[];
   /**
    * Release that every member must run, for example `3.5.16`.

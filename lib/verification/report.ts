@@ -64,6 +64,8 @@ export interface CertificateExpiry {
 export interface VerificationReport {
   readonly verdict: Verdict;
   readonly clusterName: string | undefined;
+  /** From the expectation, e.g. `on AWS`. */
+  readonly location?: string | undefined;
   /** In the given order. */
   readonly endpoints: readonly EndpointStatus[];
   /** In the order of `allChecks`. */

@@ -81,6 +81,7 @@ export async function verifyOnce(
     const reportOf = (reports: CheckReport[]): VerificationReport => ({
       verdict: verdictOf(endpoints, reports, options),
       clusterName: options.expectation?.clusterName,
+      location: options.expectation?.location,
       endpoints,
       checks: reports,
       certificates,

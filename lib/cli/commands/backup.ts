@@ -24,7 +24,7 @@ export function declare(program: CliCommand, run: Run): void {
       .command(name, { isDefault: name === "list" })
       .examples([`backup ${name} ${example}`])
       .description(description)
-      .commonOptions("cluster", "stack", "target");
+      .commonOptions("cluster", "stack");
   const perform = (work: (operations: Operations, io: Io) => Promise<unknown>): Promise<void> =>
     run(async (signal) => {
       await work(await import("../../operations/backups.js"), terminalIo({}, signal));

@@ -14,7 +14,7 @@ export function declare(program: CliCommand, run: Run): void {
   program
     .command("connect")
     .description("Print the client configuration for an application or etcdctl")
-    .commonOptions("cluster", "stack", "target", "outputsFile")
+    .commonOptions("cluster", "stack", "outputsFile")
     .otherClusterOptions()
     .commonOptions("client")
     .option("--user <name>", "etcd user to log in as, with the password from ETCDCTL_PASSWORD")

@@ -7,7 +7,7 @@ export function declare(program: CliCommand, run: Run): void {
   program
     .command("down")
     .description("Destroy the cluster; data is kept locally and over SSH, and deleted on AWS")
-    .commonOptions("cluster", "target")
+    .commonOptions("cluster")
     .option("--delete-data", "also delete the data of the members; over SSH, uninstall etcd")
     .option("--delete-backups", "also delete the backups")
     .commonOptions("user", "noLock", "yes", "verbose")

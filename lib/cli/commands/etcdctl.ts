@@ -7,7 +7,7 @@ export function declare(program: CliCommand, run: Run): void {
   program
     .command("etcdctl [arguments...]")
     .description("Run etcdctl with the endpoints and certificates of the cluster")
-    .commonOptions("cluster", "stack", "target")
+    .commonOptions("cluster", "stack")
     .option("--all-keys", "confirm that `del` deletes all keys")
     .endpointOptions()
     .commonOptions("client")

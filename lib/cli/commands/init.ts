@@ -1,6 +1,7 @@
+import { TARGETS, type Target } from "../../cluster/cluster";
 import { printLine } from "../../common/print";
-import type { DefinitionOptions } from "../../project/definition-file";
-import { OPTIONS, type CliCommand } from "../common-options";
+import { oneOf } from "../../project/options";
+import type { CliCommand } from "../common-options";
 import type { Run } from "../exit-codes";
 
 export function declare(program: CliCommand, run: Run): void {
@@ -8,14 +9,16 @@ export function declare(program: CliCommand, run: Run): void {
     .command("init")
     .description("Write cluster.yaml for a new cluster")
     .argument("[name]", "name of the cluster", "demo")
-    .option(OPTIONS.target[0], "aws, ssh or local (default: $CDKTF_ETCD_TARGET, then local)")
-    .action((name: string, options: DefinitionOptions) => run(() => initialize(name, options)))
+    .option("-t, --target <target>", "aws, ssh or local", "local")
+    .action((name: string, options: { target: string }) =>
+      run(() => initialize(name, oneOf("--target", options.target, TARGETS))),
+    )
     .examples(["init", "init --target ssh prod", "init --target aws locks"]);
 }
 
-async function initialize(name: string, options: DefinitionOptions): Promise<void> {
+async function initialize(name: string, target: Target): Promise<void> {
   const { init } = await import("../../operations/init.js");
-  const { target, written, notIgnored, modules, setup } = init(name, options);
+  const { written, notIgnored, modules, setup } = init(name, target);
   const cli = modules === undefined ? "cdktf-etcd" : "npx cdktf-etcd";
   printLine(written.length === 0 ? "all files already exist" : `wrote ${written.join(", ")}`);
   printStep("Add these lines to your .gitignore, to keep keys, state and backups out of Git:", notIgnored);

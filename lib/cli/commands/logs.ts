@@ -10,7 +10,7 @@ export function declare(program: CliCommand, run: Run): void {
     .command("logs")
     .description("Print etcd's log")
     .argument("[member]", "name of a member (default: all)")
-    .commonOptions("cluster", "stack", "target")
+    .commonOptions("cluster", "stack")
     .option("-f, --follow", "keep printing new lines until Ctrl-C")
     .option(
       "--since <time>",

@@ -17,7 +17,7 @@ member, and does not run Terraform's apply. It continues after a failed task, an
 anything needs a person. It does nothing while a change is running or a restore is unfinished.
 `,
     )
-    .commonOptions("cluster", "stack", "target", "user", "via")
+    .commonOptions("cluster", "stack", "user", "via")
     .option("--strict", "treat all warnings of the verification as failures")
     .option("-o, --output <format>", "table or json", "table")
     .commonOptions("noLock")

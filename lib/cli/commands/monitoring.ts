@@ -13,7 +13,7 @@ export function declare(program: CliCommand, run: Run): void {
   program
     .command("monitoring")
     .description("Write a scrape configuration, alert rules and a dashboard")
-    .commonOptions("cluster", "stack", "target")
+    .commonOptions("cluster", "stack")
     .option("--to <folder>", "folder for the files", "monitoring")
     .option("--node-exporter <host:port>", "node_exporter that serves the file of `verify`", "localhost:9100")
     .option("--runbook-url <url>", "where you publish etcd-runbook.md (default: the written file)")

@@ -12,16 +12,13 @@ import { reasons } from "../../pki/examine";
 import { listCertificates, type ListedCertificate } from "../../pki/inventory";
 import { ensurePki, issueCertificates, renewCertificates, type PkiStep } from "../../pki/issue";
 import { pkiWarnings } from "../../pki/mistakes";
-import { checkOtherCertificates, loadForPki } from "../../project/certificates";
-import type { DefinitionOptions } from "../../project/definition-file";
+import { loadForPki, requirePkiFolder } from "../../project/certificates";
+import { explicitDefinition, type DefinitionOptions } from "../../project/definition-file";
 import { oneOf } from "../../project/options";
-import { OPTIONS, repeated, type CliCommand } from "../common-options";
+import { repeated, type CliCommand } from "../common-options";
 import { EXIT, type ExitCode, type Run } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 import { warnAboutDisabledAuth } from "../output/disabled-auth";
-
-const TARGET_HELP =
-  "aws, ssh or local (default: $CDKTF_ETCD_TARGET, then `target`, `aws` or `ssh` in cluster.yaml, then local)";
 
 /** Declares the commands that create, list and renew certificates. */
 export function declare(program: CliCommand, run: Run): void {
@@ -34,12 +31,7 @@ export function declare(program: CliCommand, run: Run): void {
       "\nA cluster on AWS or over SSH uses pki/NAME, and a local one pki/NAME.local. Git ignores the private keys.\n",
     );
   const command = (usage: string, description: string, examples: readonly string[]): CliCommand =>
-    pki
-      .command(usage)
-      .description(description)
-      .examples(examples)
-      .commonOptions("cluster", "stack")
-      .option(OPTIONS.target[0], TARGET_HELP);
+    pki.command(usage).description(description).examples(examples).commonOptions("cluster", "stack");
 
   command("init", "Create all missing certificates: two CAs, and those of the members and the operator", [
     "pki init",
@@ -127,7 +119,8 @@ async function issue(members: readonly string[], options: IssueOptions, signal: 
     throw new UsageError("no members or clients given", {
       remedy: `add MEMBER or --client NAME; for all certificates of the cluster, run ${quotedCommand("pki init")}`,
     });
-  const selected = { cluster: options.cluster, stack: options.stack, target: cluster.target };
+  requirePkiFolder(cluster);
+  const selected = explicitDefinition(options);
   const io = { ...terminalIo({}, signal), onStep: printStep };
   if (options.commonName) await issueCertificates(cluster, { members, clients }, io);
   else {
@@ -168,6 +161,7 @@ interface ListOptions extends DefinitionOptions {
 async function list(options: ListOptions): Promise<void> {
   const format = oneOf("--output", options.output, ["table", "json"]);
   const cluster = await loadForPki(options, format === "json" ? printNotice : printLine);
+  requirePkiFolder(cluster);
   const listed = listCertificates(cluster);
   printLine(format === "json" ? renderJson(cluster.name, listed) : renderTable(listed));
   pkiWarnings(cluster).forEach(printWarning);
@@ -184,7 +178,7 @@ async function renew(names: readonly string[], options: RenewOptions, signal: Ab
     throw new UsageError(`--all cannot be combined with names (${names.join(", ")})`);
   const withinMs = within === undefined ? undefined : parseWithin(within);
   const cluster = await loadForPki(options, printLine);
-  await checkOtherCertificates(cluster, options, printNotice);
+  requirePkiFolder(cluster);
   // Certificates end with their CA, so a cron job must not succeed.
   const endingCas = listCertificates(cluster)
     .flatMap(({ purpose, certFile, certificate }) =>

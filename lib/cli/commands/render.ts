@@ -1,6 +1,6 @@
 import { printData } from "../../common/print";
 import type { RenderOptions } from "../../operations/render";
-import { OPTIONS, type CliCommand } from "../common-options";
+import type { CliCommand } from "../common-options";
 import type { Run } from "../exit-codes";
 
 export function declare(program: CliCommand, run: Run): void {
@@ -8,10 +8,6 @@ export function declare(program: CliCommand, run: Run): void {
     .command("render <member>")
     .description("Print the configuration files of a member")
     .commonOptions("cluster", "stack")
-    .option(
-      OPTIONS.target[0],
-      "aws, ssh or local (default: $CDKTF_ETCD_TARGET, then `target` in cluster.yaml, then aws)",
-    )
     .option("--file <path>", "path or name of one file (default: user data on AWS, otherwise etcd.env)")
     .action((member: string, options: RenderOptions) =>
       run(async () => {
@@ -19,5 +15,5 @@ export function declare(program: CliCommand, run: Run): void {
         printData(await renderMember(member, options));
       }),
     )
-    .examples(["render etcd-0", "render etcd-0 --file /etc/etcd/etcd.env", "render etcd-0 --target local"]);
+    .examples(["render etcd-0", "render etcd-0 --file /etc/etcd/etcd.env"]);
 }

@@ -9,7 +9,7 @@ export function declare(program: CliCommand, run: Run): void {
   program
     .command("restore")
     .description("Replace the data of all members with a backup")
-    .commonOptions("cluster", "stack", "target")
+    .commonOptions("cluster", "stack")
     .addOption(new Option(...OPTIONS.at).conflicts("from"))
     .option("--from <file...>", "name of a backup, or snapshot files or members' databases")
     .commonOptions("machine", "user", "cert", "key", "callTimeout")

@@ -14,13 +14,13 @@ export function declare(program: CliCommand, run: Run): void {
     .description("Restart members one at a time; on AWS, replace their instances")
     .argument("[members...]", "members to restart even if they are up to date")
     .option("--all", "all members")
-    .commonOptions("cluster", "stack", "target")
+    .commonOptions("cluster", "stack")
     .commonOptions("timeout", "user", "dryRun", "allowDowntime", "noLock", "yes", "verbose")
     .action((members: string[], options: RollCommandOptions) =>
       run((signal) => roll(members, options, signal)),
     )
     .examples(
-      ["roll etcd-1", "roll --all", "roll --target aws", "roll --stack cdktf.out/stacks/platform"],
+      ["roll etcd-1", "roll --all", "roll", "roll --stack cdktf.out/stacks/platform"],
       `
 Locally and over SSH, this also applies changes in the definition, like \`cdktf-etcd up\`.
 On AWS, it does what \`cdktf deploy\` leaves out: it promotes new members, replaces outdated

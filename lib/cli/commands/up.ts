@@ -1,17 +1,20 @@
 import { Option } from "commander";
+import { TRAITS } from "../../cluster/traits";
+import { commandFor } from "../../common/advice";
 import { UsageError } from "../../common/errors";
 import { printLine, printNotice } from "../../common/print";
 import type { UpOptions } from "../../operations/up";
 import { oneOf } from "../../project/options";
+import { isRunByTerraform } from "../../terraform/deploy-variables";
 import type { CliCommand } from "../common-options";
-import type { Run } from "../exit-codes";
+import { EXIT, type Run } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 
 export function declare(program: CliCommand, run: Run): void {
   program
     .command("up")
-    .description("Deploy the cluster and verify it; runs locally by default")
-    .commonOptions("cluster", "target")
+    .description("Deploy the cluster and verify it")
+    .commonOptions("cluster")
     // Only for the error, which names the right commands.
     .addOption(new Option("--stack <folder>").hideHelp())
     .option(
@@ -22,7 +25,7 @@ export function declare(program: CliCommand, run: Run): void {
     .option("-o, --output <format>", "with --dry-run: text or json", "text")
     .commonOptions("allowDowntime", "noLock", "yes", "verbose")
     .action((options: UpCommandOptions) => run((signal) => up(options, signal)))
-    .examples(["up", "up --cluster examples/single.yaml", "up --dry-run --output json", "up --target aws"]);
+    .examples(["up", "up --cluster examples/local.yaml", "up --dry-run --output json"]);
 }
 
 interface UpCommandOptions extends UpOptions, ConfirmOptions {
@@ -42,5 +45,14 @@ async function up(options: UpCommandOptions, signal: AbortSignal): Promise<numbe
   };
   const { certificates, resources, work, steps, ...result } = await operation.up(options, io);
   if (isJson) printLine(JSON.stringify({ certificates, resources, work, steps }, null, 2));
-  return printOutcome(result);
+  const exitCode = printOutcome(result);
+
+  // Local members keep running in the background, where they are easy to forget.
+  const isLocal = result.outputs !== undefined && TRAITS[result.outputs.target].isOnThisMachine;
+  if (exitCode === EXIT.ok && isLocal && !isRunByTerraform()) {
+    printLine(
+      `\nTo verify the cluster again, or to stop it:\n  ${commandFor("verify")}\n  ${commandFor("down")}`,
+    );
+  }
+  return exitCode;
 }

@@ -40,7 +40,7 @@ export function printVerification(
   if (joining.length > 0)
     printLine(
       `\nstill joining, and not verified: ${joinAnd(joining.map(({ name }) => name))}\n` +
-        `  To finish, run ${quotedCommand("roll", { target: "aws" })}.`,
+        `  To finish, run ${quotedCommand("roll")}.`,
     );
   if (advice !== undefined && verdictFirst !== true) printLine(`\n${advice}`);
   if (isHealthy) return EXIT.ok;

@@ -8,7 +8,7 @@ const SMALLEST_NEW_VPC = 24;
 
 /** VPC, subnets, routes and client access. */
 export const awsNetworkRules: readonly Rule[] = [
-  function* targetAwsNeedsAws({ aws }, target) {
+  function* targetAwsNeedsAws({ aws, target }) {
     if (target === "aws" && aws === undefined)
       yield mistakeAt(
         "aws",
@@ -113,7 +113,7 @@ export const awsNetworkRules: readonly Rule[] = [
         "remove it",
       );
   },
-  function* downloadNeedsInternet({ etcd, aws }, target) {
+  function* downloadNeedsInternet({ etcd, aws, target }) {
     // The default VPC only has routes inside the VPC and to S3.
     const { vpcId, internet = "none" } = aws?.network ?? {};
     if (target !== "aws" || aws === undefined || etcd.source !== "download") return;
@@ -124,7 +124,7 @@ export const awsNetworkRules: readonly Rule[] = [
         "use source: bucket, set aws.network.internet to nat or public, or set downloadBaseUrl to a mirror with a private IPv4 address",
       );
   },
-  function* clientAccessRequired({ aws }, _target, definedIn) {
+  function* clientAccessRequired({ aws }, definedIn) {
     // In TypeScript, `allowFrom` can add the clients later.
     if (definedIn === "typescript") return;
     const { cidrs = [], securityGroupIds = [] } = aws?.clientAccess ?? {};

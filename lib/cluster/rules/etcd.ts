@@ -35,7 +35,7 @@ export const etcdRules: readonly Rule[] = [
         `use a supported release, e.g. ${DEFAULT_RELEASE}`,
       );
   },
-  function* sha256Required({ etcd, aws }, target) {
+  function* sha256Required({ etcd, aws, target }) {
     const { release, sha256, downloadBaseUrl } = etcd;
     if (release === undefined || releaseLine(release) === undefined || TRAITS[target].isOnThisMachine) return;
     const { definesArchitecture } = TRAITS[target];
@@ -66,7 +66,7 @@ export const etcdRules: readonly Rule[] = [
         );
     }
   },
-  function* settingSupportedByRelease({ etcd }, target) {
+  function* settingSupportedByRelease({ etcd, target }) {
     // Without a release, the local target uses the installed etcd, which is checked when a member starts.
     const release = etcd.release ?? (TRAITS[target].isOnThisMachine ? undefined : DEFAULT_RELEASE);
     if (release === undefined || releaseLine(release) === undefined) return;
@@ -186,7 +186,7 @@ export const etcdRules: readonly Rule[] = [
         `remove it, then create the users and run ${quotedCommand("etcdctl auth enable")}: see "Enable it by hand" in docs/applications.md`,
       );
   },
-  function* tlsFilesVisibleToEtcd({ tls }, target) {
+  function* tlsFilesVisibleToEtcd({ tls, target }) {
     if (tls === undefined || tls === false || TRAITS[target].isOnThisMachine) return;
     for (const plane of ["client", "peer"] as const)
       for (const file of ["caFile", "certFile", "keyFile"] as const)
@@ -205,7 +205,7 @@ export const etcdRules: readonly Rule[] = [
         "set leaseCheckpoint: true, or remove leaseCheckpointPersist",
       );
   },
-  function* metricsPortConflict({ etcd, aws }, target) {
+  function* metricsPortConflict({ etcd, aws, target }) {
     const { metricsPort: port, clientPort, peerPort } = etcd;
     if ((aws !== undefined || !TRAITS[target].isOnThisMachine) && (port === clientPort || port === peerPort))
       yield mistakeAt(

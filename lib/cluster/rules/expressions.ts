@@ -13,7 +13,7 @@ const MIXED_TEXTS = /^aws\.(tags|(client|metrics)Access\.cidrs)\./;
  * user who deploys it.
  */
 export const expressionRules: readonly Rule[] = [
-  function* noTerraformExpressions(definition, _target, definedIn) {
+  function* noTerraformExpressions(definition, definedIn) {
     for (const [place, text] of textsIn(definition)) {
       // They are only in user data, which is escaped, and shell commands need `${NAME}`.
       if (place.startsWith("aws.cloudInit.")) continue;

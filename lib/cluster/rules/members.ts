@@ -77,8 +77,8 @@ export const memberRules: readonly Rule[] = [
       "local members only accept connections from this machine",
     );
   },
-  function* localPortRange(definition, target) {
-    if (target !== "local") return;
+  function* localPortRange(definition) {
+    if (definition.target !== "local") return;
     const uses = namesOf(definition).flatMap((name, index) => {
       const { clientPort, peerPort, metricsPort } = localPorts(definition, index);
       return [

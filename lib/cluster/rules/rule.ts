@@ -1,4 +1,3 @@
-import type { Target } from "../cluster";
 import type { ParsedDefinition } from "../definition";
 import type { PlacedMistake } from "../schema-mistakes";
 
@@ -6,11 +5,7 @@ import type { PlacedMistake } from "../schema-mistakes";
 export type DefinedIn = "yaml" | "typescript";
 
 /** A condition between several keys, each of which is valid. It yields all violations. */
-export type Rule = (
-  definition: ParsedDefinition,
-  target: Target,
-  definedIn: DefinedIn,
-) => Iterable<PlacedMistake>;
+export type Rule = (definition: ParsedDefinition, definedIn: DefinedIn) => Iterable<PlacedMistake>;
 
 /** @param place e.g. `members.1.name` */
 export function mistakeAt(place: string, message: string, remedy?: string): PlacedMistake {

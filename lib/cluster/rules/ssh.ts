@@ -12,22 +12,17 @@ const SSH_DEFAULTS = {
 
 /** The machines of the target `ssh`. */
 export const sshRules: readonly Rule[] = [
-  function* targetSshNeedsSsh(definition, target) {
-    // Otherwise, every list of members for AWS would also be a cluster over SSH.
-    if (target === "ssh" && definition.target !== "ssh" && definition.ssh === undefined)
-      yield mistakeAt("ssh", "is required for the target ssh", "add ssh: { user: NAME }, or set target: ssh");
-  },
-  function* awsOrSsh({ name, aws, ssh, target: own }, _target, definedIn) {
+  function* awsOrSsh({ name, aws, ssh, target }, definedIn) {
     // EtcdCluster has its own error for `ssh`.
-    if (definedIn === "yaml" && aws !== undefined && (own === "ssh" || ssh !== undefined))
+    if (definedIn === "yaml" && aws !== undefined && (target === "ssh" || ssh !== undefined))
       yield mistakeAt(
         "aws",
         `cannot be combined with ssh: the name ${name} and its certificates belong to one cluster`,
         "remove one of them, or move it to a definition with a different name",
       );
   },
-  function* sshMembersNeedAddresses({ members, ssh, target: own }, target) {
-    if (target !== "ssh" || (own !== "ssh" && ssh === undefined)) return;
+  function* sshMembersNeedAddresses({ members, target }) {
+    if (target !== "ssh") return;
     if (!Array.isArray(members)) {
       yield mistakeAt(
         "members",
@@ -44,9 +39,8 @@ export const sshRules: readonly Rule[] = [
           "add the IP address or DNS name at which the other members reach this machine",
         );
   },
-  function* keysOnlyForSsh({ members, etcd, ssh, target: own }, target) {
-    // A local trial of a cluster for SSH has addresses, ports and folders of its own.
-    if (target === "ssh" || (target === "local" && (own === "ssh" || ssh !== undefined))) return;
+  function* keysOnlyForSsh({ members, etcd, target }) {
+    if (target === "ssh") return;
     const message = "is only supported for the target ssh";
     for (const [key, value] of Object.entries(SSH_DEFAULTS)) {
       if (etcd[key as keyof typeof SSH_DEFAULTS] === value) continue;

@@ -4,8 +4,9 @@ import { managedUsers } from "../../changes/member-users";
 import { untilAccepted } from "../../changes/membership";
 import { votersOf } from "../../changes/situation";
 import { settle, type ClusterClient } from "../../client";
+import { labelOf } from "../../cluster/traits";
 import { withMembers } from "../../connection/connect";
-import { APPLY_QUESTION } from "../../project/io";
+import { applyQuestion } from "../../project/io";
 import { NO_WORK } from "../../targets/target";
 import { isRunByTerraform } from "../../terraform/deploy-variables";
 import { applyAuth, planAuth, usersWithPassword } from "../authentication";
@@ -49,11 +50,11 @@ const enableInNewCluster = (machines: Machines | undefined, context: ChangeConte
 
 /** Waits for the members that Terraform has just created. */
 async function enableAfterBoot({ outcome }: RunState, context: ChangeContext): Promise<void> {
-  const { cluster, options, io } = context;
+  const { options, io } = context;
   const { outputs: deployed } = outcome;
   outcome.isAuthPending = true;
   if (deployed === undefined) return;
-  const connection = { cluster: options.cluster, target: cluster.target, deployed, afterDeploy: true };
+  const connection = { cluster: options.cluster, deployed, afterDeploy: true };
   const { report } = await verifyCluster(
     { ...connection, checks: ["one-leader"], waitMs: options.timeoutMs },
     io,
@@ -73,7 +74,7 @@ const planLater = (machines: Machines, context: ChangeContext): PhaseWork => ({
       planWithUsers(client, context),
     );
     plan.summary.forEach((line) => io.onLine(line));
-    if (plan.switches) await io.ask(APPLY_QUESTION);
+    if (plan.switches) await io.ask(applyQuestion(context.cluster));
     await applyAsShown(plan.summary, client, context);
   }),
 });
@@ -105,7 +106,7 @@ async function applyAsShown(shown: string[], client: ClusterClient, context: Cha
   );
   if (now.some((line) => !shown.includes(line))) {
     now.forEach((line) => io.onLine(line));
-    await io.ask("Enable authentication?");
+    await io.ask(`Enable authentication for ${labelOf(cluster)}?`);
   }
   await applyAuth(client, cluster, io);
 }

@@ -1,16 +1,22 @@
 import { refuseDuringRestore } from "../../backups/restore";
-import { APPLY_QUESTION } from "../../project/io";
+import { applyQuestion } from "../../project/io";
 import type { ChangeContext } from "./phase";
 
 /** It comes before the plan, with a question of its own, because the guards and the plan need running members. */
-export async function cancelRestore({ deployment, options, io, onChange }: ChangeContext): Promise<void> {
+export async function cancelRestore({
+  cluster,
+  deployment,
+  options,
+  io,
+  onChange,
+}: ChangeContext): Promise<void> {
   const restore = await deployment.readRestore();
   refuseDuringRestore(restore);
   if (restore?.phase !== "stopping") return;
   const { summary, run } = deployment.cancelRestore(restore);
   summary.forEach((line) => io.onLine(line));
   if (summary.length === 0 || options.dryRun) return;
-  await io.ask(APPLY_QUESTION);
+  await io.ask(applyQuestion(cluster));
   onChange("cluster");
   io.onLine("canceling the unfinished restore");
   await run();

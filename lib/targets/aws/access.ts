@@ -30,7 +30,7 @@ export class AwsAccess {
   ) {
     const { caFile, certFile, keyFile } = outputs.tls ?? {};
     try {
-      this.tls = readTlsFiles({}, { files: { cacert: caFile, cert: certFile, key: keyFile }, target: "aws" });
+      this.tls = readTlsFiles({}, { files: { cacert: caFile, cert: certFile, key: keyFile } });
     } catch (error) {
       // Terraform's part of a deploy does not need the operator's key.
       if (!(error instanceof MissingCredentials)) throw error;

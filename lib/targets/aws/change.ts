@@ -35,7 +35,7 @@ export const ALLOW_REMOVALS = `-var=${REMOVES_MEMBERS_VARIABLE}=true`;
 
 /** What to do if the members cannot be reached. */
 export const accessAdvice = ({ outputs }: AwsAccess): string =>
-  `run ${quotedCommand("roll", { target: "aws" })} on a machine that can reach them${outputs.aws?.sessionManager === true ? "" : ", or set aws.sessionManager: true"}`;
+  `run ${quotedCommand("roll")} on a machine that can reach them${outputs.aws?.sessionManager === true ? "" : ", or set aws.sessionManager: true"}`;
 
 /** @throws {UsageError} if `roll` would have to change the infrastructure */
 export function prepareChange(change: AwsChange, steps: readonly Step[], situation: Situation): Preparation {
@@ -69,7 +69,7 @@ function prepareRemoval(change: AwsChange, hasOtherSteps: boolean): Preparation 
   const { leaving } = change.planned;
   const names = joinAnd(leaving.map(({ name }) => name));
   const summary = [`stop the ${leaving.length === 1 ? "instance" : "instances"} of ${names}`];
-  const rest = hasOtherSteps ? `, then run ${quotedCommand("roll", { target: "aws" })} again` : "";
+  const rest = hasOtherSteps ? `, then run ${quotedCommand("roll")} again` : "";
   const next = `removed ${names}; to delete the instances and data volumes, deploy now${rest}`;
   return {
     infrastructure: { ...NO_WORK, summary, run: () => stopRemoved(change) },

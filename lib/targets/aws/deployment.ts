@@ -11,7 +11,8 @@ import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
 import { CLUSTER_TAG } from "../../constructs/tags";
-import { APPLY_QUESTION, type Io } from "../../project/io";
+import { applyQuestion, type Io } from "../../project/io";
+import { notDeployedError } from "../../project/not-deployed";
 import type { PlanJson, PlannedChange } from "../../terraform/json-output";
 import { terraformBinary } from "../../terraform/terraform-binary";
 import {
@@ -48,9 +49,7 @@ export class AwsDeployment implements Deployment {
     const { cluster, session } = this;
     if (session.output !== undefined)
       return new BucketStore(new BucketClient(session.outputs.aws!, this.io.signal));
-    throw new ExternalError(`cluster ${cluster.name} is not deployed (no ${stateOf(cluster).name})`, {
-      remedy: `run ${quotedCommand("up", { target: "aws" })}, or go to the folder where you ran it`,
-    });
+    throw notDeployedError(cluster, stateOf(cluster).name);
   }
 
   readRestore(): Promise<Restore | undefined> {
@@ -165,7 +164,7 @@ export class AwsDeployment implements Deployment {
     });
     refuseOutsideChanges(json, stack.ownResources);
     io.onResources?.(resources);
-    await io.ask(APPLY_QUESTION);
+    await io.ask(applyQuestion(this.cluster));
     await this.session.checkLock();
     await stack.terraform.apply();
     return (await readOutputs(stack)) ?? outputs;
@@ -176,7 +175,7 @@ export class AwsDeployment implements Deployment {
     const { name, aws } = this.cluster;
     if (!aws.preventDestroy) return;
     throw new UsageError(`aws.preventDestroy protects the data volumes and the bucket of ${name}`, {
-      remedy: `to delete the data, set aws.preventDestroy: false, run ${quotedCommand("up", { target: "aws" })}, then ${quotedCommand("down", { target: "aws" })}`,
+      remedy: `to delete the data, set aws.preventDestroy: false, run ${quotedCommand("up")}, then ${quotedCommand("down")}`,
     });
   }
 
@@ -189,7 +188,7 @@ export class AwsDeployment implements Deployment {
     const { length } = await store.list();
     if (length === 0) return;
     throw new UsageError(`this would delete ${counted(length, "backup")} in ${store.location}`, {
-      remedy: `to keep the latest one, run ${quotedCommand("backup get", { target: "aws" })}; then run the same command with --delete-backups`,
+      remedy: `to keep the latest one, run ${quotedCommand("backup get")}; then run the same command with --delete-backups`,
     });
   }
 

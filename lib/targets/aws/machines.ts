@@ -260,9 +260,9 @@ export class AwsMachines implements Machines {
         .filter((one) => one.name === name && listed.length > 2)
         .map(
           ({ id }) =>
-            `if its data is damaged, remove the member: ${commandFor("etcdctl", { target: "aws" })} member remove ${id}`,
+            `if its data is damaged, remove the member: ${commandFor("etcdctl")} member remove ${id}`,
         ),
-      `if the machine is broken or the member was removed, replace the instance: ${commandFor("roll", { target: "aws" })} ${name}${wanted.length < 3 ? " --allow-downtime" : ""}`,
+      `if the machine is broken or the member was removed, replace the instance: ${commandFor("roll")} ${name}${wanted.length < 3 ? " --allow-downtime" : ""}`,
       ...(hasQuorum ? [] : ["only if the data is damaged, and the cluster has no quorum without it:"]),
     ].join("\n");
     return new (hasQuorum ? ExternalError : LostDataError)(message, { remedy });

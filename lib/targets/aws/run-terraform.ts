@@ -87,11 +87,7 @@ export async function initStack(
       );
     else rmSync(folder, { recursive: true, force: true });
   });
-  const env = {
-    CDKTF_ETCD_CLUSTER: definitionFile(options),
-    CDKTF_ETCD_TARGET: cluster.target,
-    TF_WORKSPACE: "default",
-  };
+  const env = { CDKTF_ETCD_CLUSTER: definitionFile(options), TF_WORKSPACE: "default" };
   const terraform = new Terraform({ folder, env: { ...env, ...pluginCache() }, verbose, signal, onLine });
   // All runs, and `cdktf`, use the same provider versions.
   const [lockFile, sharedLockFile] = [join(folder, LOCK_FILE), join(sharedFolder, LOCK_FILE)];

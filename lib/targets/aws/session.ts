@@ -50,12 +50,9 @@ export class AwsSession {
     this.lock = undefined;
   }
 
-  /** @throws {ExternalError} if the cluster is not deployed */
+  /** @throws {ExternalError} if `output` is missing or invalid */
   get outputs(): ClusterOutputs {
-    if (this.output !== undefined) return outputsFrom(this.output, "the Terraform state");
-    throw new ExternalError("the cluster is not deployed on AWS", {
-      remedy: "deploy it first, or go to the folder where you deployed it",
-    });
+    return outputsFrom(this.output, "the Terraform state");
   }
 
   readonly readRestore = async (): Promise<Restore | undefined> => {

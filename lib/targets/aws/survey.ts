@@ -5,6 +5,7 @@ import type { AwsCluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { pkiLayout } from "../../cluster/pki-layout";
 import { ExternalError, UsageError } from "../../common/errors";
+import { notDeployedError } from "../../project/not-deployed";
 import { selectMembers } from "../../project/options";
 import { refuseOutdatedFolder } from "../../project/outdated-pki";
 import { outputsFrom } from "../../project/outputs-file";
@@ -21,7 +22,7 @@ import {
   type PlannedMembers,
   type PlannedOutput,
 } from "./planned-members";
-import type { Stack } from "./run-terraform";
+import { stateOf, type Stack } from "./run-terraform";
 import type { AwsSession } from "./session";
 
 /** @returns undefined if the cluster is not deployed */
@@ -47,7 +48,7 @@ export async function surveyStack(
   const deployed = await readOutputs(stack);
   if (deployed === undefined) {
     if (command === "up") return surveyFirstDeploy(stack, await terraform.plan(planOptions));
-    throw new ExternalError("the cluster is not deployed on AWS", { remedy: "deploy it first" });
+    throw notDeployedError(cluster, stateOf(cluster).name);
   }
   const access = new AwsAccess(deployed, {
     user: options.user,

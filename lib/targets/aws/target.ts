@@ -2,8 +2,8 @@ import type { App, TerraformStack } from "cdktf";
 import type { BackupStore } from "../../backups/backup";
 import { findTools, type EtcdTools } from "../../binaries/tools";
 import type { AwsCluster } from "../../cluster/cluster";
-import { ExternalError } from "../../common/errors";
 import type { Io } from "../../project/io";
+import { notDeployedError } from "../../project/not-deployed";
 import { selectMembers } from "../../project/options";
 import { outputsFrom } from "../../project/outputs-file";
 import { renderMemberFiles, renderUserData } from "../../rendering/user-data";
@@ -36,10 +36,7 @@ export class AwsTarget implements DeploymentTarget {
 
   async logs({ member, since, lastLines, follow }: LogRequest): Promise<{ commands: string[] }> {
     const output = await this.state.readOutput();
-    if (output === undefined)
-      throw new ExternalError(`cluster ${this.cluster.name} is not deployed (no ${this.state.name})`, {
-        remedy: "deploy it first, or go to the folder where you deployed it",
-      });
+    if (output === undefined) throw notDeployedError(this.cluster, this.state.name);
     const outputs = outputsFrom(output, this.state.name);
     const names = selectMembers(outputs, member === undefined ? "all" : [member]);
     const range = since === undefined ? `--lines=${lastLines}` : `--since=@${Math.floor(+since / 1000)}`;

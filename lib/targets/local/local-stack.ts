@@ -7,12 +7,11 @@ import { plainHttpWarning } from "../../cluster/plain-http";
 import { cliCommand } from "../../constructs/cli-command";
 import { addOutputs, CLUSTER_ID, EtcdStack } from "../../constructs/etcd-stack";
 import { authTrigger, TerraformData } from "../../constructs/terraform-data";
-import { TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
+import { definitionFile } from "../../project/definition-file";
+import { STACK_ID_VARIABLE, TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
 
 /** `terraform_data` was added in 1.4. */
 const TERRAFORM_VERSIONS = ">= 1.4.0";
-
-const ARGUMENTS = ["--target", "local"];
 
 /**
  * The stack of a local cluster, for `cdktf deploy`. It runs the same commands as a user would, and does not need a
@@ -25,16 +24,24 @@ export class LocalStack extends EtcdStack {
     this.requireTerraform(TERRAFORM_VERSIONS);
     for (const warning of [plainHttpWarning(cluster), evenCountWarning(cluster)])
       if (warning !== undefined) Annotations.of(this).addWarning(warning);
+
     const inCluster = new Construct(this, CLUSTER_ID);
+    // With the ID, the commands refuse a file that defines a different cluster by the time that Terraform runs them.
+    const provisioner = (command: string, input = {}) =>
+      cliCommand(inCluster, [command, "--cluster", definitionFile({})], {
+        ...input,
+        [STACK_ID_VARIABLE]: this.node.id,
+      });
+
     // A resource of its own, because Terraform would otherwise stop all members for every change.
     const down = new TerraformData(inCluster, "down", {
       triggersReplace: {},
-      provisioners: [{ ...cliCommand(inCluster, ["down", ...ARGUMENTS]), when: "destroy" }],
+      provisioners: [{ ...provisioner("down"), when: "destroy" }],
     });
     new TerraformData(inCluster, "up", {
       triggersReplace: { trigger, ...authTrigger(cluster) },
       dependsOn: [down],
-      provisioners: [cliCommand(inCluster, ["up", ...ARGUMENTS], { [TRIGGER_VARIABLE]: trigger })],
+      provisioners: [provisioner("up", { [TRIGGER_VARIABLE]: trigger })],
     });
     addOutputs(this, cluster, outputsOf(cluster));
   }

@@ -17,7 +17,7 @@ export async function* readLog(
 ): AsyncGenerator<Buffer> {
   if (!existsSync(file))
     throw new ExternalError(`${relative("", file)} not found`, {
-      remedy: "the member has not run on this machine; for a cluster elsewhere, use --target",
+      remedy: "the member has not run in this folder; for a different cluster, use --cluster FILE",
     });
   try {
     if (since !== undefined && existsSync(`${file}.1`)) yield* createReadStream(`${file}.1`);

@@ -45,7 +45,7 @@ function checkCas(
     return;
   }
   throw new UsageError(message, {
-    remedy: `${UPDATE_PKI}\nor copy ${tls.pkiFolder} from your backup\nif it is lost, run ${quotedCommand("pki init", { target: "ssh" })}, then ${command}${allowDowntime ? "" : " with --allow-downtime"}: all members restart at once, and all clients need new certificates`,
+    remedy: `${UPDATE_PKI}\nor copy ${tls.pkiFolder} from your backup\nif it is lost, run ${quotedCommand("pki init")}, then ${command}${allowDowntime ? "" : " with --allow-downtime"}: all members restart at once, and all clients need new certificates`,
   });
 }
 

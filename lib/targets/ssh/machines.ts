@@ -348,7 +348,7 @@ export class SshMachines implements Machines {
     const remedy =
       tls.pkiFolder === undefined
         ? `replace your CAs and all certificates, and run ${quotedCommand(`roll --all${flag}`)}`
-        : `run ${quotedCommand(`pki rotate-ca${flag}`, { target: "ssh" })} three times`;
+        : `run ${quotedCommand(`pki rotate-ca${flag}`)} three times`;
     onLine(`  if a machine or its disk may be in the wrong hands, ${remedy}`);
   }
 }

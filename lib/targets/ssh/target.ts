@@ -80,7 +80,7 @@ export class SshTarget implements DeploymentTarget {
 
   addStack(): never {
     throw new UsageError("the target ssh does not use Terraform", {
-      remedy: `run ${quotedCommand("up", { target: "ssh" })}`,
+      remedy: `run ${quotedCommand("up")}`,
     });
   }
 

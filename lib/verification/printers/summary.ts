@@ -3,9 +3,9 @@ import type { Outcome } from "../check";
 import { groupBy, type Group } from "../group-by";
 import type { CheckReport, CheckResult, VerificationReport } from "../report";
 
-/** `cluster demo is healthy` */
-export function verdictOf({ verdict, clusterName }: VerificationReport): string {
-  const cluster = clusterName === undefined ? "the cluster" : `cluster ${clusterName}`;
+/** `cluster shop on AWS is healthy` */
+export function verdictOf({ verdict, clusterName, location = "" }: VerificationReport): string {
+  const cluster = clusterName === undefined ? "the cluster" : `cluster ${clusterName} ${location}`.trim();
   return {
     healthy: `${cluster} is healthy`,
     unhealthy: `${cluster} is unhealthy`,

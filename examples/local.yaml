@@ -1,0 +1,10 @@
+# yaml-language-server: $schema=../lib/cluster/cluster.schema.json
+#
+# Three members on this machine, with mutual TLS. `npm run local` is short for:
+#   cdktf-etcd up --cluster examples/local.yaml
+name: demo
+target: local
+members: 3
+
+etcd:
+  metricsPort: 2381 # serves /metrics and /health over plain HTTP, without authentication
