@@ -67,7 +67,7 @@ export class Commands implements Shell {
     // The CDKTF app has no options.
     const env = {
       ...(await this.environment()),
-      ...(isCdktf && { CDKTF_ETCD_CLUSTER: this.place.file, CDKTF_ETCD_TARGET: "aws" }),
+      ...(isCdktf && { CDKTF_ETCD_CLUSTER: this.place.file }),
     };
     this.signal.throwIfAborted();
     const log = (text: string): void =>
@@ -81,13 +81,13 @@ export class Commands implements Shell {
     return { ...ended, output: stripVTControlCharacters(ended.output) };
   }
 
-  /** The program and arguments for a line. Each command of cdktf-etcd gets `--cluster` and `--target`. */
+  /** The program and arguments for a line. Each command of cdktf-etcd gets `--cluster`. */
   wordsOf(line: string): string[] {
-    const [program = "", ...args] = line.replace(" --target aws", "").split(/ +/);
+    const [program = "", ...args] = line.split(/ +/);
     if (program === "npx") return [process.execPath, CDKTF, ...args.slice(1)];
     if (program !== "cdktf-etcd") return [program, ...args];
     const position = args[0] === "etcdctl" ? 1 : args.length;
-    const selected = args.toSpliced(position, 0, "--cluster", this.place.file, "--target", "aws");
+    const selected = args.toSpliced(position, 0, "--cluster", this.place.file);
     return [process.execPath, ...programEntry("cdktf-etcd"), ...selected];
   }
 }

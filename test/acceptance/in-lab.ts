@@ -17,7 +17,6 @@ export const FOR_LAB = ["--account", ACCOUNT_ID, "--based-on", "cluster.yaml"] a
 /** The shell of a user who works on a different cluster. */
 export const OTHER_CLUSTER = {
   CDKTF_ETCD_CLUSTER: "/production/cluster.yaml",
-  CDKTF_ETCD_TARGET: "ssh",
   CDKTF_APP: "production",
   CDKTF_ETCD_CACHE_DIR: "/dev/null/production",
   CDKTF_ETCD_OUTPUTS: "production",

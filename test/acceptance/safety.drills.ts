@@ -96,7 +96,7 @@ describe("acceptance run", IN_LAB, () => {
     await succeeds(lab.project.shell(deletions(output).join()));
     expect(await resources()).toEqual(before);
     expect(output + readFileSync(join(lab.project.folder, "variables.log"), "utf8")).not.toMatch(
-      /production|CDKTF_ETCD_TARGET=ssh/,
+      /production/,
     );
   });
 

@@ -30,7 +30,10 @@ export const DEPLOY = `${readme("npx cdktf deploy")} ${UNATTENDED}`;
 /** Runs a command whose last screen must say that the cluster is healthy. */
 export async function endsHealthy(shell: Shell, cluster: string, line: string): Promise<void> {
   const screen = lastScreen(await shell.succeeds(line));
-  assert.ok(screen.includes(`cluster ${cluster} is healthy`), `${line} printed no verdict:\n${screen}`);
+  assert.ok(
+    screen.includes(`cluster ${cluster} on AWS is healthy`),
+    `${line} printed no verdict:\n${screen}`,
+  );
 }
 
 export async function firstDeploy(shell: Shell, cluster: string): Promise<void> {
@@ -49,7 +52,7 @@ export async function restoreMarker(
   const read = async (): Promise<string> => (await etcdctl(`get ${MARKER.key} --print-value-only`)).trim();
   await etcdctl(`del ${MARKER.key}`);
   assert.equal(await read(), "", "the marker was not deleted");
-  await shell.succeeds("cdktf-etcd backup get --target aws");
-  await shell.succeeds("cdktf-etcd restore --target aws --yes");
+  await shell.succeeds("cdktf-etcd backup get");
+  await shell.succeeds("cdktf-etcd restore --yes");
   assert.equal(await read(), MARKER.value, "lost write: the marker was not restored");
 }

@@ -52,7 +52,7 @@ test("acceptance run: passes all steps with only the deploy policy, and leaves n
   );
   const firstBoot = expect.stringMatching(/^console-first-boot-i-/);
   expect(readdirSync(results)).toEqual(["commands.log", firstBoot, firstBoot, firstBoot, "report.txt"]);
-  expect(readFileSync(join(folder, "variables.log"), "utf8")).not.toMatch(/production|CDKTF_ETCD_TARGET=ssh/);
+  expect(readFileSync(join(folder, "variables.log"), "utf8")).not.toMatch(/production/);
 
   expect(output).toMatch(/:key\/\S+ is scheduled for deletion/);
   expect(existingResources(await lab.project.readBack())).toEqual({});

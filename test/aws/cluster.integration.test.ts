@@ -50,9 +50,9 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     const { code, output } = await life.deploy();
     expect(code, output).toBe(3);
     expect(output).toMatch(/Apply complete! Resources: \d+ added, 0 changed, 0 destroyed/);
-    expect(output).toContain("cluster demo is not verified: no member is reachable");
+    expect(output).toContain("cluster demo on AWS is not verified: no member is reachable");
     expect(output.match(/^for production, /gm)).toHaveLength(4);
-    expect(output).toContain("run `cdktf-etcd maintain --target aws` every night");
+    expect(output).toContain("run `cdktf-etcd maintain` every night");
     for (const id of Object.values(instanceIds(await life.readBack())))
       expect(output).toMatch(
         new RegExp(`^  aws ec2 get-console-output .* --region eu-central-1 --instance-id ${id}$`, "m"),
@@ -78,7 +78,7 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
         attachments: [{ instanceId: instance.id, device: "/dev/sdf" }],
       });
     }
-    const { stdout } = await life.cli("render", "etcd-0", "--target", "aws");
+    const { stdout } = await life.cli("render", "etcd-0");
     expect(instanceOf(state, "etcd-0").userData).toBe(stdout);
   });
 
@@ -207,9 +207,7 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     await life.define({ postDeployCheck: false, auth: true });
     const { code, output } = await life.runPrinted(command);
     expect(code, output).toBe(0);
-    expect(lastScreen(output)).toMatch(
-      /cluster demo is not verified.*auth: true.*`cdktf-etcd roll --target aws`/,
-    );
+    expect(lastScreen(output)).toMatch(/cluster demo on AWS is not verified.*auth: true.*`cdktf-etcd roll`/);
     // An instance with its attachment and its record are replaced. Its volume is only added, the check only destroyed.
     expect(output).toMatch(/Resources: 4 added, \d+ changed, 4 destroyed/);
     const before = state;
@@ -242,7 +240,7 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
   test("up: replaces no instance if it cannot reach the members, and fails for auth even without the check", async () => {
     const { code, output } = await life.deploy();
     expect(code, output).toBe(4);
-    expect(output).toMatch(/auth was not applied.*\n.*`cdktf-etcd roll --target aws`/);
+    expect(output).toMatch(/auth was not applied.*\n.*`cdktf-etcd roll`/);
     expect(output).toMatch(
       /^etcd-0: replace its instance, CA certificates \w+ → \w+, heartbeatInterval 100ms → 150ms$/m,
     );

@@ -81,7 +81,7 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
     await lab.sync();
     const output = await terminal.succeeds(DEPLOY);
     expect(output).toContain("Resources: 1 added, 0 changed, 1 destroyed");
-    expect(lastScreen(output)).toContain("cluster demo is healthy");
+    expect(lastScreen(output)).toContain("cluster demo on AWS is healthy");
     const roll = printed(/npx cdktf-etcd roll --stack [^`]+/, lastScreen(output));
     expect(await terminal.succeeds(`${roll} --yes`)).toContain("enabled authentication");
     await terminal.succeeds(printed(/npx cdktf-etcd verify --stack [\w./]+/, lastScreen(output)));
@@ -121,7 +121,7 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
   test("cdktf deploy: verifies after it has deleted a resource, and fails until it has the operator's key", async () => {
     await writeApp({});
     const failed = await terminal.fails(`mv ${KEY_FILE} . && ${DEPLOY}`);
-    expect(failed).toMatch(/10-8-0-0-16.*: Destruction complete[^]*cluster demo is not verified/);
+    expect(failed).toMatch(/10-8-0-0-16.*: Destruction complete[^]*cluster demo on AWS is not verified/);
     expect(lastScreen(failed)).toContain(KEY_FILE);
 
     const deploy = printed(

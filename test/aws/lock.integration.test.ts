@@ -16,7 +16,7 @@ const DEFRAG = ["defrag", "--timeout", "1s"];
 let project: AwsProject;
 beforeAll(async () => {
   project = await AwsProject.create({
-    definition: `name: demo\naws: { region: ${REGION} }\n`,
+    definition: `name: demo\ntarget: aws\naws: { region: ${REGION} }\n`,
     region: REGION,
   });
   await project.run(["pki", "init"]);

@@ -56,9 +56,7 @@ describe("plan", { timeout: STEP_MS }, () => {
     const { errors } = await plan();
     expect(errors).toHaveLength(1);
     expect(errors[0]).toContain(`Certificates of demo not found:\n  ${clientCa.certFile}\n`);
-    expect(errors[0]).toContain(
-      "To create them, run cdktf-etcd pki init --target aws. If demo is already deployed, copy",
-    );
+    expect(errors[0]).toContain("To create them, run cdktf-etcd pki init. If demo is already deployed, copy");
   });
 
   test("reports all problems with the certificates", async () => {
@@ -75,7 +73,7 @@ describe("plan", { timeout: STEP_MS }, () => {
       `has to upload private keys that cdktf synth did not find:\n  ${peer("etcd-2").keyFile}\n\n`,
     );
     expect(errors).toContain(`  ${server("etcd-0").certFile} expired on`);
-    expect(errors).toContain("    run cdktf-etcd pki init --target aws\n");
+    expect(errors).toContain("    run cdktf-etcd pki init\n");
     expect(errors).toContain(`    run chmod 600 ${server("etcd-1").keyFile}`);
   });
 

@@ -62,7 +62,7 @@ describe("cluster.yaml on AWS", { timeout: STEP_MS }, () => {
   });
 
   test("cdktf diff: has at most 250 lines for a changed setting, after a failed and after a passed check", async () => {
-    expect((await deploy()).output).toContain("cluster demo is not verified");
+    expect((await deploy()).output).toContain("cluster demo on AWS is not verified");
     await edit("etcd.settings.autoCompactionRetention", "2h");
     expect(await expectDiff("after a failed check", 250)).toContain(`${CHECK} is tainted`);
     await markAsPassed();
@@ -87,7 +87,7 @@ describe("cluster.yaml on AWS", { timeout: STEP_MS }, () => {
     const { output } = await deploy();
     const events = output.match(/(?<=: )(Destruction complete|Modifying|Modifications complete|Creating)/g);
     expect(events?.join()).toMatch(/^Destruction complete(,Modif[a-z ]+)+,Creating$/);
-    expect(output).toContain("cluster demo is not verified");
+    expect(output).toContain("cluster demo on AWS is not verified");
     expect(output).not.toContain(DRIFT);
     await markAsPassed();
   });
@@ -98,7 +98,7 @@ describe("cluster.yaml on AWS", { timeout: STEP_MS }, () => {
       "-target=aws_volume_attachment.etcd-0_data_attachment",
     ];
     await project.terraform.run(project.stackFolder, ["apply", "-auto-approve", ...only]);
-    expect((await deploy()).output).toContain("cluster demo is not verified");
+    expect((await deploy()).output).toContain("cluster demo on AWS is not verified");
     await markAsPassed();
   });
 

@@ -80,7 +80,7 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
     const stack = join("cdktf.out", "stacks", "team-aws");
     await mkdir(join(project.folder, stack), { recursive: true });
     await project.write(join(stack, ".terraform.lock.hcl"), locked);
-    const { code, stdout, stderr } = await project.run(["up", "--target", "aws"]);
+    const { code, stdout, stderr } = await project.run(["up"]);
     expect(code, stderr).toBe(2);
     expect(stdout).toMatch(/^create +aws_instance +etcd-0_instance$/m);
     expect(stderr).toContain("run the same command with --yes");
@@ -88,12 +88,14 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
   });
 
   test("up: deploys the cluster when the user confirms the plan, and reports that it is not verified", async () => {
-    const command = [process.execPath, ...CLI, "up --target aws --timeout 5s"].join(" ");
+    const command = [process.execPath, ...CLI, "up --timeout 5s"].join(" ");
     const { code, output } = await project.shell(
       `echo y | script --quiet --flush --return --command '${command}' /dev/null`,
     );
     expect(code, output).toBe(0);
-    expect(output).toMatch(/Apply this plan\? \[y\/N\][^]*cluster team is not verified/);
+    expect(output).toMatch(
+      /Apply this plan to team on AWS\? \[y\/N\][^]*cluster team on AWS is not verified/,
+    );
     const states = (await project.readBack()).buckets.find(({ name }) => name === STATES);
     expect(states?.objects.map(({ key }) => key)).toEqual([KEY]);
     expect(output).not.toContain("Error");

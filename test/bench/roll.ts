@@ -17,7 +17,7 @@ export async function benchRoll(rounds: number): Promise<string[][]> {
   const cwd = mkdtempSync(join(tmpdir(), "cdktf-etcd-bench-"));
   const firstPort = await freePortRange(6);
   const local = `{ clientPort: ${firstPort}, peerPort: ${firstPort + 1}, portStep: 2 }`;
-  writeFileSync(join(cwd, "cluster.yaml"), `name: bench\nlocal: ${local}\n`);
+  writeFileSync(join(cwd, "cluster.yaml"), `name: bench\ntarget: local\nlocal: ${local}\n`);
   const env = { ...process.env, PATH: [dirname(etcd), process.env["PATH"]].join(delimiter) };
   const run = async (...words: string[]): Promise<void> => {
     const program = resolve("dist/bin/cdktf-etcd.js");

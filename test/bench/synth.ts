@@ -8,7 +8,7 @@ import { medianTimes, row } from "./measure";
 
 const LOADER = resolve("bin/run.js");
 
-const MANY = "name: bench\nmembers: 3\naws: { region: eu-central-1 }\n";
+const MANY = "name: bench\ntarget: aws\nmembers: 3\naws: { region: eu-central-1 }\n";
 
 /**
  * Imports CDKTF and the provider modules that the AWS stack uses. This is the lower limit for the time to synthesize.
@@ -38,14 +38,14 @@ export async function benchSynth(rounds: number): Promise<string[][]> {
   process.chdir(folder);
   try {
     writeFileSync("cluster.yaml", definition);
-    for (const text of [definition, MANY]) await ensurePki(parseCluster(text, "bench.yaml", "aws", "aws"));
+    for (const text of [definition, MANY]) await ensurePki(parseCluster(text, "bench.yaml"));
     const times = medianTimes(
       [
         { label: "import", argv: [process.execPath, "-e", script] },
         {
           label: "synth",
           argv: [process.execPath, LOADER, app],
-          env: { CDKTF_ETCD_TARGET: "aws", CDKTF_OUTDIR: folder },
+          env: { CDKTF_OUTDIR: folder },
         },
       ],
       rounds,
@@ -85,7 +85,7 @@ async function manyDefinitions(folder: string): Promise<string[][]> {
 async function synthesize(count: number, folder: string): Promise<number> {
   const began = performance.now();
   for (let index = 0; index < count; index += 1) {
-    const app = await buildApp(parseCluster(MANY, "bench.yaml", "aws", "aws"), {
+    const app = await buildApp(parseCluster(MANY, "bench.yaml"), {
       outdir: join(folder, String(index)),
     });
     app.synth();

@@ -25,7 +25,7 @@ export async function benchUp(rounds: number): Promise<string[][]> {
       const cwd = mkdtempSync(join(tmpdir(), "cdktf-etcd-bench-"));
       const firstPort = await freePortRange(6);
       const local = `{ clientPort: ${firstPort}, peerPort: ${firstPort + 1}, portStep: 2 }`;
-      writeFileSync(join(cwd, "cluster.yaml"), `name: bench\nlocal: ${local}\n`);
+      writeFileSync(join(cwd, "cluster.yaml"), `name: bench\ntarget: local\nlocal: ${local}\n`);
       const program = resolve(checkout, "dist/bin/cdktf-etcd.js");
       const run = (command: string): number =>
         time({

@@ -18,7 +18,7 @@ const DROP_PACKETS = `
 test("up: does not try all sources of etcd if the network drops packets", async () => {
   const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-dead-"));
   onTestFinished(() => rm(folder, { recursive: true }));
-  await writeFile(join(folder, "cluster.yaml"), "name: demo\ntls: false\n");
+  await writeFile(join(folder, "cluster.yaml"), "name: demo\ntarget: local\ntls: false\n");
   const PATH = `${dirname(process.execPath)}:/usr/sbin:/usr/bin:/sbin:/bin`;
   const env = { PATH, HOME: folder, XDG_CACHE_HOME: folder, TERRAFORM_BINARY_NAME: "true" };
   const namespace = process.getuid?.() === 0 ? "-n" : "-rn";

@@ -17,7 +17,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.stop());
 beforeEach(() => void inEmptyFolder());
 
-const run = (line: string) => cli(...line.split(" "), "--target", "aws", "--call-timeout", "20s");
+const run = (line: string) => cli(...line.split(" "), "--call-timeout", "20s");
 const etcdctl = (line: string) => cluster.etcdctl(line.split(" "));
 
 function define(names: readonly string[]): void {
@@ -48,14 +48,12 @@ test("verify: accepts joining members only at the end of a deploy", async () => 
   deployed(learner, BOOTING);
   const afterDeploy = await run("verify --post-deploy");
   expect(afterDeploy.code, afterDeploy.stdout + afterDeploy.stderr).toBe(EXIT.ok);
-  expect(afterDeploy.stdout).toContain(
-    "learner and booting\n  To finish, run `cdktf-etcd roll --target aws`",
-  );
+  expect(afterDeploy.stdout).toContain("learner and booting\n  To finish, run `cdktf-etcd roll`");
 
   const { code, stdout } = await run("verify --checks membership,learners --output json");
   expect(code).toBe(EXIT.unhealthy);
-  expect(stdout).toContain("run `cdktf-etcd up --target aws`, which adds it.");
-  expect(stdout).toContain("Run `cdktf-etcd up --target aws`, which promotes it.");
+  expect(stdout).toContain("run `cdktf-etcd up`, which adds it.");
+  expect(stdout).toContain("Run `cdktf-etcd up`, which promotes it.");
 });
 
 test("verify: only warns about auth: true at the end of a deploy, and names roll", async () => {
@@ -63,7 +61,7 @@ test("verify: only warns about auth: true at the end of a deploy, and names roll
   writeFileSync("cluster.yaml", readFileSync("cluster.yaml", "utf8").replace("{", '{"auth":true,'));
   const afterDeploy = await run("verify --post-deploy --checks auth-setting");
   expect(afterDeploy.code, afterDeploy.stdout + afterDeploy.stderr).toBe(EXIT.ok);
-  expect(afterDeploy.stdout).toContain("Run `cdktf-etcd roll --target aws`");
+  expect(afterDeploy.stdout).toContain("Run `cdktf-etcd roll`");
   expect((await run("verify --checks one-leader")).code).toBe(EXIT.unhealthy);
   expect((await run("verify --skip auth-setting")).code).toBe(EXIT.usage);
 });
@@ -77,7 +75,7 @@ test("verify: reports the missing users of members, once authentication is enabl
     await etcdctl(`user grant-role ${user} root`);
   }
   await etcdctl("auth enable");
-  expect(await verified()).toMatch(/no member user[^]*cdktf-etcd up --target aws/);
+  expect(await verified()).toMatch(/no member user[^]*cdktf-etcd up/);
 });
 
 test("verify: reports a user with the name of a member, the role root and a password", async () => {

@@ -27,7 +27,7 @@ beforeEach(async () => {
   copyFileSync(keyFile, TLS.keyFile);
   // A downloaded etcdctl would add a line for PATH.
   vi.stubEnv("CDKTF_ETCD_CACHE_DIR", "cache");
-  writeFileSync("cluster.yaml", "name: demo\n");
+  writeFileSync("cluster.yaml", "name: demo\ntarget: local\n");
 });
 
 function deployed(scheme: "http" | "https", tls?: ClusterOutputs["tls"]): void {
@@ -123,7 +123,7 @@ describe("connect: for a cluster that was deployed elsewhere", () => {
   });
 
   test("a client certificate from options also works for the deployed cluster", async () => {
-    writeFileSync("cluster.yaml", "name: demo\n");
+    writeFileSync("cluster.yaml", "name: demo\ntarget: local\n");
     deployed("https", { ...TLS, caFile: "ca.crt" });
     const text = await connect("--cert", "app.crt", "--key", "app.key", "--output", "json");
     expect(JSON.parse(text)).toMatchObject({ clusterName: "demo", tls: { caFile: "/srv/ca.crt", ...pair } });

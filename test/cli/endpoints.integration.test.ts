@@ -33,7 +33,7 @@ afterAll(() => etcd?.stop());
 /** The project folder of a deployed cluster. */
 beforeEach(() => {
   inEmptyFolder();
-  writeFileSync("cluster.yaml", "name: demo\nmembers: 1\naws: { region: eu-central-1 }\n");
+  writeFileSync("cluster.yaml", "name: demo\ntarget: aws\nmembers: 1\naws: { region: eu-central-1 }\n");
   mkdirSync("pki/demo.local/clients", { recursive: true });
   const { clientAuthority, operator } = etcd.secrets!;
   copyFileSync(clientAuthority.caFile, CA);
@@ -156,7 +156,6 @@ describe("ETCDCTL_* variables", () => {
     [
       {
         CDKTF_ETCD_CLUSTER: "cluster.yaml",
-        CDKTF_ETCD_TARGET: "local",
         ETCDCTL_DISCOVERY_SRV: "a.example",
         ETCDCTL_CACERT: "ca.crt",
       },
@@ -246,9 +245,7 @@ describe("certificates", () => {
     const { code, stderr } = await status();
     expect(code).toBe(EXIT.external);
     expect(stderr).toContain(`the client certificate ${OPERATOR.certFile} does not exist\n`);
-    expect(stderr).toContain(
-      "run `cdktf-etcd pki issue --client operator --target local` on the machine with the CA keys",
-    );
+    expect(stderr).toContain("run `cdktf-etcd pki issue --client operator` on the machine with the CA keys");
     rmSync("pki", { recursive: true });
     expect((await status()).stderr).toContain(
       "copy the cluster's folder in pki/ from the machine that deployed it",

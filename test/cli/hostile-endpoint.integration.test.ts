@@ -75,7 +75,7 @@ test.each([
 test.each(["shell", "json", "typescript", "go", "python"])(
   "connect --output %s: rejects the endpoints of a manipulated state",
   async (format) => {
-    writeFileSync("cluster.yaml", "name: demo\n");
+    writeFileSync("cluster.yaml", "name: demo\ntarget: local\n");
     const member = { name: HOSTILE, endpoint: `http://h:1/${HOSTILE}`, peerUrl: "http://h:2", address: "h" };
     writeState("local", { schemaVersion: 2, name: "demo", target: "local", members: [member], learners: [] });
     const result = await cli("connect", "--output", format);

@@ -45,7 +45,7 @@ export async function runInProcess(
 
 /** Variables that the CLI reads, and that a developer's shell may have set. */
 const VARIABLES = [
-  ...["CDKTF_ETCD_CLUSTER", "CDKTF_ETCD_TARGET", "CDKTF_ETCD_OUTPUTS"],
+  ...["CDKTF_ETCD_CLUSTER", "CDKTF_ETCD_OUTPUTS"],
   ...["http_proxy", "https_proxy", "all_proxy", "no_proxy"].flatMap((name) => [name, name.toUpperCase()]),
   ...["ENDPOINTS", "DISCOVERY_SRV", "CACERT", "CERT", "KEY", "USER", "PASSWORD"].map(
     (name) => `ETCDCTL_${name}`,

@@ -8,7 +8,7 @@ const endpoint = "http://127.0.0.1:1";
 
 beforeEach(() => {
   inEmptyFolder();
-  writeFileSync("cluster.yaml", "name: demo\nmembres: 3\n");
+  writeFileSync("cluster.yaml", "name: demo\ntarget: local\nmembres: 3\n");
   const member = { name: "etcd-0", endpoint, peerUrl: "http://127.0.0.1:3", address: "127.0.0.1" };
   writeState("local", { schemaVersion: 2, name: "demo", target: "local", members: [member], learners: [] });
 });
@@ -28,7 +28,10 @@ test("status --endpoints: ignores an invalid definition", async () => {
 });
 
 test("status: reports a definition that is invalid only on AWS, not that the cluster is missing", async () => {
-  writeFileSync("cluster.yaml", "name: prod\netcd: { release: 3.7.99 }\naws: { region: eu-central-1 }\n");
+  writeFileSync(
+    "cluster.yaml",
+    "name: prod\ntarget: aws\netcd: { release: 3.7.99 }\naws: { region: eu-central-1 }\n",
+  );
   const { code, stderr } = await cli("status");
   expect(code).toBe(EXIT.usage);
   expect(stderr).toContain("etcd.release: has no known SHA-256 checksum");

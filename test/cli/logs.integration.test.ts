@@ -19,7 +19,7 @@ const entry = (second: number, msg: string, fields: object = {}): string =>
 /** @returns the log file of the first member */
 function withLogs(...logs: readonly (readonly string[])[]): string {
   inEmptyFolder();
-  writeFileSync("cluster.yaml", "name: demo\n");
+  writeFileSync("cluster.yaml", "name: demo\ntarget: local\n");
   const files = logs.map((lines, index) => {
     const { logFile } = memberFolder(stateDirOf("demo"), `etcd-${index}`);
     mkdirSync(dirname(logFile), { recursive: true });
@@ -100,7 +100,7 @@ test.each([
 
 test("logs: prints the commands for AWS", async () => {
   inEmptyFolder();
-  writeFileSync("cluster.yaml", "name: demo\naws: { region: eu-west-1 }\n");
+  writeFileSync("cluster.yaml", "name: demo\ntarget: aws\naws: { region: eu-west-1 }\n");
   const ids = { networkInterfaceId: "", dataVolumeId: "", availabilityZone: "" };
   const members = ["a", "b"].map((name) => {
     return { name, endpoint: "", peerUrl: "", address: "", aws: { instanceId: `i-${name}`, ...ids } };
@@ -108,7 +108,7 @@ test("logs: prints the commands for AWS", async () => {
   const network = { vpcId: "", subnetIds: [], routeTableIds: [], securityGroupId: "" };
   const aws = { region: "eu-west-1", bucket: "", sessionManager: true, ...network };
   writeState("aws", { schemaVersion: 2, name: "demo", target: "aws", members, learners: [], aws });
-  const { stdout } = await cli("logs", "b", "--target", "aws", "--follow");
+  const { stdout } = await cli("logs", "b", "--follow");
   expect(stdout.split("\n").filter((line) => /^\w/.test(line))).toEqual([
     "aws ssm start-session --region eu-west-1 --target i-b # b",
     "sudo journalctl --unit=etcd --output=cat --lines=100 --follow",
@@ -146,10 +146,8 @@ test("logs: is the advice for a failed start, and ends when its output is closed
 test("verify and status: name the command in advice about a log", async () => {
   inEmptyFolder();
   const member = { name: "a", endpoint: "http://127.0.0.1:1", peerUrl: "http://127.0.0.1:2", address: "" };
-  writeFileSync("cluster.yaml", "name: demo\naws: { region: eu-west-1 }\n");
+  writeFileSync("cluster.yaml", "name: demo\ntarget: aws\naws: { region: eu-west-1 }\n");
   writeState("aws", { schemaVersion: 2, name: "demo", target: "aws", members: [member], learners: [] });
   for (const command of ["verify", "status"])
-    expect((await cli(command, "--target", "aws", "-o", "json")).stdout).toContain(
-      "To see the logs, run `cdktf-etcd logs --target aws`.",
-    );
+    expect((await cli(command, "-o", "json")).stdout).toContain("To see the logs, run `cdktf-etcd logs`.");
 });

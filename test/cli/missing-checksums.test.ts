@@ -4,7 +4,7 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import { cli, inEmptyFolder } from "./in-process";
 
 function define(etcd: string): void {
-  writeFileSync("cluster.yaml", `name: demo\naws: { region: eu-central-1 }\netcd:\n${etcd}`);
+  writeFileSync("cluster.yaml", `name: demo\ntarget: aws\naws: { region: eu-central-1 }\netcd:\n${etcd}`);
 }
 
 test("definition: the error for an unpinned release contains the lines that pin it", async () => {

@@ -8,10 +8,10 @@ import { defaultEtcd } from "../support/etcd";
 import { freePortRange } from "../support/free-ports";
 import { cli, inEmptyFolder, writeState } from "./in-process";
 
-const ONE = "name: demo\nmembers: 1\n";
+const ONE = "name: demo\ntarget: local\nmembers: 1\n";
 const ON_BOTH = `${ONE}aws: { region: eu-central-1, dns: { domain: etcd.internal } }\n`;
-const OVER_SSH = "name: demo\nmembers: [{ name: etcd-0, address: 127.0.0.2 }]\nssh: {}\n";
-const USING = "using pki/demo.local (target local)\n";
+const OVER_SSH = "name: demo\ntarget: ssh\nmembers: [{ name: etcd-0, address: 127.0.0.2 }]\nssh: {}\n";
+const USING = "using pki/demo.local (demo on this machine)\n";
 
 beforeEach(() => void inEmptyFolder());
 
@@ -56,11 +56,11 @@ describe("pki init", () => {
 
 describe("pki: the folder", () => {
   test.each([
-    { yaml: ON_BOTH, used: "pki/demo (target aws)" },
-    { yaml: OVER_SSH, used: "pki/demo (target ssh)" },
-    { yaml: `${ON_BOTH}target: local\n`, used: "pki/demo.local (target local)" },
-    { yaml: ON_BOTH, variable: "local", used: "pki/demo.local (target local)" },
-    { yaml: OVER_SSH, args: ["--target", "local"], used: "pki/demo.local (target local)" },
+    { yaml: ON_BOTH, used: "pki/demo (demo on AWS)" },
+    { yaml: OVER_SSH, used: "pki/demo (demo over SSH)" },
+    { yaml: `${ON_BOTH}target: local\n`, used: "pki/demo.local (demo on this machine)" },
+    { yaml: ON_BOTH, variable: "local", used: "pki/demo.local (demo on this machine)" },
+    { yaml: OVER_SSH, args: ["--target", "local"], used: "pki/demo.local (demo on this machine)" },
   ])("is $used for all commands (%#)", async ({ yaml, variable, args = [], used }) => {
     define(yaml);
     vi.stubEnv("CDKTF_ETCD_TARGET", variable);
@@ -151,7 +151,7 @@ describe("pki issue", () => {
           until("created pki/demo.local/clients/backup.crt"),
           "",
         ].join("\n"),
-      stderr: `warning: cannot check whether authentication is enabled: cluster demo is not deployed (no .cdktf-etcd/demo/outputs.json)
+      stderr: `warning: cannot check whether authentication is enabled: cluster demo on this machine is not deployed (no .cdktf-etcd/demo/outputs.json)
   until it is, my-app and backup can read and write all keys, and create users that keep this access
 `,
     });
@@ -198,10 +198,10 @@ describe("pki renew", () => {
     await ensurePki(onLocal({ members: 1 }), { now: daysFromNow(20 - 365) });
     const soon = `expires in 19 days, on ${day(20)}\n  run cdktf-etcd pki renew`;
     const warnings = [
-      `warning: pki/demo.local/members/etcd-0/server.crt ${soon} etcd-0 --target local`,
-      `warning: pki/demo.local/members/etcd-0/peer.crt ${soon} etcd-0 --target local`,
-      `warning: pki/demo.local/members/etcd-0/gateway.crt ${soon} etcd-0 --target local`,
-      `warning: pki/demo.local/clients/operator.crt ${soon} operator --target local`,
+      `warning: pki/demo.local/members/etcd-0/server.crt ${soon} etcd-0`,
+      `warning: pki/demo.local/members/etcd-0/peer.crt ${soon} etcd-0`,
+      `warning: pki/demo.local/members/etcd-0/gateway.crt ${soon} etcd-0`,
+      `warning: pki/demo.local/clients/operator.crt ${soon} operator`,
       "",
     ].join("\n");
     for (const command of ["init", "list"])
@@ -245,7 +245,7 @@ describe("pki renew", () => {
     const { code, stdout, stderr } = await cli("pki", "renew", "--cluster", "cluster.yaml");
     expect({ code, stdout }).toEqual({ code: EXIT.external, stdout: USING });
     expect(stderr).toContain(`pki/demo.local/peer-ca.crt expires on ${day(20)}`);
-    expect(stderr).toContain("run `cdktf-etcd pki rotate-ca --cluster cluster.yaml --target local`");
+    expect(stderr).toContain("run `cdktf-etcd pki rotate-ca --cluster cluster.yaml`");
     expect((await cli("pki", "renew", "--within", "10d")).code).toBe(EXIT.ok);
   });
 
@@ -267,7 +267,7 @@ describe("pki renew", () => {
 describe("pki rotate-ca", () => {
   test.each<[string, string, ("local" | "aws")[], string]>([
     ["without TLS", `${ONE}tls: false\n`, ["local"], "its definition sets tls: false"],
-    ["if the cluster is not deployed", ONE, [], "cluster demo is not deployed"],
+    ["if the cluster is not deployed", ONE, [], "cluster demo on this machine is not deployed"],
     ["locally if the definition is for AWS", ON_BOTH, ["local"], "no terraform.demo-aws.tfstate"],
     ["without confirmation", ONE, ["local"], "cannot ask for confirmation"],
   ])("does not start %s", async (_title, definition, targets, message) => {
@@ -291,7 +291,7 @@ test("pki renew: refuses the target local of the definition while the certificat
   const { code, stderr } = await cli("pki", "renew");
 
   expect(code).toBe(EXIT.usage);
-  expect(stderr).toMatch(/certificates in pki\/demo are due[^]*add --target aws/);
+  expect(stderr).toMatch(/certificates in pki\/demo are due[^]*add/);
   expect((await cli("pki", "renew", "--target", "local")).code).toBe(EXIT.ok);
   expect((await cli("pki", "renew", "--target", "aws")).stdout).toContain("renewed pki/demo/");
   expect((await cli("pki", "renew")).code).toBe(EXIT.ok);

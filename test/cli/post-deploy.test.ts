@@ -31,7 +31,7 @@ function deployed(endpoint: string, definition: object, outputs?: object): void 
   });
 }
 
-const check = () => cli(..."verify --post-deploy --target aws --wait 1s --call-timeout 500ms".split(" "));
+const check = () => cli(..."verify --post-deploy --wait 1s --call-timeout 500ms".split(" "));
 
 test("post-deploy check: fails if no member is reachable, and names turning it off last", async () => {
   const firewall = await blackHole();
@@ -40,7 +40,7 @@ test("post-deploy check: fails if no member is reachable, and names turning it o
   const { code, stdout } = await check();
   expect(code, stdout).toBe(EXIT.unreachable);
   expect(stdout).toMatch(
-    /demo is not verified.*\n.*resources exist.*\n.*sessionManager: true.*route.*\n.*postDeployCheck: false/,
+    /demo on AWS is not verified.*\n.*resources exist.*\n.*sessionManager: true.*route.*\n.*postDeployCheck: false/,
   );
 });
 
@@ -53,19 +53,17 @@ test("post-deploy check: fails without the operator's key, and names the file an
   const { code, stderr } = await check();
   expect(code, stderr).toBe(EXIT.external);
   expect(stderr).toContain(tls.keyFile);
-  expect(stderr).toMatch(
-    /resources exist[^]*auth: true.*`cdktf-etcd roll --target aws`.*\n.*postDeployCheck: false/,
-  );
+  expect(stderr).toMatch(/resources exist[^]*auth: true.*`cdktf-etcd roll`.*\n.*postDeployCheck: false/);
 });
 
 test("post-deploy check: names the roll for a new release, and verify fails until then", async () => {
   const cluster = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });
   onTestFinished(() => cluster.stop());
   deployed(cluster.endpoints[0]!, { tls: false }, { release: "3.6.999" });
-  const verify = "verify --target aws --checks release --call-timeout 60s".split(" ");
+  const verify = "verify --checks release --call-timeout 60s".split(" ");
   const { code, stdout } = await cli(...verify, "--post-deploy");
   expect(code, stdout).toBe(EXIT.ok);
-  expect(stdout).toMatch(/expected 3.6.999\n.*`cdktf-etcd roll --target aws`/);
+  expect(stdout).toMatch(/expected 3.6.999\n.*`cdktf-etcd roll`/);
   expect((await cli(...verify)).code).toBe(EXIT.unhealthy);
 });
 
@@ -78,8 +76,8 @@ test("postDeployCheck: false: up still applies auth, and up and roll wait for re
     return output;
   };
   append("postDeployCheck: false");
-  expect(await run("up")).toMatch(/enabled authentication\ncluster e2e is not verified.*\n$/);
+  expect(await run("up")).toMatch(/enabled authentication\ncluster e2e on this machine is not verified.*\n$/);
   append("etcd: { settings: { maxTxnOps: 256 } }");
-  expect(await run("up")).toContain("cluster e2e is healthy");
-  expect(await run("roll")).toContain("cluster e2e is healthy");
+  expect(await run("up")).toContain("cluster e2e on this machine is healthy");
+  expect(await run("roll")).toContain("cluster e2e on this machine is healthy");
 });

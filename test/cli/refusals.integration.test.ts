@@ -6,10 +6,10 @@ import { cli, inEmptyFolder, namesHere, writeState } from "./in-process";
 
 test("up: does not create a new CA for a cluster that is deployed on AWS", async () => {
   inEmptyFolder();
-  writeFileSync("cluster.yaml", "name: demo\naws: { region: eu-central-1 }\n");
+  writeFileSync("cluster.yaml", "name: demo\ntarget: aws\naws: { region: eu-central-1 }\n");
   writeState("aws", { name: "demo" });
   const before = namesHere();
-  const { code, stderr } = await cli("up", "--target", "aws");
+  const { code, stderr } = await cli("up");
   expect(code).toBe(EXIT.external);
   expect(stderr).toContain(
     "cluster demo is deployed (terraform.demo-aws.tfstate), but its certificates are missing: pki/demo/client-ca.crt and pki/demo/peer-ca.crt",
@@ -18,7 +18,5 @@ test("up: does not create a new CA for a cluster that is deployed on AWS", async
   expect(namesHere()).toEqual(before);
   mkdirSync("pki/demo", { recursive: true });
   writeFileSync("pki/demo/client-ca.crt", "a CA");
-  expect((await cli("up", "--target", "aws")).stderr).toContain(
-    "certificates are missing: pki/demo/peer-ca.crt\n",
-  );
+  expect((await cli("up")).stderr).toContain("certificates are missing: pki/demo/peer-ca.crt\n");
 });

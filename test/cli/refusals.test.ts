@@ -8,13 +8,13 @@ import { cli, inEmptyFolder, namesHere, writeState } from "./in-process";
 
 beforeEach(() => {
   inEmptyFolder();
-  writeFileSync("cluster.yaml", "name: demo\naws: { region: eu-central-1 }\n");
+  writeFileSync("cluster.yaml", "name: demo\ntarget: aws\naws: { region: eu-central-1 }\n");
 });
 
 describe("up fails", () => {
   test("if Terraform is not installed", async () => {
     vi.stubEnv("PATH", dirname((await defaultEtcd()).etcd));
-    const { code, stderr } = await cli("up", "--target", "aws");
+    const { code, stderr } = await cli("up");
     expect(code).toBe(EXIT.external);
     expect(stderr).toContain("terraform or tofu not found in PATH");
     expect(stderr).toContain("https://developer.hashicorp.com/terraform/install");
@@ -22,7 +22,7 @@ describe("up fails", () => {
   });
 
   test("if local.etcdPath is not etcd", async () => {
-    writeFileSync("cluster.yaml", "name: demo\nlocal: { etcdPath: /bin/true }\n");
+    writeFileSync("cluster.yaml", "name: demo\ntarget: local\nlocal: { etcdPath: /bin/true }\n");
     const { code, stderr } = await cli("up");
     expect(code).toBe(EXIT.external);
     expect(stderr).toContain("local.etcdPath: /bin/true is not etcd");
@@ -32,7 +32,7 @@ describe("up fails", () => {
   test("if cdktf.json is invalid", async () => {
     writeFileSync("cdktf.json", "{");
     vi.stubEnv("TERRAFORM_BINARY_NAME", "/bin/true");
-    const { code, stderr } = await cli("up", "--target", "aws");
+    const { code, stderr } = await cli("up");
     expect(code, stderr).toBe(EXIT.external);
     expect(stderr).toContain("cdktf.json is not a JSON object");
     expect(readFileSync("cdktf.json", "utf8")).toBe("{");
@@ -43,7 +43,7 @@ describe("up fails", () => {
 describe("on AWS", () => {
   test("down: --delete-data does not override aws.preventDestroy", async () => {
     writeState("aws", { name: "demo" });
-    const { code, stderr } = await cli("down", "--target", "aws", "--delete-data");
+    const { code, stderr } = await cli("down", "--delete-data");
     expect(code).toBe(EXIT.usage);
     expect(stderr).toContain("error: aws.preventDestroy protects the data volumes and the bucket of demo");
     expect(stderr).toContain("set aws.preventDestroy: false, run");
@@ -57,8 +57,8 @@ test("down: reports a cluster that is deployed to another target", async () => {
   expect(await cli("down")).toEqual({
     code: EXIT.ok,
     stdout:
-      "cluster demo is not deployed on this machine (no .cdktf-etcd/demo/outputs.json)\n" +
-      "it is deployed to the target aws (terraform.demo-aws.tfstate); to destroy it there, use --target aws\n" +
+      "cluster demo on this machine is not deployed on this machine (no .cdktf-etcd/demo/outputs.json)\n" +
+      "it is deployed to the target aws (terraform.demo-aws.tfstate); to destroy it there, use\n" +
       "kept the certificates in pki/demo.local\n",
     stderr: "",
   });

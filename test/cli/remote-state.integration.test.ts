@@ -55,7 +55,7 @@ function define(bucket: string): Promise<void> {
   const state = `state: { bucket: ${bucket}, key: ${KEY} }`;
   return writeFile(
     join(folder, "cluster.yaml"),
-    `name: demo\ntls: false\naws:\n  region: ${REGION}\n  ${state}\n`,
+    `name: demo\ntarget: aws\ntls: false\naws:\n  region: ${REGION}\n  ${state}\n`,
   );
 }
 
@@ -88,16 +88,16 @@ describe("a Terraform state in S3", { timeout: TEST_MS }, () => {
   stopAfterFailure();
 
   test("that is missing means that the cluster is not deployed", async () => {
-    const { code, stderr } = await run(["status", "--target", "aws"]);
+    const { code, stderr } = await run(["status"]);
     expect(code, stderr).toBe(4);
-    expect(stderr).toContain(`cluster demo is not deployed (no ${STATE})`);
+    expect(stderr).toContain(`cluster demo on AWS is not deployed (no ${STATE})`);
   });
 
   test("provides the endpoints, even in a new checkout", async () => {
     await deploy(OUTPUTS);
     const withWarning = { TERRAFORM_BINARY_NAME: await openTofuWithWarning(folder) };
     for (const env of [{}, withWarning]) {
-      const status = await run(["status", "--target", "aws", "--output", "json"], env);
+      const status = await run(["status", "--output", "json"], env);
       expect(JSON.parse(status.stdout), status.output).toMatchObject({
         endpoints: [{ member: "etcd-0", endpoint: "http://10.40.0.10:2379", status: null }],
       });
@@ -105,12 +105,12 @@ describe("a Terraform state in S3", { timeout: TEST_MS }, () => {
     // Without --target, it is used if nothing is deployed on this machine.
     const found = await run(["verify"]);
     expect(found.code, found.output).toBe(3);
-    expect(found.stdout).toContain("cluster demo is not reachable from this machine");
+    expect(found.stdout).toContain("cluster demo on AWS is not reachable from this machine");
   });
 
   test("of another version causes an error", async () => {
     await deploy({ ...OUTPUTS, schemaVersion: 3 });
-    const { code, stderr } = await run(["status", "--target", "aws"]);
+    const { code, stderr } = await run(["status"]);
     expect(code).toBe(4);
     expect(stderr).toContain(`this version of cdktf-etcd cannot read the outputs in ${STATE}`);
   });
@@ -118,14 +118,12 @@ describe("a Terraform state in S3", { timeout: TEST_MS }, () => {
   test("is mentioned by down without being read", async () => {
     const { code, stdout } = await run(["down"], { AWS_ENDPOINT_URL: "http://127.0.0.1:1" });
     expect(code).toBe(0);
-    expect(stdout).toContain(
-      `it may be deployed to the target aws (${STATE}); to destroy it there, use --target aws`,
-    );
+    expect(stdout).toContain(`it may be deployed to the target aws (${STATE}); to destroy it there, use`);
   });
 
   test("cannot be read without credentials", async () => {
     const noCredentials = { AWS_ACCESS_KEY_ID: "", AWS_SECRET_ACCESS_KEY: "" };
-    const { code, stderr } = await run(["status", "--target", "aws"], noCredentials);
+    const { code, stderr } = await run(["status"], noCredentials);
     expect(code).toBe(4);
     expect(stderr).toContain(`cannot read the Terraform state ${STATE}:`);
     expect(stderr).toContain("No valid credential sources found");
@@ -135,7 +133,7 @@ describe("a Terraform state in S3", { timeout: TEST_MS }, () => {
 
   test("cannot be read if the bucket does not exist", async () => {
     await define("nowhere");
-    const { code, stderr } = await run(["status", "--target", "aws"]);
+    const { code, stderr } = await run(["status"]);
     await define("states");
     expect(code).toBe(4);
     expect(stderr).toContain(`cannot read the Terraform state s3://nowhere/${KEY}:`);

@@ -23,7 +23,7 @@ beforeEach(() => {
 
 describe("render", () => {
   test("prints the same user data as the synthesized stack", async () => {
-    const { userData } = await synthesize(parseCluster(DEFINITION, "cluster.yaml", "aws", "aws"));
+    const { userData } = await synthesize(parseCluster(DEFINITION, "cluster.yaml"));
     for (const [index, text] of userData.entries()) {
       const { code, stdout, stderr } = await cli("render", `etcd-${index}`, "--target", "aws");
       expect({ code, stderr }).toEqual({ code: EXIT.ok, stderr: "" });
@@ -62,13 +62,13 @@ describe("render", () => {
   });
 
   test("prints the release if none is pinned", async () => {
-    writeFileSync("cluster.yaml", "name: open\n");
+    writeFileSync("cluster.yaml", "name: open\ntarget: local\n");
     const { stderr } = await cli("render", "etcd-0", "--target", "local");
     expect(stderr).toMatch(/^no release pinned, using etcd \d+\.\d+\.\d+\n$/);
   });
 
   test("does not require `aws` in a definition with other mistakes", async () => {
-    writeFileSync("cluster.yaml", "name: open\nmembers: 8\n");
+    writeFileSync("cluster.yaml", "name: open\ntarget: local\nmembers: 8\n");
     const { stderr } = await cli("render", "etcd-0");
     expect(stderr).toMatch(/^cluster\.yaml:2:10 members: .*\n.*\n1 error in the definition/);
   });

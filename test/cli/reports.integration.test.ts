@@ -83,7 +83,7 @@ test.each<[string, () => void, string[], string]>([
   ["an invalid option", deploy, ["--wait", "soon"], "--wait"],
 ])("verify --report: replaces all files after %s", async (_, arrange, options, reason) => {
   inEmptyFolder();
-  writeFileSync("cluster.yaml", "name: demo\n");
+  writeFileSync("cluster.yaml", "name: demo\ntarget: local\n");
   writeFileSync("etcd.prom", HEALTHY);
   arrange();
   const others = ["json", "table"].flatMap((format) => ["--report", `${format}=${format}`]);

@@ -92,7 +92,7 @@ test("render --stack: prints the same as for a cluster.yaml", async () => {
   const ofStack = await cli("render", "etcd-1", ...STACK);
   writeFileSync(
     "cluster.yaml",
-    "name: shop\naws: { region: eu-central-1 }\netcd: { settings: { quotaBackendBytes: 4GiB } }\n",
+    "name: shop\ntarget: aws\naws: { region: eu-central-1 }\netcd: { settings: { quotaBackendBytes: 4GiB } }\n",
   );
   expect(ofStack.stdout).toContain("ETCD_QUOTA_BACKEND_BYTES=4294967296");
   expect(ofStack).toEqual(await cli("render", "etcd-1"));
@@ -119,7 +119,7 @@ test.each([
     ...(command === "etcdctl" ? ["get", "a"] : []),
   );
   expect(code).not.toBe(EXIT.ok);
-  expect(stderr).toContain("cluster shop is not deployed (no terraform.platform.tfstate)");
+  expect(stderr).toContain("cluster shop on AWS is not deployed (no terraform.platform.tfstate)");
   expect(stderr).toContain("`npx cdktf deploy platform");
 });
 
@@ -178,7 +178,7 @@ test.each([
   [["--stack", "cdktf.out"], "cdktf.out is not the folder of a synthesized stack"],
   [["--stack", ""], "is not the folder of a synthesized stack"],
   [[...STACK, "--cluster", "cluster.yaml"], "--stack cannot be combined with --cluster"],
-  [[...STACK, "--target", "local"], "--stack cannot be combined with --target local"],
+  [[...STACK, "--target", "local"], "--stack cannot be combined with"],
 ])("status: rejects %j", async (options, message) => {
   copyStack();
   const { code, stderr } = await cli("status", ...options);

@@ -51,7 +51,7 @@ function useTerraform({ init = "", plan = [], apply = [], step, ...others }: Fak
 
 beforeEach(() => {
   inEmptyFolder();
-  writeFileSync("cluster.yaml", "name: demo\ntls: false\naws: { region: eu-central-1 }\n");
+  writeFileSync("cluster.yaml", "name: demo\ntarget: aws\ntls: false\naws: { region: eu-central-1 }\n");
 });
 
 test("up: reports the download of a provider, and summarizes the plan", async () => {
@@ -71,7 +71,7 @@ test("up: reports the download of a provider, and summarizes the plan", async ()
       { type: "change_summary", "@message": "Plan: 5 to add, 0 to change, 2 to destroy." },
     ],
   });
-  const { code, stdout, stderr } = await cli("up", "--target", "aws");
+  const { code, stdout, stderr } = await cli("up");
   expect(code, stderr).toBe(EXIT.usage);
   const output = stdout + stderr;
   expect(output).toContain("  Installing hashicorp/aws v6.25.0...\n");
@@ -96,7 +96,7 @@ test("up: does not summarize a plan that failed", async () => {
     ],
     planExitCode: 1,
   });
-  const { code, stdout, stderr } = await cli("up", "--target", "aws", "--yes");
+  const { code, stdout, stderr } = await cli("up", "--yes");
   expect(code, stderr).toBe(EXIT.external);
   expect(stderr).toContain("error: terraform plan failed: it would destroy aws_ebs_volume.a\n");
   expect(stderr).toContain("aws.preventDestroy protects the data volumes");
@@ -107,7 +107,7 @@ test("up: passes on the warning about a stopped instance", async () => {
   const detail = "Member etcd-1 is not running. To start its instance, run:\n\n  aws ec2 start-instances";
   const diagnostic = { severity: "warning", summary: "Check block assertion failed", detail };
   useTerraform({ plan: [{ type: "diagnostic", diagnostic }], planExitCode: 0 });
-  const { stdout, stderr } = await cli("up", "--target", "aws", "--dry-run");
+  const { stdout, stderr } = await cli("up", "--dry-run");
   expect(stdout + stderr).toMatch(/^warning: Member etcd-1 is not running.*\n {2}aws ec2 start-instances$/m);
 });
 
@@ -118,7 +118,7 @@ test("up: explains once why AWS may not start instances", async () => {
     hook: { resource: { resource_type: "aws_instance" }, action: "create", elapsed_seconds: elapsed },
   });
   useTerraform({ plan: [planned("a")], apply: [30, 40, 50].map(waiting) });
-  const { stdout, stderr } = await cli("up", "--target", "aws", "--yes");
+  const { stdout, stderr } = await cli("up", "--yes");
   expect((stdout + stderr).match(/(?<=\[)\d+s|no capacity/g)).toEqual(["30s", "40s", "no capacity", "50s"]);
 });
 
@@ -129,7 +129,7 @@ test("up: escapes texts of the provider and of the state", async () => {
     plan: [planned(hostile), { type: "diagnostic", diagnostic }],
     apply: [{ type: "provision_progress", hook: { output: `error: ${hostile}` } }],
   });
-  const { stdout, stderr } = await cli("up", "--target", "aws", "--yes");
+  const { stdout, stderr } = await cli("up", "--yes");
   expect(stdout + stderr).toContain("red");
   expect(stdout + stderr).not.toMatch(/[\u001b\u009b]|^\s*::.*::|##\w*\[/m);
 });
@@ -146,7 +146,7 @@ test("up: changes nothing if etcd cannot be downloaded", async () => {
   const addr = `aws_s3_object.tarball_object["${tarballKey(defineCluster({ ...definition, target: "aws" }))}"]`;
   const change = { action: "create", resource: { addr, resource_type: "aws_s3_object" } };
   useTerraform({ plan: [{ type: "planned_change", change }], step: `touch "${resolve("applied")}"` });
-  const { code, stderr } = await cli("up", "--target", "aws", "--yes");
+  const { code, stderr } = await cli("up", "--yes");
   expect(code, stderr).toBe(EXIT.external);
   expect(stderr).toContain("error: cannot download etcd");
   expect(existsSync("applied")).toBe(false);
@@ -154,7 +154,7 @@ test("up: changes nothing if etcd cannot be downloaded", async () => {
 
 test("up: keeps a state that Terraform could not save", async () => {
   useTerraform({ plan: [planned("a")], step: "echo '{}' > errored.tfstate" });
-  const { stdout, stderr } = await cli("up", "--target", "aws", "--yes");
+  const { stdout, stderr } = await cli("up", "--yes");
   const folder = /terraform -chdir=(\S+) state push errored\.tfstate/.exec(stdout + stderr)?.[1] ?? "";
   expect(existsSync(join(folder, "errored.tfstate"))).toBe(true);
 });
@@ -165,7 +165,7 @@ test("up: repeats the error of a step at the end", async () => {
     .map(quoteForShell)
     .join(" ");
   useTerraform({ plan: [planned("a")], step });
-  const { code, stderr } = await cli("up", "--target", "aws", "--yes");
+  const { code, stderr } = await cli("up", "--yes");
   expect(code, stderr).toBe(EXIT.external);
   expect(stderr).toContain("error: terraform apply failed: this command is a step of a deploy on AWS");
 });

@@ -12,7 +12,7 @@ const [onLocal, onAws] = ["http://127.0.0.1:1", "http://127.0.0.1:2"];
 
 beforeEach(() => {
   inEmptyFolder();
-  writeFileSync("cluster.yaml", "name: demo\nmembers: 1\naws: { region: eu-central-1 }\n");
+  writeFileSync("cluster.yaml", "name: demo\ntarget: aws\nmembers: 1\naws: { region: eu-central-1 }\n");
   writeState("aws", outputs("aws", onAws));
 });
 
@@ -74,16 +74,16 @@ describe("a Terraform state", () => {
     const { code, stderr } = await status();
     expect(code).toBe(EXIT.external);
     expect(stderr).toContain(
-      "cluster demo is not deployed (no .cdktf-etcd/demo/outputs.json or terraform.demo-aws.tfstate)",
+      "cluster demo on this machine is not deployed (no .cdktf-etcd/demo/outputs.json or terraform.demo-aws.tfstate)",
     );
     expect(stderr).toContain(
       "run `cdktf-etcd up`, or go to the folder where you ran it; for other endpoints",
     );
     const etcdctl = await cli("etcdctl", "--target", "aws", "endpoint", "health");
     expect(etcdctl.stderr).toContain(
-      "run `cdktf-etcd up --target aws`, or go to the folder where you ran it; for other endpoints",
+      "run `cdktf-etcd up`, or go to the folder where you ran it; for other endpoints",
     );
-    writeFileSync("staging.yaml", "name: staging\n");
+    writeFileSync("staging.yaml", "name: staging\ntarget: local\n");
     const staging = await cli("verify", "--cluster", "staging.yaml");
     expect(staging.stderr).toContain("run `cdktf-etcd up --cluster staging.yaml`, or");
   });

@@ -46,7 +46,7 @@ test.each(["accepted", "rules", "several-mistakes", "unknown-keys", "yaml"])(
   async (topic) => {
     const answered = examplesOf(topic).map(({ title, text }) => {
       const said = answer(() => {
-        parseCluster(text, "cluster.yaml", undefined, "local");
+        parseCluster(text, "cluster.yaml");
         return "accepted";
       });
       return `${title}\n${text}${said.replaceAll(/^/gm, "> ")}\n`;

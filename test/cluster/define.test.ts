@@ -22,7 +22,7 @@ describe("defineCluster: the target", () => {
   test("is aws by default for the API", () => {
     expect(defineCluster({ name: "demo", aws: AWS }).target).toBe("aws");
     expect(defineCluster({ name: "demo", target: "local" }).target).toBe("local");
-    expect(defineCluster({ name: "demo", target: "aws", aws: AWS }, "local").target).toBe("local");
+    expect(defineCluster({ name: "demo", target: "aws", aws: AWS, target: "local" }).target).toBe("local");
   });
 });
 
@@ -65,7 +65,11 @@ describe("defineCluster: members", () => {
 
   test("have different ports on the local target", () => {
     const definition = { name: "demo", tls: false, etcd: { metricsPort: 2381 } } as const;
-    const { members } = defineCluster({ ...definition, local: { peerPort: 3380, portStep: 5 } }, "local");
+    const { members } = defineCluster({
+      ...definition,
+      local: { peerPort: 3380, portStep: 5 },
+      target: "local",
+    });
     expect(members.map(({ clientUrl, peerUrl, metricsUrl }) => [clientUrl, peerUrl, metricsUrl])).toEqual([
       ["http://127.0.0.1:2379", "http://127.0.0.1:3380", "http://127.0.0.1:2381"],
       ["http://127.0.0.1:2384", "http://127.0.0.1:3385", "http://127.0.0.1:2386"],

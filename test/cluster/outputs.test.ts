@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { defineCluster } from "../../lib/cluster/define";
 import { outputsOf, parseOutputs } from "../../lib/cluster/outputs";
 
-const good = outputsOf(defineCluster({ name: "demo", members: 1 }, "local"));
+const good = outputsOf(defineCluster({ name: "demo", members: 1, target: "local" }));
 const [member] = good.members;
 
 test("parseOutputs: accepts unknown keys of later versions", () => {

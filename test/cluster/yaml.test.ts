@@ -5,7 +5,7 @@ import { DefinitionError } from "../../lib/common/errors";
 
 function mistakesOf(text: string): string {
   try {
-    parseCluster(text, "cluster.yaml", undefined, "local");
+    parseCluster(text, "cluster.yaml");
   } catch (error) {
     if (error instanceof DefinitionError && error.mistakes.length > 0) return error.message;
     throw error;
@@ -19,12 +19,12 @@ test.each(["", "   \n\n", "\ufeff", "\t\n"])("parseCluster: rejects an empty fil
 
 test("parseCluster: accepts byte order marks, Windows line endings and document markers", () => {
   const text = "\ufeff%YAML 1.2\r\n---\r\nname: demo # comment\r\nmembers: 1\r\n...\r\n";
-  expect(parseCluster(text, "cluster.yaml", undefined, "local").members).toHaveLength(1);
+  expect(parseCluster(text, "cluster.yaml").members).toHaveLength(1);
 });
 
 test("parseCluster: reads YAML 1.1 as 1.2, where `no` is text", () => {
   const text = "%YAML 1.1\n---\nname: demo\naws: { region: eu-central-1, tags: { a: no, b: 1:30 } }\n";
-  expect(parseCluster(text, "cluster.yaml", undefined, "aws")).toMatchObject({
+  expect(parseCluster(text, "cluster.yaml")).toMatchObject({
     aws: { tags: { a: "no", b: "1:30" } },
   });
 });

@@ -5,7 +5,7 @@ import { programs } from "../../lib/rendering/programs";
 import { writeBuild } from "../support/built-package";
 import { Project } from "./run";
 
-const DEFINITION = "name: demo\naws: { region: eu-central-1 }\n";
+const DEFINITION = "name: demo\ntarget: aws\naws: { region: eu-central-1 }\n";
 const PROVIDER = "@cdktf/provider-aws";
 
 let project: Project;
@@ -37,7 +37,7 @@ describe("bin/app.ts", () => {
     ["as shipped", 4025, 89, ""],
   ])("cluster.yaml %s: at most %i lines and %i resources", async (_, lines, resources, omitted) => {
     await project.write("cluster.yaml", (await readFile("cluster.yaml", "utf8")).replace(omitted, ""));
-    await project.run("bin/cdktf-etcd.ts", ["pki", "init", "--target", "aws"]);
+    await project.run("bin/cdktf-etcd.ts", ["pki", "init"]);
     await project.run("bin/app.ts");
     const text = await project.stackText("demo-aws");
     const { resource } = JSON.parse(text) as { resource: Record<string, object> };
@@ -53,7 +53,7 @@ describe("bin/app.ts", () => {
   });
 
   test("supports CDKTF_ETCD_CLUSTER and CDKTF_OUTDIR", async () => {
-    await project.write("other.yaml", "name: other\n");
+    await project.write("other.yaml", "name: other\ntarget: local\n");
     const env = {
       CDKTF_ETCD_CLUSTER: "other.yaml",
       CDKTF_ETCD_TARGET: "local",

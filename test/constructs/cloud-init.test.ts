@@ -109,10 +109,10 @@ describe("aws.cloudInit", () => {
       "    runcmd: ['echo ${HOME}']",
       "    bootcmd: []",
     ];
-    const mistakes = mistakesOf(() => parseCluster(lines.join("\n"), "cluster.yaml", "aws", "aws"));
+    const mistakes = mistakesOf(() => parseCluster(lines.join("\n"), "cluster.yaml"));
     expect(mistakes.map(({ line }) => line)).toEqual([6, 7, 8, 10]);
     const valid = [...lines.slice(0, 4), lines[8]].join("\n");
-    expect(mistakesOf(() => parseCluster(valid, "cluster.yaml", "aws", "aws"))).toEqual([]);
+    expect(mistakesOf(() => parseCluster(valid, "cluster.yaml"))).toEqual([]);
   });
 
   test("writes files unchanged", () => {

@@ -212,7 +212,7 @@ describe("EtcdCluster in a user's stack", () => {
     new EtcdCluster(stack, "etcd", { ...MINIMAL, postDeployCheck: false });
     const { text, json } = Synthesized.of(stack);
     expect(text).not.toContain("--post-deploy");
-    expect(JSON.stringify(json.output)).toContain("cluster locks is not verified");
+    expect(JSON.stringify(json.output)).toContain("cluster locks on AWS is not verified");
   });
 
   const zones = (names: readonly string[]) => ({

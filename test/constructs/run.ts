@@ -41,7 +41,6 @@ export class Project {
       cwd: this.folder,
       env: {
         ...process.env,
-        CDKTF_ETCD_TARGET: "",
         CDKTF_ETCD_CLUSTER: "",
         CDKTF_OUTDIR: "cdktf.out",
         LOADED_FILES: loadedFiles,

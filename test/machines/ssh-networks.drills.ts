@@ -98,7 +98,7 @@ describeLab("DNS names, other ports and another data folder", (getLab) => {
 
   test("up: creates the cluster, which survives a backup and a restore", async () => {
     const lab = getLab();
-    expect(await up(lab)).toContain("cluster prod is healthy");
+    expect(await up(lab)).toContain("cluster prod over SSH is healthy");
     await onAll(lab, "test -d /srv/etcd/data/member; test ! -e /var/lib/etcd");
     expect(await lab.on("etcd01", "bash -lc 'etcdctl endpoint health' 2>&1")).toContain("is healthy");
     await backUpAndRestore(
@@ -139,7 +139,7 @@ describeLab("DNS names, other ports and another data folder", (getLab) => {
     const rewrite = 'hosts=$(sed "s/^$1 /$2 /" /etc/hosts); echo "$hosts" >/etc/hosts';
     await onAll(lab, rewrite, old, now);
     await lab.shell('hosts=$(sed "s/^$1 /$2 /" hosts); echo "$hosts" >hosts', old, now);
-    expect(await up(lab)).toContain("cluster prod is healthy");
+    expect(await up(lab)).toContain("cluster prod over SSH is healthy");
     await expectSetting(lab, `ETCD_LISTEN_PEER_URLS=https://${now}:12380`, ["etcd02"]);
   });
 
@@ -182,7 +182,7 @@ describeLab("only IPv6", (getLab) => {
         addressOf(name),
       );
     await lab.define({ members: await membersOf(lab, (name) => ({ address: addressOf(name) })) });
-    expect(await up(lab)).toContain("cluster prod is healthy");
+    expect(await up(lab)).toContain("cluster prod over SSH is healthy");
     await backUpAndRestore(
       lab,
       THREE.map((name) => `https://[${addressOf(name)}]:2379`),
@@ -252,7 +252,7 @@ describeLab("two networks and a load balancer", (getLab) => {
       })),
       tls: { extraNames: [BALANCER, VIRTUAL_IP] },
     });
-    expect(await up(lab)).toContain("cluster prod is healthy");
+    expect(await up(lab)).toContain("cluster prod over SSH is healthy");
     await backUpAndRestore(lab, [`https://${BALANCER}:2379`]);
   });
 
@@ -275,6 +275,6 @@ describeLab("two networks and a load balancer", (getLab) => {
     await lab.define({ members: THREE });
     expect(await refuses(lab, UP)).toContain("clientAddress cannot be changed while etcd01 runs");
     await succeeds(lab, "down", "--yes");
-    expect(await up(lab)).toContain("cluster prod is healthy");
+    expect(await up(lab)).toContain("cluster prod over SSH is healthy");
   });
 });

@@ -82,7 +82,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     await faults.forgedFacts.undo(lab, "etcd03");
     await faults.selinuxEnforcing.undo(lab, "etcd02");
     expect(output).toMatch(/etcd02.*SELinux/);
-    expect(output).toMatch(/cluster prod is healthy[^]*\n\n(for production, .*\n){4}$/);
+    expect(output).toMatch(/cluster prod over SSH is healthy[^]*\n\n(for production, .*\n){4}$/);
     for (const name of THREE) expect(output).toContain(`${name}: installing etcd ${lab.mirror.release}`);
   });
 
@@ -193,7 +193,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     await etcdctl(lab, "del", "greeting");
     await withoutTimeouts(async () => {
       const output = await succeeds(lab, ...RESTORE, "--call-timeout", "60s");
-      expect(output).toContain("cluster prod is healthy");
+      expect(output).toContain("cluster prod over SSH is healthy");
       expect(output).not.toMatch(/may lack|still to do/);
     });
     expect(await etcdctl(lab, "get", "greeting"), "lost write").toBe("greeting\nhello\n");

@@ -175,8 +175,11 @@ describe("alerts", { timeout: 600_000 }, () => {
     const cluster = await WatchedCluster.create({ members: 1 });
     const { project, prometheus } = cluster;
     // Local clusters take no hourly backups, so these are the rules of a cluster on AWS with the same name.
-    await project.write("aws.yaml", "name: e2e\netcd: { metricsPort: 2381 }\naws: { region: eu-central-1 }");
-    await cluster.run("monitoring --cluster aws.yaml --target aws --to aws");
+    await project.write(
+      "aws.yaml",
+      "name: e2e\ntarget: aws\netcd: { metricsPort: 2381 }\naws: { region: eu-central-1 }",
+    );
+    await cluster.run("monitoring --cluster aws.yaml --to aws");
     await project.shell("cp aws/e2e.rules.yml monitoring");
     await cluster.watch({ speedUp });
     for (const alert of ["EtcdBackupMissing", "EtcdBackupTooOld"]) {

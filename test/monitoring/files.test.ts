@@ -52,7 +52,7 @@ test("monitoring: prints the files, and the command for the timer", async () => 
 
     Prometheus must reach [fd00::1]:2381, [fd00::2]:2381, [fd00::3]:2381.
     Run this every 5 minutes on the machine of node_exporter (localhost:9100):
-      cdktf-etcd verify --target ssh --skip full-access,gateway-access,client-access,peer-access,same-data --report prometheus=/var/lib/prometheus/node-exporter/etcd-demo.prom
+      cdktf-etcd verify --skip full-access,gateway-access,client-access,peer-access,same-data --report prometheus=/var/lib/prometheus/node-exporter/etcd-demo.prom
     "
   `);
   expect(targets()).toEqual(["a [fd00::1]:2381", "no [fd00::2]:2381", "c [fd00::3]:2381"]);

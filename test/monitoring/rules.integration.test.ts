@@ -203,7 +203,7 @@ test.each(CASES.map((each) => [each.title, each] as const))(
       aws: { region: "eu-central-1" },
     };
     writeFileSync("cluster.yaml", stringify(definition));
-    expect(await cli("monitoring", "--target", "aws", "--to", ".")).toMatchObject({ code: 0 });
+    expect(await cli("monitoring", "--to", ".")).toMatchObject({ code: 0 });
     const minutes = Object.keys(firing).map(Number);
     const all = { ...merge(range(members).map((index) => member(index))), ...VERIFY, ...metrics };
     const expected = [...range(Math.min(...minutes)), ...minutes];

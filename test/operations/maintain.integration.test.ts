@@ -97,7 +97,7 @@ test("maintain: prints one line for each task, and ignores ETCDCTL_ENDPOINTS", a
     "certificates     ok       none is due",
     "defragmentation  ok       not needed",
     "backup drill     skipped  no backup yet",
-    expect.stringMatching(/^verification {5}ok {7}cluster e2e is healthy: /),
+    expect.stringMatching(/^verification {5}ok {7}cluster e2e on this machine is healthy: /),
     "",
   ]);
 });
@@ -203,7 +203,7 @@ test("maintain: warns if it has chosen the local cluster, and there are certific
   await project.succeeds("pki", "init", "--cluster", "both.yaml");
   const { stderr } = await project.run(["maintain", "--cluster", "both.yaml"]);
   await shell("rm -r pki/e2e");
-  expect(stderr).toContain("does not renew pki/e2e; for that cluster, add --target aws");
+  expect(stderr).toContain("does not renew pki/e2e; for that cluster, add");
 });
 
 test("maintain.sh: shares renewed files and reports the failure if a later task fails, or Git is down", async () => {
@@ -221,7 +221,7 @@ test("maintain.sh: shares renewed files and reports the failure if a later task 
   onTestFinished(() => void server.close());
   await once(server.listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/id`;
-  const script = `PING_URL=${url} no_proxy='*' team/maintain.sh e2e.local --target local`;
+  const script = `PING_URL=${url} no_proxy='*' team/maintain.sh e2e.local`;
 
   const { code, output } = await job.run(script);
   expect({ code, pings }, output).toEqual({ code: 1, pings: ["/id/1"] });

@@ -44,18 +44,18 @@ describe("pki init: reissues a certificate if", () => {
     [
       "both files are missing",
       (project) => removePair(project, PEER),
-      `${PEER}.crt does not exist -> run cdktf-etcd pki init --target aws
-${PEER}.key does not exist -> run cdktf-etcd pki init --target aws`,
+      `${PEER}.crt does not exist -> run cdktf-etcd pki init
+${PEER}.key does not exist -> run cdktf-etcd pki init`,
     ],
     [
       "the certificate is DER",
       (project) => project.write(`${SERVER}.crt`, new X509Certificate(project.read(`${SERVER}.crt`)).raw),
-      `${SERVER}.crt is not a PEM certificate -> run cdktf-etcd pki init --target aws`,
+      `${SERVER}.crt is not a PEM certificate -> run cdktf-etcd pki init`,
     ],
     [
       "the key is incomplete",
       (project) => project.write(`${OPERATOR}.key`, project.read(`${OPERATOR}.key`).slice(0, 120)),
-      `${OPERATOR}.key is not a PEM private key -> run cdktf-etcd pki init --target aws`,
+      `${OPERATOR}.key is not a PEM private key -> run cdktf-etcd pki init`,
     ],
     [
       "it is signed by another CA with the same name",
@@ -64,13 +64,13 @@ ${PEER}.key does not exist -> run cdktf-etcd pki init --target aws`,
         await other.issue("leaf", { names: ["10.40.0.10", "127.0.0.1", "localhost", "etcd-0"] });
         copyPair(project, "other/leaf", SERVER);
       },
-      `${SERVER}.crt is signed by another CA with the name "etcd client CA of demo", not by the CA in ${CA}.crt -> run cdktf-etcd pki init --target aws`,
+      `${SERVER}.crt is signed by another CA with the name "etcd client CA of demo", not by the CA in ${CA}.crt -> run cdktf-etcd pki init`,
     ],
     [
       "it is a client certificate",
       (project) => copyPair(project, OPERATOR, SERVER),
-      `${SERVER}.crt has no subject alternative name, and must be valid for 10.40.0.10, 127.0.0.1, localhost and etcd-0 -> run cdktf-etcd pki init --target aws
-${SERVER}.crt lacks the extended key usage serverAuth -> run cdktf-etcd pki init --target aws`,
+      `${SERVER}.crt has no subject alternative name, and must be valid for 10.40.0.10, 127.0.0.1, localhost and etcd-0 -> run cdktf-etcd pki init
+${SERVER}.crt lacks the extended key usage serverAuth -> run cdktf-etcd pki init`,
     ],
   ];
 
@@ -91,7 +91,7 @@ ${SERVER}.crt lacks the extended key usage serverAuth -> run cdktf-etcd pki init
 
 describe("pki init: changes nothing and reports that", () => {
   const RESTORE =
-    "restore it from a member or a backup; for a new CA, move pki/demo away and run cdktf-etcd pki init --target aws; all members and clients then need new certificates at the same time";
+    "restore it from a member or a backup; for a new CA, move pki/demo away and run cdktf-etcd pki init; all members and clients then need new certificates at the same time";
   const FAULTS: readonly Fault[] = [
     [
       "a CA that has signed certificates is missing",
@@ -114,7 +114,7 @@ describe("pki init: changes nothing and reports that", () => {
         rmSync(project.path(`${SERVER}.key`));
         mkdirSync(project.path(`${SERVER}.key`));
       },
-      `cannot read ${SERVER}.key: it is a folder -> make it readable for the current user, or move it away and run cdktf-etcd pki init --target aws`,
+      `cannot read ${SERVER}.key: it is a folder -> make it readable for the current user, or move it away and run cdktf-etcd pki init`,
     ],
   ];
 
@@ -171,16 +171,16 @@ describe("expiry", () => {
     expect(warned(project, daysFromNow(334))).toEqual([]);
     const ends = `expires in 28 days, on ${day(365)}`;
     expect(warned(project, daysFromNow(336))).toEqual([
-      `${SERVER}.crt ${ends} -> run cdktf-etcd pki renew etcd-0 --target aws`,
-      `${PEER}.crt ${ends} -> run cdktf-etcd pki renew etcd-0 --target aws`,
-      `pki/demo/members/etcd-0/gateway.crt ${ends} -> run cdktf-etcd pki renew etcd-0 --target aws`,
-      `${OPERATOR}.crt ${ends} -> run cdktf-etcd pki renew operator --target aws`,
-      `pki/demo/clients/my-app.crt ${ends} -> run cdktf-etcd pki renew my-app --target aws`,
+      `${SERVER}.crt ${ends} -> run cdktf-etcd pki renew etcd-0`,
+      `${PEER}.crt ${ends} -> run cdktf-etcd pki renew etcd-0`,
+      `pki/demo/members/etcd-0/gateway.crt ${ends} -> run cdktf-etcd pki renew etcd-0`,
+      `${OPERATOR}.crt ${ends} -> run cdktf-etcd pki renew operator`,
+      `pki/demo/clients/my-app.crt ${ends} -> run cdktf-etcd pki renew my-app`,
     ]);
     const now = daysFromNow(366);
     expect(warned(project, now)).toEqual([]);
     expect(told(project, { now }).join("\n")).toMatch(
-      new RegExp(`^${SERVER}.crt expired on ${day(365)} .* -> run cdktf-etcd pki init --target aws$`, "m"),
+      new RegExp(`^${SERVER}.crt expired on ${day(365)} .* -> run cdktf-etcd pki init$`, "m"),
     );
   });
 

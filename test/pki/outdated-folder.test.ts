@@ -71,7 +71,7 @@ test("outdated pki/: refuses an earlier certificate of the same CA, until it is 
   const old = await issuedDaysAgo(340);
   const current = await renewed(old);
   expect(refusal(old, current)).toMatch(
-    /^pki\/demo.local is out of date\n +etcd-0 has a server certificate that was issued later[^]*`cdktf-etcd pki renew etcd-0 --cluster demo.yaml --target local`/,
+    /^pki\/demo.local is out of date\n +etcd-0 has a server certificate that was issued later[^]*`cdktf-etcd pki renew etcd-0 --cluster demo.yaml`/,
   );
   expect(refusal(current, old)).toBeUndefined();
   expect(refusal(current, current)).toBeUndefined();

@@ -33,7 +33,7 @@ export function daysFromNow(days: number): Date {
 }
 
 export function onLocal(definition: Partial<ClusterDefinition> = {}): LocalCluster {
-  return defineCluster({ name: "demo", ...definition }, "local") as LocalCluster;
+  return defineCluster({ name: "demo", ...definition, target: "local" }) as LocalCluster;
 }
 
 export function onAws(definition: Partial<ClusterDefinition> = {}): AwsCluster {

@@ -28,7 +28,7 @@ function start(
 ): Promise<CliResult> {
   return startCaptured([...command], {
     cwd: project.folder,
-    env: { ...process.env, CDKTF_ETCD_CLUSTER: "", CDKTF_ETCD_TARGET: "", ...env },
+    env: { ...process.env, CDKTF_ETCD_CLUSTER: "", ...env },
   }).result;
 }
 
@@ -37,7 +37,7 @@ const pki = (project: PkiProject, args: readonly string[], env?: NodeJS.ProcessE
 
 test("pki init: concurrent processes create one CA and matching certificates", async () => {
   const project = PkiProject.create();
-  project.write("cluster.yaml", "name: demo\nmembers: 1\n");
+  project.write("cluster.yaml", "name: demo\ntarget: local\nmembers: 1\n");
   const results = await Promise.all(Array.from({ length: 3 }, () => pki(project, ["init"])));
   for (const { code, output } of results) expect(code, output).toBe(EXIT.ok);
   const makers = results.filter(({ stdout }) => stdout.includes("created pki/demo.local/client-ca.crt"));
@@ -47,7 +47,7 @@ test("pki init: concurrent processes create one CA and matching certificates", a
 
 test.each(["finishes", "is killed"])("pki renew: waits until another run %s", async (end) => {
   const project = await PkiProject.withCertificates(CLUSTER);
-  project.write("cluster.yaml", "name: demo\nmembers: 1\n");
+  project.write("cluster.yaml", "name: demo\ntarget: local\nmembers: 1\n");
   project.write("pauser.cjs", PAUSER);
   const env = { NODE_OPTIONS: `--require ${project.path("pauser.cjs")}` };
   const paused = pki(project, ["renew", "etcd-0"], env);
@@ -92,17 +92,20 @@ test.each([
   ],
 ])("%s: is reported, and nothing is left behind", async (_, prefix, reason) => {
   const project = PkiProject.create();
-  project.write("cluster.yaml", "name: demo\nmembers: 1\n");
+  project.write("cluster.yaml", "name: demo\ntarget: local\nmembers: 1\n");
   chmodSync(project.folder, 0o555);
   const { code, stdout, stderr } = await start(project, [...prefix, process.execPath, ...CLI, "pki", "init"]);
   expect(stderr).toMatch(new RegExp(`^error: cannot save the certificates: \\w+( .*)?: ${reason}\\n$`));
-  expect({ code, stdout }).toEqual({ code: EXIT.external, stdout: "using pki/demo.local (target local)\n" });
+  expect({ code, stdout }).toEqual({
+    code: EXIT.external,
+    stdout: "using pki/demo.local (demo on this machine)\n",
+  });
   expect(readdirSync(project.folder)).toEqual(["cluster.yaml"]);
 });
 
 test("pki init: accepts valid certificates in a read-only folder", async () => {
   const project = await PkiProject.withCertificates(CLUSTER);
-  project.write("cluster.yaml", "name: demo\nmembers: 1\n");
+  project.write("cluster.yaml", "name: demo\ntarget: local\nmembers: 1\n");
   const readOnly = mounted('mount --bind . .; mount -o remount,bind,ro "$PWD"');
   const { code, output } = await start(project, [...readOnly, process.execPath, ...CLI, "pki", "init"]);
   expect(code, output).toBe(EXIT.ok);

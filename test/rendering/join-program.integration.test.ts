@@ -201,7 +201,7 @@ printf '#!/bin/sh\\n[ "$2" != add ] && exec /usr/local/bin/real "$@"' >etcdctl; 
     await third.loseVolume();
     const { exitCode, stderr } = await third.runJoin();
     expect(exitCode).toBe(1);
-    expect(stderr).toContain("run `cdktf-etcd roll --target aws`");
+    expect(stderr).toContain("run `cdktf-etcd roll`");
     await asRoot("user add etcd-2-server --no-password");
     await asRoot("user grant-role etcd-2-server root");
     await third.startUntilReady();

@@ -24,7 +24,7 @@ export type { CliResult, RunningCli } from "./captured-program";
 
 const packageRoot = join(__dirname, "..", "..");
 const loader = join(packageRoot, "bin", "run.js");
-/** The program of `npm run up`. */
+/** The program of `bin/cdktf-etcd`. */
 export const CLI = [loader, join(packageRoot, "bin", "cdktf-etcd.ts")] as const;
 /** The program in `cdktf.json`. */
 export const APP = [loader, join(packageRoot, "bin", "app.ts")] as const;
@@ -94,7 +94,15 @@ export class CliProject {
     const ports = { clientPort: this.firstPort, peerPort: this.firstPort + 1, portStep: 2 };
     const { members = 3, etcd, local, tls, auth } = changes;
     this.scheme = tls === false ? "http" : "https";
-    const definition = { name: this.name, members, tls, auth, etcd, local: { ...ports, ...local } };
+    const definition = {
+      name: this.name,
+      target: "local",
+      members,
+      tls,
+      auth,
+      etcd,
+      local: { ...ports, ...local },
+    };
     await this.write("cluster.yaml", stringify(definition));
   }
 
@@ -122,7 +130,7 @@ export class CliProject {
 
   /** Runs the CLI of CDKTF. */
   cdktf(args: readonly string[], options: RunOptions = {}): Promise<CliResult> {
-    const env = { CDKTF_ETCD_TARGET: "local", CI: "1", CHECKPOINT_DISABLE: "1", ...options.env };
+    const env = { CI: "1", CHECKPOINT_DISABLE: "1", ...options.env };
     return this.startProgram([process.execPath, CDKTF, ...args], { env }).result;
   }
 
@@ -145,7 +153,6 @@ export class CliProject {
   private environment(changes: RunOptions["env"] = {}): NodeJS.ProcessEnv {
     const {
       CDKTF_ETCD_CLUSTER: _c,
-      CDKTF_ETCD_TARGET: _t,
       TERRAFORM_BINARY_NAME: _b,
       CDKTF_CONTEXT_JSON: _j,
       ...inherited

@@ -18,8 +18,7 @@ if (!process.listeners("disconnect").some(({ name }) => name === "exitWithMainPr
 
 // The user's shell may be set up for a real cluster, which tests must not use.
 for (const name of Object.keys(process.env))
-  if (/^(ETCD_|ETCDCTL_|CDKTF_ETCD_TARGET$|CDKTF_ETCD_CLUSTER$)/.test(name))
-    Reflect.deleteProperty(process.env, name);
+  if (/^(ETCD_|ETCDCTL_|CDKTF_ETCD_CLUSTER$)/.test(name)) Reflect.deleteProperty(process.env, name);
 
 // With this variable, each start of Node takes 0.1 s longer. Only drills download with Node in a child process.
 if (process.env["DRILLS"] !== "all") delete process.env["NODE_EXTRA_CA_CERTS"];

@@ -1,19 +1,24 @@
-import { readFileSync } from "node:fs";
-import { resolve } from "node:path";
 import type { AwsCluster, Cluster, LocalCluster } from "../../lib/cluster/cluster";
-import { defineCluster, parseCluster } from "../../lib/cluster/define";
+import { defineCluster } from "../../lib/cluster/define";
 import type { AwsDefinition, ClusterDefinition, TlsDefinition } from "../../lib/cluster/definition";
 
 export const REGION = "eu-central-1";
 
-/** Absolute, because tests change to other folders; see use-project.ts. */
-const CLUSTER_YAML = resolve("cluster.yaml");
+/** A typical definition. Tests do not read the repository's cluster.yaml, which users edit. */
+export const TYPICAL = {
+  name: "demo",
+  target: "aws",
+  etcd: {
+    metricsPort: 2381,
+    settings: { quotaBackendBytes: "2GiB", autoCompactionMode: "periodic", autoCompactionRetention: "1h" },
+  },
+  aws: { region: REGION, instanceType: "m7g.large", sessionManager: true, dataVolume: { size: "20GiB" } },
+} satisfies ClusterDefinition;
 
-/** The cluster in cluster.yaml of the repository. */
 export function defaultCluster(target: "aws"): AwsCluster;
 export function defaultCluster(target: "local"): LocalCluster;
 export function defaultCluster(target: "aws" | "local"): Cluster {
-  return parseCluster(readFileSync(CLUSTER_YAML, "utf8"), "cluster.yaml", target, target);
+  return defineCluster({ ...TYPICAL, target });
 }
 
 export function aws(definition: Partial<ClusterDefinition> = {}): AwsCluster {
@@ -21,7 +26,7 @@ export function aws(definition: Partial<ClusterDefinition> = {}): AwsCluster {
 }
 
 export function local(definition: Partial<ClusterDefinition> = {}): LocalCluster {
-  const cluster = defineCluster({ name: "demo", ...definition }, "local");
+  const cluster = defineCluster({ name: "demo", ...definition, target: "local" });
   if (cluster.target !== "local") throw new Error("not a local cluster");
   return cluster;
 }

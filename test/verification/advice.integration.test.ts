@@ -62,7 +62,6 @@ test(
     // The shell in which the advice runs may not have these variables.
     const commands = await advice(project, [], {
       CDKTF_ETCD_CLUSTER: options[1],
-      CDKTF_ETCD_TARGET: "local",
     });
     for (const command of commands) expect(command).toContain("--target local");
     await follow(project, commands);

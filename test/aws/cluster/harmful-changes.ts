@@ -70,7 +70,7 @@ export function testHarmfulChanges(life: () => ClusterLife, state: () => AwsStat
         .join();
       expect(error).toContain(`its instance ${idOf(member)} is ${status}.`);
       expect(error).toContain(`would delete the instance and its data volume ${volume?.id}.`);
-      expect(error).toContain("cdktf-etcd roll --target aws");
+      expect(error).toContain("cdktf-etcd roll");
       expect(error).toContain("has termination protection");
     }
   });

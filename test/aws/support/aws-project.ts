@@ -87,7 +87,7 @@ export class AwsProject {
 
   /** Runs a command of `cdktf-etcd`. */
   run(args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<CliResult> {
-    return this.runProgram([process.execPath, ...CLI, ...args], { CDKTF_ETCD_TARGET: "aws", ...env });
+    return this.runProgram([process.execPath, ...CLI, ...args], env);
   }
 
   /**
@@ -96,7 +96,7 @@ export class AwsProject {
    * @returns its folder, for `terraform`
    */
   async synth(): Promise<string> {
-    const { code, output } = await this.runProgram([process.execPath, ...APP], { CDKTF_ETCD_TARGET: "aws" });
+    const { code, output } = await this.runProgram([process.execPath, ...APP]);
     if (code !== 0) throw new Error(output);
     const folder = this.stackFolder;
     if (!existsSync(join(folder, ".terraform"))) await this.terraform.run(folder, ["init", "-input=false"]);
@@ -108,7 +108,7 @@ export class AwsProject {
     const bin = join(this.folder, "node_modules", ".bin");
     await mkdir(bin, { recursive: true });
     if (!existsSync(join(bin, "cdktf"))) await symlink(CDKTF, join(bin, "cdktf"));
-    return this.runProgram(["/bin/sh", "-c", line], { CDKTF_ETCD_TARGET: "aws", ...env });
+    return this.runProgram(["/bin/sh", "-c", line], env);
   }
 
   /** @param timeout for the check at the end */

@@ -23,7 +23,7 @@ describe("cdktf", { timeout: STEP_MS }, () => {
   stopAfterFailure();
 
   test("synth: reports all errors in the definition", async () => {
-    await project.write("wrong.yaml", "name: Bare_\nmembers: 8\nlocals: {}\n");
+    await project.write("wrong.yaml", "name: Bare_\ntarget: local\nmembers: 8\nlocals: {}\n");
     const { code, output } = await project.cdktf(["synth"], { env: { CDKTF_ETCD_CLUSTER: "wrong.yaml" } });
     expect(code).not.toBe(0);
     expect(output).toMatch(/wrong\.yaml:1:7 name: /);
@@ -39,7 +39,6 @@ describe("cdktf", { timeout: STEP_MS }, () => {
     const env = {
       CDKTF: [process.execPath, CDKTF].join(" "),
       CI: "1",
-      CDKTF_ETCD_TARGET: "local",
       SHELL: "/bin/sh",
     };
     const terminal = project.startProgram(
@@ -52,7 +51,7 @@ describe("cdktf", { timeout: STEP_MS }, () => {
     });
     expect(terminal.output()).toContain("deployed with 0");
     expect(terminal.output()).toContain("created 12 certificates in pki/bare.local");
-    expect(terminal.output()).toContain("cluster bare is healthy");
+    expect(terminal.output()).toContain("cluster bare on this machine is healthy");
 
     const shell = Number(/shell (\d+)/.exec(terminal.output())?.[1]);
     terminal.child.kill("SIGKILL");
@@ -77,7 +76,7 @@ describe("cdktf", { timeout: STEP_MS }, () => {
 
     const up = await project.run(["up", "--timeout", "10s"]);
     expect(up.code, up.output).toBe(1);
-    expect(up.stdout).toContain("cluster bare is unhealthy");
+    expect(up.stdout).toContain("cluster bare on this machine is unhealthy");
     expect(up.stdout).toContain(peerUrl);
     expect((await project.etcdctl(["member", "remove", stranger])).code).toBe(0);
   });
@@ -87,7 +86,7 @@ describe("cdktf", { timeout: STEP_MS }, () => {
     await rm(project.memberFolder("etcd-1").recordFile);
     const { code, output } = await project.cdktf(["deploy", "--auto-approve"]);
     expect(code, output).toBe(0);
-    expect(output).toContain("cluster bare is healthy");
+    expect(output).toContain("cluster bare on this machine is healthy");
     expect(Object.keys(project.running())).toEqual(MEMBERS);
     const again = await project.cdktf(["diff"]);
     expect(again.output).toContain("No changes.");
@@ -97,9 +96,9 @@ describe("cdktf", { timeout: STEP_MS }, () => {
     await project.define({ auth: true });
     const { code, output } = await project.cdktf(["deploy", "--auto-approve"]);
     expect(code, output).toBe(0);
-    expect(output).toContain("Run `cdktf-etcd roll --target local`");
+    expect(output).toContain("Run `cdktf-etcd roll`");
     const before = project.pids();
-    const roll = await project.run(["roll", "--target", "local", "--yes"]);
+    const roll = await project.run(["roll", "--yes"]);
     expect(roll.code, roll.output).toBe(0);
     expect(roll.stdout).toContain("enabled authentication");
     expect(project.pids()).toEqual(before);

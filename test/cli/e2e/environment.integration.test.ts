@@ -19,8 +19,8 @@ test(
   async () => {
     const project = await CliProject.create({ members: 1, tls: false });
     const env = { TF_WORKSPACE: "staging", HOME: "/dev/null" };
-    await project.write("aws.yaml", "name: e2e\ntls: false\naws: { region: eu-central-1 }\n");
-    const onAws = await project.run(["up", "--target", "aws", "--cluster", "aws.yaml"], { env });
+    await project.write("aws.yaml", "name: e2e\ntarget: aws\ntls: false\naws: { region: eu-central-1 }\n");
+    const onAws = await project.run(["up", "--cluster", "aws.yaml"], { env });
     expect(onAws.code).toBe(2);
     expect(onAws.stderr).toContain("error: TF_WORKSPACE is staging, but cdktf-etcd only uses");
 

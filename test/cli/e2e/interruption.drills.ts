@@ -49,7 +49,7 @@ test.each([
     await rm(pause);
     const next = await project.run(["up"]);
     expect(next.code, next.output).toBe(0);
-    expect(next.stdout).toContain("cluster e2e is healthy");
+    expect(next.stdout).toContain("cluster e2e on this machine is healthy");
   },
 );
 

@@ -28,7 +28,7 @@ test(
 
     const next = await project.run(["up"]);
     expect(next.code, next.output).toBe(0);
-    expect(next.stdout).toContain("cluster e2e is healthy");
+    expect(next.stdout).toContain("cluster e2e on this machine is healthy");
     expect(Object.keys(project.pids())).toEqual(MEMBERS);
     // Members that were started before the interruption were kept or replaced.
     const kept = Object.values(project.pids());
@@ -60,7 +60,7 @@ test(
 
     const after = await project.run(["up"]);
     expect(after.code, after.output).toBe(0);
-    expect(after.stdout).toContain("cluster e2e is healthy");
+    expect(after.stdout).toContain("cluster e2e on this machine is healthy");
     expect(etcdsIn(project)).toEqual([project.pid("etcd-0")]);
   },
   TEST_MS,

@@ -34,7 +34,7 @@ const kept = async (): Promise<string> =>
 async function up(): Promise<CliResult> {
   const result = await project.run(["up"]);
   expect(result.code, result.output).toBe(0);
-  expect(result.stdout).toContain("cluster demo is healthy");
+  expect(result.stdout).toContain("cluster demo on this machine is healthy");
   return result;
 }
 
@@ -110,7 +110,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
       expect(stdout).toMatch(
         new RegExp(`${member}: .* stopped, data kept in \\.cdktf-etcd/demo/members/${member}/data \\(`),
       );
-    expect((await project.run(["status"])).stderr).toContain("cluster demo is not deployed");
+    expect((await project.run(["status"])).stderr).toContain("cluster demo on this machine is not deployed");
   });
 
   test("up: fails if another program uses a port, and starts with the same data when the port is free", async () => {

@@ -65,7 +65,6 @@ function environment(): NonNullable<RunOptions["env"]> {
     PATH: [join(project.folder, "bin"), process.env["PATH"]].join(delimiter),
     STAND_IN: join(project.folder, "stand-in.json"),
     STAND_IN_LOG: logFile(),
-    CDKTF_ETCD_TARGET: "aws",
   };
 }
 
@@ -371,7 +370,7 @@ describe("without --via", { timeout: TEST_MS }, () => {
   test("verify --post-deploy: connects through Session Manager", async () => {
     const { code, output } = await verify({ sessionManager: true }, "60s");
     expect(code, output).toBe(0);
-    expect(output).toContain("cluster demo is healthy");
+    expect(output).toContain("cluster demo on AWS is healthy");
   });
 
   test("verify --post-deploy: fails if a member does not start, and names the command that shows the reason", async () => {
@@ -387,13 +386,13 @@ describe("without --via", { timeout: TEST_MS }, () => {
     const { code, output } = await verify({ sessionManager: true });
     expect(code, output).toBe(3);
     expect(output).toContain("AWS Session Manager: session-manager-plugin not found\n  install the plugin");
-    expect(output).toContain("cluster demo is not reachable from this machine");
+    expect(output).toContain("cluster demo on AWS is not reachable from this machine");
   });
 
   test("verify --post-deploy: fails in a private network without Session Manager, and advises it", async () => {
     const { code, output } = await verify({ sessionManager: false });
     expect(code, output).toBe(3);
-    expect(output).toMatch(/^error: cluster demo is not verified[^]*set aws.sessionManager: true/m);
+    expect(output).toMatch(/^error: cluster demo on AWS is not verified[^]*set aws.sessionManager: true/m);
     for (const index of INSTANCES.keys()) expect(output).toContain(console(index));
   });
 });

@@ -41,7 +41,7 @@ export const oneReplaced: Drill = {
     for (const refusal of refusals)
       expect(refusal.output).toMatch(/error: the cluster is being changed by .* on \S+ \(pid \d+, since /);
     expect(created(output)).toEqual([name]);
-    expect(output).toContain("cluster demo is healthy");
+    expect(output).toContain("cluster demo on AWS is healthy");
     expect(output).not.toMatch(/for production|still to do/);
     note("`up` names the first run, and changes nothing");
   },

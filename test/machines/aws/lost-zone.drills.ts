@@ -35,7 +35,7 @@ async function attempt(commands = ""): Promise<CliResult> {
     `trap "${save} > variables || true" EXIT`,
     script,
   ];
-  const env = { ...PARALLEL, CDKTF_ETCD_TARGET: undefined, [TIMEOUT_VARIABLE]: `${HANG_MS / 1000}s` };
+  const env = { ...PARALLEL, [TIMEOUT_VARIABLE]: `${HANG_MS / 1000}s` };
   const result = await lab.syncDuring(lab.project.shell(lines.join("\n"), env));
   console.log(`${script}\n${result.output.replace(/^ {2}aws_.*\n/gm, "")}`);
   return result;
@@ -61,7 +61,7 @@ describe("lost zone", IN_LAB, () => {
     lab = await Lab.create();
     await useDeployPolicy(lab);
     await setKey(lab, ["target"], "aws");
-    await run("cdktf-etcd up --target aws");
+    await run("cdktf-etcd up");
     const { endpoints, tls, project } = lab;
     load = new WriteLoad({ endpoints, tls, wrap: (words) => project.namespace.command(words, "/") });
     await load.acknowledgedAfter(0, 10);
@@ -75,7 +75,7 @@ describe("lost zone", IN_LAB, () => {
     // The machine keeps running, so that it comes back with all that it knew.
     await lab.network.pullCable("etcd-2");
     await lab.project.emulator.loseZone(`${REGION}c`);
-    const { code, output } = await attempt("cdktf-etcd roll etcd-2 --target aws");
+    const { code, output } = await attempt("cdktf-etcd roll etcd-2");
     expect(code, output).not.toBe(0);
     expect(output).toContain("docs/recovery.md");
   });
@@ -92,7 +92,7 @@ describe("lost zone", IN_LAB, () => {
     // Unlike `up`, the plan of `cdktf deploy` fails if it finds a member in EC2 that is not defined.
     await run("cdktf-etcd pki init");
     expect((await planOf(lab.project.terraform, await lab.project.synth())).errors).toEqual([]);
-    expect(await run(blocks("5.")[0])).toContain("cluster demo is healthy");
+    expect(await run(blocks("5.")[0])).toContain("cluster demo on AWS is healthy");
     await expectVoters("etcd-0", "etcd-1", "etcd-3");
   });
 
@@ -118,7 +118,7 @@ describe("lost zone", IN_LAB, () => {
 
   test("up: uses three zones again", async () => {
     await setKey(lab, ["members"], 3);
-    await run("cdktf-etcd up --target aws");
+    await run("cdktf-etcd up");
     await expectVoters("etcd-0", "etcd-1", "etcd-2");
   });
 });

@@ -104,7 +104,7 @@ describe("own stack", IN_LAB, () => {
   test("cdktf deploy: ends with the verdict and the commands that apply auth and verify", async () => {
     await succeeds(`npx cdktf synth && npx cdktf-etcd pki init --stack ${FOLDER}`);
     const deployed = await succeeds(DEPLOY);
-    expect(lastScreen(deployed.output)).toContain("cluster demo is healthy");
+    expect(lastScreen(deployed.output)).toContain("cluster demo on AWS is healthy");
     const verify = printed(/npx cdktf-etcd verify --stack [\w./]+/, deployed.output);
     expect((await shell(verify)).output).toContain("authentication is not enabled");
     const rolled = await succeeds(`${printed(/npx cdktf-etcd roll --stack [^`]+/, deployed.output)} --yes`);
@@ -189,7 +189,7 @@ describe("own stack", IN_LAB, () => {
     );
     expect(lab.machines.map(({ isOn }) => isOn)).toEqual([true, true, true, false]);
     expect(await memberList(lab)).toEqual(NAMES);
-    expect((await succeeds(DEPLOY)).output).toContain("cluster demo is healthy");
+    expect((await succeeds(DEPLOY)).output).toContain("cluster demo on AWS is healthy");
     expect(instanceIds(lab)).toEqual(before);
     await expectNoLoss(lab, load);
     await expectAlarms(lab);

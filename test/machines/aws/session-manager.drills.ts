@@ -29,12 +29,12 @@ describe("only through Session Manager", IN_LAB, () => {
 
   test("verify: finds no direct route, and opens tunnels", async () => {
     const output = await succeeds(lab.project.run(["verify", "--wait", "5m"]));
-    expect(output).toMatch(/opening 3 tunnels[^]*cluster demo is healthy/);
+    expect(output).toMatch(/opening 3 tunnels[^]*cluster demo on AWS is healthy/);
   });
 
   test("roll: reaches each new instance through a new tunnel", async () => {
     const [load, before] = [await startLoad(lab), instanceIds(lab)];
-    expect(await succeeds(lab.change("roll", "--all"))).toContain("cluster demo is healthy");
+    expect(await succeeds(lab.change("roll", "--all"))).toContain("cluster demo on AWS is healthy");
     expect(instanceIds(lab).filter((id) => before.includes(id))).toEqual([]);
     await expectNoLoss(lab, load);
   });
@@ -72,6 +72,6 @@ describe("only through Session Manager", IN_LAB, () => {
     expect(await succeeds(project.run(["backup", "take"]))).toMatch(/^saved \d/m);
 
     const advice = printed(/(?<=`cdktf-etcd )up[^`]*/, (await project.run(["verify"])).output);
-    expect(await succeeds(lab.change(...advice.split(" ")))).toContain("cluster demo is healthy");
+    expect(await succeeds(lab.change(...advice.split(" ")))).toContain("cluster demo on AWS is healthy");
   });
 });

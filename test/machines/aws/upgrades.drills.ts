@@ -33,7 +33,7 @@ describe("upgrades on AWS", IN_LAB, () => {
     await lab.project.terraform.offerProvider(OLDEST_PROVIDER_VERSION);
     await setKey(lab, ["aws", "alarms"], { topicArn: TOPIC });
     await useDeployPolicy(lab);
-    expect(await succeeds(lab.deploy())).toContain("cluster demo is healthy");
+    expect(await succeeds(lab.deploy())).toContain("cluster demo on AWS is healthy");
     await expectBooted(lab);
   }, STEP_MS);
 

@@ -12,6 +12,7 @@ export const QUOTA_MIB = 32;
 export function labDefinition({ release, architecture, sha256, server }: ReleaseMirror): ClusterDefinition {
   return {
     name: "demo",
+    target: "aws",
     etcd: {
       release,
       sha256: { [architecture]: sha256 },

@@ -192,7 +192,7 @@ export class Lab {
 
   /** Runs `cdktf-etcd verify` as the operator. */
   async verify(...args: readonly string[]): Promise<Verification> {
-    const command = ["verify", "--target", "aws", "--output", "json", ...args];
+    const command = ["verify", "--output", "json", ...args];
     const { code, stdout, output } = await this.project.run(command);
     let report: VerificationJson;
     try {

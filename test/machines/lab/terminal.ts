@@ -30,7 +30,6 @@ export class Terminal implements Shell {
 
   private run(line: string): Promise<CliResult> {
     const env = {
-      CDKTF_ETCD_TARGET: undefined,
       BIN: resolve("bin"),
       [TIMEOUT_VARIABLE]: `${HANG_MS / 1000}s`,
     };

@@ -50,7 +50,7 @@ export function awsDriver(lab: Lab): Driver {
       await project.write("cluster.yaml", stringify(definition));
     },
     start(words) {
-      const running = project.start(words, { CDKTF_ETCD_TARGET: "aws", ...PARALLEL });
+      const running = project.start(words, PARALLEL);
       return { ...running, result: lab.syncDuring(running.result) };
     },
     async fingerprint() {
