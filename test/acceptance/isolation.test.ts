@@ -2,13 +2,13 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
+import { TYPICAL } from "../targets/definitions";
 import { ownDefinition } from "./isolation";
 
 const read = (file: string) => parse(readFileSync(file, "utf8")) as ClusterDefinition;
 
 test("acceptance run: has all keys of the shipped definition, except its name", () => {
-  const shipped = read("cluster.yaml");
-  expect(ownDefinition(shipped, "random")).toMatchObject({ ...shipped, name: "random" });
+  expect(ownDefinition(TYPICAL, "random")).toMatchObject({ ...TYPICAL, name: "random" });
 });
 
 test.for(["tls", "aws.state", "aws.bucket", "aws.network", "aws.dns", "aws.tags"])(

@@ -69,7 +69,9 @@ async function prepare(options: Options, signal: AbortSignal): Promise<Place> {
       throw new ExternalError(`${program} not found in PATH`, {
         remedy: "to install it, see docs/aws.md#your-machine",
       });
-  const { region } = ((await loadCluster({ cluster: basedOn, target: "aws" })) as AwsCluster).aws;
+  const model = await loadCluster({ cluster: basedOn });
+  if (model.target !== "aws") throw new UsageError(`${basedOn} must have target: aws`);
+  const { region } = model.aws;
   const { Account } = await awsJson<{ Account: string }>(region, ["sts", "get-caller-identity"], process.env);
   if (Account !== account)
     throw new UsageError(`the credentials belong to account ${Account}, not ${account}`, {

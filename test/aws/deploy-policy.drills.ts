@@ -21,6 +21,7 @@ const [COMMANDS = "", KEYS = ""] = SECTION.match(/(?<=```(?:sh|yaml)\n)[^`]+/g) 
 const definition = (aws: object = {}): string =>
   JSON.stringify({
     name: "locks",
+    target: "aws",
     members: 1,
     postDeployCheck: false,
     etcd: { source: "download" },

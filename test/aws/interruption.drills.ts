@@ -19,7 +19,7 @@ let mirror: ReleaseMirror;
 beforeEach(async () => {
   project = await AwsProject.create({ definition: "", region: REGION });
   mirror = await releaseMirror(project.namespace);
-  await project.write("cluster.yaml", stringify({ ...labDefinition(mirror), target: "aws" }));
+  await project.write("cluster.yaml", stringify(labDefinition(mirror)));
 }, STEP_MS);
 afterEach(async () => {
   await project?.dispose();

@@ -18,6 +18,7 @@ const STEP_MS = 600_000;
 
 const DEFINITION = {
   name: "demo",
+  target: "aws",
   etcd: {
     release: "3.6.17",
     sha256: { amd64: "91e442db33b5ee9adc1f34cdfe43254184fc14d84ee7d13e7c61507e7d3fc055" },
@@ -38,10 +39,10 @@ async function plan(...options: readonly string[]): Promise<Plan> {
 }
 
 const define = (aws: object, more: object = {}): Promise<void> =>
-  project.write("cluster.yaml", JSON.stringify({ name: "demo", tls: false, aws, ...more }));
+  project.write("cluster.yaml", JSON.stringify({ name: "demo", target: "aws", tls: false, aws, ...more }));
 
 describe("plan", { timeout: STEP_MS }, () => {
-  const { server, peer, clientCa } = pkiLayout({ name: "demo", target: "aws" });
+  const { server, peer, clientCa } = pkiLayout({ name: "demo", target: "aws", target: "aws" });
   const file = (path: string): string => join(project.folder, path);
 
   test("up --dry-run: shows the plan in a new folder, and creates neither certificates nor resources", async () => {
@@ -163,7 +164,10 @@ describe("plan", { timeout: STEP_MS }, () => {
     const { SubnetId: id } = Subnet as { SubnetId: string };
     const network = { vpcId, subnets: [{ id, cidr, availabilityZone: `${REGION}a` }] };
     const aws = { region: REGION, clientAccess: { cidrs: ["10.9.0.0/16"] }, network };
-    await project.write("cluster.yaml", JSON.stringify({ name: "demo", tls: false, members: 1, aws }));
+    await project.write(
+      "cluster.yaml",
+      JSON.stringify({ name: "demo", target: "aws", tls: false, members: 1, aws }),
+    );
     const { errors } = await plan();
     expect(errors.join()).toContain(
       `Subnet ${id} has the availabilityZone ${REGION}b, but the definition has`,

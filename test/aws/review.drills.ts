@@ -2,10 +2,11 @@
 import { appendFile, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { parseDocument } from "yaml";
+import { parseDocument, stringify } from "yaml";
 import { labDefinition, REGION } from "../machines/lab/lab-definition";
 import { useAwsStandIn } from "../machines/services/session-manager";
 import { stopAfterFailure } from "../support/stop-after-failure";
+import { TYPICAL } from "../targets/definitions";
 import { AwsProject, DEPLOY_OPTIONS, SHORT_CHECK } from "./support/aws-project";
 import { planOf } from "./support/plan";
 import { releaseMirror, type ReleaseMirror } from "./support/release-mirror";
@@ -39,7 +40,7 @@ const deploy = () => project.shell(`npx cdktf deploy --no-color ${DEPLOY_OPTIONS
 const markAsPassed = () => project.terraform.run(project.stackFolder, ["untaint", CHECK]);
 
 beforeAll(async () => {
-  project = await AwsProject.create({ definition: await readFile("cluster.yaml", "utf8"), region: REGION });
+  project = await AwsProject.create({ definition: stringify(TYPICAL), region: REGION });
   mirror = await releaseMirror(project.namespace);
   // Without machines, the stand-in for Session Manager finds no agent.
   await useAwsStandIn(project, project.folder);

@@ -4,6 +4,7 @@ import { join, resolve } from "node:path";
 import { buildApp } from "../../lib/targets/synthesize";
 import { parseCluster } from "../../lib/cluster/define";
 import { ensurePki } from "../../lib/pki/issue";
+import { TYPICAL } from "../targets/definitions";
 import { medianTimes, row } from "./measure";
 
 const LOADER = resolve("bin/run.js");
@@ -31,7 +32,7 @@ function importScript(): string {
 export async function benchSynth(rounds: number): Promise<string[][]> {
   const script = importScript();
   const app = resolve("bin/app.ts");
-  const definition = readFileSync("cluster.yaml", "utf8");
+  const definition = JSON.stringify(TYPICAL);
   const home = process.cwd();
   const folder = mkdtempSync(join(tmpdir(), "cdktf-etcd-bench-"));
   // The stack only reads certificates, so `ensurePki` creates them here.

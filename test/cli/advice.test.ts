@@ -2,24 +2,27 @@
 import { writeFileSync } from "node:fs";
 import { beforeEach, expect, test, vi } from "vitest";
 import { restore } from "../../lib/operations";
-import { cli, inEmptyFolder, writeState } from "./in-process";
+import { cli, inEmptyFolder } from "./in-process";
 
 beforeEach(() => {
   inEmptyFolder();
-  for (const name of ["a", "b"]) writeFileSync(`${name}.yaml`, `name: ${name}\n`);
+  for (const name of ["a", "b"]) writeFileSync(`${name}.yaml`, `name: ${name}\ntarget: local\n`);
 });
 
-test("advice: has the variables as options, and only options that the command accepts", async () => {
+test("advice: has the variable as an option, and only options that the command accepts", async () => {
   vi.stubEnv("CDKTF_ETCD_CLUSTER", "a.yaml");
-  vi.stubEnv("CDKTF_ETCD_TARGET", "local");
   const { stderr } = await cli("restore", "--from", "nothing", "--user", "root:secret");
-  expect(stderr).toContain("`cdktf-etcd backup --cluster a.yaml --target local`");
+  expect(stderr).toContain("`cdktf-etcd backup --cluster a.yaml`");
 });
 
 test.each([
-  ["omits the target of the definition", [], {}, ""],
-  ["keeps the option --target", ["--target", "aws"], {}, " --target aws"],
-  ["keeps the target of the variable", [], { CDKTF_ETCD_TARGET: "local" }, " --target local"],
+  ["omits the default definition", [], {}, ""],
+  [
+    "keeps an option that overrides the variable",
+    ["-c", "cluster.yaml"],
+    { CDKTF_ETCD_CLUSTER: "a.yaml" },
+    " --cluster cluster.yaml",
+  ],
 ])("advice: %s", async (_, options, env, expected) => {
   writeFileSync("cluster.yaml", "name: demo\ntarget: aws\naws: { region: eu-west-1 }\n");
   for (const [name, value] of Object.entries<string>(env)) vi.stubEnv(name, value);
@@ -27,15 +30,18 @@ test.each([
   expect((await cli("status", ...options)).stderr).toContain(`\`cdktf-etcd up${expected}\``);
 });
 
-test("advice: keeps the target if ETCDCTL_ENDPOINTS would select a different cluster", async () => {
-  writeFileSync(
-    "cluster.yaml",
-    "name: demo\ntarget: aws\netcd: { metricsPort: 2381 }\naws: { region: eu-west-1 }\n",
-  );
-  expect((await cli("monitoring")).stdout).toContain("cdktf-etcd verify --skip");
-  vi.stubEnv("ETCDCTL_ENDPOINTS", "127.0.0.1:1");
-  expect((await cli("monitoring")).stdout).toContain("cdktf-etcd verify --target aws --skip");
-});
+test.each(["ETCDCTL_ENDPOINTS", "ETCDCTL_DISCOVERY_SRV"])(
+  "advice: names cluster.yaml if %s is set",
+  async (variable) => {
+    writeFileSync(
+      "cluster.yaml",
+      "name: demo\ntarget: aws\netcd: { metricsPort: 2381 }\naws: { region: eu-west-1 }\n",
+    );
+    expect((await cli("monitoring")).stdout).toContain("cdktf-etcd verify --skip");
+    vi.stubEnv(variable, "127.0.0.1:1");
+    expect((await cli("monitoring")).stdout).toContain("cdktf-etcd verify --cluster cluster.yaml --skip");
+  },
+);
 
 test("advice: has the user, but not the password", async () => {
   const { stderr } = await cli("grant", "app", "--read", "--user", "root:secret");
@@ -43,17 +49,17 @@ test("advice: has the user, but not the password", async () => {
 });
 
 test.each([
-  ["local", "aws"],
-  ["aws", "local"],
-] as const)(
-  "advice: if the definition says %s, selects %s if the cluster was found there",
-  async (defined, target) => {
-    const member = { name: "a", endpoint: "http://127.0.0.1:1", peerUrl: "http://127.0.0.1:2", address: "" };
-    writeFileSync("cluster.yaml", `name: demo\ntarget: ${defined}\naws: { region: eu-west-1 }\n`);
-    writeState(target, { schemaVersion: 2, name: "demo", target, members: [member], learners: [] });
-    expect((await cli("status", "--output", "json")).stdout).toContain(` --target ${target}\``);
-  },
-);
+  ["a", "local", "a.yaml"],
+  ["b", "local", "FILE"],
+  ["a", "aws", "FILE"],
+])("advice: for the outputs of %s (%s), has --cluster %s", async (name, target, file) => {
+  const member = { name: "a", endpoint: "http://127.0.0.1:1", peerUrl: "http://127.0.0.1:2", address: "" };
+  const value = { schemaVersion: 2, name, target, members: [member], learners: [] };
+  writeFileSync("outputs.json", JSON.stringify({ etcd_cluster: { value } }));
+
+  const { stdout } = await cli("status", "-o", "json", "--outputs-file", "outputs.json", "-c", "a.yaml");
+  expect(stdout).toContain(` --cluster ${file}\``);
+});
 
 test("advice: operations that run at the same time name their own clusters", async () => {
   const io = {

@@ -22,7 +22,10 @@ const etcdctl = (line: string) => cluster.etcdctl(line.split(" "));
 
 function define(names: readonly string[]): void {
   const members = names.map((name) => ({ name }));
-  writeFileSync("cluster.yaml", JSON.stringify({ name: "demo", members, aws: { region: "eu-west-1" } }));
+  writeFileSync(
+    "cluster.yaml",
+    JSON.stringify({ name: "demo", target: "aws", members, aws: { region: "eu-west-1" } }),
+  );
 }
 
 /** Writes the files of a deploy to AWS, with the running member and these. */

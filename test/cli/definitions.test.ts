@@ -7,8 +7,6 @@ import { cli, inEmptyFolder, namesHere } from "./in-process";
 
 beforeEach(() => void inEmptyFolder());
 
-const AWS = "aws: { region: eu-central-1 }\n";
-
 /** Returns the name and target of the cluster that `render` uses. */
 async function rendered(...options: string[]): Promise<string> {
   const { stdout, stderr } = await cli("render", "etcd-0", "--file", "etcd.env", ...options);
@@ -31,18 +29,6 @@ test("definition: an error names the variable that selects a missing file", asyn
   vi.stubEnv("CDKTF_ETCD_CLUSTER", "production");
   expect(await rendered()).toContain(
     "cannot read the cluster definition production (from CDKTF_ETCD_CLUSTER)",
-  );
-});
-
-test("target: taken from the option, then $CDKTF_ETCD_TARGET, then the definition", async () => {
-  writeFileSync("cluster.yaml", `name: a\ntarget: local\n${AWS}`);
-  expect(await rendered()).toBe("a on local");
-  vi.stubEnv("CDKTF_ETCD_TARGET", "aws");
-  expect(await rendered()).toBe("a on aws");
-  expect(await rendered("--target", "local")).toBe("a on local");
-  vi.stubEnv("CDKTF_ETCD_TARGET", "gcp");
-  expect(await rendered()).toContain(
-    'the environment variable CDKTF_ETCD_TARGET must be aws, local or ssh, got "gcp"',
   );
 });
 
@@ -99,6 +85,11 @@ etcd:
 
 test.each<[string, string | Buffer, string[]]>([
   ["an empty file", "\n  \n", ["cluster.yaml:1:1: the file is empty"]],
+  [
+    "a missing target",
+    "name: demo\naws: { region: eu-central-1 }\n",
+    ['cluster.yaml:1:1 target: is missing; it must be "aws", "local" or "ssh"'],
+  ],
   ["a list", "- name: demo\n", ["cluster.yaml:1"]],
   [
     "1 MB of garbage",

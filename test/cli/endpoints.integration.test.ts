@@ -33,7 +33,7 @@ afterAll(() => etcd?.stop());
 /** The project folder of a deployed cluster. */
 beforeEach(() => {
   inEmptyFolder();
-  writeFileSync("cluster.yaml", "name: demo\ntarget: aws\nmembers: 1\naws: { region: eu-central-1 }\n");
+  writeFileSync("cluster.yaml", "name: demo\ntarget: local\nmembers: 1\n");
   mkdirSync("pki/demo.local/clients", { recursive: true });
   const { clientAuthority, operator } = etcd.secrets!;
   copyFileSync(clientAuthority.caFile, CA);
@@ -140,10 +140,8 @@ describe("ETCDCTL_* variables", () => {
     expect((await status()).stderr).toContain('"https//h:1" is not an endpoint; "2379" is not an endpoint');
   });
 
-  test.each([
-    ["--cluster", "cluster.yaml"],
-    ["--target", "local"],
-  ])("are ignored with %s %s", async (...options) => {
+  test("are ignored with --cluster", async () => {
+    const options = ["--cluster", "cluster.yaml"];
     setUpShell({ ...shell, ETCDCTL_ENDPOINTS: "http://127.0.0.1:1", ETCDCTL_USER: "a" });
     expect(await status(...options)).toMatchObject({ code: EXIT.ok, stderr: "", endpoints: [endpoint] });
   });
@@ -159,7 +157,7 @@ describe("ETCDCTL_* variables", () => {
         ETCDCTL_DISCOVERY_SRV: "a.example",
         ETCDCTL_CACERT: "ca.crt",
       },
-      "using the cluster in cluster.yaml, because CDKTF_ETCD_CLUSTER and CDKTF_ETCD_TARGET are set; ignoring ETCDCTL_DISCOVERY_SRV and ETCDCTL_CACERT\n",
+      "using the cluster in cluster.yaml, because CDKTF_ETCD_CLUSTER is set; ignoring ETCDCTL_DISCOVERY_SRV and ETCDCTL_CACERT\n",
     ],
     [{ ETCDCTL_USER: "a" }, "using the cluster in cluster.yaml; ignoring ETCDCTL_USER\n"],
   ])("are reported if they are ignored: %j", async (variables, stderr) => {
@@ -336,7 +334,7 @@ describe("--outputs-file", () => {
       "cannot read --outputs-file none.json: no such",
     );
     expect((await status("--outputs-file", "")).stderr).toContain("--outputs-file is empty");
-    expect((await status("--target", "aws")).stderr).toContain(
+    expect((await status()).stderr).toContain(
       "for a cluster that was deployed elsewhere, use --outputs-file FILE",
     );
   });

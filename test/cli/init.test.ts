@@ -122,10 +122,7 @@ test("init: uses the package of a parent folder", async () => {
   expect(namesHere()).not.toContain("package.json");
 });
 
-test.each([
-  ["CDKTF_ETCD_CLUSTER", "../prod.yaml"],
-  ["CDKTF_ETCD_TARGET", "aws"],
-])("init: says to unset %s if it selects a different cluster", async (variable, value) => {
-  vi.stubEnv(variable, value);
-  expect((await cli("init", "--target", "local")).stdout).toMatch(new RegExp(`^  unset .*${variable}`, "m"));
+test("init: says to unset CDKTF_ETCD_CLUSTER if it selects a different cluster", async () => {
+  vi.stubEnv("CDKTF_ETCD_CLUSTER", "../prod.yaml");
+  expect((await cli("init")).stdout).toContain("\n  unset CDKTF_ETCD_CLUSTER\n");
 });

@@ -26,13 +26,3 @@ test("status --endpoints: ignores an invalid definition", async () => {
   const { stdout } = await cli("status", "-o", "json", "--endpoints", endpoint);
   expect(JSON.parse(stdout)).toMatchObject({ endpoints: [{ endpoint }] });
 });
-
-test("status: reports a definition that is invalid only on AWS, not that the cluster is missing", async () => {
-  writeFileSync(
-    "cluster.yaml",
-    "name: prod\ntarget: aws\netcd: { release: 3.7.99 }\naws: { region: eu-central-1 }\n",
-  );
-  const { code, stderr } = await cli("status");
-  expect(code).toBe(EXIT.usage);
-  expect(stderr).toContain("etcd.release: has no known SHA-256 checksum");
-});

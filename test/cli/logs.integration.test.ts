@@ -90,7 +90,7 @@ test("logs --follow: prints new lines while other members are idle, and after th
 test.each([
   [["nobody"], EXIT.usage, "no such member: nobody"],
   [["--since", "yesterday"], EXIT.usage, "--since must be a duration"],
-  [[], EXIT.external, "use --target"],
+  [[], EXIT.external, "use --cluster FILE"],
 ])("logs %j: fails without a log to print", async (words, exitCode, message) => {
   withLogs();
   const { code, stderr } = await cli("logs", ...words);

@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { beforeEach, describe, expect, test, vi } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { ensurePki } from "../../lib/pki/issue";
 import { daysFromNow, onAws, onLocal } from "../pki/pki-project";
@@ -9,7 +9,8 @@ import { freePortRange } from "../support/free-ports";
 import { cli, inEmptyFolder, writeState } from "./in-process";
 
 const ONE = "name: demo\ntarget: local\nmembers: 1\n";
-const ON_BOTH = `${ONE}aws: { region: eu-central-1, dns: { domain: etcd.internal } }\n`;
+const ON_AWS =
+  "name: demo\ntarget: aws\nmembers: 1\naws: { region: eu-central-1, dns: { domain: etcd.internal } }\n";
 const OVER_SSH = "name: demo\ntarget: ssh\nmembers: [{ name: etcd-0, address: 127.0.0.2 }]\nssh: {}\n";
 const USING = "using pki/demo.local (demo on this machine)\n";
 
@@ -56,23 +57,22 @@ describe("pki init", () => {
 
 describe("pki: the folder", () => {
   test.each([
-    { yaml: ON_BOTH, used: "pki/demo (demo on AWS)" },
+    { yaml: ON_AWS, used: "pki/demo (demo on AWS)" },
     { yaml: OVER_SSH, used: "pki/demo (demo over SSH)" },
-    { yaml: `${ON_BOTH}target: local\n`, used: "pki/demo.local (demo on this machine)" },
-    { yaml: ON_BOTH, variable: "local", used: "pki/demo.local (demo on this machine)" },
-    { yaml: OVER_SSH, args: ["--target", "local"], used: "pki/demo.local (demo on this machine)" },
-  ])("is $used for all commands (%#)", async ({ yaml, variable, args = [], used }) => {
+    { yaml: ONE, used: "pki/demo.local (demo on this machine)" },
+  ])("is $used for all commands", async ({ yaml, used }) => {
     define(yaml);
-    vi.stubEnv("CDKTF_ETCD_TARGET", variable);
     for (const command of ["init", "issue etcd-0", "list", "renew"]) {
-      const { code, stdout, stderr } = await cli("pki", ...command.split(" "), ...args);
+      const { code, stdout, stderr } = await cli("pki", ...command.split(" "));
       expect([code, stdout.split("\n")[0]], stderr).toEqual([EXIT.ok, `using ${used}`]);
     }
   });
 
   test("of a local cluster has its own CAs, and stays out of a team's repository", async () => {
-    define(ON_BOTH);
-    for (const target of ["local", "aws"]) await cli("pki", "init", "--target", target);
+    for (const yaml of [ONE, ON_AWS]) {
+      define(yaml);
+      await cli("pki", "init");
+    }
     for (const file of ["client-ca.key", "peer-ca.key", "members/etcd-0/server.key"])
       expect(readFileSync(`pki/demo.local/${file}`)).not.toEqual(readFileSync(`pki/demo/${file}`));
     execFileSync("git", ["init", "--quiet"]);
@@ -80,7 +80,7 @@ describe("pki: the folder", () => {
   });
 
   test("that `pki renew` uses is that of AWS, even while a local cluster runs", async () => {
-    define(ON_BOTH);
+    define(ON_AWS);
     for (const on of [onAws, onLocal]) await ensurePki(on({ members: 1 }), { now: daysFromNow(20 - 365) });
     writeState("local", { name: "demo" });
     const { stdout } = await cli("pki", "renew");
@@ -90,13 +90,13 @@ describe("pki: the folder", () => {
 
   test("is not that of the local cluster if the definition has errors for AWS", async () => {
     // Only AWS needs the checksum of an unpinned release.
-    define(`${ON_BOTH}etcd: { release: "3.6.999" }\n`);
+    define(`${ON_AWS}etcd: { release: "3.6.999" }\n`);
     expect((await cli("pki", "init")).stderr).toContain("3.6.999");
     expect(existsSync("pki")).toBe(false);
   });
 
   test("of a cluster on AWS is refused for one over SSH with the same name", async () => {
-    define(ON_BOTH);
+    define(ON_AWS);
     await cli("pki", "init");
     const before = readFileSync("pki/demo/members/etcd-0/server.crt");
     define(OVER_SSH);
@@ -161,7 +161,7 @@ describe("pki issue", () => {
 
 describe("pki list", () => {
   test("prints a table", async () => {
-    define(ON_BOTH);
+    define(ON_AWS);
     await cli("pki", "init");
     await cli("pki", "issue", "--client", "my-app");
     rmSync("pki/demo/peer-ca.key");
@@ -268,7 +268,7 @@ describe("pki rotate-ca", () => {
   test.each<[string, string, ("local" | "aws")[], string]>([
     ["without TLS", `${ONE}tls: false\n`, ["local"], "its definition sets tls: false"],
     ["if the cluster is not deployed", ONE, [], "cluster demo on this machine is not deployed"],
-    ["locally if the definition is for AWS", ON_BOTH, ["local"], "no terraform.demo-aws.tfstate"],
+    ["locally if the definition is for AWS", ON_AWS, ["local"], "no terraform.demo-aws.tfstate"],
     ["without confirmation", ONE, ["local"], "cannot ask for confirmation"],
   ])("does not start %s", async (_title, definition, targets, message) => {
     // The command plans the change before it asks, for which it needs etcd and free ports.
@@ -277,22 +277,25 @@ describe("pki rotate-ca", () => {
     await cli("pki", "init");
     for (const target of targets) writeState(target, { name: "demo" });
     const { code, stderr } = await cli("pki", "rotate-ca");
-    expect(code, stderr).toBe(EXIT.usage);
+    expect(code, stderr).toBe(stderr.includes("is not deployed") ? EXIT.external : EXIT.usage);
     expect(stderr).toContain(message);
     expect(existsSync("pki/demo.local/new-cas.crt")).toBe(false);
   });
 });
 
-test("pki renew: refuses the target local of the definition while the certificates for AWS are due", async () => {
-  define(`${ON_BOTH}target: local\n`);
-  await ensurePki(onAws({ members: 1 }), { now: daysFromNow(-360) });
-  await cli("pki", "init");
+test.each(["list", "issue --client app", "renew"])(
+  "pki %s: without the folder, names the other clusters",
+  async (line) => {
+    define(ONE);
+    writeState("aws", { name: "shop" }, "shop");
 
-  const { code, stderr } = await cli("pki", "renew");
+    const { code, stderr } = await cli("pki", ...line.split(" "));
+    expect(code).toBe(EXIT.external);
+    expect(stderr).toMatch(
+      /demo.local does not exist\n.*shop on AWS; --cluster FILE.*\n.*run cdktf-etcd pki init\n$/,
+    );
 
-  expect(code).toBe(EXIT.usage);
-  expect(stderr).toMatch(/certificates in pki\/demo are due[^]*add/);
-  expect((await cli("pki", "renew", "--target", "local")).code).toBe(EXIT.ok);
-  expect((await cli("pki", "renew", "--target", "aws")).stdout).toContain("renewed pki/demo/");
-  expect((await cli("pki", "renew")).code).toBe(EXIT.ok);
-});
+    await cli("pki", "init");
+    expect((await cli("pki", ...line.split(" "))).code).toBe(EXIT.ok);
+  },
+);

@@ -17,7 +17,7 @@ function deployed(endpoint: string, definition: object, outputs?: object): void 
   inEmptyFolder();
   writeFileSync(
     "cluster.yaml",
-    JSON.stringify({ name: "demo", members: 1, aws: { region: REGION }, ...definition }),
+    JSON.stringify({ name: "demo", target: "aws", members: 1, aws: { region: REGION }, ...definition }),
   );
   const members = [{ name: "etcd-0", endpoint, peerUrl: endpoint, address: "127.0.0.1" }];
   writeState("aws", {

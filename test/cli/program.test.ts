@@ -109,7 +109,7 @@ test.each<[string[], string]>([
   [["status", ...ENDPOINT, "--user", "root"], "no password for the user root"],
   [["etcdctl", "--discovery-srv", "a.example", "del", "a"], "--discovery-srv is not supported"],
   [["up", "--timeout", "a while"], "--timeout "],
-  [["down", "--target", "azure"], '--target must be aws, local or ssh, got "azure"'],
+  [["down", "--target", "aws"], "unknown option '--target'"],
 ])("rejects the options %j", async (argv, words) => {
   const { code, stdout, stderr } = await cli(...argv);
   expect(code, stderr).toBe(EXIT.usage);
@@ -140,25 +140,21 @@ test("an option that npm took because `--` is missing is refused", async () => {
   inEmptyFolder();
   // The scripts of a user's project can run any command.
   vi.stubEnv("npm_lifecycle_event", "verify");
-  vi.stubEnv("npm_config_target", "aws");
+  vi.stubEnv("npm_config_cluster", "a.yaml");
   vi.stubEnv("npm_config_call_timeout", "5s");
   const { code, stderr } = await cli("verify");
   expect(code).toBe(EXIT.usage);
-  expect(stderr).toContain("npm took --target aws and --call-timeout 5s for itself");
-  expect(stderr).toContain("npm run verify -- --target aws --call-timeout 5s");
-  vi.stubEnv("npm_config_target", "ssh");
-  expect((await cli("verify")).stderr).toContain("npm took --target ssh");
-  // Electron's packages are configured like this.
-  vi.stubEnv("npm_config_target", "33.0.0");
+  expect(stderr).toContain("npm took --cluster a.yaml and --call-timeout 5s for itself");
+  expect(stderr).toContain("npm run verify -- --cluster a.yaml --call-timeout 5s");
   vi.stubEnv("npm_config_call_timeout", undefined);
-  expect((await cli("verify")).stderr).not.toContain("npm took");
-  // `npm run down -c prod.yaml`, and `npm run down --target aws`.
+  // `npm run verify --cluster b.yaml`
+  vi.stubEnv("npm_config_cluster", "true");
+  expect((await cli("verify", "b.yaml")).stderr).toContain("npm run verify -- --cluster b.yaml\n");
+  vi.stubEnv("npm_config_cluster", undefined);
+  // `npm run verify -c prod.yaml`
   vi.stubEnv("npm_config_call", "prod.yaml");
-  vi.stubEnv("npm_config_target", "true");
-  const down = await cli("down", "aws");
-  expect(down.stderr).toContain("npm took --cluster prod.yaml and --target for itself");
+  expect((await cli("verify")).stderr).toContain("npm took --cluster prod.yaml for itself");
   vi.stubEnv("npm_config_call", "npm run verify");
-  vi.stubEnv("npm_config_target", undefined);
   // In .npmrc.
   vi.stubEnv("npm_config_timeout", "60000");
   vi.stubEnv("npm_config_user", "root:secret");

@@ -1,6 +1,6 @@
 /** Errors that `up` and `down` report before they change anything. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname } from "node:path";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { defaultEtcd } from "../support/etcd";
@@ -51,14 +51,15 @@ describe("on AWS", () => {
   });
 });
 
-test("down: reports a cluster that is deployed to another target", async () => {
-  mkdirSync(join("pki", "demo.local"), { recursive: true });
-  writeState("aws", { name: "demo" });
+test("down: names the other clusters in the folder, and does not read their state", async () => {
+  writeFileSync("cluster.yaml", "name: demo\ntarget: local\n");
+  for (const folder of ["pki/demo.local", ".cdktf-etcd/old.backups"]) mkdirSync(folder, { recursive: true });
+  for (const file of ["terraform.demo-aws.tfstate", ".cdktf-etcd/prod.ssh.json"]) writeFileSync(file, "{");
   expect(await cli("down")).toEqual({
     code: EXIT.ok,
     stdout:
-      "cluster demo on this machine is not deployed on this machine (no .cdktf-etcd/demo/outputs.json)\n" +
-      "it is deployed to the target aws (terraform.demo-aws.tfstate); to destroy it there, use\n" +
+      "cluster demo on this machine is not deployed (no .cdktf-etcd/demo/outputs.json)\n" +
+      "other clusters with state in this folder: demo on AWS and prod over SSH; --cluster FILE selects one\n" +
       "kept the certificates in pki/demo.local\n",
     stderr: "",
   });

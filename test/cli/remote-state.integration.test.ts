@@ -102,7 +102,6 @@ describe("a Terraform state in S3", { timeout: TEST_MS }, () => {
         endpoints: [{ member: "etcd-0", endpoint: "http://10.40.0.10:2379", status: null }],
       });
     }
-    // Without --target, it is used if nothing is deployed on this machine.
     const found = await run(["verify"]);
     expect(found.code, found.output).toBe(3);
     expect(found.stdout).toContain("cluster demo on AWS is not reachable from this machine");
@@ -113,12 +112,6 @@ describe("a Terraform state in S3", { timeout: TEST_MS }, () => {
     const { code, stderr } = await run(["status"]);
     expect(code).toBe(4);
     expect(stderr).toContain(`this version of cdktf-etcd cannot read the outputs in ${STATE}`);
-  });
-
-  test("is mentioned by down without being read", async () => {
-    const { code, stdout } = await run(["down"], { AWS_ENDPOINT_URL: "http://127.0.0.1:1" });
-    expect(code).toBe(0);
-    expect(stdout).toContain(`it may be deployed to the target aws (${STATE}); to destroy it there, use`);
   });
 
   test("cannot be read without credentials", async () => {

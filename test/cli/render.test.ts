@@ -8,6 +8,7 @@ import { synthesize } from "../constructs/synthesized";
 import { cli, inEmptyFolder } from "./in-process";
 
 const DEFINITION = `name: rendered
+target: aws
 members: 3
 etcd:
   release: "3.5.21"
@@ -25,7 +26,7 @@ describe("render", () => {
   test("prints the same user data as the synthesized stack", async () => {
     const { userData } = await synthesize(parseCluster(DEFINITION, "cluster.yaml"));
     for (const [index, text] of userData.entries()) {
-      const { code, stdout, stderr } = await cli("render", `etcd-${index}`, "--target", "aws");
+      const { code, stdout, stderr } = await cli("render", `etcd-${index}`);
       expect({ code, stderr }).toEqual({ code: EXIT.ok, stderr: "" });
       // Terraform's JSON syntax escapes "${" and "%{".
       expect(text.replaceAll("$${", "${").replaceAll("%%{", "%{")).toBe(stdout);
@@ -43,7 +44,8 @@ describe("render", () => {
   });
 
   test("prints etcd.env of a local member, with absolute paths", async () => {
-    const { stdout, stderr } = await cli("render", "etcd-2", "--target", "local");
+    writeFileSync("cluster.yaml", DEFINITION.replace("target: aws", "target: local"));
+    const { stdout, stderr } = await cli("render", "etcd-2");
     expect(stderr).toBe("");
     expect(stdout).toContain(`ETCD_DATA_DIR=${folder}/.cdktf-etcd/rendered/members/etcd-2/data\n`);
     expect(stdout).toContain(`ETCD_KEY_FILE=${folder}/pki/rendered.local/members/etcd-2/server.key\n`);
@@ -56,28 +58,25 @@ describe("render", () => {
     ["local", { initialCorruptCheck: true }, "true"],
   ])("target %s with settings %j: InitialCorruptCheck is %s", async (target, settings, check) => {
     const etcd = { release: "3.6.14", settings };
-    writeFileSync("cluster.yaml", stringify({ name: "check", etcd, aws: { region: "eu-central-1" } }));
-    const { stdout } = await cli("render", "etcd-0", "--file", "etcd.env", "--target", target);
+    writeFileSync(
+      "cluster.yaml",
+      stringify({ name: "check", target, etcd, aws: { region: "eu-central-1" } }),
+    );
+    const { stdout } = await cli("render", "etcd-0", "--file", "etcd.env");
     expect(stdout).toContain(`ETCD_FEATURE_GATES=InitialCorruptCheck=${check},CompactHashCheck=true\n`);
   });
 
   test("prints the release if none is pinned", async () => {
     writeFileSync("cluster.yaml", "name: open\ntarget: local\n");
-    const { stderr } = await cli("render", "etcd-0", "--target", "local");
-    expect(stderr).toMatch(/^no release pinned, using etcd \d+\.\d+\.\d+\n$/);
-  });
-
-  test("does not require `aws` in a definition with other mistakes", async () => {
-    writeFileSync("cluster.yaml", "name: open\ntarget: local\nmembers: 8\n");
     const { stderr } = await cli("render", "etcd-0");
-    expect(stderr).toMatch(/^cluster\.yaml:2:10 members: .*\n.*\n1 error in the definition/);
+    expect(stderr).toMatch(/^no release pinned, using etcd \d+\.\d+\.\d+\n$/);
   });
 
   test("does not run the program in local.etcdPath", async () => {
     const etcdPath = join(folder, "etcd");
     writeFileSync(etcdPath, `#!/bin/sh\ntouch ${folder}/was-run\n`, { mode: 0o755 });
-    writeFileSync("cluster.yaml", stringify({ name: "open", local: { etcdPath } }));
-    expect(await cli("render", "etcd-0", "--target", "local")).toMatchObject({ code: EXIT.ok });
+    writeFileSync("cluster.yaml", stringify({ name: "open", target: "local", local: { etcdPath } }));
+    expect(await cli("render", "etcd-0")).toMatchObject({ code: EXIT.ok });
     expect(existsSync("was-run")).toBe(false);
   });
 

@@ -101,7 +101,6 @@ test("render --stack: prints the same as for a cluster.yaml", async () => {
 test("--stack: reads the endpoints from the stack's state, and ignores variables for other clusters", async () => {
   copyStack();
   deploy();
-  vi.stubEnv("CDKTF_ETCD_TARGET", "local");
   vi.stubEnv("CDKTF_ETCD_CLUSTER", "other.yaml");
   vi.stubEnv("ETCDCTL_ENDPOINTS", "http://127.0.0.1:3");
   for (const command of ["status", "verify", "connect"])
@@ -178,7 +177,6 @@ test.each([
   [["--stack", "cdktf.out"], "cdktf.out is not the folder of a synthesized stack"],
   [["--stack", ""], "is not the folder of a synthesized stack"],
   [[...STACK, "--cluster", "cluster.yaml"], "--stack cannot be combined with --cluster"],
-  [[...STACK, "--target", "local"], "--stack cannot be combined with"],
 ])("status: rejects %j", async (options, message) => {
   copyStack();
   const { code, stderr } = await cli("status", ...options);

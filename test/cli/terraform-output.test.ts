@@ -138,6 +138,7 @@ test("up: changes nothing if etcd cannot be downloaded", async () => {
   vi.stubEnv("CDKTF_ETCD_CACHE_DIR", resolve("cache"));
   const definition = {
     name: "demo",
+    target: "aws",
     tls: false,
     etcd: { downloadBaseUrl: "http://127.0.0.1:1" },
     aws: { region: "eu-central-1" },

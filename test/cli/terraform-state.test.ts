@@ -36,23 +36,18 @@ async function status(...options: string[]): Promise<Asked> {
 test("status: waits while Terraform writes the state", async () => {
   const state = readFileSync(STATE);
   writeFileSync(STATE, state.subarray(0, 100));
-  const asked = status("--target", "aws");
+  const asked = status();
   await sleep(100);
   writeFileSync(STATE, state);
   expect(await asked).toMatchObject({ stderr: "", endpoints: [onAws] });
 });
 
-describe("status without --target", () => {
-  test("uses the target of the definition, then the one where the cluster is deployed", async () => {
+describe("status", () => {
+  test("reads only the state of the definition's target", async () => {
     writeState("local", outputs("local", onLocal));
-    expect((await status()).endpoints).toEqual([onLocal]);
-    expect((await status("--target", "aws")).endpoints).toEqual([onAws]);
-    vi.stubEnv("CDKTF_ETCD_TARGET", "aws");
     expect((await status()).endpoints).toEqual([onAws]);
-    vi.stubEnv("CDKTF_ETCD_TARGET", undefined);
-    rmSync(".cdktf-etcd", { recursive: true });
-    expect((await status()).endpoints).toEqual([onAws]);
-    expect(await status("--target", "local")).toMatchObject({ code: EXIT.external, endpoints: [] });
+    rmSync(STATE);
+    expect(await status()).toMatchObject({ code: EXIT.external, endpoints: [] });
   });
 
   test("takes the outputs from a variable during a deploy", async () => {
@@ -73,19 +68,11 @@ describe("a Terraform state", () => {
     make();
     const { code, stderr } = await status();
     expect(code).toBe(EXIT.external);
-    expect(stderr).toContain(
-      "cluster demo on this machine is not deployed (no .cdktf-etcd/demo/outputs.json or terraform.demo-aws.tfstate)",
-    );
-    expect(stderr).toContain(
-      "run `cdktf-etcd up`, or go to the folder where you ran it; for other endpoints",
-    );
-    const etcdctl = await cli("etcdctl", "--target", "aws", "endpoint", "health");
-    expect(etcdctl.stderr).toContain(
-      "run `cdktf-etcd up`, or go to the folder where you ran it; for other endpoints",
-    );
+    expect(stderr).toContain("cluster demo on AWS is not deployed (no terraform.demo-aws.tfstate)");
+    expect(stderr).toContain("run `cdktf-etcd up`, which creates billed resources");
     writeFileSync("staging.yaml", "name: staging\ntarget: local\n");
     const staging = await cli("verify", "--cluster", "staging.yaml");
-    expect(staging.stderr).toContain("run `cdktf-etcd up --cluster staging.yaml`, or");
+    expect(staging.stderr).toContain("run `cdktf-etcd up --cluster staging.yaml`\n");
   });
 
   test.each<[string, () => void, string]>([

@@ -6,7 +6,6 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
-import { TARGETS } from "../../lib/cluster/cluster";
 import { defineCluster, parseCluster } from "../../lib/cluster/define";
 import { definitionSchema, type ClusterDefinition } from "../../lib/cluster/definition";
 import { DEFAULT_RELEASE } from "../../lib/cluster/etcd-release";
@@ -56,7 +55,7 @@ test.each(["accepted", "rules", "several-mistakes", "unknown-keys", "yaml"])(
 );
 
 describe("values", () => {
-  const BASE = { name: "demo", aws: { region: "eu-central-1" } };
+  const BASE = { name: "demo", target: "aws", aws: { region: "eu-central-1" } };
 
   /** Lines like `aws.region: Frankfurt`; the indented lines below each are the answer. */
   const assignments = read("values")
@@ -76,7 +75,7 @@ describe("values", () => {
     const answered = assignments.map((line) => {
       if (line === "") return "\n";
       const said = answer(() => {
-        const [setting] = Object.values(defineCluster(definitionWith(line), "aws").etcd.settings);
+        const [setting] = Object.values(defineCluster(definitionWith(line)).etcd.settings);
         return setting === undefined ? "accepted" : JSON.stringify(setting);
       });
       const path = line.slice(0, line.indexOf(":"));
@@ -93,7 +92,7 @@ describe("values", () => {
     const broken = definitions.flatMap((definition) => {
       const { data } = definitionSchema.safeParse(definition);
       if (data === undefined) return [];
-      return RULES.filter((rule) => TARGETS.some((target) => [...rule(data, target, "yaml")].length > 0));
+      return RULES.filter((rule) => [...rule(data, "yaml")].length > 0);
     });
     expect(RULES.filter((rule) => !broken.includes(rule)).map(({ name }) => name)).toEqual([]);
   });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { AwsCluster, Target } from "../../lib/cluster/cluster";
-import { defineCluster, parseCluster } from "../../lib/cluster/define";
+import type { AwsCluster } from "../../lib/cluster/cluster";
+import { defineCluster } from "../../lib/cluster/define";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
 
 const AWS = { region: "eu-central-1" } as const;
@@ -9,21 +9,8 @@ function aws(definition: Partial<ClusterDefinition> = {}): AwsCluster {
   return defineCluster({ name: "demo", aws: AWS, ...definition, target: "aws" });
 }
 
-describe("defineCluster: the target", () => {
-  test.each<[string, Target | undefined, Target | undefined, Target, Target]>([
-    ["the one asked for", "aws", "local", "local", "aws"],
-    ["else the definition's", undefined, "local", "aws", "local"],
-    ["else the default", undefined, undefined, "local", "local"],
-  ])("is %s", (_, asked, defined, fallback, expected) => {
-    const text = JSON.stringify({ name: "demo", target: defined, aws: AWS });
-    expect(parseCluster(text, "cluster.yaml", asked, fallback).target).toBe(expected);
-  });
-
-  test("is aws by default for the API", () => {
-    expect(defineCluster({ name: "demo", aws: AWS }).target).toBe("aws");
-    expect(defineCluster({ name: "demo", target: "local" }).target).toBe("local");
-    expect(defineCluster({ name: "demo", target: "aws", aws: AWS, target: "local" }).target).toBe("local");
-  });
+test("defineCluster: has no default target", () => {
+  expect(() => defineCluster({ name: "demo", aws: AWS } as ClusterDefinition)).toThrow("target: is missing");
 });
 
 describe("defineCluster: members", () => {
@@ -117,8 +104,13 @@ describe("defineCluster: props of the wrong type", () => {
 });
 
 test("defineCluster: does not modify the definition", () => {
-  const definition: ClusterDefinition = { name: "demo", members: [{ name: "a" }], aws: { ...AWS, tags: {} } };
+  const definition: ClusterDefinition = {
+    name: "demo",
+    target: "aws",
+    members: [{ name: "a" }],
+    aws: { ...AWS, tags: {} },
+  };
   const before = structuredClone(definition);
-  defineCluster(definition, "aws");
+  defineCluster(definition);
   expect(definition).toEqual(before);
 });

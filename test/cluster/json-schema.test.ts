@@ -43,14 +43,14 @@ test.each([
 const TARGETS = ["aws", "local"] as const;
 
 test.each(TARGETS)("a documented default has the same effect as omitting the key: %s", (target) => {
-  const minimal = { name: "demo", aws: { region: "eu-central-1" } };
+  const minimal = { name: "demo", target, aws: { region: "eu-central-1" } };
   for (const { path, value } of defaultsOf(schema)) {
     // Defaults of etcd settings are tested in settings.test.ts.
     if (path.includes("settings")) continue;
     const definition = structuredClone(minimal);
     const parent = path.slice(0, -1).reduce<Node>((node, key) => (node[key] ??= {}) as Node, definition);
     parent[path.at(-1)!] = value;
-    expect(defineCluster(definition, target), path.join(".")).toEqual(defineCluster(minimal, target));
+    expect(defineCluster(definition), path.join(".")).toEqual(defineCluster(minimal));
   }
 });
 

@@ -15,14 +15,11 @@ test.each(TARGETS)(
   (target) => {
     for (let seed = 1; seed <= MUTATIONS; seed += 1) {
       const random = generator(seed);
-      const definition = structuredClone(ALL_KEYS) as unknown as Record<string, unknown>;
+      const definition = structuredClone({ ...ALL_KEYS, target }) as unknown as Record<string, unknown>;
       for (let changes = 1 + random(3); changes > 0; changes -= 1) mutate(definition, random);
       const text = stringify(definition, { aliasDuplicateObjects: false });
-      const ofProps = mistakesOf(
-        () => defineCluster(definition as unknown as ClusterDefinition, target),
-        text,
-      );
-      const ofFile = mistakesOf(() => parseCluster(text, "cluster.yaml", target, target), text);
+      const ofProps = mistakesOf(() => defineCluster(definition as unknown as ClusterDefinition), text);
+      const ofFile = mistakesOf(() => parseCluster(text, "cluster.yaml"), text);
       const lines = ofFile.map(({ line = 0 }) => line);
       expect(lines, text).toEqual(lines.filter((line) => line > 0).toSorted((a, b) => a - b));
       const messages = (mistakes: typeof ofFile) => mistakes.map(({ message }) => message).toSorted();

@@ -1,11 +1,14 @@
 import { access, readdir, readFile, rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { stringify } from "yaml";
 import { programs } from "../../lib/rendering/programs";
 import { writeBuild } from "../support/built-package";
+import { TYPICAL } from "../targets/definitions";
 import { Project } from "./run";
 
 const DEFINITION = "name: demo\ntarget: aws\naws: { region: eu-central-1 }\n";
+const LOCAL = DEFINITION.replace("target: aws", "target: local");
 const PROVIDER = "@cdktf/provider-aws";
 
 let project: Project;
@@ -16,17 +19,11 @@ afterEach(() => project.remove());
 
 describe("bin/app.ts", () => {
   test.each([
-    ["aws by default", DEFINITION, {}, "demo-aws"],
-    ["the definition's target", `${DEFINITION}target: local\n`, {}, "demo-local"],
-    [
-      "the target in CDKTF_ETCD_TARGET",
-      `${DEFINITION}target: local\n`,
-      { CDKTF_ETCD_TARGET: "aws" },
-      "demo-aws",
-    ],
-  ])("synthesizes only the stack for %s", async (_, definition, env, stack) => {
+    ["demo-aws", DEFINITION],
+    ["demo-local", LOCAL],
+  ])("synthesizes only the stack of the definition: %s", async (stack, definition) => {
     await project.write("cluster.yaml", definition);
-    const { exitCode, stderr } = await project.run("bin/app.ts", [], env);
+    const { exitCode, stderr } = await project.run("bin/app.ts");
     expect(exitCode, stderr).toBe(0);
     expect(await project.stacks()).toEqual([stack]);
   });
@@ -34,9 +31,9 @@ describe("bin/app.ts", () => {
   // The metrics port adds one security group rule, and its URL for each member.
   test.each([
     ["without its metrics port", 4000, 88, / +metricsPort:.*\n/],
-    ["as shipped", 4025, 89, ""],
-  ])("cluster.yaml %s: at most %i lines and %i resources", async (_, lines, resources, omitted) => {
-    await project.write("cluster.yaml", (await readFile("cluster.yaml", "utf8")).replace(omitted, ""));
+    ["with its metrics port", 4025, 89, ""],
+  ])("a typical cluster %s: at most %i lines and %i resources", async (_, lines, resources, omitted) => {
+    await project.write("cluster.yaml", stringify(TYPICAL).replace(omitted, ""));
     await project.run("bin/cdktf-etcd.ts", ["pki", "init"]);
     await project.run("bin/app.ts");
     const text = await project.stackText("demo-aws");
@@ -56,7 +53,6 @@ describe("bin/app.ts", () => {
     await project.write("other.yaml", "name: other\ntarget: local\n");
     const env = {
       CDKTF_ETCD_CLUSTER: "other.yaml",
-      CDKTF_ETCD_TARGET: "local",
       CDKTF_OUTDIR: join(project.folder, "elsewhere"),
     };
     const { exitCode, stderr } = await project.run("bin/app.ts", [], env);
@@ -70,7 +66,7 @@ describe("bin/app.ts", () => {
     await project.write("cluster.yaml", `${DEFINITION}members: 8\n`);
     const { exitCode, stderr } = await project.run("bin/app.ts");
     expect(exitCode).toBe(2);
-    expect(stderr).toContain("cluster.yaml:3:10 members: must have 1 to 7 members, got 8");
+    expect(stderr).toContain("cluster.yaml:4:10 members: must have 1 to 7 members, got 8");
     expect(stderr).not.toMatch(/\n\s+at /);
     await expect(access(join(project.folder, "cdktf.out"))).rejects.toThrow("ENOENT");
   });
@@ -95,7 +91,8 @@ describe("loaded packages", () => {
   });
 
   test("local: not the AWS provider", async () => {
-    const { loaded } = await project.runNode([join(build, "bin", "app.js")], { CDKTF_ETCD_TARGET: "local" });
+    await project.write("cluster.yaml", LOCAL);
+    const { loaded } = await project.runNode([join(build, "bin", "app.js")]);
     expect(packagesOf(loaded)).toContain("cdktf");
     for (const name of [PROVIDER, "handlebars", "etcd3", "tar"])
       expect(packagesOf(loaded)).not.toContain(name);

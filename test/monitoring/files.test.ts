@@ -19,7 +19,7 @@ const machines = [
 
 async function write(definition: object, ...options: string[]): Promise<string> {
   inEmptyFolder();
-  writeFileSync("cluster.yaml", stringify({ name: "demo", ...definition }));
+  writeFileSync("cluster.yaml", stringify({ name: "demo", target: "local", ...definition }));
   const { code, stdout, stderr } = await cli("monitoring", ...options);
   expect({ code, stderr }).toEqual({ code: EXIT.ok, stderr: "" });
   return stdout;
@@ -43,7 +43,7 @@ test("monitoring: works with the shipped definition", async () => {
 });
 
 test("monitoring: prints the files, and the command for the timer", async () => {
-  expect(await write({ etcd, ssh: { user: "admin" }, members: machines }, "--target", "ssh"))
+  expect(await write({ etcd, ssh: { user: "admin" }, members: machines, target: "ssh" }))
     .toMatchInlineSnapshot(`
     "wrote monitoring/demo.prometheus.yml: scrape configuration
     wrote monitoring/demo.rules.yml: alert rules
@@ -63,9 +63,9 @@ test.each([
   ["aws", { etcd, aws }, /^etcd-1 10\.[\d.]+:2381$/, true],
   ["aws", { etcd: { ...etcd, backup: false }, aws }, "etcd-1", false],
 ])(
-  "monitoring --target %s: alerts on backups only if they are hourly (%j)",
+  "monitoring, target %s: alerts on backups only if they are hourly (%j)",
   async (target, definition, member, isHourly) => {
-    await write(definition, "--target", target);
+    await write({ ...definition, target });
     expect(targets()[1]).toMatch(member);
     expect(alerts().filter(({ alert }) => alert.startsWith("EtcdBackup"))).toHaveLength(isHourly ? 2 : 0);
   },
@@ -75,12 +75,12 @@ test.each([
   [3, "3m"],
   [1, "10m"],
 ])("monitoring: with %i members on AWS, an outage must last %s", async (members, duration) => {
-  await write({ etcd, aws, members }, "--target", "aws");
+  await write({ etcd, aws, members, target: "aws" });
   expect(alerts().find(({ alert }) => alert === "EtcdNoQuorum")?.for).toBe(duration);
 });
 
 test("monitoring: each alert links to its section of the written runbook, which needs no other page", async () => {
-  await write({ etcd, aws }, "--target", "aws");
+  await write({ etcd, aws, target: "aws" });
   const runbook = readFileSync("monitoring/etcd-runbook.md", "utf8");
   const headings = [...runbook.matchAll(/^## (.*)$/gm)].map(([, heading]) => heading);
   expect(headings).toEqual(alerts().map(({ alert }) => alert));

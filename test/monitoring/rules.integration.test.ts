@@ -198,6 +198,7 @@ test.each(CASES.map((each) => [each.title, each] as const))(
     const folder = inEmptyFolder();
     const definition = {
       name: "demo",
+      target: "aws",
       members: members || 3,
       etcd: { metricsPort: 2381 },
       aws: { region: "eu-central-1" },

@@ -198,14 +198,6 @@ test("maintain: defragments all members if it is worth it", async () => {
   expect(Math.abs(Number(freedMb) - (beforeMb - afterMb)), output).toBeLessThan(2);
 });
 
-test("maintain: warns if it has chosen the local cluster, and there are certificates for AWS", async () => {
-  await project.write("both.yaml", `${read("cluster.yaml")}aws: { region: eu-central-1 }\n`);
-  await project.succeeds("pki", "init", "--cluster", "both.yaml");
-  const { stderr } = await project.run(["maintain", "--cluster", "both.yaml"]);
-  await shell("rm -r pki/e2e");
-  expect(stderr).toContain("does not renew pki/e2e; for that cluster, add");
-});
-
 test("maintain.sh: shares renewed files and reports the failure if a later task fails, or Git is down", async () => {
   await age(DUE);
   const job = await Checkout.first(project, "e2e.local");

@@ -59,11 +59,9 @@ test(
       0;
 
     await writeUntilFull(() => "history");
-    // The shell in which the advice runs may not have these variables.
-    const commands = await advice(project, [], {
-      CDKTF_ETCD_CLUSTER: options[1],
-    });
-    for (const command of commands) expect(command).toContain("--target local");
+    // The shell in which the advice runs may not have this variable.
+    const commands = await advice(project, [], { CDKTF_ETCD_CLUSTER: options[1] });
+    for (const command of commands) expect(command).toContain("--cluster 'my prod.yaml'");
     await follow(project, commands);
     expect(await isHealthy()).toBe(true);
 

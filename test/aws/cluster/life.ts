@@ -84,6 +84,7 @@ export class ClusterLife {
         : { release: this.changes.release, sha256: "f".repeat(64) };
     const definition = {
       name: "demo",
+      target: "aws",
       ...(this.changes.members === undefined ? {} : { members: this.changes.members }),
       etcd: {
         release,

@@ -9,6 +9,7 @@ import { stopAfterFailure } from "../../support/stop-after-failure";
 
 const STEP_MS = 240_000;
 const MEMBERS = ["etcd-0", "etcd-1", "etcd-2"];
+const TERRAFORM = "terraform -chdir=cdktf.out/stacks/bare-local";
 
 let project: CliProject;
 beforeAll(async () => {
@@ -27,8 +28,8 @@ describe("cdktf", { timeout: STEP_MS }, () => {
     const { code, output } = await project.cdktf(["synth"], { env: { CDKTF_ETCD_CLUSTER: "wrong.yaml" } });
     expect(code).not.toBe(0);
     expect(output).toMatch(/wrong\.yaml:1:7 name: /);
-    expect(output).toMatch(/wrong\.yaml:2:10 members: /);
-    expect(output).toMatch(/wrong\.yaml:3:1 locals: unknown key\n +did you mean "local"\?/);
+    expect(output).toMatch(/wrong\.yaml:3:10 members: /);
+    expect(output).toMatch(/wrong\.yaml:4:1 locals: unknown key\n +did you mean "local"\?/);
     expect(project.created().filter((name) => name !== "cdktf.json" && name !== "cdktf.out")).toEqual([]);
     expect(project.stacks()).toEqual([]);
   });
@@ -96,12 +97,31 @@ describe("cdktf", { timeout: STEP_MS }, () => {
     await project.define({ auth: true });
     const { code, output } = await project.cdktf(["deploy", "--auto-approve"]);
     expect(code, output).toBe(0);
-    expect(output).toContain("Run `cdktf-etcd roll`");
+    expect(output).toContain("Run `cdktf-etcd roll --cluster cluster.yaml`");
     const before = project.pids();
-    const roll = await project.run(["roll", "--yes"]);
+    const roll = await project.run(["roll", "--cluster", "cluster.yaml", "--yes"]);
     expect(roll.code, roll.output).toBe(0);
     expect(roll.stdout).toContain("enabled authentication");
     expect(project.pids()).toEqual(before);
+  });
+
+  test("output etcd_verify: checks this cluster, whatever the variables select", async () => {
+    const { stdout } = await project.shell(`${TERRAFORM} output -raw etcd_verify`);
+    const env = { ETCDCTL_ENDPOINTS: "127.0.0.1:1", CDKTF_ETCD_CLUSTER: "wrong.yaml" };
+    const { output } = await project.shell(stdout.replace("cdktf-etcd", "$CLI"), { env });
+    expect(output).toContain("cluster bare on this machine is healthy");
+  });
+
+  test.each([
+    ["bare on AWS", "name: bare\ntarget: aws\naws: { region: eu-central-1, preventDestroy: false }\n"],
+    ["other on this machine", "name: other\ntarget: local\n"],
+  ])("terraform destroy: refuses a file that now defines %s", async (label, definition) => {
+    await project.write("cluster.yaml", definition);
+    const { code, output } = await project.shell(`${TERRAFORM} destroy -auto-approve -no-color`);
+    expect(code).toBe(1);
+    expect(output).toMatch(new RegExp(`cluster.yaml now defines ${label}.*\n.*undo the edit`));
+    // The next test follows this advice.
+    await project.define({ auth: true });
   });
 
   test("destroy: stops all members and keeps their data", async () => {

@@ -7,11 +7,19 @@ const TEST_MS = 240_000;
 const MEMBERS = ["etcd-0", "etcd-1", "etcd-2"];
 
 test(
-  "npm run up: ends cleanly after Ctrl-C, which npm repeats, and the next run completes the deploy",
+  "npm run local: ends cleanly after Ctrl-C, which npm repeats, and the next run completes the deploy",
   async () => {
     const project = await CliProject.create();
     for (const name of ["bin", "package.json"]) symlinkSync(resolve(name), join(project.folder, name));
-    const up = project.startProgram(["npm", "--no-update-notifier", "run", "up"]);
+    const up = project.startProgram([
+      "npm",
+      "--no-update-notifier",
+      "run",
+      "local",
+      "--",
+      "--cluster",
+      "cluster.yaml",
+    ]);
     const isStarting = (name: string): boolean => existsSync(project.memberFolder(name).recordFile);
     await vi.waitUntil(() => MEMBERS.some(isStarting) || up.child.exitCode !== null, {
       timeout: TEST_MS,

@@ -32,7 +32,10 @@ describe("a local cluster with the user's own certificates", () => {
       peer: files("peers"),
       operator: { caFile: clients.caFile, ...operator },
     };
-    await project.write("cluster.yaml", stringify({ name: project.name, tls, local: ports }));
+    await project.write(
+      "cluster.yaml",
+      stringify({ name: project.name, target: "local", tls, local: ports }),
+    );
     up = await project.run(["up"]);
   }, DEPLOY_MS);
   afterAll(() => project?.dispose(), DEPLOY_MS);

@@ -31,6 +31,7 @@ export async function localDriver(): Promise<Driver> {
         "cluster.yaml",
         stringify({
           name,
+          target: "local",
           auth,
           members: members.map((member) => ({ name: nameOf(member) })),
           etcd: { settings },

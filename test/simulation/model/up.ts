@@ -12,10 +12,12 @@ import { askMembers, notModelled, poll, TIMEOUT_MS } from "./requests";
 import type { Run } from "./run";
 
 /** The sequence takes only the target's traits from it. The members are those of the model. */
-const cluster = defineCluster(
-  { name: "model", target: "ssh", tls: false, members: [{ name: "a", address: "192.0.2.1" }] },
-  "ssh",
-);
+const cluster = defineCluster({
+  name: "model",
+  target: "ssh",
+  tls: false,
+  members: [{ name: "a", address: "192.0.2.1" }],
+});
 
 export const storeOf = ({ backups }: Project): BackupStore => ({
   location: "memory",

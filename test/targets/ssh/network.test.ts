@@ -47,10 +47,6 @@ test("certificates: contain both addresses of a member", () => {
   expect(server?.names).toEqual(expect.arrayContaining(["a.example.com", "fd00::11"]));
 });
 
-test("local trial: uses its own addresses and ports", () => {
-  expect(defineCluster(definition, "local").members[0]?.clientUrl).toBe("https://127.0.0.1:2379");
-});
-
 test("endpoints: two spellings of an IPv6 address are one member", () => {
   const endpoints = parseEndpoints({ endpoints: ["https://[FD00:0::0011]:2379", "https://[fd00::11]"] });
   expect(endpoints.map(({ url }) => url)).toEqual(["https://[fd00::11]:2379"]);
