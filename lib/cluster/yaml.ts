@@ -23,7 +23,7 @@ const MAX_DEPTH = 50;
 const MAX_MESSAGE_LENGTH = 160;
 
 const WRONG_FILE = "is this the right file?";
-const MINIMAL_DEFINITION = "a minimal definition has one line: name: my-cluster";
+const MINIMAL_DEFINITION = "a minimal definition is: { name: my-cluster, target: local }";
 
 /** A parsed definition, with the position of each value. */
 export interface YamlSource {

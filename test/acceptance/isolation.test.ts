@@ -7,7 +7,7 @@ import { ownDefinition } from "./isolation";
 
 const read = (file: string) => parse(readFileSync(file, "utf8")) as ClusterDefinition;
 
-test("acceptance run: has all keys of the shipped definition, except its name", () => {
+test("acceptance run: has all keys of a typical definition, except its name", () => {
   expect(ownDefinition(TYPICAL, "random")).toMatchObject({ ...TYPICAL, name: "random" });
 });
 

@@ -23,6 +23,7 @@ export function ownDefinition({ etcd, aws }: ClusterDefinition, name: string, pe
   const { region, instanceType, amiId, alarms, dataVolume } = aws ?? {};
   return {
     name,
+    target: "aws",
     members: 3,
     etcd: { release, sha256, downloadBaseUrl, metricsPort, settings },
     aws: {

@@ -42,7 +42,7 @@ const define = (aws: object, more: object = {}): Promise<void> =>
   project.write("cluster.yaml", JSON.stringify({ name: "demo", target: "aws", tls: false, aws, ...more }));
 
 describe("plan", { timeout: STEP_MS }, () => {
-  const { server, peer, clientCa } = pkiLayout({ name: "demo", target: "aws", target: "aws" });
+  const { server, peer, clientCa } = pkiLayout({ name: "demo", target: "aws" });
   const file = (path: string): string => join(project.folder, path);
 
   test("up --dry-run: shows the plan in a new folder, and creates neither certificates nor resources", async () => {

@@ -18,7 +18,7 @@ test.each(["status", "verify", "down", "backup take", "logs"])(
   async (line) => {
     const { code, stdout, stderr } = await cli(...line.split(" "));
     expect({ code, stdout }, stderr).toEqual({ code: EXIT.usage, stdout: "" });
-    expect(stderr).toContain("cluster.yaml:2:1 membres: unknown key");
+    expect(stderr).toContain("cluster.yaml:3:1 membres: unknown key");
   },
 );
 

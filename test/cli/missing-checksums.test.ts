@@ -13,7 +13,7 @@ test("definition: the error for an unpinned release contains the lines that pin 
   define(`  release: 3.7.99\n  downloadBaseUrl: ${downloadBaseUrl}\n`);
   const { code, stderr } = await cli("render", "etcd-0");
   expect(code).toBe(EXIT.usage);
-  expect(stderr).toBe(`cluster.yaml:4:12 etcd.release: has no known SHA-256 checksum for arm64, got "3.7.99"
+  expect(stderr).toBe(`cluster.yaml:5:12 etcd.release: has no known SHA-256 checksum for arm64, got "3.7.99"
     add its SHA-256 checksum, published in ${downloadBaseUrl}/v3.7.99/SHA256SUMS:
       etcd:
         release: 3.7.99

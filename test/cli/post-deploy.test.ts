@@ -76,7 +76,9 @@ test("postDeployCheck: false: up still applies auth, and up and roll wait for re
     return output;
   };
   append("postDeployCheck: false");
-  expect(await run("up")).toMatch(/enabled authentication\ncluster e2e on this machine is not verified.*\n$/);
+  expect(await run("up")).toMatch(
+    /enabled authentication\ncluster e2e on this machine is not verified.*\n\nTo verify/,
+  );
   append("etcd: { settings: { maxTxnOps: 256 } }");
   expect(await run("up")).toContain("cluster e2e on this machine is healthy");
   expect(await run("roll")).toContain("cluster e2e on this machine is healthy");

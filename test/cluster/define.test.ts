@@ -80,7 +80,13 @@ describe("defineCluster: props of the wrong type", () => {
   });
 
   test("are rejected with a list of all errors", () => {
-    const props = { name: "A", members: 8, onReady: () => 1, aws: { region: Symbol("x"), architecture: 8n } };
+    const props = {
+      name: "A",
+      target: "aws",
+      members: 8,
+      onReady: () => 1,
+      aws: { region: Symbol("x"), architecture: 8n },
+    };
     let error: unknown;
     try {
       defineCluster(props as unknown as ClusterDefinition);

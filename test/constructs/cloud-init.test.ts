@@ -102,7 +102,7 @@ describe("aws.cloudInit", () => {
 
   test("reports each mistake with its line, and accepts variables of the shell", () => {
     const lines = [
-      ...["name: demo", "aws:", `  region: ${REGION}`, "  cloudInit:", "    write_files:"],
+      ...["name: demo", "target: aws", "aws:", `  region: ${REGION}`, "  cloudInit:", "    write_files:"],
       "      - { path: /etc/etcd/etcd.env, content: a }",
       "      - { path: /opt/a, content: a, permissions: 0600 }",
       "    packages: [a; reboot]",
@@ -110,8 +110,8 @@ describe("aws.cloudInit", () => {
       "    bootcmd: []",
     ];
     const mistakes = mistakesOf(() => parseCluster(lines.join("\n"), "cluster.yaml"));
-    expect(mistakes.map(({ line }) => line)).toEqual([6, 7, 8, 10]);
-    const valid = [...lines.slice(0, 4), lines[8]].join("\n");
+    expect(mistakes.map(({ line }) => line)).toEqual([7, 8, 9, 11]);
+    const valid = [...lines.slice(0, 5), lines[9]].join("\n");
     expect(mistakesOf(() => parseCluster(valid, "cluster.yaml"))).toEqual([]);
   });
 

@@ -37,11 +37,6 @@ function targets(): string[] {
 
 const alerts = () => alertsIn("monitoring/demo.rules.yml");
 
-test("monitoring: works with the shipped definition", async () => {
-  await write(parse(readFileSync("cluster.yaml", "utf8")) as object);
-  expect(targets()).toHaveLength(3);
-});
-
 test("monitoring: prints the files, and the command for the timer", async () => {
   expect(await write({ etcd, ssh: { user: "admin" }, members: machines, target: "ssh" }))
     .toMatchInlineSnapshot(`
@@ -135,7 +130,7 @@ test.each([
   ["--node-exporter a --runbook-url b", /--node-exporter must.*--runbook-url must/s],
 ])("monitoring %s: rejects the options", async (options, message) => {
   inEmptyFolder();
-  writeFileSync("cluster.yaml", "name: demo");
+  writeFileSync("cluster.yaml", "name: demo\ntarget: local");
   const { code, stderr } = await cli("monitoring", ...options.split(" ").filter(Boolean));
   expect(stderr).toMatch(message);
   expect(code).toBe(EXIT.usage);

@@ -50,9 +50,7 @@ async function up(options: UpCommandOptions, signal: AbortSignal): Promise<numbe
   // Local members keep running in the background, where they are easy to forget.
   const isLocal = result.outputs !== undefined && TRAITS[result.outputs.target].isOnThisMachine;
   if (exitCode === EXIT.ok && isLocal && !isRunByTerraform()) {
-    printLine(
-      `\nTo verify the cluster again, or to stop it:\n  ${commandFor("verify")}\n  ${commandFor("down")}`,
-    );
+    printLine(`\nTo verify the cluster, or to stop it:\n  ${commandFor("verify")}\n  ${commandFor("down")}`);
   }
   return exitCode;
 }

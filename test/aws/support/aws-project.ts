@@ -96,7 +96,7 @@ export class AwsProject {
    * @returns its folder, for `terraform`
    */
   async synth(): Promise<string> {
-    const { code, output } = await this.runProgram([process.execPath, ...APP]);
+    const { code, output } = await this.runProgram([process.execPath, ...APP], {});
     if (code !== 0) throw new Error(output);
     const folder = this.stackFolder;
     if (!existsSync(join(folder, ".terraform"))) await this.terraform.run(folder, ["init", "-input=false"]);

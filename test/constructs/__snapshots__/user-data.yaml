@@ -182,7 +182,7 @@ write_files:
      rm -rf /usr/local/sbin/.new
      mkdir /usr/local/sbin/.new && cd /usr/local/sbin/.new || return
      /usr/local/sbin/etcd-bucket get programs/programs.sha256 /etc/etcd/programs.sha256 || return
-     echo 'e220bbc520215ff8e509d5aafb7d464c47c272509e8c2e2744fba49f1afb4d85  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return 2
+     echo 'b7ca64aa63c61099f5027a900e636aa3f41c72251765b591d3ba9ae040df9260  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return 2
      sed 's|.* \(.*\)|programs/\1 \1|' /etc/etcd/programs.sha256 | xargs /usr/local/sbin/etcd-bucket get || return
      sha256sum --check --quiet --strict /etc/etcd/programs.sha256 || return 2
      install -m 0644 ./*.* /etc/systemd/system && rm ./*.* && chmod 0755 ./* && sync ./* && mv ./* ..

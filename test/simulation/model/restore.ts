@@ -231,6 +231,7 @@ export function runRestore(restores: Restores, run: Run, request: RestoreRequest
     machines,
     store: storeOf(project),
     cluster: {
+      target: "ssh",
       name: "demo",
       members: project.definition.members.map((name) => ({ name, peerUrl: peerUrlOf(name) })),
     } as unknown as RestoreContext["cluster"],
