@@ -15,7 +15,7 @@ const CLIENT_COMMANDS = [
   "defrag",
   "etcdctl del /app/ --prefix",
   "grant app --prefix /app/ --read",
-  "services register web 127.0.0.1:80 -- true",
+  "services register web --endpoint 127.0.0.1:80 -- true",
 ];
 
 /** Commands that always use a definition, in an order that works, and a part of their output. */
