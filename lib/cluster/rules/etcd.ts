@@ -109,8 +109,9 @@ export const etcdRules: readonly Rule[] = [
       if (mode === "periodic" && retention.revisions !== 0)
         yield mistakeAt(
           place,
-          `must be a duration with autoCompactionMode: periodic, got ${retention.revisions} revisions`,
-          'use e.g. "1h", or set autoCompactionMode: revision',
+          `must be a duration with autoCompactionMode: periodic, got ${retention.revisions}`,
+          // See `parseCompactionRetention` in etcd's server/embed/etcd.go.
+          `etcd reads this number as hours: write "${retention.revisions}h"`,
         );
     } else if (mode === "revision" && retention.durationMs !== 0)
       yield mistakeAt(
