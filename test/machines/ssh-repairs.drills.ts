@@ -125,6 +125,10 @@ describe("three members", OPTIONS, () => {
     await Promise.all(lost.map((name) => lab.powerOn(name)));
     for (const name of lost) await lab.on(name, "systemctl start etcd");
     await lab.define({ members: THREE });
+    const report = (await refuses(lab, ["verify"])).replace(/\s+/g, " ");
+    expect(report).toMatch(/2 different clusters.*missed a restore/);
+    // The member that is alone has the newest data.
+    expect(report).not.toContain("empty data directory");
     const refusal = await refuses(lab, UP);
     expect(refusal).toMatch(problemRow("etcd01", "before the last restore"));
     await lab.shell("mv .cdktf-etcd elsewhere");

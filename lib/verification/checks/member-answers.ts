@@ -41,7 +41,8 @@ export const sameCluster: Check = {
     return [
       permanentFailure(
         `the endpoints belong to ${groups.size} different clusters (${views})`,
-        "Correct the endpoints. If a member formed its own cluster, save a snapshot of it, then add it as a new member with an empty data directory.",
+        // After a restore, the smaller group can have the newest data, so no member may be emptied.
+        "Correct the endpoints. If they are correct, a machine may have missed a restore: see docs/recovery.md#a-dead-machine.",
       ),
     ];
   }),
