@@ -2,7 +2,7 @@
 import { quorum } from "../cluster/cluster";
 import { canDowngrade, compareReleases, minorVersion } from "../cluster/etcd-release";
 import { formatSize } from "../cluster/units";
-import { quotedCommand } from "../common/advice";
+import { changeByRestore, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { describe, isWanted, restartCostsQuorum, type Step } from "./compare";
@@ -50,13 +50,17 @@ function otherScheme({ situation: { wanted, listed } }: GuardContext): UsageErro
   const isSame = [...schemes(wanted.map(({ peerUrl }) => peerUrl))].every((scheme) => old.has(scheme));
   if (old.size === 0 || isSame) return undefined;
   const hasTls = old.has("https:");
-  return new UsageError(
+  return needsRestore(
     `the cluster was created ${hasTls ? "with" : "without"} TLS, which cannot be changed`,
-    {
-      remedy: `${hasTls ? "remove tls: false" : "set tls: false"}, or stop the clients and run ${quotedCommand("backup take")}, then ${quotedCommand("restore")}`,
-    },
+    // Without TLS, users who have only a certificate cannot log in.
+    hasTls ? "deploy auth: false if authentication is on, " : "",
   );
 }
+
+const needsRestore = (message: string, firstStep = ""): UsageError =>
+  new UsageError(message, {
+    remedy: `undo the edit\nif you still need the change: ${firstStep}${changeByRestore("repeat the edit")}`,
+  });
 
 function unsupportedRelease({ situation }: GuardContext): UsageError | undefined {
   const [releases, to] = [dataReleasesIn(situation), wantedReleaseIn(situation)];
@@ -121,9 +125,7 @@ function movedPeers({ situation: { wanted, actual, listed } }: GuardContext): Us
 }
 
 export const movedPeerError = (oldUrl: string): UsageError =>
-  new UsageError(`the address and peer port of the member at ${oldUrl} cannot be changed`, {
-    remedy: `undo the change; or, while the members run, stop the clients and run ${quotedCommand("backup take")}, then ${quotedCommand("restore")}`,
-  });
+  needsRestore(`the address and peer port of the member at ${oldUrl} cannot be changed`);
 
 /** A member that leaves would keep the old CAs, so the others could not count on its vote. */
 function removalWithNewCas({ situation, steps }: GuardContext): UsageError | undefined {

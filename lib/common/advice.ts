@@ -116,3 +116,7 @@ function clusterOption(isClient: boolean, selection: RunContext): string | undef
   const isNeeded = file !== DEFAULT_DEFINITION_FILE || isOverridden || isExplicit;
   return cluster ?? (isNeeded ? file : undefined);
 }
+
+/** The backup comes before the edit, because `backup take` may be unable to connect with the new definition. */
+export const changeByRestore = (edit: string): string =>
+  `stop the clients, run ${quotedCommand("backup take")}, ${edit}, and run ${quotedCommand("restore --from NAME")} with the name of that backup`;

@@ -150,10 +150,14 @@ describeLab("DNS names, other ports and another data folder", (getLab) => {
     expect(await refuses(lab, UP)).toContain("run `cdktf-etcd down`, then `cdktf-etcd up`");
     await succeeds(lab, "down", "--yes");
     await up(lab);
-    await lab.define({ keys: { ...keys, clientPort: 22379, peerPort: 22380 } });
-    expect(await refuses(lab, UP)).toContain("`cdktf-etcd backup take`, then `cdktf-etcd restore`");
-    await succeeds(lab, "backup", "take");
-    await succeeds(lab, ...RESTORE);
+
+    const edit = { keys: { ...keys, clientPort: 22379, peerPort: 22380 } };
+    await lab.define(edit);
+    expect(await refuses(lab, UP)).toMatch(/undo the edit\n.*backup take.*repeat the edit.*--from NAME/);
+    await lab.define({ keys: { ...keys, clientPort: 22379 } });
+    const [, name = ""] = /saved (\S+)/.exec(await succeeds(lab, "backup", "take"))!;
+    await lab.define(edit);
+    await succeeds(lab, ...RESTORE, "--from", name);
     expect(await etcdctl(lab, "member", "list")).toMatch(/:22380, .*:22379/);
     expect(await etcdctl(lab, "get", "/kept")).toContain("yes");
   });

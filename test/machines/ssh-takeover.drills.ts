@@ -27,7 +27,7 @@ import { CLI, CLUSTER_NAME, SshLab, THREE } from "./ssh/ssh-lab";
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
 const TITLE = "Take over an existing etcd";
 const [SECTION = ""] = readFileSync("docs/ssh.md", "utf8").split(`\n## ${TITLE}\n`)[1]!.split("\n## ");
-const [VARIABLES = "", DEBIAN = "", REHEARSE = "", STOP = "", KEEP = "", SWITCH = "", TLS = "", BACK = ""] = [
+const [VARIABLES = "", DEBIAN = "", REHEARSE = "", STOP = "", KEEP = "", SWITCH = "", BACK = ""] = [
   ...SECTION.matchAll(/^```sh\n(.*?)^```$/gms),
 ].map(([, block]) => block);
 const START_AGAIN = /`(on_all .*?)`/.exec(SECTION)![1]!;
@@ -46,7 +46,7 @@ ETCD_INITIAL_ADVERTISE_PEER_URLS=http://$2:2380
 ETCD_ADVERTISE_CLIENT_URLS=http://$2:2379
 ETCD_INITIAL_CLUSTER=$3
 END
-cat >/usr/lib/systemd/system/etcd.service <<'END'
+cat >/etc/systemd/system/etcd.service <<'END'
 [Service]
 Type=notify
 EnvironmentFile=${TREE}/cfg/etcd
@@ -99,9 +99,10 @@ async function follow(...steps: readonly string[]): Promise<string> {
 const old = (words: string, api = 3): Promise<string> =>
   follow(`until ssh "\${hosts%% *}" "ETCDCTL_API=${api} $etcdctl ${words}" 2>/dev/null; do sleep 0.2; done`);
 
-async function startLoad(): Promise<WriteLoad> {
+async function startLoad(hasTls = false): Promise<WriteLoad> {
   const load = new WriteLoad({
-    endpoints: THREE.map(plain),
+    endpoints: THREE.map((name) => (hasTls ? lab.endpoint(name) : plain(name))),
+    ...(hasTls && { tls: lab.tls }),
     wrap: (words) => lab.host.namespace.command(words, lab.folder),
   });
   onTestFinished(() => load.stop());
@@ -160,6 +161,10 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
       await lab.firewall("etcd03");
     });
 
+    test.each(["keep", "data"])("step 1: reports a wrong path in %s", async (name) => {
+      expect(await attempt(`${name}=/missing\n${REHEARSE}`)).toMatch(/cannot access '\/missing[^]*FAILED on/);
+    });
+
     test("step 2: reports a member that had to be killed, and its advice starts the cluster again", async () => {
       const dropIn = "/run/systemd/system/etcd.service.d";
       await lab.on(
@@ -195,14 +200,33 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
       await succeeds(lab, "backup", "drill");
     });
 
-    test("TLS later: keeps every acknowledged write", async () => {
-      const load = await startLoad();
-      await lab.define({ tls: undefined });
-      await follow(TLS);
-      variables += /^data=.*/m.exec(TLS)![0];
-      await follow(STOP, SWITCH);
+    test("verify: advises the backup before the edit that turns TLS on", async () => {
+      const output = (await succeeds(lab, "verify")).replace(/\s+/g, " ");
+      expect(output).toMatch(/stop the clients.*backup take.*remove tls: false.*restore --from NAME/);
+    });
+
+    test.each([
+      ["on", false, undefined],
+      ["off", undefined, false],
+    ] as const)("up: its advice turns TLS %s, and keeps every acknowledged write", async (_, before, tls) => {
+      const load = await startLoad(before !== false);
+      await lab.define({ tls });
+      expect(await refuses(lab, UP)).toMatch(
+        /\n +undo the edit\n.*stop the clients.*backup take.*repeat the edit.*restore --from NAME/,
+      );
+
+      await lab.define({ tls: before });
+      await load.acknowledgedAfter(Date.now(), 3);
+      await load.stop();
+      const [, name = ""] = /saved (\S+)/.exec(await succeeds(lab, "backup", "take"))!;
+      // A user who follows the advice of `verify` has no certificates yet.
+      if (before === false) await lab.shell("rm -rf pki");
+      await lab.define({ tls });
+      await succeeds(lab, ...RESTORE, "--from", name);
+
       await expectWrites(load);
       expect(await up(lab)).toContain("no changes");
+      await hourlyBackup(lab);
     });
 
     test("the way back: starts the old cluster with the data from before the takeover", async () => {
@@ -217,7 +241,7 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
     });
 
     test("with TLS and authentication: keeps the keys and the users", async () => {
-      variables = VARIABLES;
+      await lab.define({ tls: undefined });
       await lab.shell("rm -r pki");
       await succeeds(lab, "pki", "init");
       for (const user of ["root", "operator"]) {

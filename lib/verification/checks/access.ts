@@ -1,5 +1,5 @@
 import { settle } from "../../client";
-import { hasDefinition } from "../../common/advice";
+import { changeByRestore, hasDefinition } from "../../common/advice";
 import { getVersion } from "../../common/etcd-version";
 import { isLoopback, isPlainText } from "../addresses";
 import {
@@ -77,7 +77,7 @@ function checkPlainTextClients({ endpoint }: CheckedMember): Finding {
 /** A cluster with a definition does not take etcd's flags. */
 const enableTls = (flags: string): string =>
   hasDefinition()
-    ? "Enable TLS: remove tls: false from the definition. In a running cluster, this takes a backup and a restore."
+    ? `Enable TLS. On AWS, this takes a new cluster. Elsewhere, ${changeByRestore("remove tls: false")}.`
     : `Enable TLS: set ${flags}.`;
 
 /** A client that can connect as a peer can write any data: users and roles do not apply to Raft. */

@@ -82,13 +82,19 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
 
   test("up: refuses other peer ports, and its advice changes them", async () => {
     const [before, port] = [project.pids(), project.firstPort];
-    await project.define({ local: { clientPort: port + 1, peerPort: port } });
+    const edit = { local: { clientPort: port + 1, peerPort: port } };
+    await project.define(edit);
     const { code, stderr } = await run("up");
     expect(code, stderr).toBe(2);
-    expect(stderr).toMatch(/cannot be changed[^]*`cdktf-etcd backup take.*`cdktf-etcd restore/);
+    expect(stderr).toMatch(
+      /cannot be changed\n +undo the edit\n.*backup take.*repeat the edit.*restore --from NAME/,
+    );
     expect(project.pids()).toEqual(before);
-    await project.succeeds("backup", "take");
-    await project.succeeds("restore", "--yes");
+
+    await project.define();
+    const [, name = ""] = /saved (\S+)/.exec(await project.succeeds("backup", "take"))!;
+    await project.define(edit);
+    await project.succeeds("restore", "--from", name, "--yes");
     expect(project.running()["etcd-0"]?.peerUrl).toBe(`https://127.0.0.1:${port}`);
     expect(await project.succeeds("etcdctl", "get", "/during"), "lost write").toContain("yes");
   });
