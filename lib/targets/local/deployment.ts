@@ -59,13 +59,16 @@ export class LocalDeployment implements Deployment {
   }
 
   preflight(): Promise<void> {
-    const { cluster, stateDir } = this;
+    const { cluster, stateDir, savedMembers } = this;
     const { onLine } = this.io;
     for (const warning of [plainHttpWarning(cluster), evenCountWarning(cluster)])
       if (warning !== undefined) onLine(`warning: ${warning}`);
     checkOwnFiles(cluster);
+
     const { pkiFolder, client } = cluster.tls ?? {};
+    const isPlainHttp = savedMembers.some(({ peerUrls }) => peerUrls[0]?.startsWith("http:"));
     if (
+      !isPlainHttp &&
       pkiFolder !== undefined &&
       !existsSync(client?.caFile ?? "") &&
       currentEtcd(cluster, stateDir) !== undefined

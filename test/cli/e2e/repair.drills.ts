@@ -103,3 +103,14 @@ test("up: removes stopped members after the project was moved", { timeout: STEP_
   expect(code, output).toBe(0);
   expect(output).toContain("etcd-1: removed from the member list");
 });
+
+test("up: does not warn about old CAs when it refuses to turn on TLS", { timeout: STEP_MS }, async () => {
+  const plain = await CliProject.create({ members: 1, tls: false });
+  await plain.succeeds("up");
+  await plain.define({ members: 1 });
+
+  const { output } = await plain.run(["up"]);
+
+  expect(output).toContain("created without TLS");
+  expect(output).not.toContain("gets new CAs");
+});
