@@ -2,12 +2,12 @@
 import type { X509Certificate } from "node:crypto";
 import { BACKDATED_MS, beginOf, endOf, formatTime, isSignedBy } from "../certificates/facts";
 import { hasManagedPki, type Cluster } from "../cluster/cluster";
-import type { MemberPurpose } from "../cluster/pki-layout";
+import { MEMBER_CERTIFICATES, type MemberPurpose } from "../cluster/pki-layout";
 import { commandFor } from "../common/advice";
 import { UsageError } from "../common/errors";
-import { examineLeaf } from "../pki/examine";
+import { examineLeaf, type Authority } from "../pki/examine";
 import { authoritiesOf } from "../pki/inventory";
-import { planPki, type PkiOptions } from "../pki/plan";
+import { planPki, type Pki, type PkiOptions } from "../pki/plan";
 import { rotationOf } from "../pki/rotation-state";
 
 /** A certificate that a member has. It is untrusted input. */
@@ -15,10 +15,18 @@ export interface DeployedCertificate {
   readonly member: string;
   readonly purpose: MemberPurpose;
   readonly certificate: X509Certificate;
-  /** Whether the member trusts a CA that is not in the folder, besides one that is. @default false */
+  /** Whether the member trusts a CA that is not in the folder. @default false */
   readonly hasOtherCa?: boolean;
   /** @default - the member's CAs are unknown */
   readonly trusts?: (ca: X509Certificate) => boolean;
+}
+
+/** A sign that the folder is out of date. */
+interface Finding {
+  readonly member: string;
+  /** If so, a renewal brings the folder up to date. */
+  readonly isSameCa: boolean;
+  readonly line: string;
 }
 
 /**
@@ -35,33 +43,13 @@ export function refuseOutdatedFolder(
   if (!hasManagedPki(cluster)) return;
   const pki = planPki(cluster, options);
   const authorities = authoritiesOf(pki);
-  const isRotating = rotationOf(pki) !== undefined;
-  const outdated = deployed.flatMap(({ member, purpose, certificate, hasOtherCa = false, trusts }) => {
-    const plan = pki.leaves.find((leaf) => leaf.owner === member && leaf.purpose === purpose);
-    const [newCa, ...others] = plan
-      ? authorities[plan.plane].trusted.toSorted((a, b) => +beginOf(b) - +beginOf(a))
-      : [];
-    if (isRotating && newCa && trusts?.(newCa) === true && !others.every(trusts))
-      return {
-        member,
-        isSameCa: false,
-        line: `${member} no longer trusts the old CA of its ${purpose} certificate`,
-      };
-    const own = plan && examineLeaf(plan, authorities[plan.plane], pki).certificate;
-    if (!plan || own?.subject !== certificate.subject || !isCurrent(certificate, pki.now)) return [];
-    const { trusted } = authorities[plan.plane];
-    const [ownCa, ca] = [own, certificate].map((leaf) => trusted.find((one) => isSignedBy(leaf, one)));
-    if (ownCa === undefined || (ca === undefined && !hasOtherCa)) return [];
-    const isSameCa = ca === ownCa;
-    // An unknown CA counts as newer if it has issued this certificate after ours was created.
-    const [ours, theirs] = isSameCa ? [own, certificate] : [ownCa, ca ?? certificate];
-    if (!(beginOf(ours) < beginOf(theirs))) return [];
-    const what = isSameCa
-      ? `that was issued later, on ${formatTime(issuedAt(certificate))}`
-      : "from a newer CA";
-    return { member, isSameCa, line: `${member} has a ${purpose} certificate ${what}` };
+  const outdated = deployed.flatMap((entry) => {
+    const { plane } = MEMBER_CERTIFICATES.find(({ purpose }) => purpose === entry.purpose)!;
+    const authority = authorities[plane];
+    return retiredCa(entry, authority, pki) ?? newerCertificate(entry, authority, pki) ?? [];
   });
   if (outdated.length === 0) return;
+
   const { folder } = pki.layout;
   const members = [...new Set(outdated.map(({ member }) => member))].join(" ");
   const renew = commandFor(`pki renew ${members}`);
@@ -74,6 +62,58 @@ export function refuseOutdatedFolder(
         : `if it is lost, move this copy away, and see "Restore a lost folder" in docs/certificates.md`,
     ].join("\n"),
   });
+}
+
+/** Finds a CA in the folder that the member has stopped trusting. */
+function retiredCa(
+  { member, purpose, certificate, trusts }: DeployedCertificate,
+  { trusted, plan }: Authority,
+  pki: Pki,
+): Finding | undefined {
+  const [newCa, ...others] = trusted.toSorted((a, b) => +beginOf(b) - +beginOf(a));
+  if (trusts === undefined || newCa === undefined) return undefined;
+
+  if (trusts(newCa) && !others.every(trusts) && rotationOf(pki) !== undefined) {
+    const line = `${member} no longer trusts the old CA of its ${purpose} certificate`;
+    return { member, isSameCa: false, line };
+  }
+
+  // Without a common CA, only their age distinguishes retired CAs from those of `pki init`. An expired certificate
+  // still shows this, but one from the future would block all new CAs. CAs are backdated like certificates.
+  if (trusted.some(trusts) || issuedAt(certificate) > pki.now) return undefined;
+
+  // A CA that was issued again with the same key has a different hash, but is still in use.
+  if (!trusted.some((ca) => beginOf(ca) <= beginOf(certificate) && !isSignedBy(certificate, ca)))
+    return undefined;
+
+  const line = `${member} does not trust ${plan.certFile}, which is older than its ${purpose} certificate`;
+  return { member, isSameCa: false, line };
+}
+
+/** Finds a certificate that the member got from a later renewal, or from a later step of a rotation. */
+function newerCertificate(
+  { member, purpose, certificate, hasOtherCa = false }: DeployedCertificate,
+  authority: Authority,
+  pki: Pki,
+): Finding | undefined {
+  const plan = pki.leaves.find((leaf) => leaf.owner === member && leaf.purpose === purpose);
+  const own = plan && examineLeaf(plan, authority, pki).certificate;
+  if (!own || own.subject !== certificate.subject || !isCurrent(certificate, pki.now)) return undefined;
+
+  const [ownCa, ca] = [own, certificate].map((leaf) =>
+    authority.trusted.find((one) => isSignedBy(leaf, one)),
+  );
+  if (ownCa === undefined || (ca === undefined && !hasOtherCa)) return undefined;
+
+  const isSameCa = ca === ownCa;
+  // An unknown CA counts as newer if it has issued this certificate after ours was created.
+  const [ours, theirs] = isSameCa ? [own, certificate] : [ownCa, ca ?? certificate];
+  if (!(beginOf(ours) < beginOf(theirs))) return undefined;
+
+  const what = isSameCa
+    ? `that was issued later, on ${formatTime(issuedAt(certificate))}`
+    : "from a newer CA";
+  return { member, isSameCa, line: `${member} has a ${purpose} certificate ${what}` };
 }
 
 const issuedAt = (certificate: X509Certificate): Date =>

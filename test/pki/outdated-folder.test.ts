@@ -4,13 +4,14 @@ import { cpSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { createServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
+import { certificatesIn } from "../../lib/certificates/pem";
 import { outputsOf } from "../../lib/cluster/outputs";
 import { withSelection } from "../../lib/common/advice";
 import { UsageError } from "../../lib/common/errors";
 import { renewCertificates } from "../../lib/pki/issue";
 import { createLeaf } from "../../lib/pki/make-certificate";
 import { planPki } from "../../lib/pki/plan";
-import { rotateCas } from "../../lib/pki/rotate";
+import { endRotation, rotateCas } from "../../lib/pki/rotate";
 import { refuseOutdatedFolder, type DeployedCertificate } from "../../lib/project/outdated-pki";
 import { AwsAccess } from "../../lib/targets/aws/access";
 import { daysFromNow, onLocal, PkiProject } from "./pki-project";
@@ -121,6 +122,74 @@ test("outdated pki/: does not bring back a CA that a rotation has removed", asyn
   expect(refusalIf(({ raw }) => !raw.equals(old.raw))).toContain("etcd-0 no longer trusts the old CA");
   expect(refusalIf(({ raw }) => raw.equals(old.raw))).toBeUndefined();
   expect(refusalIf(() => true)).toBeUndefined();
+});
+
+/** Like {@link refusal}, but the member's CAs are known, as they are over SSH. */
+function refusalWithCas(own: PkiProject, deployed: PkiProject, member = "etcd-0"): string | undefined {
+  const casOf = (project: PkiProject): string[] =>
+    certificatesIn(Buffer.from(project.read("pki/demo.local/client-ca.crt"))).map(String);
+  const certificate = new X509Certificate(deployed.read(SERVER));
+  const hasOtherCa = casOf(deployed).some((ca) => !casOf(own).includes(ca));
+  const trusts = (ca: X509Certificate): boolean => casOf(deployed).includes(ca.toString());
+  return refusalOf(own, [{ member, purpose: "server", certificate, hasOtherCa, trusts }]);
+}
+
+const RETIRED = "does not trust pki/demo.local/client-ca.crt, which is older than its server certificate";
+const MINUTE_IN_DAYS = 1 / 1440;
+
+test("outdated pki/: in two rotations, refuses every earlier folder that would undo more than step 1", async () => {
+  const folders = [await issuedDaysAgo(10 * MINUTE_IN_DAYS)];
+  for (const minutes of [6, 5, 4, 3, 2, 1]) {
+    const next = copyOf(folders.at(-1)!);
+    const options = { projectDir: next.folder, now: daysFromNow(-minutes * MINUTE_IN_DAYS) };
+    if ((await rotateCas(CLUSTER, options)) === 3) endRotation(planPki(CLUSTER, options));
+    folders.push(next);
+  }
+
+  // Each row is a folder, and each column is what the member has.
+  const refusals = folders.map((own) =>
+    folders.map((deployed) => (refusalWithCas(own, deployed) ? "x" : ".")).join(""),
+  );
+  expect(refusals).toEqual([
+    "..xxxxx", // before the first rotation
+    "..xxxxx", // step 1
+    "...xxxx", // step 2
+    ".....xx", // step 3
+    ".....xx", // step 1
+    "......x", // step 2
+    ".......", // step 3
+  ]);
+});
+
+test("outdated pki/: refuses a retired CA, even with renewed certificates or next to a new CA", async () => {
+  const [retired, deployed] = [await issuedDaysAgo(10), await issuedDaysAgo(5)];
+  expect(refusalWithCas(await renewed(retired), deployed)).toContain(RETIRED);
+
+  for (const step of [1, 2] as const) {
+    await rotateCas(CLUSTER, { projectDir: retired.folder, step });
+    expect(refusalWithCas(retired, deployed)).toContain(RETIRED);
+  }
+});
+
+test("outdated pki/: refuses a retired CA, even if the member is not defined or its certificate has expired", async () => {
+  const [retired, deployed] = [await issuedDaysAgo(10), await issuedDaysAgo(5)];
+  expect(refusalWithCas(retired, deployed, "added-later")).toContain(RETIRED);
+  expect(refusalWithCas(retired, await withValidity(deployed, -5, -1))).toContain(RETIRED);
+});
+
+test("outdated pki/: accepts new CAs, even if the member's certificate is a minute old or from the future", async () => {
+  const own = await issuedDaysAgo(0);
+  // Certificates are backdated, so one that is 30 minutes ahead is already valid.
+  for (const minutes of [1, -30, -10_000]) {
+    expect(refusalWithCas(own, await issuedDaysAgo(minutes * MINUTE_IN_DAYS))).toBeUndefined();
+  }
+});
+
+test("outdated pki/: accepts a changed CA certificate whose key has signed the member's certificate", async () => {
+  const own = await issuedDaysAgo(10);
+  const certificate = new X509Certificate(own.read(SERVER));
+  const deployed = { member: "etcd-0", purpose: "server", certificate, hasOtherCa: true } as const;
+  expect(refusalOf(own, [{ ...deployed, trusts: () => false }])).toBeUndefined();
 });
 
 test("outdated pki/: on AWS, compares with the certificate that a member serves", async () => {

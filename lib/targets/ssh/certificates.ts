@@ -20,8 +20,9 @@ import { hasFile, wantedTrust } from "./installation";
 
 /** @throws {UsageError} if `pki/` has different CAs from the members, or older certificates */
 export function checkPki(fleet: Fleet, options: OpenOptions, io: Progress, command = "this command"): void {
-  checkCas(fleet, options, io, command);
+  // This comes first, because neither `pki init` nor --allow-downtime helps with an outdated folder.
   refuseOutdatedFolder(fleet.cluster, installedCertificates(fleet));
+  checkCas(fleet, options, io, command);
 }
 
 /** New CAs lock out all clients. So they must come from `pki init`, not from a checkout without `pki/`. */
@@ -49,12 +50,12 @@ function checkCas(
   });
 }
 
-/** Without those of machines that have only different CAs, which {@link checkCas} handles. */
+/** Includes members that are stopped, have lost their data, or are missing from an outdated definition. */
 function installedCertificates(fleet: Fleet): DeployedCertificate[] {
   const wanted = wantedTrust(fleet.cluster) ?? "";
-  return fleet.wanted.flatMap((host) => {
+  return fleet.own.flatMap((host) => {
     const { trust, certificates } = fleet.installedOn(host);
-    if (trust === undefined || !keepsTrust(trust, wanted)) return [];
+    if (trust === undefined) return [];
     const hasOtherCa = trust.split(/[ ,]/).some((hash) => !wanted.includes(hash));
     const trusts = (ca: X509Certificate): boolean => trust.includes(hashOf(ca));
     return MEMBER_CERTIFICATES.flatMap(({ purpose }) => {
