@@ -6,7 +6,7 @@ import type { Cluster, TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
-import { addToSelection, quotedCommand } from "../common/advice";
+import { quotedCommand } from "../common/advice";
 import { clientFiles, readTlsFiles } from "../project/credentials";
 import { definitionOf } from "../project/definition-file";
 import type { ClusterExpectation, TlsOptions } from "../verification";
@@ -18,7 +18,6 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
   const outputs = await deployedOutputs(options);
   const { name, target, members, learners, release } = outputs;
   const defined = await definitionOf(outputs, options);
-  addToSelection({ lacksDefinition: defined === undefined });
   const tls = readClusterTls(options, outputs);
 
   return {

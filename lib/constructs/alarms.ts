@@ -26,9 +26,9 @@ const MAX_BACKUP_AGE_SECONDS = 2 * 3600;
 /** Short, because a failed download in the same period hides a successful upload. */
 const BACKUP_PERIOD_SECONDS = 300;
 
-/** It has no `--cluster`, because a different path to the definition must not change the alarms. */
+/** It has a placeholder, because a different path to the definition must not change the alarms. */
 const verifyCommand = ({ stackOption }: AwsCluster): string =>
-  commandFor("verify", { ...IN_ANY_SHELL, cluster: "", stack: stackOption });
+  commandFor("verify", { ...IN_ANY_SHELL, cluster: undefined, lacksDefinition: true, stack: stackOption });
 
 interface AlarmsProps {
   readonly account: Account;

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { stackId, type Cluster, type ClusterIdentity } from "../cluster/cluster";
 import { labelOf } from "../cluster/traits";
-import { DEFAULT_DEFINITION_FILE } from "../common/advice";
+import { addToSelection, DEFAULT_DEFINITION_FILE } from "../common/advice";
 import { CdktfEtcdError, UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
 import { STACK_ID_VARIABLE } from "../terraform/deploy-variables";
@@ -68,7 +68,10 @@ export async function definitionOf(
   options: DefinitionOptions,
 ): Promise<Cluster | undefined> {
   const cluster = await loadCluster(options).catch(ignoreOwnError);
-  return cluster?.name === deployed.name && cluster.target === deployed.target ? cluster : undefined;
+  const isSame = cluster?.name === deployed.name && cluster.target === deployed.target;
+  // Advice must not name a definition that does not count.
+  addToSelection({ lacksDefinition: !isSame });
+  return isSame ? cluster : undefined;
 }
 
 export function ignoreOwnError(error: unknown): undefined {

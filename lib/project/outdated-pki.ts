@@ -73,7 +73,9 @@ function retiredCa(
   const [newCa, ...others] = trusted.toSorted((a, b) => +beginOf(b) - +beginOf(a));
   if (trusts === undefined || newCa === undefined) return undefined;
 
-  if (trusts(newCa) && !others.every(trusts) && rotationOf(pki) !== undefined) {
+  // Users may add other CAs by hand. A folder that has lost the record of its rotation still has two CAs of one name.
+  const oldCas = others.filter((ca) => rotationOf(pki) !== undefined || ca.subject === newCa.subject);
+  if (trusts(newCa) && !oldCas.every(trusts)) {
     const line = `${member} no longer trusts the old CA of its ${purpose} certificate`;
     return { member, isSameCa: false, line };
   }

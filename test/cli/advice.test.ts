@@ -59,6 +59,8 @@ test.each([
 
   const { stdout } = await cli("status", "-o", "json", "--outputs-file", "outputs.json", "-c", "a.yaml");
   expect(stdout).toContain(` --cluster ${file}\``);
+  const { stderr } = await cli("connect", "-o", "patroni", "--outputs-file", "outputs.json", "-c", "a.yaml");
+  expect(stderr).toContain(`\`cdktf-etcd up --cluster ${file}\``);
 });
 
 test("advice: operations that run at the same time name their own clusters", async () => {

@@ -334,7 +334,7 @@ describe("--outputs-file", () => {
       "cannot read --outputs-file none.json: no such",
     );
     expect((await status("--outputs-file", "")).stderr).toContain("--outputs-file is empty");
-    expect((await status()).stderr).toContain(
+    expect((await status("--cluster", "cluster.yaml")).stderr).toContain(
       "for a cluster that was deployed elsewhere, use --outputs-file FILE",
     );
   });

@@ -16,6 +16,7 @@ test.each(TARGETS)(
     for (let seed = 1; seed <= MUTATIONS; seed += 1) {
       const random = generator(seed);
       const definition = structuredClone({ ...ALL_KEYS, target }) as unknown as Record<string, unknown>;
+      if (target === "ssh") delete definition["aws"];
       for (let changes = 1 + random(3); changes > 0; changes -= 1) mutate(definition, random);
       const text = stringify(definition, { aliasDuplicateObjects: false });
       const ofProps = mistakesOf(() => defineCluster(definition as unknown as ClusterDefinition), text);

@@ -1,6 +1,6 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { cpSync } from "node:fs";
+import { cpSync, rmSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { createServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
@@ -122,6 +122,9 @@ test("outdated pki/: does not bring back a CA that a rotation has removed", asyn
   expect(refusalIf(({ raw }) => !raw.equals(old.raw))).toContain("etcd-0 no longer trusts the old CA");
   expect(refusalIf(({ raw }) => raw.equals(old.raw))).toBeUndefined();
   expect(refusalIf(() => true)).toBeUndefined();
+
+  rmSync(project.path("pki/demo.local/new-cas.crt"));
+  expect(refusalIf(({ raw }) => !raw.equals(old.raw))).toContain("etcd-0 no longer trusts the old CA");
 });
 
 /** Like {@link refusal}, but the member's CAs are known, as they are over SSH. */

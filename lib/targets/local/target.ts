@@ -24,6 +24,7 @@ import { findEtcd, findLocalTools } from "./find-etcd";
 import { readLog } from "./logs";
 import { LocalMachines } from "./machines";
 import { memberFolder } from "./process/member-folder";
+import { refuseTakenEndpoints } from "./process/ports";
 import { readRecords } from "./process/record";
 
 export class LocalTarget implements DeploymentTarget {
@@ -35,7 +36,7 @@ export class LocalTarget implements DeploymentTarget {
     this.state = {
       name: outputsFile(this.stateDir),
       isRemote: false,
-      readOutput: () => Promise.resolve(readOutputs(this.stateDir)),
+      readOutput: () => refuseTakenEndpoints(this.stateDir).then(() => readOutputs(this.stateDir)),
     };
   }
 

@@ -33,7 +33,7 @@ const OTHER_COMMANDS = [
   ["pki rotate-ca --yes", "cluster mine on this machine is healthy"],
   ["roll --all", "cluster mine on this machine is healthy"],
   ["backup take", "mine.backups"],
-  ["backup list", "mine.backups"],
+  ["backup list", ".db.gz"],
   ["backup get", ".db.gz"],
   ["backup drill", "drill passed"],
   ["restore --yes", "cluster mine on this machine is healthy"],
@@ -177,4 +177,21 @@ describe("two clusters in one folder", { timeout: 400_000 }, () => {
       /other on AWS is not deployed[^]*`cdktf-etcd up --cluster aws.yaml`, which creates billed resources/,
     );
   });
+});
+
+test("without TLS: no command reaches a cluster that has taken the ports of a dead one", async () => {
+  const dead = await CliProject.create({ members: 1, tls: false });
+  await dead.succeeds("up");
+  await dead.signal("etcd-0", "SIGKILL");
+  await dead.write("new.yaml", definition("new", dead.firstPort, { tls: false }));
+  await dead.succeeds("up", "--cluster", "new.yaml");
+
+  for (const line of ["verify", "backup take", "etcdctl del /app/ --prefix"]) {
+    const { code, stderr } = await dead.run(line.split(" "));
+    expect(code, line).toBe(EXIT.external);
+    expect(stderr).toMatch(/different program uses its port.*\n.*stop that .*, then run `cdktf-etcd up`/);
+  }
+
+  await dead.succeeds("down", "--cluster", "new.yaml");
+  await dead.succeeds("up");
 });

@@ -1,11 +1,12 @@
-import { createServer } from "node:net";
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
 import type { Member } from "../../../cluster/cluster";
 import { quotedCommand } from "../../../common/advice";
 import { ExternalError } from "../../../common/errors";
 import { memberProcesses } from "../../../common/process-identity";
 import { readEnvFile } from "../../../rendering/parse-env-file";
 import { dataStateOf, memberFolder, membersFolder } from "./member-folder";
-import { runningMembers } from "./record";
+import { readRecords, runningMembers } from "./record";
 
 /**
  * Checks before any member stops that each one will find its ports free.
@@ -36,6 +37,28 @@ export async function checkPorts(
         });
       if (error !== undefined)
         throw new ExternalError(`${name}: ${error.message}`, { remedy: `change local.address or ${key}` });
+    }
+  }
+}
+
+/**
+ * After a reboot, a different cluster may have taken the ports. With TLS, the certificates keep clients away from it.
+ *
+ * @throws {ExternalError} if something listens at the plain HTTP endpoint of a member that has exited
+ */
+export async function refuseTakenEndpoints(stateDir: string): Promise<void> {
+  for (const [name, state] of readRecords(stateDir)) {
+    if (state.kind !== "stale" || !state.record.clientUrl.startsWith("http:")) continue;
+
+    // Listening on the port instead could make a concurrent start of the member fail.
+    const { hostname, port } = new URL(state.record.clientUrl);
+    const socket = connect(Number(port), hostname);
+    const isTaken = await once(socket, "connect").catch(() => false);
+    socket.destroy();
+    if (isTaken !== false) {
+      throw new ExternalError(`${name} is not running, and a different program uses its port ${port}`, {
+        remedy: `stop that program or cluster, then run ${quotedCommand("up")}`,
+      });
     }
   }
 }
