@@ -10,7 +10,7 @@ name: full
 # Where the members run: `aws` (EC2), `ssh` (your own machines) or `local` (this machine). `--target` and the
 # environment variable `CDKTF_ETCD_TARGET` take precedence.
 # Default: `aws` for `cdktf`, `local` for the `cdktf-etcd` commands
-target: local
+target: aws
 
 # Number of members (1 to 7), or a list of members. Three tolerate one failure, five tolerate two. An even
 # number tolerates no more than the odd number below it.

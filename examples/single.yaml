@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../lib/cluster/cluster.schema.json
 #
 # One member on this machine, for development. It does not tolerate failures.
-#   npm run up -- --cluster examples/single.yaml
+#   cdktf-etcd up --cluster examples/single.yaml
 name: single
 target: local
 members: 1

@@ -2,7 +2,7 @@
 #
 # Three machines that you already have. Each needs systemd, sshd, and a user who can run sudo.
 # Replace the addresses and the user, then run:
-#   npm run up -- --cluster examples/ssh.yaml
+#   cdktf-etcd up --cluster examples/ssh.yaml
 name: prod
 target: ssh
 members:

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs `cdktf-etcd maintain` with the team's keys, shares renewed ones, and reports the exit code to $PING_URL.
-name=${1:?usage: team/maintain.sh NAME --target TARGET}
+name=${1:?usage: team/maintain.sh NAME [OPTION...]}
 shift
 PATH="$PWD/node_modules/.bin:$PWD/bin:$PATH"
 # macOS does not have timeout.

@@ -56,7 +56,9 @@ test("init: the printed commands start a local cluster", NEEDS_LAB, async () => 
     (line) => project.startProgram(namespace.command(["sh", "-c", line], project.folder)).result,
   );
   const commands = commandsIn(await run("npx cdktf-etcd init"));
-  expect(await run(...commands, "cdktf-etcd monitoring")).toContain("cluster demo is healthy");
+  expect(await run(...commands, "cdktf-etcd monitoring")).toContain(
+    "cluster demo on this machine is healthy",
+  );
 });
 
 test("init --target ssh: the printed commands plan a deploy", NEEDS_LAB, async () => {

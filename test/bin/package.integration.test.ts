@@ -47,9 +47,12 @@ test("package: a deploy to AWS says what to install if CDKTF is missing", async 
   const place = join(project, "node_modules", "cdktf");
   await rm(place);
   try {
-    await writeFile(join(project, "cluster.yaml"), "name: demo\ntls: false\naws: { region: eu-central-1 }\n");
+    await writeFile(
+      join(project, "cluster.yaml"),
+      "name: demo\ntarget: aws\ntls: false\naws: { region: eu-central-1 }\n",
+    );
     const env = { ...process.env, TERRAFORM_BINARY_NAME: "true" };
-    const command = [CLI, "up", "--target", "aws"];
+    const command = [CLI, "up"];
     const { exitCode, stderr } = await runProgram(process.execPath, command, { cwd: project, env });
     expect(exitCode, stderr).toBe(4);
     expect(stderr).toContain("error: the npm package cdktf is not installed, which deploys need\n");
@@ -90,7 +93,10 @@ test("package: an application can run the operations on a local cluster without 
   await mkdir(folder);
   const port = await freePortRange(2);
   const local = { clientPort: port, peerPort: port + 1, etcdPath: (await defaultEtcd()).etcd };
-  await writeFile(join(folder, "cluster.yaml"), JSON.stringify({ name: "demo", members: 1, local }));
+  await writeFile(
+    join(folder, "cluster.yaml"),
+    JSON.stringify({ name: "demo", target: "local", members: 1, local }),
+  );
   await writeFile(
     join(folder, "main.mjs"),
     `import { createRequire } from "node:module";

@@ -15,6 +15,7 @@ import { runProgram } from "../../lib/common/run-program";
 import { startCaptured } from "../support/captured-program";
 
 const NOTICE = "npm packages are missing or outdated: running `npm ci --include=dev`";
+const UP = "up --cluster examples/local.yaml";
 const PRINT_ARGUMENTS = '#!/usr/bin/env node\nconsole.log(process.argv.slice(2).join(" "));\n';
 
 let folder: string;
@@ -25,9 +26,9 @@ const npm = (line: string, env: NodeJS.ProcessEnv = {}) =>
     env: { PATH: process.env["PATH"], HOME: folder, npm_config_offline: "true", ...env },
   });
 
-/** Makes the checkout depend on this version of a package that stands in for vitest. */
+/** Makes the checkout depend on this version of a package that stands in for vitest and cdktf. */
 async function dependOn(version: string, source = `file:${version}.tgz`): Promise<void> {
-  const vitest = { name: "vitest", version, bin: { vitest: "main.js" } };
+  const vitest = { name: "vitest", version, bin: { vitest: "main.js", cdktf: "main.js" } };
   await writeFile(at("package/package.json"), JSON.stringify(vitest));
   await writeFile(at("package/main.js"), PRINT_ARGUMENTS);
   await create({ gzip: true, cwd: folder, file: at(`${version}.tgz`) }, ["package"]);
@@ -47,12 +48,23 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-test("npm run up: installs missing packages once, and keeps npm's output on stderr", async () => {
+test("npm run local: installs missing packages once, and keeps npm's output on stderr", async () => {
   await writeFile(at("bin/cdktf-etcd"), PRINT_ARGUMENTS);
-  const first = await npm("run up -- --output json", { NODE_ENV: "production" });
+  const first = await npm("run local -- --output json", { NODE_ENV: "production" });
   expect(first.stderr).toMatch(new RegExp(`^${NOTICE}$[^]*^added 1 package`, "m"));
-  expect(first.stdout.split("\n").filter((line) => !/^(>|$)/.test(line))).toEqual(["up --output json"]);
-  expect(await npm("run -s up")).toMatchObject({ exitCode: 0, stdout: "up", stderr: "" });
+  expect(first.stdout.split("\n").filter((line) => !/^(>|$)/.test(line))).toEqual([`${UP} --output json`]);
+  expect(await npm("run -s local")).toMatchObject({ exitCode: 0, stdout: UP, stderr: "" });
+});
+
+test.each([
+  ["synth", "cdktf"],
+  ["deploy", "cdktf"],
+  ["verify", "cdktf-etcd"],
+])("npm run %s: installs missing packages, and passes its options to %s", async (script, program) => {
+  if (program === "cdktf-etcd") await writeFile(at("bin/cdktf-etcd"), PRINT_ARGUMENTS);
+  const { exitCode, stdout, stderr } = await npm(`run -s ${script} -- --option`);
+  expect(stderr).toContain(NOTICE);
+  expect({ exitCode, stdout }).toEqual({ exitCode: 0, stdout: `${script} --option` });
 });
 
 test("npm test: installs packages that are missing, outdated or deleted", async () => {
@@ -70,21 +82,21 @@ test("npm test: installs packages that are missing, outdated or deleted", async 
   }
 });
 
-test("npm run up: shows npm's errors despite --silent, and does not continue", async () => {
+test("npm run local: shows npm's errors despite --silent, and does not continue", async () => {
   await rm(at("1.0.0.tgz"));
-  const { exitCode, stdout, stderr } = await npm("run -s up");
+  const { exitCode, stdout, stderr } = await npm("run -s local");
   expect({ exitCode, stdout }).toEqual({ exitCode: EXIT.external, stdout: "" });
   expect(stderr).toMatch(/ENOENT[^]*\nerror: `npm ci --include=dev` failed\n.*$/);
 });
 
-test("npm run up: stops the installation if it gets SIGTERM", async () => {
+test("npm run local: stops the installation if it gets SIGTERM", async () => {
   // A registry that never responds.
   const registry = createServer().listen(0, "127.0.0.1");
   onTestFinished(() => void registry.close());
   await once(registry, "listening");
   await dependOn("1.0.0", `http://127.0.0.1:${(registry.address() as AddressInfo).port}/vitest.tgz`);
   const env = { PATH: process.env["PATH"], HOME: folder, npm_config_update_notifier: "false" };
-  const { child, result } = startCaptured(["npm", "run", "up"], { cwd: folder, env });
+  const { child, result } = startCaptured(["npm", "run", "local"], { cwd: folder, env });
   const [request] = (await once(registry, "connection")) as [Socket];
   child.kill("SIGTERM");
   // Ends when all processes have closed their output.

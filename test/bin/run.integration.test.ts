@@ -54,7 +54,10 @@ test("run.js: __dirname is the folder of the source file", async () => {
 });
 
 test("run.js: the CDKTF app writes the same stack again with the code cache", async () => {
-  await writeFile(join(folder, "cluster.yaml"), "name: demo\ntls: false\naws: { region: eu-central-1 }\n");
+  await writeFile(
+    join(folder, "cluster.yaml"),
+    "name: demo\ntarget: aws\ntls: false\naws: { region: eu-central-1 }\n",
+  );
   const synthesize = async (): Promise<string> => {
     const app = [resolve("bin/run.js"), resolve("bin/app.ts")];
     const { exitCode, stderr } = await runProgram(process.execPath, app, { cwd: folder });

@@ -74,7 +74,7 @@ function notesOn(symbol: ts.Symbol, checker: ts.TypeChecker): { description: str
 const HEADER = `# yaml-language-server: $schema=../lib/cluster/cluster.schema.json
 #
 # All keys, to copy from. The file is valid, but its IDs, addresses and paths are only examples.
-# Only \`name\` is required, and \`aws.region\` for AWS; "Default" says what applies when a key is left out.
+# Only \`name\` and \`target\` are required, and \`aws.region\` for AWS; "Default" says what applies without a key.
 
 `;
 

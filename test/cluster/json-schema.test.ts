@@ -12,8 +12,9 @@ const read = (file: string) => readFileSync(resolve(file), "utf8");
 const schema = definitionJsonSchema();
 const validate = addFormats(new Ajv({ allErrors: true, allowUnionTypes: true })).compile(schema);
 
+/** Users edit local.yaml, so only the tests of the README read it. */
 const EXAMPLES = readdirSync("examples")
-  .filter((name) => name.endsWith(".yaml"))
+  .filter((name) => name.endsWith(".yaml") && name !== "local.yaml")
   .map((name) => `examples/${name}`);
 
 test("cluster.schema.json is up to date; to update it, run: npm run docs", async () => {
@@ -28,6 +29,7 @@ test("examples/cluster-full.yaml describes every key; to update it, run: npm run
 
 test.each([
   [{}, "must have required property 'name'"],
+  [{ name: "demo" }, "must have required property 'target'"],
   [{ name: "Demo" }, "must match pattern"],
   [{ name: "demo", member: 3 }, "must NOT have additional properties"],
   [{ name: "demo", members: 8 }, "must be equal to one of the allowed values"],
@@ -63,7 +65,7 @@ test("cluster.schema.json: describes every key, and the default of every optiona
 });
 
 describe("examples", () => {
-  test.each(["cluster.yaml", ...EXAMPLES])("%s is valid", (file) => {
+  test.each(EXAMPLES)("%s is valid", (file) => {
     expect(validate(parse(read(file))), JSON.stringify(validate.errors)).toBe(true);
     expect(parseCluster(read(file), file).members.length).toBeGreaterThan(0);
   });
@@ -72,11 +74,6 @@ describe("examples", () => {
     expect(read(file)).toMatch(
       /^# yaml-language-server: \$schema=\.\.\/lib\/cluster\/cluster\.schema\.json\n/,
     );
-  });
-
-  test("examples/cluster-full.yaml is valid for both targets", () => {
-    const text = read("examples/cluster-full.yaml");
-    for (const target of TARGETS) expect(parseCluster(text, "full", target, target).target).toBe(target);
   });
 });
 

@@ -21,7 +21,7 @@ test("docs/applications.md: the commands give an application access to its own k
   // Before authentication is enabled, an application can give itself full access.
   const early = await project.run(["pki", "issue", "--client", "early"]);
   expect(early.stderr).toMatch(
-    /^warning: authentication is not enabled: .*\n.*set auth: true.*\n {4}cdktf-etcd up --target local$/m,
+    /^warning: authentication is not enabled: .*\n.*set auth: true.*\n {4}cdktf-etcd up$/m,
   );
   const asEarly = ["etcdctl", "--client", "early", "user"];
   await project.run([...asEarly, "add", "early", "--no-password"]);

@@ -27,16 +27,6 @@ test("docs/definition.md has the current error messages; to update them, run: np
   const [, definition = ""] = /has three errors:\n+```yaml\n(.*?)```/s.exec(readFileSync(page, "utf8")) ?? [];
   inEmptyFolder();
   writeFileSync("cluster.yaml", definition);
-  const { stderr } = await cli("up", "--target", "aws");
+  const { stderr } = await cli("up");
   await expectPart(page, "output:errors", textBlock(stderr.trimEnd()));
-});
-
-test("docs/tutorial.md has an excerpt of the env file; to update it, run: npm run docs", async () => {
-  const page = resolve("docs/tutorial.md");
-  const definition = readFileSync("cluster.yaml", "utf8");
-  inEmptyFolder();
-  writeFileSync("cluster.yaml", definition);
-  const { stdout } = await cli("render", "etcd-0", "--file", "etcd.env");
-  const excerpt = stdout.match(/^ETCD_(NAME|\w*ADVERTISE\w*|INITIAL_CLUSTER|\w*CLIENT_CERT_AUTH)=.*/gm) ?? [];
-  await expectPart(page, "output:env", textBlock([...excerpt, "…"].join("\n")));
 });

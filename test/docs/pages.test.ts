@@ -40,7 +40,7 @@ const anchorsOf = (page: string): string[] =>
   );
 
 /** How the pages start cdktf-etcd. */
-const PROGRAM = String.raw`(?:cdktf-etcd|npm run(?= (?:up|down|status|verify)\b))`;
+const PROGRAM = String.raw`(?:cdktf-etcd|npm run(?= verify\b))`;
 
 /**
  * The command lines of cdktf-etcd in the shell blocks of a page, as words, including those after `&&` and within
@@ -53,7 +53,7 @@ function commandLines(text: string): string[][] {
       const own = rest
         .replace(/\)[^)]*$| (?:[|>&#]|2>).*$/, "")
         // npm passes what follows `--` to the script.
-        .replace(/^(up|down|status|verify) -- /, "$1 ");
+        .replace(/^verify -- /, "verify ");
       return (own.match(/(?:"[^"]*"|'[^']*'|[^\s"'])+/g) ?? []).map((word) => word.replaceAll(/["']/g, ""));
     }),
   );
@@ -114,22 +114,21 @@ test("README.md: at most 150 lines, each under 120 columns", () => {
   expect(lines.filter((line) => line.length >= 120)).toEqual([]);
 });
 
-test("README.md: the definitions set a target and their own name, so commands need no options", async () => {
-  const definitions = textOf("README.md").match(/(?<=```yaml\n)[^`]*/g) ?? [];
+test("README.md: commands need no options with the definition for SSH", async () => {
+  const [definition = ""] = /(?<=```yaml\n)[^`]*/.exec(textOf("README.md")) ?? [];
   inEmptyFolder();
-  for (const definition of definitions) {
-    writeFileSync("cluster.yaml", definition);
-    for (const line of ["pki init", "pki list", "monitoring"]) {
-      const { code, stderr } = await cli(...line.split(" "));
-      expect(code, stderr).toBe(EXIT.ok);
-    }
+  writeFileSync("cluster.yaml", definition);
+  for (const line of ["pki init", "pki list", "monitoring"]) {
+    const { code, stderr } = await cli(...line.split(" "));
+    expect(code, stderr).toBe(EXIT.ok);
   }
-  expect(readdirSync("pki").filter((name) => !name.startsWith("."))).toEqual(["prod", "shop"]);
 });
 
 test("messages, alerts and comments: refer to existing pages and headings", () => {
   const references = ["bin", "lib", "templates", "examples"]
     .flatMap(filesBelow)
+    // Users edit this file.
+    .filter((file) => file !== "examples/local.yaml")
     .flatMap((file) => [
       ...textOf(file).matchAll(/(?:"([^"\n]+)" in )?(?<!\/)(docs\/[\w-]+\.\w+)(?:#([\w-]+))?/g),
     ]);

@@ -1,7 +1,7 @@
 /** Records docs/demo.svg from a real cluster on the default ports: node bin/run.js test/docs/record.ts */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import Handlebars from "handlebars";
@@ -31,7 +31,7 @@ function record(folder: string): string[] {
     assert.equal(status, code, stdout);
     return `$ ${line}\n${stdout.replaceAll(homedir(), "~")}`;
   };
-  copyFileSync(join(packageRoot(), "cluster.yaml"), join(folder, "cluster.yaml"));
+  run("cdktf-etcd init");
   try {
     const up = run("cdktf-etcd up");
     const [, follower] = /^(\S+) .* follower /m.exec(up) ?? assert.fail(up);

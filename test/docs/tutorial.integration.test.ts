@@ -1,37 +1,48 @@
-import { appendFileSync, copyFileSync, readFileSync, symlinkSync } from "node:fs";
+/** The README and the tutorial, one after the other, in one shell and with the shipped definitions. */
+import { cpSync, readFileSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { parseDocument } from "yaml";
+import { NetworkNamespace } from "../aws/support/network-namespace";
+import { labProblem } from "../machines/image/requirements";
 import { CliProject } from "../support/cli";
-import { freePortRange } from "../support/free-ports";
 import { stopAfterFailure } from "../support/stop-after-failure";
 
 const STEP_MS = 400_000;
+const README = readFileSync("README.md", "utf8");
 
 let project: CliProject;
+/** The definitions have the default ports, which may be in use on this machine. */
+let namespace: NetworkNamespace;
 
-/** Sets up a folder like a clone, with the shipped definition on free ports. */
-beforeAll(async () => {
-  project = await CliProject.createKept({ name: "demo" });
-  for (const name of ["bin", "node_modules"]) symlinkSync(resolve(name), join(project.folder, name));
-  for (const name of ["package.json", "cdktf.json"]) copyFileSync(name, join(project.folder, name));
-  const definition = parseDocument(readFileSync("cluster.yaml", "utf8"));
-  definition.set("local", { clientPort: project.firstPort, peerPort: project.firstPort + 1, portStep: 2 });
-  definition.setIn(["etcd", "metricsPort"], await freePortRange(6));
-  await project.write("cluster.yaml", definition.toString());
-  await project.write("exports.sh", "");
-});
-afterAll(() => project.dispose(), STEP_MS);
+const inClone = (file: string): string => join(project.folder, "clone", file);
 
-/** Runs a block in a shell with the exports of the earlier blocks. A comment can name the expected exit code. */
+/** The first shell block that contains these words. */
+const blockWith = (words: string, page: string): string =>
+  page.match(/(?<=```sh\n)[^`]*/g)?.find((block) => block.includes(words)) ??
+  expect.fail(`${words} not found`);
+
+/** Runs a block with the folder and the PATH that the last one has left. A comment can name the expected exit code. */
 async function follow(block: string): Promise<string> {
-  // Slow disks delay commits.
-  const env = { CI: "1", CHECKPOINT_DISABLE: "1", NO_COLOR: "1", ETCDCTL_COMMAND_TIMEOUT: "30s" };
-  const { code, output } = await project.shell(`set -e\n. ./exports.sh\n${block}`, { env });
+  const script = `set -e; . "$SESSION"
+    ${block}
+    printf 'cd %q; OLDPWD=%q PATH=%q' "$PWD" "$OLDPWD" "$PATH" >"$SESSION"`;
+  const env = {
+    SESSION: join(project.folder, "session.sh"),
+    CI: "1",
+    CHECKPOINT_DISABLE: "1",
+    NO_COLOR: "1",
+    // Slow disks delay commits.
+    ETCDCTL_COMMAND_TIMEOUT: "30s",
+  };
+
+  const command = namespace.command(["bash", "-c", script], project.folder);
+  const { code, output } = await project.startProgram(command, { env }).result;
   expect(code, `${block}\n${output}`).toBe(Number(/# exits with (\d)/.exec(block)?.[1] ?? 0));
-  appendFileSync(join(project.folder, "exports.sh"), block.match(/^export .*\n/gm)?.join("") ?? "");
   return output;
 }
+
+/** Without a terminal, `restore` cannot ask. */
+const unattended = (block: string): string => block.replace("cdktf-etcd restore", "$& --yes");
 
 /** Lines of an output, without what differs in each run. */
 const linesOf = (text: string): string[] =>
@@ -43,8 +54,33 @@ const linesOf = (text: string): string[] =>
     .map((line) => line.trim().replaceAll(/ +/g, " "))
     .filter((line) => line !== "…");
 
-describe("a fresh clone", { timeout: STEP_MS }, () => {
+describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: STEP_MS }, () => {
   stopAfterFailure();
+
+  beforeAll(async () => {
+    project = await CliProject.createKept();
+    namespace = await NetworkNamespace.create();
+    for (const name of ["package.json", "cdktf.json", "cluster.yaml", "examples/local.yaml"]) {
+      cpSync(name, inClone(name));
+    }
+    for (const name of ["bin", "node_modules"]) symlinkSync(resolve(name), inClone(name));
+    await project.write("session.sh", "cd clone");
+  }, STEP_MS);
+  afterAll(async () => {
+    await project?.dispose();
+    await namespace?.remove();
+  }, STEP_MS);
+
+  test("README.md: writes a key to the local cluster, and keeps it when the members stop", async () => {
+    await follow("npm run local");
+    expect(await follow(blockWith("/app/colour", README))).toContain("stopped, data kept");
+
+    // The tutorial must also work if this cluster is running.
+    await follow("npm run local");
+    expect(await follow("cdktf-etcd etcdctl --cluster examples/local.yaml get /app/colour")).toContain(
+      "green",
+    );
+  });
 
   test("docs/tutorial.md: each command prints what the page shows", async () => {
     const page = readFileSync("docs/tutorial.md", "utf8");
@@ -54,18 +90,28 @@ describe("a fresh clone", { timeout: STEP_MS }, () => {
       else expect(linesOf(output), output).toEqual(expect.arrayContaining(linesOf(block)));
     }
     const [file = ""] = /cdktf\.out\S+\.json/.exec(page) ?? [];
-    const { resource } = JSON.parse(readFileSync(join(project.folder, file), "utf8")) as {
+    const { resource } = JSON.parse(readFileSync(inClone(file), "utf8")) as {
       resource: Record<string, object>;
     };
     const counts = page.match(/(?<=`)aws_\w+/g)?.map((type) => Object.keys(resource[type] ?? {}).length);
     expect(counts).toEqual([3, 3, 3]);
-    expect(project.pids()).toEqual({});
+    expect(await follow("ss --listening --tcp --no-header")).toBe("");
   });
 
-  test("README.md: the commands in the table work with the shipped definition", async () => {
-    const lines = readFileSync("README.md", "utf8").match(/(?<=\| `)cdktf-etcd [^`]+/g) ?? [];
+  test("README.md: the commands in the table work in the tutorial's folder", async () => {
+    const lines = README.match(/(?<=\| `)cdktf-etcd [^`]+/g) ?? [];
     expect(lines).toContain("cdktf-etcd monitoring");
-    // Without a terminal, `restore` cannot ask.
-    for (const line of ["npm run up", ...lines]) await follow(line.replace(/restore$/, "$& --yes"));
+    await follow(`cd -; echo "auth: true" >>cluster.yaml
+      cdktf-etcd up; cdktf-etcd etcdctl put /config/colour blue`);
+    for (const line of lines) await follow(unattended(line));
+  });
+
+  test("docs/backups.md: a second definition shows old data, even with authentication", async () => {
+    const block = blockWith("old.yaml", readFileSync("docs/backups.md", "utf8"));
+    await follow("cdktf-etcd down");
+    const backups = await follow("ls .cdktf-etcd/demo.backups");
+
+    expect(await follow(unattended(block).replace(/ --at \S+/, ""))).toContain("/config/colour\nblue\n");
+    expect(await follow("ls .cdktf-etcd/demo.backups")).toBe(backups);
   });
 });

@@ -1,11 +1,12 @@
 /**
- * The README's path, with its own commands: `cdktf deploy` creates three instances, which boot with real systemd and
- * cloud-init. The tests share this cluster and run in order. This file never leaves CI.
+ * The README's path, with its own commands and the shipped cluster.yaml: `cdktf deploy` creates three instances, which
+ * boot with real systemd and cloud-init. The tests share this cluster and run in order. This file never leaves CI.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { parseDocument } from "yaml";
+import { parse, parseDocument } from "yaml";
+import type { ClusterDefinition } from "../../lib/cluster/definition";
 import {
   DEPLOY,
   endsHealthy,
@@ -64,21 +65,19 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
   stopAfterFailure();
 
   beforeAll(async () => {
-    lab = await Lab.create();
+    lab = await Lab.create({ base: parse(readFileSync("cluster.yaml", "utf8")) as ClusterDefinition });
     terminal = new Terminal(lab);
-    // Like the definition in the README.
-    await edit("target", "aws");
     await edit("aws.cloudInit", CLOUD_INIT);
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
 
   test("cdktf deploy: boots the members, and shows on its last screen that they are healthy", async () => {
-    await firstDeploy(terminal, "demo");
+    await firstDeploy(terminal, "shop");
     expect(readFileSync(join(lab.project.stackFolder, ".terraform.lock.hcl"), "utf8")).toMatch(
       /version += "6\./,
     );
     await expectBooted(lab);
-    await endsHealthy(terminal, "demo", readme("cdktf-etcd verify"));
+    await endsHealthy(terminal, "shop", readme("cdktf-etcd verify"));
   });
 
   test("render: prints the user data that the machine has booted with", async () => {
@@ -127,10 +126,10 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
         await terminal.succeeds("cdktf-etcd pki renew etcd-0");
         const output = await terminal.succeeds(DEPLOY);
         expect(output).not.toContain("changed outside of Terraform");
-        expect(lastScreen(output)).toContain("cluster demo is healthy");
+        expect(lastScreen(output)).toContain("cluster shop on AWS is healthy");
         const roll = printed(/cdktf-etcd roll[\w -]*/, lastScreen(output));
         expect(instanceIds()).toEqual(before);
-        await endsHealthy(terminal, "demo", `${roll} --yes`);
+        await endsHealthy(terminal, "shop", `${roll} --yes`);
         for (const machine of lab.machines)
           expect(await machine.run(["cat", "/etc/etcd/etcd.env"])).toContain("ETCD_MAX_TXN_OPS=256");
       },
@@ -161,7 +160,7 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
     await lab.machine("etcd-1").run(["systemctl", "stop", "etcd"]);
     await edit("aws.tags.team", "platform");
     const output = await terminal.fails(`CDKTF_ETCD_TIMEOUT=5s ${DEPLOY}`);
-    expect(output).toContain("cluster demo is unhealthy");
+    expect(output).toContain("cluster shop on AWS is unhealthy");
     expect(output).toContain("aws ec2 get-console-output");
     await lab.machine("etcd-1").run(["systemctl", "start", "etcd"]);
   });
@@ -175,10 +174,10 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
 
   test("cdktf destroy: leaves only the last snapshots after preventDestroy: false is deployed", async () => {
     await edit("aws.preventDestroy", false);
-    await endsHealthy(terminal, "demo", DEPLOY);
+    await endsHealthy(terminal, "shop", DEPLOY);
     await terminal.succeeds(DESTROY);
     expect(existingResources(await lab.project.readBack())).toEqual({});
-    const Filters = [{ Name: "tag:etcd-cluster", Values: ["demo"] }];
+    const Filters = [{ Name: "tag:etcd-cluster", Values: ["shop"] }];
     const { Snapshots } = await lab.project.emulator.response("ec2", "describe_snapshots", { Filters });
     expect(Snapshots).toHaveLength(3);
   });

@@ -9,17 +9,23 @@ const INSTANCE_TYPE = { amd64: "m7i.large", arm64: "m7g.large" } as const;
 /** Small enough to be filled in a few seconds. */
 export const QUOTA_MIB = 32;
 
-export function labDefinition({ release, architecture, sha256, server }: ReleaseMirror): ClusterDefinition {
+export function labDefinition(
+  { release, architecture, sha256, server }: ReleaseMirror,
+  base?: ClusterDefinition,
+): ClusterDefinition {
   return {
     name: "demo",
     target: "aws",
+    ...base,
     etcd: {
+      ...base?.etcd,
       release,
       sha256: { [architecture]: sha256 },
       downloadBaseUrl: server.url,
-      settings: { quotaBackendBytes: `${QUOTA_MIB}MiB` },
+      settings: { ...base?.etcd?.settings, quotaBackendBytes: `${QUOTA_MIB}MiB` },
     },
     aws: {
+      ...base?.aws,
       region: REGION,
       image: "debian-13",
       sessionManager: false,

@@ -5,6 +5,7 @@ import { parse, stringify } from "yaml";
 import { quorum, type AwsCluster } from "../../../lib/cluster/cluster";
 import { defineCluster } from "../../../lib/cluster/define";
 import type { ClusterDefinition } from "../../../lib/cluster/definition";
+import type { ClusterDefinition } from "../../../lib/cluster/definition";
 import { OPERATOR, pkiLayout } from "../../../lib/cluster/pki-layout";
 import type { SettingsInput } from "../../../lib/cluster/settings";
 import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
@@ -78,11 +79,13 @@ export class Lab {
    * Starts everything except the machines. The caller must dispose of it, even if a test fails.
    * @param etcd the members' etcd. @default - etcd 3.6
    * @param sessionManager whether commands reach the members only through `aws ssm start-session`
+   * @param base a definition to adapt to the lab, without Session Manager
    */
   static async create({
     etcd,
     sessionManager = false,
-  }: { etcd?: TestEtcd | undefined; sessionManager?: boolean } = {}): Promise<Lab> {
+    base,
+  }: { etcd?: TestEtcd | undefined; sessionManager?: boolean; base?: ClusterDefinition } = {}): Promise<Lab> {
     const image = await rootFileSystem();
     const project = await AwsProject.create({ definition: "", region: REGION });
     let mirror: ReleaseMirror | undefined;
@@ -91,7 +94,7 @@ export class Lab {
       mirror = await releaseMirror(project.namespace, etcd);
       const definition = sessionManager
         ? await sessionManagerDefinition(mirror, project.emulator)
-        : labDefinition(mirror);
+        : labDefinition(mirror, base);
       const cluster = defineCluster({ ...definition, target: "aws" });
       await project.write("cluster.yaml", stringify(definition));
       host = await MachineHost.create(project.namespace);
