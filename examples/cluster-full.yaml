@@ -1,15 +1,14 @@
 # yaml-language-server: $schema=../lib/cluster/cluster.schema.json
 #
 # All keys, to copy from. The file is valid, but its IDs, addresses and paths are only examples.
-# Only `name` is required, and `aws.region` for AWS; "Default" says what applies when a key is left out.
+# Only `name` and `target` are required, and `aws.region` for AWS; "Default" says what applies without a key.
 
 # Name of the cluster, also used in AWS names and tags, folder names and the default initial cluster token.
 # Lowercase letters, digits and hyphens, at most 32 characters.
 name: full
 
-# Where the members run: `aws` (EC2), `ssh` (your own machines) or `local` (this machine). `--target` and the
-# environment variable `CDKTF_ETCD_TARGET` take precedence.
-# Default: `aws` for `cdktf`, `local` for the `cdktf-etcd` commands
+# Where the members run: `aws` (EC2), `ssh` (your own machines) or `local` (this machine). A different target or
+# name is a different cluster.
 target: aws
 
 # Number of members (1 to 7), or a list of members. Three tolerate one failure, five tolerate two. An even

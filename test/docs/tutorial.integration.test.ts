@@ -102,7 +102,7 @@ describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: STEP_MS 
     const lines = README.match(/(?<=\| `)cdktf-etcd [^`]+/g) ?? [];
     expect(lines).toContain("cdktf-etcd monitoring");
     await follow(`cd -; echo "auth: true" >>cluster.yaml
-      cdktf-etcd up; cdktf-etcd etcdctl put /config/colour blue`);
+      cdktf-etcd up --yes; cdktf-etcd etcdctl put /config/colour blue`);
     for (const line of lines) await follow(unattended(line));
   });
 
