@@ -5,7 +5,6 @@ import { parse, stringify } from "yaml";
 import { quorum, type AwsCluster } from "../../../lib/cluster/cluster";
 import { defineCluster } from "../../../lib/cluster/define";
 import type { ClusterDefinition } from "../../../lib/cluster/definition";
-import type { ClusterDefinition } from "../../../lib/cluster/definition";
 import { OPERATOR, pkiLayout } from "../../../lib/cluster/pki-layout";
 import type { SettingsInput } from "../../../lib/cluster/settings";
 import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
