@@ -13,4 +13,4 @@ if (taken || /^\S+\.ya?ml$/.test(call) || args.some((arg) => /^(--cluster|-c)/.t
   process.exit(2);
 }
 
-require("cdktf-cli/bundle/bin/cdktf");
+require("../node_modules/.bin/cdktf");

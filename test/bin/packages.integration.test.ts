@@ -67,6 +67,15 @@ test.each([
   expect({ exitCode, stdout }).toEqual({ exitCode: 0, stdout: `${script} --option` });
 });
 
+test("npm run deploy: refuses --cluster, which cdktf would ignore, and accepts the variable", async () => {
+  for (const options of ["-- --cluster a.yaml", "-- -c a.yaml", "--cluster=a.yaml", "-c a.yaml"]) {
+    const { exitCode, stdout, stderr } = await npm(`run -s deploy ${options}`);
+    expect({ exitCode, stdout }).toEqual({ exitCode: EXIT.usage, stdout: "" });
+    expect(stderr).toContain("run CDKTF_ETCD_CLUSTER=FILE npm run deploy");
+  }
+  expect(await npm("run -s deploy", { CDKTF_ETCD_CLUSTER: "a.yaml" })).toMatchObject({ stdout: "deploy" });
+});
+
 test("npm test: installs packages that are missing, outdated or deleted", async () => {
   const changes = [
     () => Promise.resolve(),
