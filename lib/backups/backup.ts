@@ -105,7 +105,7 @@ export interface OldDatabase {
   readonly member: string;
   /** Identifies its machine over SSH, where a former machine can have the same name. */
   readonly address?: string | undefined;
-  /** As its machine reports it; undefined if the database is empty or damaged. */
+  /** The value that its machine reports; undefined if the database is empty or damaged. */
   readonly revision?: number | undefined;
 }
 

@@ -57,5 +57,5 @@ export async function down(options: DownOptions, io: Io): Promise<DownResult> {
 
 function notDeployedLines(cluster: Cluster, { state }: DeploymentTarget): string[] {
   const reason = state.isRemote ? "" : ` (no ${state.name})`;
-  return [`cluster ${labelOf(cluster)} is not deployed${reason}`, ...otherClustersHint(cluster)];
+  return [`cluster ${labelOf(cluster)} is not deployed${reason}`, ...otherClustersHint(cluster, "down")];
 }

@@ -89,6 +89,6 @@ export function requirePkiFolder(cluster: Cluster): void {
 
   const create = `if ${cluster.name} is deployed, copy its folder here; otherwise, ${pkiAdvice(cluster).init}`;
   throw new ExternalError(`${folder} does not exist`, {
-    remedy: [...otherClustersHint(cluster), create].join("\n"),
+    remedy: [...otherClustersHint(cluster, "pki list"), create].join("\n"),
   });
 }

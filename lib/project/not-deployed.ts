@@ -40,8 +40,12 @@ export function notDeployedError(
   });
 }
 
-/** Lines that name the other clusters of this folder. It opens no file, so they may be stopped or destroyed. */
-export function otherClustersHint(selected: Cluster): string[] {
+/**
+ * Lines that name the other clusters of this folder. It opens no file, so they may be stopped or destroyed.
+ *
+ * @param command what the user probably wants to run for the demo
+ */
+export function otherClustersHint(selected: Cluster, command = "verify"): string[] {
   const files = [".", STATE_FOLDER].flatMap((folder) => orUndefined(() => readdirSync(folder)) ?? []);
   const names = new Set(
     files.map((file) => file.replace(/^terraform\.(.+)-aws\.tfstate$|\.ssh\.json$/, "$1")),
@@ -53,9 +57,12 @@ export function otherClustersHint(selected: Cluster): string[] {
     .filter((label) => label !== labelOf(selected));
   if (others.length === 0) return [];
 
-  const lines = [`other clusters with state in this folder: ${joinAnd(others)}; --cluster FILE selects one`];
-  if (others.includes(labelOf(DEMO)) && existsSync(DEMO.file)) {
-    lines.push(`to check demo, run ${quotedCommand("verify", { cluster: DEMO.file, stack: undefined })}`);
-  }
-  return lines;
+  const forDemo = quotedCommand(command, { cluster: DEMO.file, stack: undefined });
+  // If that file is already selected, it no longer defines the demo.
+  const isDemo =
+    others.includes(labelOf(DEMO)) && existsSync(DEMO.file) && forDemo !== quotedCommand(command);
+  return [
+    `other clusters with state in this folder: ${joinAnd(others)}; --cluster FILE selects one`,
+    isDemo ? `for demo, run ${forDemo}` : "if you have edited name or target, undo the edit",
+  ];
 }

@@ -1,4 +1,4 @@
-/** Which commands ask for hashes, and how corrupt data is found without them. */
+/** Only some commands ask for hashes. The others must find corrupt data without them. */
 import { readFileSync, rmSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";

@@ -292,7 +292,7 @@ test.each(["list", "issue --client app", "renew"])(
     const { code, stderr } = await cli("pki", ...line.split(" "));
     expect(code).toBe(EXIT.external);
     expect(stderr).toMatch(
-      /demo.local does not exist\n.*shop on AWS; --cluster FILE.*\n.*run cdktf-etcd pki init\n$/,
+      /demo.local does not exist\n.*shop on AWS; --cluster FILE[^]*run cdktf-etcd pki init\n$/,
     );
 
     await cli("pki", "init");

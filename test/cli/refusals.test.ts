@@ -60,7 +60,18 @@ test("down: names the other clusters in the folder, and does not read their stat
     stdout:
       "cluster demo on this machine is not deployed (no .cdktf-etcd/demo/outputs.json)\n" +
       "other clusters with state in this folder: demo on AWS and prod over SSH; --cluster FILE selects one\n" +
+      "if you have edited name or target, undo the edit\n" +
       "kept the certificates in pki/demo.local\n",
     stderr: "",
   });
+});
+
+test("down: names the command for the demo, unless the demo's own file was edited", async () => {
+  for (const folder of ["examples", ".cdktf-etcd/demo"]) mkdirSync(folder, { recursive: true });
+  writeFileSync(".cdktf-etcd/demo/cluster.json", "{}");
+  for (const file of ["cluster.yaml", "examples/local.yaml"])
+    writeFileSync(file, "name: mine\ntarget: local\n");
+
+  expect((await cli("down")).stdout).toContain("run `cdktf-etcd down --cluster examples/local.yaml`\n");
+  expect((await cli("down", "--cluster", "examples/local.yaml")).stdout).toMatch(/undo the edit\n$/);
 });

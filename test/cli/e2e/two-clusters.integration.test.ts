@@ -148,7 +148,7 @@ describe("two clusters in one folder", { timeout: 400_000 }, () => {
   test("down: after an edit of the name, names the cluster that still runs", async () => {
     await project.write("renamed.yaml", definition("renamed", project.firstPort));
     expect(await runSparingOther("down --cluster renamed.yaml")).toMatch(
-      /renamed on this machine is not deployed.*\n.*mine on this machine.*--cluster FILE/,
+      /renamed on this machine is not deployed.*\n.*mine on this machine.*--cluster FILE.*\n.*undo the edit/,
     );
     expect(Object.keys(project.running())).toEqual(["etcd-0"]);
   });
