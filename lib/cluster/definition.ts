@@ -324,7 +324,7 @@ export const definitionSchema = keys({
 /** A definition with valid values. The rules between keys have not been checked. */
 export type ParsedDefinition = z.output<typeof definitionSchema>;
 
-/** The content of `cluster.yaml`, and the props of `EtcdCluster`. */
+/** The content of `cluster.yaml`. */
 export interface ClusterDefinition extends Immutable<z.input<typeof definitionSchema>> {}
 export interface MemberDefinition extends Immutable<z.input<typeof memberKeys>> {}
 export interface EtcdDefinition extends Immutable<z.input<typeof etcdKeys>> {}

@@ -31,7 +31,7 @@ interface Edit {
 }
 
 async function writeApp({ id = "etcd", aws }: Edit): Promise<void> {
-  const base = labDefinition(lab.mirror);
+  const base = { ...labDefinition(lab.mirror), target: undefined };
   const defaults = { region: undefined, sessionManager: undefined };
   const props = { ...base, members: 1, auth: true, aws: { ...base.aws, ...defaults, ...account, ...aws } };
   await lab.project.write(

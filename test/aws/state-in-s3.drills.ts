@@ -165,7 +165,7 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
     await project.terraform.run(folder, ["init", "-input=false"]);
     return (await planOf(project.terraform, folder)).errors;
   }
-  const OWN = { name: "team", target: "aws", members: 1, tls: false } as const;
+  const OWN = { name: "team", members: 1, tls: false } as const;
 
   test("plan: runs its checks in spite of dependsOn, and checks a range that is a reference", async () => {
     const errors = await errorsOfOwnStack((stack, vpc) => {
