@@ -1,5 +1,5 @@
 import { CommanderError, type Command } from "commander";
-import { basename, relative } from "node:path";
+import { resolve } from "node:path";
 import { withSelection, type RunContext } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { printNotice } from "../common/print";
@@ -70,11 +70,11 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
   }
 }
 
-/** The path of a checkout's `bin/cdktf-etcd` if it is running, but is not in PATH, as after `npm run local`. */
+/** After `npm run local`, the user is in the checkout, whose `bin` may not be in PATH. */
 function programPath(): string | undefined {
-  const file = require.main?.filename ?? "";
-  if (basename(file) !== "cdktf-etcd" || findOnPath("cdktf-etcd").length > 0) return undefined;
-  return relative(".", file);
+  const file = "bin/cdktf-etcd";
+  const isInCheckout = require.main?.filename === resolve(file);
+  return isInCheckout && findOnPath("cdktf-etcd").length === 0 ? file : undefined;
 }
 
 /** Debian 12 and Ubuntu 24.04 have Node 18, with which the other modules cannot be loaded. */
