@@ -1,7 +1,7 @@
 import { CommanderError, type Command } from "commander";
 import { resolve } from "node:path";
 import { withSelection, type RunContext } from "../common/advice";
-import { ExternalError } from "../common/errors";
+import { ExternalError, orUndefined } from "../common/errors";
 import { printNotice } from "../common/print";
 import { findOnPath } from "../common/run-program";
 import { writeStepError } from "../terraform/step-error";
@@ -73,7 +73,8 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
 /** After `npm run local`, the user is in the checkout, whose `bin` may not be in PATH. */
 function programPath(): string | undefined {
   const file = "bin/cdktf-etcd";
-  const isInCheckout = require.main?.filename === resolve(file);
+  // `resolve` throws if the current folder was deleted.
+  const isInCheckout = orUndefined(() => require.main?.filename === resolve(file));
   return isInCheckout && findOnPath("cdktf-etcd").length === 0 ? file : undefined;
 }
 
