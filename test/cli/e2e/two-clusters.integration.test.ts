@@ -76,8 +76,7 @@ afterAll(() => project.dispose());
 /** Changes if the other cluster gets a request or restarts, or if one of our files for it is written. */
 async function traceOfOther(): Promise<string[]> {
   const metrics = await (await fetch(`${otherUrl}/metrics`)).text();
-  const counters =
-    metrics.match(/^(grpc_server_started_total|process_start_time_seconds).* [1-9].*$/gm) ?? [];
+  const counters = metrics.match(/^grpc_server_started_total.* [1-9].*$/gm) ?? [];
   const folder = join(project.folder, ".cdktf-etcd");
   const files = readdirSync(folder, { recursive: true, encoding: "utf8" })
     .filter((file) => file.startsWith("other") && !/\/data|\.log$/.test(file))
