@@ -6,7 +6,8 @@ import { USER_DATA } from "../changes/compare";
 import type { AwsCluster, AwsMember } from "../cluster/cluster";
 import { resolveCloudInit } from "../cluster/resolve";
 import { namedSettings } from "../cluster/settings/named";
-import { envVariables } from "../rendering/env-file";
+import { renderEnvFile } from "../rendering/env-file";
+import { parseEnvFile } from "../rendering/parse-env-file";
 import { renderAdditions, renderUserData } from "../rendering/user-data";
 import { casDigest } from "./certificate-check";
 import { addLocal, literal, named } from "./hcl-string";
@@ -116,7 +117,7 @@ function settingsInUserData(cluster: AwsCluster, member: AwsMember): Record<stri
   const aws = { ...cluster.aws, cloudInit: resolveCloudInit() };
   const userData = renderUserData({ ...cluster, aws, members: [member] }, member);
   const settings = {
-    ...namedSettings(envVariables(cluster, member, { release, dataDir: "" })),
+    ...namedSettings(parseEnvFile(renderEnvFile(cluster, member, { release, dataDir: "" }), "etcd.env")),
     "etcd.release": release,
     "etcd.source": source,
     "etcd.initialClusterToken": initialClusterToken,

@@ -24,10 +24,7 @@ export interface EnvFileOptions {
   readonly resolved?: ReadonlyMap<string, readonly string[]> | undefined;
 }
 
-interface Group {
-  readonly title: string;
-  readonly variables: Readonly<Record<string, string>>;
-}
+type Values = Readonly<Record<string, string>>;
 
 /**
  * The env file of a member, with all settings: etcd gets no command line flags.
@@ -35,27 +32,21 @@ interface Group {
  * @throws DefinitionError with each value that cannot be written safely
  */
 export function renderEnvFile(cluster: Cluster, member: Member, options: EnvFileOptions): string {
-  const groups = groupsOf(cluster, member, options);
-  refuseUnwritable(groups.flatMap(({ variables }) => Object.entries(variables)));
-  return renderTemplate("etcd.env", {
-    groups: groups.map(({ title, variables }) => ({
-      title,
-      variables: Object.entries(variables).map(([name, value]) => ({ name, value: quoteValue(value) })),
-    })),
-  });
+  const { release } = options;
+  const values = { ...memberValues(cluster, member, options), ...tlsValues(cluster, member) };
+  const defined = { ...plainHttpSettings(cluster, member), ...cluster.etcd.settings };
+  const settings = Object.fromEntries(settingVariables(defined, release, cluster.target));
+
+  refuseUnwritable(Object.entries({ ...values, ...settings }));
+  return renderTemplate("etcd.env", { ...quoted(values), release, settings: quoted(settings) });
 }
 
-/** The variables in the env file, by name. */
-export function envVariables(
-  cluster: Cluster,
-  member: Member,
-  options: EnvFileOptions,
-): ReadonlyMap<string, string> {
-  return new Map(groupsOf(cluster, member, options).flatMap(({ variables }) => Object.entries(variables)));
+function quoted(values: Values): Values {
+  return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, quoteValue(value)]));
 }
 
-function groupsOf(cluster: Cluster, member: Member, options: EnvFileOptions): Group[] {
-  const { release, dataDir, existingCluster, resolved } = options;
+function memberValues(cluster: Cluster, member: Member, options: EnvFileOptions): Values {
+  const { dataDir, existingCluster, resolved } = options;
   const listenOn = (url: string): string => {
     const { protocol, hostname, port } = new URL(url);
     return (
@@ -65,33 +56,19 @@ function groupsOf(cluster: Cluster, member: Member, options: EnvFileOptions): Gr
         .join(",") ?? url
     );
   };
-  const settings = { ...plainHttpSettings(cluster, member), ...cluster.etcd.settings };
-  return [
-    { title: "Identity", variables: { ETCD_NAME: member.name, ETCD_DATA_DIR: dataDir } },
-    {
-      title: "URLs",
-      variables: {
-        ETCD_LISTEN_PEER_URLS: listenOn(member.peerUrl),
-        ETCD_LISTEN_CLIENT_URLS: clientListeners(cluster, member).map(listenOn).join(","),
-        ETCD_INITIAL_ADVERTISE_PEER_URLS: member.peerUrl,
-        ETCD_ADVERTISE_CLIENT_URLS: member.clientUrl,
-        ...(member.metricsUrl === undefined ? {} : { ETCD_LISTEN_METRICS_URLS: listenOn(member.metricsUrl) }),
-      },
-    },
-    {
-      title: "Initial cluster; only for the first start",
-      variables: {
-        ETCD_INITIAL_CLUSTER: existingCluster ?? initialCluster(cluster.members),
-        ETCD_INITIAL_CLUSTER_STATE: existingCluster === undefined ? "new" : "existing",
-        ETCD_INITIAL_CLUSTER_TOKEN: cluster.etcd.initialClusterToken,
-      },
-    },
-    ...tls(cluster, member),
-    {
-      title: `Settings for etcd ${release}`,
-      variables: Object.fromEntries(settingVariables(settings, release, cluster.target)),
-    },
-  ];
+
+  return {
+    name: member.name,
+    dataDir,
+    listenPeerUrls: listenOn(member.peerUrl),
+    listenClientUrls: clientListeners(cluster, member).map(listenOn).join(","),
+    peerUrl: member.peerUrl,
+    clientUrl: member.clientUrl,
+    ...(member.metricsUrl !== undefined && { listenMetricsUrls: listenOn(member.metricsUrl) }),
+    peerList: existingCluster ?? initialCluster(cluster.members),
+    initialClusterState: existingCluster === undefined ? "new" : "existing",
+    initialClusterToken: cluster.etcd.initialClusterToken,
+  };
 }
 
 /** On their own machines, members also listen on loopback, where etcdctl connects by default. */
@@ -103,29 +80,19 @@ function clientListeners(cluster: Cluster, member: Member): string[] {
   return [member.clientUrl, `${protocol}//127.0.0.1:${port}`];
 }
 
-function tls(cluster: Cluster, member: Member): Group[] {
-  if (cluster.tls === undefined) return [];
+function tlsValues(cluster: Cluster, member: Member): Values {
+  if (cluster.tls === undefined) return {};
+
   const client = tlsFilesOf(cluster.tls.client, member.name);
   const peer = tlsFilesOf(cluster.tls.peer, member.name);
-  // By default, the HTTP gateway connects with the server certificate, and so runs requests as the member's user.
   const gateway = `${dirname(client.certFile)}/gateway`;
-  return [
-    {
-      title: "Mutual TLS",
-      variables: {
-        ETCD_TRUSTED_CA_FILE: client.caFile,
-        ETCD_CERT_FILE: client.certFile,
-        ETCD_KEY_FILE: client.keyFile,
-        ...(hasManagedPki(cluster) && {
-          ETCD_CLIENT_CERT_FILE: `${gateway}.crt`,
-          ETCD_CLIENT_KEY_FILE: `${gateway}.key`,
-        }),
-        ETCD_CLIENT_CERT_AUTH: "true",
-        ETCD_PEER_TRUSTED_CA_FILE: peer.caFile,
-        ETCD_PEER_CERT_FILE: peer.certFile,
-        ETCD_PEER_KEY_FILE: peer.keyFile,
-        ETCD_PEER_CLIENT_CERT_AUTH: "true",
-      },
-    },
-  ];
+  return {
+    clientCaFile: client.caFile,
+    serverCertFile: client.certFile,
+    serverKeyFile: client.keyFile,
+    ...(hasManagedPki(cluster) && { gatewayCertFile: `${gateway}.crt`, gatewayKeyFile: `${gateway}.key` }),
+    peerCaFile: peer.caFile,
+    peerCertFile: peer.certFile,
+    peerKeyFile: peer.keyFile,
+  };
 }
