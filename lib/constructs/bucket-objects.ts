@@ -1,5 +1,5 @@
 import type { S3Object } from "@cdktf/provider-aws/lib/s3-object";
-import { TerraformIterator, TerraformLocal, TerraformStack, Token, type Postcondition } from "cdktf";
+import { TerraformIterator, TerraformStack, Token, type Postcondition } from "cdktf";
 import type { Construct } from "constructs";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,7 +18,7 @@ import { programs } from "../rendering/programs";
 import { bucketObject, type Storage } from "./bucket";
 import { cliCommand, projectFolder } from "./cli-command";
 import { afterSynthesis } from "./etcd-stack";
-import { addLocal, hclString } from "./hcl-string";
+import { addLocal, hclString, named } from "./hcl-string";
 import { TerraformData } from "./terraform-data";
 
 /** Relative to the stack's folder. All clusters of a stack have the same programs. */
@@ -169,16 +169,14 @@ export function tarballObjects(
 ): S3Object {
   const request = tarballRequest(cluster);
   const next = cluster.etcd.source === "bucket" ? [tarballKey(cluster)] : [];
-  const keys = new TerraformLocal(
-    scope,
-    "tarball_keys",
-    `\${concat(${JSON.stringify(next)}, ${deployedKeys})}`,
-  );
-  const forEach = TerraformIterator.fromList(keys.asList);
+  const keys = named(scope, "tarball_keys", `concat(${JSON.stringify(next)}, ${deployedKeys})`);
+  const forEach = eachOf(`toset(${keys})`);
   const fetched = new TerraformData(scope, "tarball", {
     forEach,
     // The file is only on this machine, so it is downloaded again whenever the object is created.
     triggersReplace: { bucket: storage.bucketName },
+    // It waits for all that the upload needs. After a failure in between, no other machine could finish the deploy.
+    dependsOn: [storage.isSafe],
     provisioners: [cliCommand(scope, ["aws", "fetch-tarball"], { [TARBALL_VARIABLE]: request })],
   });
   return bucketObject(scope, "tarball_object", storage, {

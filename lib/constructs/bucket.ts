@@ -14,6 +14,7 @@ import { Construct } from "constructs";
 import { BACKUP_KEYS, bucketName, KEPT_BACKUPS, KEY_FOLDERS, RESTORE_KEYS } from "../cluster/bucket";
 import type { AwsCluster } from "../cluster/cluster";
 import type { Account } from "./account";
+import { keepUntagged } from "./aspect-tags";
 import { tagsFor } from "./tags";
 
 /** A rule that deletes replaced and deleted objects after a day. */
@@ -65,6 +66,7 @@ export class Storage extends Construct {
     // same.
     const suffixes = new Set([account.dnsSuffix, account.principalSuffix]);
     this.serviceNames = [...suffixes].map((suffix) => `s3.${region}.${suffix}`);
+    const key = new TerraformLocal(this, "key_arn", bucketKeyArn(this, cluster));
     const bucket = new S3Bucket(this, "bucket", {
       bucket: bucketName(cluster, account.id),
       forceDestroy: !preventDestroy,
@@ -72,12 +74,14 @@ export class Storage extends Construct {
       // If the bucket was renamed, Terraform would delete the certificates before AWS rejects the deletion because of
       // the backups.
       lifecycle: { preventDestroy },
+      // If a destroy fails at the bucket, its backups still need the key, even one from the user's own stack.
+      dependsOn: [key],
     });
     this.bucketName = bucket.bucket;
     // Policy documents use local values, because a plan shows them as unknown if a resource that they refer to changes,
     // even for a tag. https://developer.hashicorp.com/terraform/language/data-sources#dependencies
     this.bucketArn = new TerraformLocal(this, "bucket_arn", bucket.arn).asString;
-    this.kmsKeyArn = new TerraformLocal(this, "key_arn", bucketKeyArn(this, cluster)).asString;
+    this.kmsKeyArn = key.asString;
 
     const of = { bucket: this.bucketName };
     const versioning = new S3BucketVersioningA(this, "versioning", {
@@ -182,14 +186,16 @@ export function bucketObject(
   storage: Storage,
   { dependsOn = [], ...object }: Body & Options,
 ): S3Object {
-  return new S3Object(scope, id, {
+  const resource = new S3Object(scope, id, {
     bucket: storage.bucketName,
     ...object,
     serverSideEncryption: "aws:kms",
     kmsKeyId: storage.kmsKeyArn,
-    // Objects support only ten tags, so they get none: neither from the definition nor from the provider.
+    // Objects support only ten tags, so they get none: not from the definition, the provider or an aspect.
     // https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-tagging.html
     overrideProvider: { defaultTags: { tags: {} } },
     dependsOn: [storage.isSafe, ...dependsOn],
   });
+  keepUntagged(resource);
+  return resource;
 }

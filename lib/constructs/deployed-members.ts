@@ -3,7 +3,8 @@ import { DataAwsInstances } from "@cdktf/provider-aws/lib/data-aws-instances";
 import { DataAwsNetworkInterfaces } from "@cdktf/provider-aws/lib/data-aws-network-interfaces";
 import { DataAwsPartition } from "@cdktf/provider-aws/lib/data-aws-partition";
 import type { Instance } from "@cdktf/provider-aws/lib/instance";
-import { TerraformIterator, TerraformStack, Token, type Postcondition, type Precondition } from "cdktf";
+import { Lazy, TerraformIterator, TerraformStack, Token } from "cdktf";
+import type { Postcondition, Precondition } from "cdktf";
 import { Construct } from "constructs";
 import { RELEASE_PREFIX } from "../cluster/bucket";
 import type { AwsCluster, Member } from "../cluster/cluster";
@@ -80,7 +81,6 @@ export class DeployedMembers extends Construct {
         precondition: [this.keepsAddresses(), this.keepsMembersWithoutInstance(), this.canChangeRelease()],
       },
     });
-    this.requireKnownTags();
     // An override, because all clusters of a stack share it.
     TerraformStack.of(this).addOverride(`variable.${REMOVES_MEMBERS_VARIABLE}`, {
       default: false,
@@ -92,9 +92,12 @@ export class DeployedMembers extends Construct {
    * If the value of one tag is unknown, a plan shows all tags as unknown, and postpones the checks that use
    * {@link REPLACES_TAG} until the deploy. Conditions cannot detect this, but an unknown `count` fails the plan.
    */
-  private requireKnownTags(): void {
-    const values = Object.values(this.cluster.aws.tags).filter((value) => Token.isUnresolved(value));
-    if (values.length === 0) return;
+  requireKnownTags(instances: readonly Instance[]): void {
+    // The tags of a cluster.yaml are plain text.
+    if (this.cluster.stackOption === undefined) return;
+
+    // An aspect can add tags until synthesis.
+    const values = Lazy.anyValue({ produce: () => instances.map(({ tagsInput }) => tagsInput) });
     const zero = `min(0, length(sha1(jsonencode(${addLocal(this, "tag_values", values)}))))`;
     new DataAwsPartition(this, "tags_of_a_running_cluster_must_be_known", {
       count: Token.asNumber(`\${length(${this.instances}) == 0 ? 0 : ${zero}}`),
@@ -271,7 +274,7 @@ export class DeployedMembers extends Construct {
   keepsInterface({ name }: Member): Postcondition {
     return {
       condition: `\${!contains([for instance in ${this.instances} : instance.id], lookup(self.tags, "${REPLACES_TAG}", ""))}`,
-      errorMessage: `Member ${name} already has an instance, but this deploy would create the member again, and could delete its data. Undo the change of its network, or of the ID or scope of the EtcdCluster. If the cluster was deployed with a different Terraform state, use that state, or a different name.`,
+      errorMessage: `Member ${name} already has an instance, but this deploy would create the member again, and could delete its data. Undo the change of its network, or of the ID or scope of the EtcdCluster. If the cluster was deployed with a different Terraform state, use that state.`,
     };
   }
 

@@ -1,4 +1,4 @@
-import { Annotations, TerraformStack, type TerraformProvider } from "cdktf";
+import { Annotations, TerraformDataSource, TerraformStack, type TerraformProvider } from "cdktf";
 import { Construct } from "constructs";
 import type { AwsCluster } from "../cluster/cluster";
 import { withCloudInit } from "../cluster/define";
@@ -10,6 +10,7 @@ import { dataVolumeWarning } from "../cluster/rules/sizing";
 import { pkiWarnings } from "../pki/mistakes";
 import { Account } from "./account";
 import { addAlarms } from "./alarms";
+import { keepUntagged } from "./aspect-tags";
 import { Storage } from "./bucket";
 import { caObjects, programObjects, tarballObjects } from "./bucket-objects";
 import { addCertificateCheck } from "./certificate-check";
@@ -137,7 +138,9 @@ export class EtcdCluster extends Construct {
         ...securityGroup.outbound,
       ],
     });
-    deployed.preventParallelReplacements([...this.instances.values()].map(({ instance }) => instance));
+    const instances = [...this.instances.values()].map(({ instance }) => instance);
+    deployed.preventParallelReplacements(instances);
+    deployed.requireKnownTags(instances);
     addCertificateCheck(this, cluster, { members: this.instances, deployedCas: deployed.casDigests() });
     new InstanceChecks(this, "instances", cluster, this.instances, deployed);
     addDnsRecords(this, cluster, network.vpcId);
@@ -157,6 +160,11 @@ export class EtcdCluster extends Construct {
     if (cluster.postDeployCheck) addPostDeployCheck(this, cluster, this.outputs);
     const output = addOutputs(this, cluster, this.outputs);
     writeDefinition(this, output, this.clientNames);
+
+    // In a data source, tags are a filter: it would no longer find the subnets, or the members that it protects.
+    for (const node of this.node.findAll()) {
+      if (TerraformDataSource.isTerraformDataSource(node)) keepUntagged(node);
+    }
   }
 
   /** The validated definition, with the addresses of all members, and with what {@link addCloudInit} has added. */
@@ -212,20 +220,25 @@ export class EtcdCluster extends Construct {
     return files;
   }
 
-  /**
-   * Names of buckets, keys and roles consist of the cluster's name and region, so the deploy of a second one would fail
-   * halfway.
-   */
   private nameConflicts(): string[] {
-    const { name, aws } = this.cluster;
-    const hasSameName = (other: unknown): boolean =>
-      other instanceof EtcdCluster &&
-      other !== this &&
-      other.cluster.name === name &&
-      other.cluster.aws.region === aws.region &&
-      other.provider === this.provider;
-    if (!TerraformStack.of(this).node.findAll().some(hasSameName)) return [];
-    return [`the stack has another cluster with the name ${name} in ${aws.region}. Use a different name`];
+    const { name, aws, tls } = this.cluster;
+    for (const other of this.node.root.node.findAll()) {
+      if (!(other instanceof EtcdCluster) || other === this || other.cluster.name !== name) continue;
+
+      // Names of buckets, keys and roles consist of the name and the region, so the deploy would fail halfway.
+      const isInSameRegion = other.provider === this.provider && other.cluster.aws.region === aws.region;
+      if (isInSameRegion && TerraformStack.of(other) === TerraformStack.of(this)) {
+        return [`the stack has another cluster with the name ${name} in ${aws.region}. Use a different name`];
+      }
+
+      // The folder depends only on the name, even in different stacks, regions and accounts.
+      if (tls?.pkiFolder !== undefined && tls.pkiFolder === other.cluster.tls?.pkiFolder) {
+        return [
+          `this cluster and ${other.node.path} would share the CAs and private keys in ${tls.pkiFolder}. Change the name of the one that is not deployed yet`,
+        ];
+      }
+    }
+    return [];
   }
 
   private addWarnings(): void {

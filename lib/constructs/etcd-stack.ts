@@ -2,7 +2,7 @@ import { Lazy, LocalBackend, S3Backend, TerraformOutput, TerraformStack, type Te
 import type { Construct } from "constructs";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { stackId, stateFileName, type Cluster } from "../cluster/cluster";
+import { initialCluster, stackId, stateFileName, type Cluster } from "../cluster/cluster";
 import { CLUSTER_OUTPUT, type ClusterOutputs } from "../cluster/outputs";
 import { commandFor, IN_ANY_SHELL } from "../common/advice";
 import { authReminder, uncheckedWarning } from "../project/deploy-warnings";
@@ -95,6 +95,8 @@ export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterO
     sensitive: true,
   });
   new TerraformOutput(scope, "etcd_endpoints", { value: members.map(({ endpoint }) => endpoint).join(",") });
+  // A plan hides the user data, so this is its only place with ETCD_INITIAL_CLUSTER.
+  new TerraformOutput(scope, "etcd_initial_cluster", { value: initialCluster(cluster.members) });
   if (aws !== undefined) new TerraformOutput(scope, "etcd_bucket", { value: aws.bucket });
   const command = (words: string): string => {
     const all = TerraformStack.of(scope)

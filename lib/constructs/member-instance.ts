@@ -15,6 +15,7 @@ import type { Architecture } from "../cluster/etcd-release";
 import type { MemberOutput } from "../cluster/outputs";
 import { MACHINE } from "../rendering/machine-layout";
 import { renderUserData } from "../rendering/user-data";
+import { shareVolumeTags } from "./aspect-tags";
 import { memberObjects } from "./bucket-objects";
 import { casDigest } from "./certificate-check";
 import { hasDefaultTags } from "./default-tags";
@@ -141,6 +142,7 @@ export class MemberInstance extends Construct {
         preventDestroy: aws.terminationProtection,
       },
     });
+    shareVolumeTags(volume, this.instance);
     props.deployed.preventReplacementIfProtected(this.instance, member);
     const settings = new InstanceSettings(this, "settings", {
       cluster,

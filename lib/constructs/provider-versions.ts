@@ -1,6 +1,7 @@
 import { Annotations, Aspects, TerraformStack } from "cdktf";
 import type { Construct } from "constructs";
 import { valueAt } from "../cluster/schema-mistakes";
+import { stackOption } from "./etcd-stack";
 
 /**
  * These releases plan a change of the bucket's encryption again after each deploy.
@@ -42,13 +43,26 @@ export function requireProviderVersion(scope: Construct): void {
       if (node !== scope) return;
       // CDKTF has no getter for overrides. The version that each `AwsProvider` sets is not among them.
       const pinned = valueAt(stack, ["rawOverrides", ...path.split(".")]);
-      if (typeof pinned !== "string") stack.addOverride(path, AWS_PROVIDER_VERSIONS);
-      else if (isKnownToFail(pinned))
+      if (typeof pinned !== "string") {
+        stack.addOverride(path, AWS_PROVIDER_VERSIONS);
+        reportReplacedVersion(scope);
+      } else if (isKnownToFail(pinned)) {
         Annotations.of(scope).addWarning(
           `the stack pins the AWS provider to ${pinned}, which does not work with EtcdCluster: remove the override, or see "Versions of the AWS provider" in docs/aws.md of cdktf-etcd`,
         );
+      }
     },
   });
+}
+
+/** The version applies to the whole stack, which may already have a lock file if it is the user's own. */
+function reportReplacedVersion(scope: Construct): void {
+  const folder = stackOption(scope);
+  if (folder === undefined) return;
+
+  Annotations.of(scope).addInfo(
+    `EtcdCluster replaces this stack's AWS provider version with the range that it supports. If Terraform rejects your lock file, run \`terraform -chdir=${folder} init -upgrade\`. To pin a version, see docs/own-stack.md of cdktf-etcd`,
+  );
 }
 
 /** Knows only the constraints `X.Y.Z`, `= X.Y.Z`, `~> X.Y.Z` and `~> X.Y`, which allows all later minor versions. */

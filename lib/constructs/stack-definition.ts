@@ -1,8 +1,11 @@
 import { TerraformResource, TerraformStack, type TerraformOutput } from "cdktf";
 import type { Construct } from "constructs";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import type { AwsCluster } from "../cluster/cluster";
 import { pkiMistakes } from "../pki/mistakes";
 import { writeStackFile, type StackContent } from "../project/stack-file";
+import { renderUserData } from "../rendering/user-data";
 import { unescapedProjectFolder } from "./cli-command";
 import { afterSynthesis } from "./etcd-stack";
 import { resolveTokens } from "./hcl-string";
@@ -10,7 +13,8 @@ import { resolveTokens } from "./hcl-string";
 const definitionsOf = new WeakMap<TerraformStack, (() => StackContent["clusters"][number])[]>();
 
 /**
- * After synthesis, writes the definition of a cluster to the stack's folder, together with those of the others.
+ * After synthesis, writes the definition and the cloud-init of a cluster to the stack's folder, together with those of
+ * the other clusters.
  *
  * @param clients can grow until then
  */
@@ -35,5 +39,22 @@ export function writeDefinition(
   afterSynthesis(stack, (folder) => {
     const clusters = definitions.map((define) => define());
     writeStackFile(folder, resolveTokens(stack, { projectFolder: unescapedProjectFolder(stack), clusters }));
+    writeCloudInit(folder, clusters);
   });
+}
+
+/** Writes the user data of each member to a file of its own, for reviewers. */
+function writeCloudInit(folder: string, clusters: StackContent["clusters"]): void {
+  // CDKTF does not empty the folder, which may have the files of removed members.
+  for (const file of readdirSync(folder)) {
+    if (file.endsWith(".cloud-init.yaml")) rmSync(join(folder, file), { force: true });
+  }
+
+  for (const cluster of clusters) {
+    // Unlike the name of a cluster, that of its output is unique in the stack.
+    const prefix = clusters.length > 1 ? `${cluster.stack.output}.` : "";
+    for (const member of cluster.members) {
+      writeFileSync(join(folder, `${prefix}${member.name}.cloud-init.yaml`), renderUserData(cluster, member));
+    }
+  }
 }

@@ -105,6 +105,7 @@ describe("EtcdCluster in a user's stack", () => {
         expect.stringContaining("aws_s3_bucket"),
         { name },
         expect.stringContaining("http://10.40.0.10:2379,"),
+        expect.stringContaining("etcd-0=http://10.40.0.10:2380,"),
         `npx cdktf-etcd verify --stack '${name}=cdktf.out/stacks/platform'`,
       ]),
     );

@@ -3,8 +3,9 @@ import { App, TerraformStack } from "cdktf";
 import { expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
 import { requireProviderVersion } from "../../lib/constructs/provider-versions";
-import { REGION } from "../targets/definitions";
-import { Synthesized } from "./synthesized";
+import { buildApp } from "../../lib/targets/synthesize";
+import { aws, REGION } from "../targets/definitions";
+import { onlyStack, Synthesized } from "./synthesized";
 
 const PATH = "terraform.required_providers.aws";
 
@@ -15,6 +16,20 @@ test.each(["before", "after"])("EtcdCluster: keeps a provider version that is pi
   new EtcdCluster(stack, "etcd", { name: "locks", members: 1, tls: false });
   if (order === "after") stack.addOverride(PATH, { version: "6.46.0" });
   expect(Synthesized.of(stack).json).toHaveProperty(`${PATH}.version`, "6.46.0");
+});
+
+test("provider version: is reported once when it is replaced, and only in the user's own stack", async () => {
+  const reports = (stack: TerraformStack): number => {
+    Synthesized.of(stack);
+    const annotations = stack.node.findAll().flatMap(({ node }) => node.metadata);
+    return annotations.filter(({ data }) => String(data).includes("replaces this stack's AWS provider"))
+      .length;
+  };
+  const stack = new TerraformStack(new App(), "platform");
+  new AwsProvider(stack, "aws", { region: REGION });
+  for (const name of ["locks", "shop"]) new EtcdCluster(stack, name, { name, members: 1, tls: false });
+  expect(reports(stack)).toBe(1);
+  expect(reports(onlyStack(await buildApp(aws({ members: 1, tls: false }))))).toBe(0);
 });
 
 test("provider version: warns only about a pin that is known not to work", () => {

@@ -24,9 +24,9 @@ describe("provider", () => {
 
   test("is used by all resources and data sources of the cluster, and by no others", () => {
     const stack = userStack();
-    const here = new EtcdCluster(stack, "here", { ...inWest, aws: { ...inWest.aws, region: REGION } });
+    new EtcdCluster(stack, "here", { ...inWest, tls: false, aws: { ...inWest.aws, region: REGION } });
     const there = new EtcdCluster(stack, "there", { ...inWest, provider: west(stack) });
-    for (const cluster of [here, there]) cluster.grantClient("checkout", "checkout-role");
+    there.grantClient("checkout", "checkout-role");
     const synthesized = Synthesized.of(stack);
     const { resource = {}, data = {} } = synthesized.json;
     const elements = [...Object.entries(resource), ...Object.entries(data)]

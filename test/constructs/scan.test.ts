@@ -282,6 +282,7 @@ describe.each(variants)("%s", (_, cluster) => {
       "etcd_bucket",
       CLUSTER_OUTPUT,
       "etcd_endpoints",
+      "etcd_initial_cluster",
       "etcd_verify",
     ]);
     // Terraform evaluates the settings to maps.

@@ -22,6 +22,12 @@ test("AwsStack: uploads the members' certificates and keys, but not the keys of 
   }
 });
 
+test("AwsStack: destroys the KMS key only after the bucket", async () => {
+  const stack = await synthesize(aws({ members: 1 }));
+  expect(stack.all("aws_s3_bucket")).toMatchObject([{ depends_on: ["local.storage_key_arn"] }]);
+  expect(stack.json.locals?.["storage_key_arn"]).toContain("aws_kms_key.storage_key");
+});
+
 test("AwsStack: truncates IAM role names to 64 characters, and keeps them unique", async () => {
   const members = ["a", "b", "c"].map((last) => ({ name: `${"m".repeat(62)}${last}` }));
   const stack = await synthesize(aws({ members }));

@@ -1,0 +1,31 @@
+/**
+ * Users tag whole stacks with an aspect that sets `tags` on every construct that has them. The aspects here belong to
+ * single constructs, so CDKTF runs them after those of the stack and of the cluster.
+ *
+ * @see https://developer.hashicorp.com/terraform/cdktf/concepts/aspects
+ */
+import type { EbsVolume } from "@cdktf/provider-aws/lib/ebs-volume";
+import type { Instance } from "@cdktf/provider-aws/lib/instance";
+import { Aspects, Fn, Token, type TerraformElement } from "cdktf";
+
+/** Removes the tags that an aspect adds. */
+export function keepUntagged(element: TerraformElement): void {
+  Aspects.of(element).add({ visit: () => element.addOverride("tags", undefined) });
+}
+
+/**
+ * Copies the tags of the data volume to `volume_tags`, except for `Name`. The provider applies `volume_tags` to all
+ * attached volumes, and would remove any other tag from the data volume.
+ *
+ * @param volume must have been created before the instance, so that aspects visit it first
+ */
+export function shareVolumeTags(volume: EbsVolume, instance: Instance): void {
+  const name = { Name: instance.volumeTagsInput!["Name"]! };
+  const visit = (): void => {
+    const tags = volume.tagsInput;
+    instance.volumeTags = Token.isUnresolved(tags)
+      ? Token.asStringMap(Fn.merge([tags, name]))
+      : { ...tags, ...name };
+  };
+  Aspects.of(instance).add({ visit });
+}
