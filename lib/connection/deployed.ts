@@ -2,7 +2,7 @@ import type { ClusterOutputs } from "../cluster/outputs";
 import { ExternalError } from "../common/errors";
 import { parseJson } from "../common/parse-json";
 import { loadCluster, type DefinitionOptions } from "../project/definition-file";
-import { notDeployedError } from "../project/not-deployed";
+import { requireOutput } from "../project/not-deployed";
 import { outputsFrom, readOutputsFile } from "../project/outputs-file";
 import { targetOf } from "../targets";
 import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
@@ -36,9 +36,7 @@ export async function deployedOutputs(options: DeployedOptions): Promise<Cluster
     "for a cluster that was deployed elsewhere, use --outputs-file FILE or --endpoints URL,URL",
   );
   const { state } = await targetOf(cluster);
-  const outputs = await state.readOutput();
-  if (outputs === undefined) throw notDeployedError(cluster, state.name);
-  return outputsFrom(outputs, state.name);
+  return outputsFrom(await requireOutput(cluster, state), state.name);
 }
 
 /**

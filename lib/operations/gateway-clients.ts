@@ -12,7 +12,7 @@ import { issueLeaves, type PkiWriteOptions } from "../pki/issue";
 import { clientPlan, planPki } from "../pki/plan";
 import type { DefinitionOptions } from "../project/definition-file";
 import type { Io } from "../project/io";
-import { notDeployedError } from "../project/not-deployed";
+import { requireOutput } from "../project/not-deployed";
 import { targetOf } from "../targets";
 import { verify } from "../verification";
 import { gatewayAccess } from "../verification/checks/gateway";
@@ -33,8 +33,7 @@ export async function issueWithoutCommonName(
   if (names.includes(OPERATOR) || names.includes(ROOT))
     throw new UsageError(`${OPERATOR} and ${ROOT} log in with the common name of their certificates`);
   const { state } = await targetOf(cluster);
-  if ((await state.readOutput()) === undefined)
-    throw notDeployedError(cluster, state.name, "--no-common-name has to check the running members");
+  await requireOutput(cluster, state, "--no-common-name has to check the running members");
   const unsafe = await unconfirmedMembers(cluster, options, io);
   if (unsafe.length > 0)
     throw new ExternalError(

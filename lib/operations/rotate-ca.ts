@@ -11,7 +11,7 @@ import { endRotation, hasExpiredCa, nextStep, rotateCas } from "../pki/rotate";
 import { rotationOf, type Rotation } from "../pki/rotation-state";
 import { loadForPki } from "../project/certificates";
 import type { Io } from "../project/io";
-import { notDeployedError } from "../project/not-deployed";
+import { requireOutput } from "../project/not-deployed";
 import { targetOf } from "../targets";
 import type { ChangeContext } from "./phases/phase";
 import { change, planChange } from "./sequence";
@@ -146,5 +146,5 @@ async function requireDeployed(cluster: Cluster, expiredFolder?: string): Promis
   const { state } = await targetOf(cluster);
   const moveFirst =
     expiredFolder === undefined ? [] : [`a CA has expired, so move ${expiredFolder} away before you deploy`];
-  if ((await state.readOutput()) === undefined) throw notDeployedError(cluster, state.name, ...moveFirst);
+  await requireOutput(cluster, state, ...moveFirst);
 }

@@ -6,6 +6,7 @@ import { quotedCommand } from "../common/advice";
 import { ExternalError, orUndefined } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { STATE_FOLDER } from "../common/private-folder";
+import type { StateLocation, StateResource } from "../terraform/state";
 import { sshRecordFile, stateDirOf } from "./folders";
 import { recordFile } from "./local-record";
 
@@ -20,19 +21,44 @@ const STATE_FILES: Readonly<Record<Target, (name: string) => string>> = {
 const DEMO = { name: "demo", target: "local", file: "examples/local.yaml" } as const;
 
 /**
- * @param stateName where the state was expected
- * @param alternatives more lines of advice
+ * Reads the cluster's output, without validating it.
+ *
+ * @param advice more lines for the error
+ * @throws {ExternalError} if the cluster is not deployed, or only partly
  */
-export function notDeployedError(
-  cluster: Cluster,
-  stateName: string,
-  ...alternatives: string[]
-): ExternalError {
+export async function requireOutput(cluster: Cluster, state: StateLocation, ...advice: string[]) {
+  const output = await state.readOutput();
+  if (output !== undefined) return output;
+  throw notDeployedError(cluster, await readRemains(cluster, state), ...advice);
+}
+
+/** What a state without the cluster's output has. A first deploy or a destroy that fails leaves resources in AWS. */
+export interface Remains {
+  readonly stateName: string;
+  readonly resources: readonly StateResource[];
+}
+
+export async function readRemains(cluster: Cluster, state: StateLocation): Promise<Remains> {
+  const resources = ((await state.readResources?.()) ?? [])
+    .filter(({ mode, type }) => mode === "managed" && type.startsWith("aws_"))
+    .filter(({ type, name }) => cluster.stack?.resources.includes(`${type}.${name}`) ?? true);
+  return { stateName: state.name, resources };
+}
+
+/** @param advice more lines for the remedy */
+export function notDeployedError(cluster: Cluster, { stateName, resources }: Remains, ...advice: string[]) {
+  if (resources.some(({ instances }) => instances.length > 0)) {
+    const remedy = `AWS bills its resources. To finish the deploy, fix its error, and run ${quotedCommand("up")}`;
+    return new ExternalError(`the first deploy (or the destroy) of ${labelOf(cluster)} has not finished`, {
+      remedy: `${remedy}\nto destroy the cluster, follow docs/aws.md#destroy-the-cluster of cdktf-etcd`,
+    });
+  }
+
   const cost = TRAITS[cluster.target].isBilled ? ", which creates billed resources" : "";
   const remedy = [
     ...otherClustersHint(cluster),
     `if you have deployed ${cluster.name} from a different folder, go there`,
-    ...alternatives,
+    ...advice,
     `to deploy it, run ${quotedCommand("up")}${cost}`,
   ];
   return new ExternalError(`cluster ${labelOf(cluster)} is not deployed (no ${stateName})`, {

@@ -53,6 +53,7 @@ export interface ResourceValues {
   readonly id?: string;
   readonly tags?: Readonly<Record<string, string>> | null;
   readonly bucket?: string;
+  readonly force_destroy?: boolean;
   readonly instance_id?: string;
   readonly instance_state?: string;
   readonly disable_api_termination?: boolean;

@@ -8,7 +8,7 @@ import { ExternalError } from "../common/errors";
 import { quoteForShell } from "../common/messages";
 import { jsonIn, parseJson } from "../common/parse-json";
 import { pollUntil } from "../common/poll";
-import { runProgram, type ProgramResult } from "../common/run-program";
+import { runProgram } from "../common/run-program";
 import { failureAdvice } from "./failure-advice";
 import { terraformBinary } from "./terraform-binary";
 
@@ -24,7 +24,17 @@ export interface StateLocation {
    * @throws {ExternalError} if the state cannot be read
    */
   readOutput(): Promise<unknown>;
+  /** Reads the resources of the whole stack. Only a state of Terraform has them. */
+  readResources?(): Promise<readonly StateResource[]>;
 }
+
+/** A resource or data source in a state file. */
+export interface StateResource extends Readonly<Record<"mode" | "type" | "name", string>> {
+  readonly instances: readonly { readonly attributes?: { readonly bucket?: string } }[];
+}
+
+/** Null if the state does not exist. */
+type State = { readonly outputs?: Outputs; readonly resources?: readonly StateResource[] } | null;
 
 /** In a state file, and from `terraform output`: https://developer.hashicorp.com/terraform/internals/json-format */
 export type Outputs = Readonly<Record<string, { readonly value?: unknown } | undefined>>;
@@ -39,15 +49,19 @@ const REMOTE_TIMEOUT_MS = 60_000;
 
 const clusterOutput = (outputs: Outputs): unknown => outputs[CLUSTER_OUTPUT]?.value;
 
-export function stateInFile(file: string, select = clusterOutput): StateLocation {
-  return { name: file, isRemote: false, readOutput: () => readStateFile(file).then(select) };
+function readersOf(read: () => Promise<State>, select = clusterOutput) {
+  return {
+    readOutput: async () => select((await read())?.outputs ?? {}),
+    readResources: async () => (await read())?.resources ?? [],
+  };
 }
 
-/**
- * @returns its outputs; none if the file does not exist
- * @throws {ExternalError} if it cannot be read
- */
-async function readStateFile(file: string): Promise<Outputs> {
+export function stateInFile(file: string, select = clusterOutput): StateLocation {
+  return { name: file, isRemote: false, ...readersOf(() => readStateFile(file), select) };
+}
+
+/** @throws {ExternalError} if it cannot be read */
+async function readStateFile(file: string): Promise<State> {
   let text = "";
   const isComplete = (): boolean => {
     text = existsSync(file) ? readText(file) : "null";
@@ -55,8 +69,7 @@ async function readStateFile(file: string): Promise<Outputs> {
   };
   await pollUntil(isComplete, { timeoutMs: WRITE_TIMEOUT_MS, intervalMs: 50 });
   const remedy = `to restore the state before the last change, use ${file}.backup`;
-  const state = parseJson(text, `the Terraform state ${file}`, remedy) as { outputs?: Outputs } | null;
-  return state?.outputs ?? {};
+  return parseJson(text, `the Terraform state ${file}`, remedy) as State;
 }
 
 function readText(file: string): string {
@@ -71,7 +84,7 @@ function readText(file: string): string {
 }
 
 /**
- * Parses what `terraform output -json` prints.
+ * Parses what `terraform output -json` or `terraform state pull` prints.
  *
  * @throws {ExternalError} if it is not JSON
  */
@@ -87,16 +100,16 @@ export function parseOutputJson(text: string, origin: string, remedy: string): u
 export function stateInBucket({ bucket, key, region }: AwsState): StateLocation {
   const name = `s3://${bucket}/${key}`;
   const remedy = "check your AWS credentials, and the bucket, key and region of aws.state in the definition";
-  return { name, isRemote: true, readOutput };
+  return { name, isRemote: true, ...readersOf(read) };
 
-  async function readOutput(): Promise<unknown> {
+  async function read(): Promise<State> {
     const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-state-"));
     try {
       const backend = { terraform: { backend: { s3: { bucket, key, region } } } };
       await writeFile(join(folder, "main.tf.json"), JSON.stringify(backend));
       const env = { TF_DATA_DIR: join(folder, ".terraform"), TF_WORKSPACE: "default" };
       await terraform({ name, remedy, folder, env }, "init", "-input=false");
-      return clusterOutput(await readWithTerraform({ name, remedy, folder, env }));
+      return await readWithTerraform({ name, remedy, folder, env });
     } finally {
       await rm(folder, { recursive: true, force: true });
     }
@@ -109,13 +122,13 @@ export function stateOfStack(folder: string, select: typeof clusterOutput): Stat
   if (file !== undefined) return stateInFile(file, select);
   const remedy = `check your credentials, and run \`terraform -chdir=${quoteForShell(folder)} init\``;
   const source = { name: `of ${folder}`, remedy, folder, env: {} };
-  const read = (): Promise<Outputs> =>
+  const read = (): Promise<State> =>
     readWithTerraform(source).catch(async () => {
       // In a new checkout, the backend is not initialized.
       await terraform(source, "init", "-input=false");
       return readWithTerraform(source);
     });
-  return { name: `outputs in ${folder}`, isRemote: true, readOutput: () => read().then(select) };
+  return { name: `outputs in ${folder}`, isRemote: true, ...readersOf(read, select) };
 }
 
 /** Reading a file needs neither Terraform nor providers. Undefined if only Terraform knows where the state is. */
@@ -138,22 +151,22 @@ interface StateSource {
   readonly env: NodeJS.ProcessEnv;
 }
 
-async function readWithTerraform(source: StateSource): Promise<Outputs> {
-  const { stdout } = await terraform(source, "output", "-json");
+async function readWithTerraform(source: StateSource): Promise<State> {
+  const stdout = await terraform(source, "state", "pull");
+  // Without a state, there is no output, except for warnings of OpenTofu.
+  if (!stdout.includes("{")) return null;
+
   const origin = `Terraform's output of ${source.name}`;
-  return parseOutputJson(stdout, origin, "run the same command again") as Outputs;
+  return parseOutputJson(stdout, origin, "run the same command again") as State;
 }
 
-async function terraform(
-  { name, remedy, folder, env }: StateSource,
-  ...args: string[]
-): Promise<ProgramResult> {
+async function terraform({ name, remedy, folder, env }: StateSource, ...args: string[]): Promise<string> {
   const result = await runProgram(terraformBinary(), [...args, "-no-color"], {
     cwd: folder,
     env: { ...process.env, ...env, CHECKPOINT_DISABLE: "1" },
     timeoutMs: REMOTE_TIMEOUT_MS,
   });
-  if (result.failure === undefined) return result;
+  if (result.failure === undefined) return result.stdout;
   throw new ExternalError(
     `cannot read the Terraform state ${name}:\n${result.stderr.trim() || result.failure}`,
     {

@@ -122,6 +122,13 @@ test.each([
   expect(stderr).toContain("`npx cdktf deploy platform");
 });
 
+test("--stack: does not take the stack's other resources for an unfinished deploy", async () => {
+  copyStack();
+  const resources = [{ mode: "managed", type: "aws_s3_bucket", name: "images", instances: [{}] }];
+  writeFileSync("terraform.platform.tfstate", JSON.stringify({ resources }));
+  expect((await cli("backup", ...STACK)).stderr).toContain("is not deployed");
+});
+
 test("--stack: the advice for `up` also runs `roll` if the deploy fails, as it does for an unhealthy cluster", async () => {
   copyStack();
   const [, advice = ""] = /`(npx cdktf deploy .*?)`/.exec((await cli("status", ...STACK)).stderr) ?? [];

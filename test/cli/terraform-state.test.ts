@@ -75,6 +75,17 @@ describe("a Terraform state", () => {
     expect(staging.stderr).toContain("run `cdktf-etcd up --cluster staging.yaml`\n");
   });
 
+  test.each(["verify", "logs", "backup"])(
+    "with resources but no output: %s reports an unfinished deploy",
+    async (command) => {
+      const resources = [{ mode: "managed", type: "aws_vpc", name: "network_vpc", instances: [{}] }];
+      writeFileSync(STATE, JSON.stringify({ outputs: {}, resources }));
+      expect((await cli(command)).stderr).toMatch(
+        /first deploy .* has not finished[^]*up`[^]*destroy-the-cluster/,
+      );
+    },
+  );
+
   test.each<[string, () => void, string]>([
     ["is empty", () => writeFileSync(STATE, ""), "demo-aws.tfstate is not JSON"],
     ["is a folder", () => mkdirSync(STATE), "cannot read the Terraform state terraform.demo"],

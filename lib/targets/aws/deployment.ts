@@ -12,7 +12,7 @@ import { ExternalError, UsageError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
 import { CLUSTER_TAG } from "../../constructs/tags";
 import { applyQuestion, type Io } from "../../project/io";
-import { notDeployedError } from "../../project/not-deployed";
+import { notDeployedError, type Remains } from "../../project/not-deployed";
 import type { PlanJson, PlannedChange } from "../../terraform/json-output";
 import { terraformBinary } from "../../terraform/terraform-binary";
 import {
@@ -24,7 +24,7 @@ import {
   type TeardownRequest,
   type Work,
 } from "../target";
-import { BucketClient } from "./backups/bucket-client";
+import { BucketClient, type BucketAddress } from "./backups/bucket-client";
 import { BucketStore } from "./backups/bucket-store";
 import { AwsRestoreMachines } from "./backups/restore-machines";
 import { plannedMembers, refuseOutsideChanges } from "./planned-members";
@@ -42,14 +42,22 @@ export class AwsDeployment implements Deployment {
     private readonly cluster: AwsCluster,
     private readonly session: AwsSession,
     private readonly io: Io,
+    /** Undefined if the cluster is deployed. */
+    private readonly remains: Remains | undefined,
   ) {}
 
-  /** @throws {ExternalError} if the cluster is not deployed */
+  /**
+   * The bucket can also have backups after a failed destroy, or if a first deploy has started only some members.
+   *
+   * @throws {ExternalError} if there is no bucket
+   */
   backups(): BackupStore {
-    const { cluster, session } = this;
-    if (session.output !== undefined)
-      return new BucketStore(new BucketClient(session.outputs.aws!, this.io.signal));
-    throw notDeployedError(cluster, stateOf(cluster).name);
+    const { cluster, session, remains } = this;
+    if (remains === undefined) return this.storeIn(session.outputs.aws!);
+
+    const [found] = remains.resources.find(({ type }) => type === "aws_s3_bucket")?.instances ?? [];
+    if (found?.attributes?.bucket === undefined) throw notDeployedError(cluster, remains);
+    return this.storeIn({ bucket: found.attributes.bucket, region: cluster.aws.region });
   }
 
   readRestore(): Promise<Restore | undefined> {
@@ -98,6 +106,8 @@ export class AwsDeployment implements Deployment {
   }
 
   restoreMachines(findLeader?: () => Promise<string | undefined>): AwsRestoreMachines {
+    if (this.remains !== undefined) throw notDeployedError(this.cluster, this.remains);
+
     const { outputs, options, checkLock } = this.session;
     const recreateLost = (): Promise<ClusterOutputs> => this.recreateLost();
 
@@ -116,7 +126,7 @@ export class AwsDeployment implements Deployment {
     if (!state.isRemote && !existsSync(state.name)) return { ...NO_WORK, isDeployed: false };
     const { terraform } = await initStack(this.cluster, this.session);
     const { hasChanges, resources, summary } = await terraform.plan(["-destroy"]);
-    if (!deleteBackups) await this.refuseDeletingBackups(await terraform.planJson());
+    await this.checkBackups(await terraform.planJson(), deleteBackups);
     return {
       isDeployed: true,
       summary: [],
@@ -130,6 +140,10 @@ export class AwsDeployment implements Deployment {
         this.reportSnapshots(resources);
       },
     };
+  }
+
+  private storeIn(bucket: BucketAddress): BucketStore {
+    return new BucketStore(new BucketClient(bucket, this.io.signal));
   }
 
   /** Downloads etcd before anything is changed, if the plan uploads it to the cluster's bucket. */
@@ -180,13 +194,21 @@ export class AwsDeployment implements Deployment {
   }
 
   /** @param plan destroys the cluster. Unlike the outputs, it also names the bucket after a failed deploy. */
-  private async refuseDeletingBackups(plan: PlanJson): Promise<void> {
-    const bucket = plan.resource_changes?.find(({ type }) => type === "aws_s3_bucket")?.change.before?.bucket;
-    if (bucket === undefined) return;
-    const { region } = this.cluster.aws;
-    const store = new BucketStore(new BucketClient({ bucket, region }, this.io.signal));
+  private async checkBackups(plan: PlanJson, deleteBackups: boolean): Promise<void> {
+    const { bucket, force_destroy: isUnprotected } =
+      plan.resource_changes?.find(({ type }) => type === "aws_s3_bucket")?.change.before ?? {};
+    if (bucket === undefined || (deleteBackups && isUnprotected)) return;
+
+    const store = this.storeIn({ bucket, region: this.cluster.aws.region });
     const { length } = await store.list();
     if (length === 0) return;
+
+    // A destroy uses the value in the state, so it would delete the volumes, and then fail at the bucket.
+    if (!isUnprotected) {
+      throw new UsageError(`the backups in ${store.location} are still protected, so nothing was destroyed`, {
+        remedy: `to deploy aws.preventDestroy: false, run ${quotedCommand("up")}, even if it fails elsewhere; then run the same command again`,
+      });
+    }
     throw new UsageError(`this would delete ${counted(length, "backup")} in ${store.location}`, {
       remedy: `to keep the latest one, run ${quotedCommand("backup get")}; then run the same command with --delete-backups`,
     });

@@ -5,7 +5,7 @@ import type { AwsCluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { pkiLayout } from "../../cluster/pki-layout";
 import { ExternalError, UsageError } from "../../common/errors";
-import { notDeployedError } from "../../project/not-deployed";
+import { notDeployedError, readRemains } from "../../project/not-deployed";
 import { selectMembers } from "../../project/options";
 import { refuseOutdatedFolder } from "../../project/outdated-pki";
 import { outputsFrom } from "../../project/outputs-file";
@@ -48,7 +48,7 @@ export async function surveyStack(
   const deployed = await readOutputs(stack);
   if (deployed === undefined) {
     if (command === "up") return surveyFirstDeploy(stack, await terraform.plan(planOptions));
-    throw notDeployedError(cluster, stateOf(cluster).name);
+    throw notDeployedError(cluster, await readRemains(cluster, stateOf(cluster)));
   }
   const access = new AwsAccess(deployed, {
     user: options.user,

@@ -3,7 +3,7 @@ import type { BackupStore } from "../../backups/backup";
 import { findTools, type EtcdTools } from "../../binaries/tools";
 import type { AwsCluster } from "../../cluster/cluster";
 import type { Io } from "../../project/io";
-import { notDeployedError } from "../../project/not-deployed";
+import { readRemains, requireOutput } from "../../project/not-deployed";
 import { selectMembers } from "../../project/options";
 import { outputsFrom } from "../../project/outputs-file";
 import { renderMemberFiles, renderUserData } from "../../rendering/user-data";
@@ -35,9 +35,7 @@ export class AwsTarget implements DeploymentTarget {
   }
 
   async logs({ member, since, lastLines, follow }: LogRequest): Promise<{ commands: string[] }> {
-    const output = await this.state.readOutput();
-    if (output === undefined) throw notDeployedError(this.cluster, this.state.name);
-    const outputs = outputsFrom(output, this.state.name);
+    const outputs = outputsFrom(await requireOutput(this.cluster, this.state), this.state.name);
     const names = selectMembers(outputs, member === undefined ? "all" : [member]);
     const range = since === undefined ? `--lines=${lastLines}` : `--since=@${Math.floor(+since / 1000)}`;
     const { region, sessionManager } = outputs.aws ?? {};
@@ -74,7 +72,8 @@ export class AwsTarget implements DeploymentTarget {
     const { AwsSession } = await import("./session.js");
     return AwsSession.with(options, io, async (session) => {
       await session.open(mode, options.deployed ?? (await this.state.readOutput()));
-      return use(new AwsDeployment(this.cluster, session, io));
+      const remains = session.output === undefined ? await readRemains(this.cluster, this.state) : undefined;
+      return use(new AwsDeployment(this.cluster, session, io, remains));
     });
   }
 }
