@@ -653,8 +653,8 @@ aws:
 # auth:
 
 # Verifies the cluster at the end of `cdktf deploy` and `up`, which fail if it is unhealthy or unreachable. The
-# check needs this package and the operator's key, so turn it off for HCP Terraform. Even with `false`, commands
-# that start or change members of an existing cluster wait until it is healthy.
+# check needs the operator's key and a way to the members. Even with `false`, commands that start or change
+# members of an existing cluster wait until it is healthy.
 # Default: true
 # postDeployCheck:
 

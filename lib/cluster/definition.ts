@@ -305,8 +305,8 @@ export const definitionSchema = keys({
   auth: boolean().optional(),
   /**
    * Verifies the cluster at the end of `cdktf deploy` and `up`, which fail if it is unhealthy or unreachable. The check
-   * needs this package and the operator's key, so turn it off for HCP Terraform. Even with `false`, commands that start
-   * or change members of an existing cluster wait until it is healthy.
+   * needs the operator's key and a way to the members. Even with `false`, commands that start or change members of an
+   * existing cluster wait until it is healthy.
    * @default true
    */
   postDeployCheck: boolean().default(true),

@@ -80,6 +80,7 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     }
     const { stdout } = await life.cli("render", "etcd-0");
     expect(instanceOf(state, "etcd-0").userData).toBe(stdout);
+    expect(await readFile(join(await life.project.synth(), "etcd-0.cloud-init.yaml"), "utf8")).toBe(stdout);
   });
 
   test("interface endpoints: leave the addresses of current and later members free", () => {
@@ -166,6 +167,13 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     expect(failureAdvice(errors.join("\n"))).toContain(
       "nothing was destroyed, because aws.preventDestroy protects the data volumes",
     );
+  });
+
+  test("down --delete-backups: deletes nothing until a deploy has lifted the bucket's protection", async () => {
+    const { code, output } = await life.with({ aws: { preventDestroy: false } }, () => life.destroy());
+    expect(code, output).toBe(2);
+    expect(output).toContain("still protected, so nothing was destroyed");
+    expect((await life.readBack()).volumes).toEqual(state.volumes);
   });
 
   /** Changes almost all resources. */

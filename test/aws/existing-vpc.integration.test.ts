@@ -1,10 +1,11 @@
 /**
- * An `EtcdCluster` in the user's own stack and VPC, from the packed tarball, with one booted member. The tests share
- * the cluster and run in order.
+ * An `EtcdCluster` in the user's own stack and VPC, from the packed tarball, with one booted member. An aspect tags
+ * the whole stack. The tests share the cluster and run in order.
  */
 import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { lastScreen, printed, UNATTENDED } from "../acceptance/shared-steps";
+import { taggingAspect } from "../constructs/tagging-aspect";
 import { labProblem } from "../machines/image/requirements";
 import { Lab } from "../machines/lab/lab";
 import { labDefinition, REGION } from "../machines/lab/lab-definition";
@@ -12,6 +13,7 @@ import { Terminal } from "../machines/lab/terminal";
 import { PROVIDER_VERSION } from "../support/aws-provider";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { SHORT_CHECK, useOwnStack } from "./support/aws-project";
+import { whileDenied } from "./support/deploy-policy";
 import { ACCOUNT_ID } from "./support/emulator";
 import { prepareAccount, STATES } from "./support/existing-account";
 import { planOf, type Plan } from "./support/plan";
@@ -28,22 +30,24 @@ interface Edit {
   /** The construct's ID. */
   readonly id?: string;
   readonly aws?: object;
+  /** Value of the aspect's tag. */
+  readonly team?: string;
 }
 
-async function writeApp({ id = "etcd", aws }: Edit): Promise<void> {
+async function writeApp({ id = "etcd", aws, team = "platform" }: Edit): Promise<void> {
   const base = { ...labDefinition(lab.mirror), target: undefined };
   const defaults = { region: undefined, sessionManager: undefined };
   const props = { ...base, members: 1, auth: true, aws: { ...base.aws, ...defaults, ...account, ...aws } };
   await lab.project.write(
     "main.js",
     `const { AwsProvider } = require("@cdktf/provider-aws/lib/provider");
-     const { App, S3Backend, TerraformStack } = require("cdktf");
+     const { App, Aspects, S3Backend, TerraformStack } = require("cdktf");
      const { EtcdCluster } = require("cdktf-etcd");
      const app = new App();
      const stack = new TerraformStack(app, "platform");
      new S3Backend(stack, { bucket: "${STATES}", key: "platform", encrypt: true, region: "${REGION}" });
      new AwsProvider(stack, "aws", { region: "${REGION}" });
-     stack.addOverride("terraform.required_providers.aws.version", "${PROVIDER_VERSION}");
+     Aspects.of(stack).add((${taggingAspect.toString()})({ team: "${team}" }));
      new EtcdCluster(stack, "${id}", ${JSON.stringify(props)});
      app.synth();`,
   );
@@ -67,20 +71,41 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
 
-  test("cdktf deploy: fails if the instance does not boot, and names the ways out", async () => {
+  test("cdktf synth: prints the command that upgrades a lock file with the version of the bindings", async () => {
+    const folder = "cdktf.out/stacks/platform";
+    const output = await terminal.succeeds("npx cdktf synth");
+    const locked = 'provider "registry.terraform.io/hashicorp/aws" {\n  version = "6.25.0"\n}\n';
+    await lab.project.write(`${folder}/.terraform.lock.hcl`, locked);
+    expect(await terminal.fails(`terraform -chdir=${folder} init`)).toContain("6.25.0");
+    expect(await terminal.succeeds(printed(/terraform -chdir=[^`]+/, output))).toContain(PROVIDER_VERSION);
+  });
+
+  test("verify: reports a first deploy that has failed before the upload of etcd", async () => {
     const pkiInit = printed(/^npx cdktf-etcd pki init.*/m, await readFile("docs/own-stack.md", "utf8"));
-    await terminal.succeeds(`npx cdktf synth && ${pkiInit}`);
+    await terminal.succeeds(pkiInit);
+    const denied = { Action: "s3:PutBucketPolicy" };
+    const { output } = await whileDenied(lab.project.emulator, denied, () => lab.project.shell(DEPLOY));
+    expect(output).toContain("PutBucketPolicy");
+    expect(output).toContain("a deploy from this machine cannot verify demo");
+    expect(await terminal.fails("npx cdktf-etcd verify --stack cdktf.out/stacks/platform")).toMatch(
+      /first deploy .* has not finished[^]*npx cdktf deploy platform/,
+    );
+  });
+
+  test("cdktf deploy: continues in a new checkout, and names the ways out if the instance does not boot", async () => {
+    await terminal.succeeds("rm -rf .cdktf-etcd cdktf.out");
     // Outside of the terminal, the lab starts no machine.
     const { code, output } = await lab.project.shell(DEPLOY, SHORT_CHECK);
     expect(code, output).toBe(1);
-    expect(output).toContain("a deploy from this machine cannot verify demo");
     expect(lastScreen(output)).toMatch(/not verified[^]*resources exist[^]*route[^]*postDeployCheck: false/);
   });
 
   test("cdktf deploy: repeats only the check, and prints the commands that apply auth and verify", async () => {
+    await terminal.succeeds("rm -r .cdktf-etcd/tarballs");
     await lab.sync();
     const output = await terminal.succeeds(DEPLOY);
     expect(output).toContain("Resources: 1 added, 0 changed, 1 destroyed");
+    expect(output).not.toContain("fetch-tarball");
     expect(lastScreen(output)).toContain("cluster demo on AWS is healthy");
     const roll = printed(/npx cdktf-etcd roll --stack [^`]+/, lastScreen(output));
     expect(await terminal.succeeds(`${roll} --yes`)).toContain("enabled authentication");
@@ -99,13 +124,15 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
   });
 
   test("cdktf deploy: creates only an S3 endpoint in the existing VPC", async () => {
-    const { vpcs, subnets, vpcEndpoints, instances, internetGateways, roles } = await lab.project.readBack();
+    const { vpcs, subnets, vpcEndpoints, instances, internetGateways, roles, volumes } =
+      await lab.project.readBack();
     expect([vpcs.length, subnets.length, internetGateways.length]).toEqual([1, 1, 0]);
     expect(vpcEndpoints).toMatchObject([{ type: "Gateway", vpcId: vpcs[0]?.id }]);
     expect(vpcEndpoints[0]?.routeTableIds).toHaveLength(1);
     expect(instances).toMatchObject([
       { privateIp: "10.9.1.10", availabilityZone: `${REGION}b`, placementGroup: null },
     ]);
+    expect(volumes.map(({ tags }) => tags["team"])).toEqual(["platform", "platform"]);
     expect(roles).toMatchObject([{ path: "/platform/", permissionsBoundary: account.permissionsBoundary }]);
   });
 
@@ -141,9 +168,10 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
     }
   });
 
-  test("plan: fails if the construct is renamed", async () => {
-    const { errors } = await plan({ id: "renamed" }, "-refresh=false");
+  test("plan: fails if the construct is renamed, even if the aspect has a new tag", async () => {
+    const { errors } = await plan({ id: "renamed", team: "other" }, "-refresh=false");
     expect(errors.join()).toContain("Member etcd-0 already has an instance");
+    expect(errors.join()).not.toContain("different name");
   });
 
   test("plan: only restores a rule that was deleted in AWS, and repeats the check", async () => {

@@ -1,12 +1,16 @@
-/** Interrupts a first deploy. No instance boots. */
+/** A first deploy that is interrupted, or fails. No instance boots. Needs the AWS CLI. */
+import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { gzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { stringify } from "yaml";
 import { labDefinition, REGION } from "../machines/lab/lab-definition";
 import { printed } from "../machines/ssh/expectations";
 import { CLI } from "../support/cli";
 import { processTree } from "../support/process-tree";
-import { AwsProject, PARALLEL } from "./support/aws-project";
+import { AwsProject, DEPLOY_OPTIONS, PARALLEL } from "./support/aws-project";
+import { existingResources } from "./support/aws-state";
+import { whileDenied } from "./support/deploy-policy";
 import { releaseMirror, type ReleaseMirror } from "./support/release-mirror";
 
 const STEP_MS = 900_000;
@@ -68,5 +72,89 @@ describe("up on AWS", { timeout: STEP_MS }, () => {
       .toEqual([]);
     expect((await up.result).stderr).toMatch(AGAIN);
     expect((await project.readBack()).instances).toEqual([]);
+  });
+});
+
+describe("failed first deploy", { timeout: 2 * STEP_MS }, () => {
+  const PAGE = readFileSync("docs/aws.md", "utf8");
+  const UNFINISHED = /first deploy .* has not finished[^]*`cdktf-etcd up`[^]*aws\.md#destroy-the-cluster/;
+
+  /** The emulator's quota allows two of these instances, as a quota of 5 vCPUs does for the default type. */
+  async function defineAboveQuota(changes: object = {}): Promise<void> {
+    const { aws, ...definition } = labDefinition(mirror);
+    const instanceType = aws?.instanceType?.replace("large", "4xlarge");
+    const changed = { ...definition, postDeployCheck: false, aws: { ...aws, instanceType, ...changes } };
+    await project.write("cluster.yaml", stringify(changed));
+  }
+
+  async function deploy(line = "npx cdktf deploy"): Promise<string> {
+    return (await project.shell(`${line} --no-color ${DEPLOY_OPTIONS.join(" ")}`)).output;
+  }
+
+  /** Two members are a quorum, so they take backups. A snapshot ends with the SHA-256 of its pages. */
+  async function addBackup(): Promise<void> {
+    const pages = Buffer.alloc(4096);
+    // This is the magic number of bbolt, which lib/backups/checksum.ts looks for.
+    pages.writeUInt32LE(0xed0cdaed, 16);
+    await project.write(
+      "backup.db.gz",
+      gzipSync(Buffer.concat([pages, createHash("sha256").update(pages).digest()])),
+    );
+    const { buckets, kmsKeys } = await project.readBack();
+    const encryption = `--sse aws:kms --sse-kms-key-id ${kmsKeys[0]?.arn}`;
+    const copied = await project.shell(
+      `aws s3 cp ${encryption} backup.db.gz s3://${buckets[0]?.name}/backups/daily/20260101T000000Z_r1_k0_v3.6.14_etcd-0.db.gz`,
+    );
+    expect(copied.code, copied.output).toBe(0);
+  }
+
+  beforeEach(async () => {
+    await defineAboveQuota();
+    await project.run(["pki", "init"]);
+  });
+
+  test("is reported as unfinished, and can be destroyed as documented; the key outlives the bucket", async () => {
+    expect(await deploy()).toContain("VcpuLimitExceeded");
+    await addBackup();
+    for (const command of ["verify", "logs", "roll", "backup take", "restore"]) {
+      expect((await project.run(command.split(" "))).stderr, command).toMatch(UNFINISHED);
+    }
+
+    await defineAboveQuota({ preventDestroy: false });
+    expect((await project.destroy()).stderr).toMatch(/nothing was destroyed[^]*`cdktf-etcd up`/);
+    expect((await project.deploy()).output).toContain("VcpuLimitExceeded");
+    expect(await deploy()).toContain("VcpuLimitExceeded");
+    expect(await project.run(["backup", "get"])).toMatchObject({ code: 0 });
+
+    const failed = await whileDenied(project.emulator, { Action: "s3:DeleteBucket" }, () =>
+      project.destroy(),
+    );
+    expect(failed.output).toContain("DeleteBucket");
+    expect(Object.keys(existingResources(await project.readBack())).toSorted()).toEqual([
+      "buckets",
+      "kmsKeys",
+    ]);
+    expect((await project.run(["verify"])).stderr).toMatch(UNFINISHED);
+    expect(await project.run(["backup", "get", "--to", "again.db"])).toMatchObject({ code: 0 });
+
+    expect(await project.destroy()).toMatchObject({ code: 0 });
+    expect(existingResources(await project.readBack())).toEqual({});
+    expect((await project.run(["verify"])).stderr).toContain("is not deployed");
+  });
+
+  test("can be finished in a new checkout as documented, after a failed upload and an exhausted quota", async () => {
+    const upload = { Action: "s3:PutObject", Resource: "arn:aws:s3:::*/etcd/*" };
+    expect(await whileDenied(project.emulator, upload, deploy)).toContain("AccessDenied");
+    await project.shell("rm -r .cdktf-etcd cdktf.out");
+    const [, key = ""] = /opening S3 object source[^]*?tarball_object\["(.*?)"/.exec(await deploy()) ?? [];
+    const [command = ""] = /^TF_CLI_ARGS_apply=.*tarball.*/m.exec(PAGE) ?? [];
+    expect(await deploy(command.replace("KEY", key))).toContain("VcpuLimitExceeded");
+
+    // This frees enough of the quota for two small instances.
+    const [instance] = (await project.readBack()).instances;
+    await project.emulator.response("ec2", "terminate_instances", { InstanceIds: [instance?.id] });
+    await project.write("cluster.yaml", stringify(labDefinition(mirror)));
+    expect((await project.deploy()).output).toContain("only the check is missing");
+    expect((await project.readBack()).instances).toHaveLength(3);
   });
 });

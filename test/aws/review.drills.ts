@@ -2,7 +2,7 @@
 import { appendFile, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { parseDocument, stringify } from "yaml";
+import { parse, parseDocument, stringify } from "yaml";
 import { labDefinition, REGION } from "../machines/lab/lab-definition";
 import { useAwsStandIn } from "../machines/services/session-manager";
 import { stopAfterFailure } from "../support/stop-after-failure";
@@ -59,7 +59,31 @@ describe("cluster.yaml on AWS", { timeout: STEP_MS }, () => {
   stopAfterFailure();
 
   test("cdktf diff: the first plan has at most 3,800 lines", async () => {
-    expect(await expectDiff("first plan", 3800)).not.toContain("Check block");
+    const plan = await expectDiff("first plan", 3800);
+    expect(plan).not.toContain("Check block");
+    expect(plan).toMatch(/etcd_initial_cluster += "etcd-0=https:\/\/10\.40\.0\.10:2380,etcd-1=/);
+  });
+
+  test("workflow in docs/aws.md: shows a new root command in the job summary", async () => {
+    const [, workflow = ""] =
+      /```yaml\n(name: Plan.*?)```/s.exec(await readFile("docs/aws.md", "utf8")) ?? [];
+    const { jobs } = parse(workflow) as { jobs: { plan: { steps: { run?: string }[] } } };
+    const step = jobs.plan.steps.find(({ run }) => run?.includes("diff"))?.run;
+    const commit = "git -c user.name=test -c user.email=test@example.com commit -m edit cluster.yaml";
+    await project.shell(`git init && git add cluster.yaml && ${commit}`);
+    await edit("aws.cloudInit.runcmd", ["touch /planted"]);
+
+    // This project uses the packages of the checkout, so it has none to install.
+    const script = `set -e; npm() { :; }; ${commit}; GITHUB_SHA=$(git rev-parse HEAD)\n${step}`;
+    const { code, output } = await project.shell(script, {
+      RUNNER_TEMP: ".",
+      GITHUB_STEP_SUMMARY: "summary",
+    });
+    expect(code, output).toBe(0);
+    const summary = await readFile(join(project.folder, "summary"), "utf8");
+    expect(summary).toMatch(/^ {4}\+ +touch \/planted$/m);
+    expect(summary).not.toContain("ETCD_NAME");
+    await project.shell("git switch --detach HEAD^");
   });
 
   test("cdktf diff: has at most 250 lines for a changed setting, after a failed and after a passed check", async () => {

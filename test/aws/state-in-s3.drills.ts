@@ -1,12 +1,13 @@
 /** `up` for a `cluster.yaml` with an existing VPC and Terraform's state in S3. No instance boots. */
 import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
 import { Vpc } from "@cdktf/provider-aws/lib/vpc";
-import { App, LocalBackend, TerraformStack, TerraformVariable } from "cdktf";
+import { App, Aspects, LocalBackend, TerraformStack, TerraformVariable } from "cdktf";
 import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
 import { failureAdvice } from "../../lib/terraform/failure-advice";
+import { taggingAspect } from "../constructs/tagging-aspect";
 import { CLI } from "../support/cli";
 import { AwsProject } from "./support/aws-project";
 import { boundaryArn, deployPolicy, enforceDeployPolicy, UNTESTED_STATEMENTS } from "./support/deploy-policy";
@@ -185,6 +186,13 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
     expect(errors.filter((error) => !error.includes("Members cannot change their addresses"))).toEqual([
       expect.stringContaining("Invalid count argument"),
     ]);
+  });
+
+  test("plan: fails if an aspect adds a tag whose value is unknown to a running cluster", async () => {
+    const errors = await errorsOfOwnStack((stack, vpc) =>
+      Aspects.of(new EtcdCluster(stack, "etcd", OWN)).add(taggingAspect({ network: vpc.id })),
+    );
+    expect(errors.join()).toContain("Invalid count argument");
   });
 
   test("plan: fails while another deploy has locked the state", async () => {

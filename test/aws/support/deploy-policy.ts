@@ -57,6 +57,28 @@ export async function enforceDeployPolicy(
   await emulator.response("iam", "put_user_policy", { UserName, PolicyName: "deploy", PolicyDocument });
 }
 
+/** Refuses an action of a project's commands until `use` has settled, in an account without a deploy policy. */
+export async function whileDenied<T>(
+  emulator: Emulator,
+  denied: { readonly Action: string; readonly Resource?: string },
+  use: () => Promise<T>,
+): Promise<T> {
+  const [UserName, PolicyName] = [DEPLOYER.accessKeyId, "denied"];
+  const Statement = [
+    { Effect: "Allow", Action: "*", Resource: "*" },
+    { Effect: "Deny", Resource: "*", ...denied },
+  ];
+  const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement });
+  await emulator.response("iam", "create_user", { UserName });
+  await emulator.response("iam", "put_user_policy", { UserName, PolicyName, PolicyDocument });
+  try {
+    return await use();
+  } finally {
+    await emulator.response("iam", "delete_user_policy", { UserName, PolicyName });
+    await emulator.response("iam", "delete_user", { UserName });
+  }
+}
+
 /** Statements for features that the deploys in the tests do not use, or that the emulator does not have. */
 export const UNTESTED_STATEMENTS: readonly string[] = [
   "Internet",
