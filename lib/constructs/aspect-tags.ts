@@ -7,6 +7,13 @@
 import type { EbsVolume } from "@cdktf/provider-aws/lib/ebs-volume";
 import type { Instance } from "@cdktf/provider-aws/lib/instance";
 import { Aspects, Fn, Token, type TerraformElement } from "cdktf";
+import { valueAt } from "../cluster/schema-mistakes";
+
+/** The tags so far, including those from `addOverride`. The map can be a token. */
+export function tagsOf(resource: EbsVolume | Instance): Record<string, string> {
+  const path = ["resource", resource.terraformResourceType, resource.friendlyUniqueId, "tags"];
+  return valueAt(resource.toTerraform(), path) as Record<string, string>;
+}
 
 /** Removes the tags that an aspect adds. */
 export function keepUntagged(element: TerraformElement): void {
@@ -22,10 +29,10 @@ export function keepUntagged(element: TerraformElement): void {
 export function shareVolumeTags(volume: EbsVolume, instance: Instance): void {
   const name = { Name: instance.volumeTagsInput!["Name"]! };
   const visit = (): void => {
-    const tags = volume.tagsInput;
-    instance.volumeTags = Token.isUnresolved(tags)
-      ? Token.asStringMap(Fn.merge([tags, name]))
-      : { ...tags, ...name };
+    const [own, shared] = [instance.volumeTagsInput, tagsOf(volume)];
+    instance.volumeTags = [own, shared].some((tags) => Token.isUnresolved(tags))
+      ? Token.asStringMap(Fn.merge([own, shared, name]))
+      : { ...own, ...shared, ...name };
   };
   Aspects.of(instance).add({ visit });
 }

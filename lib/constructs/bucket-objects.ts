@@ -181,7 +181,7 @@ export function tarballObjects(
   });
   return bucketObject(scope, "tarball_object", storage, {
     forEach,
-    key: forEach.value as string,
+    key: `\${each.value}`,
     source: `${projectFolder(scope)}/${TARBALL_FOLDER}/\${basename(each.value)}`,
     dependsOn: [fetched],
   });

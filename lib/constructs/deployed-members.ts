@@ -17,6 +17,7 @@ import {
 import { memberAddresses } from "../cluster/members";
 import { MACHINE } from "../rendering/machine-layout";
 import { REMOVES_MEMBERS_VARIABLE } from "../terraform/deploy-variables";
+import { tagsOf } from "./aspect-tags";
 import { addLocal, named, namedList } from "./hcl-string";
 import { rollCommand } from "./etcd-stack";
 import { CAS_TAG, CLUSTER_TAG, MEMBER_TAG, REPLACES_TAG } from "./tags";
@@ -97,7 +98,7 @@ export class DeployedMembers extends Construct {
     if (this.cluster.stackOption === undefined) return;
 
     // An aspect can add tags until synthesis.
-    const values = Lazy.anyValue({ produce: () => instances.map(({ tagsInput }) => tagsInput) });
+    const values = Lazy.anyValue({ produce: () => instances.map(tagsOf) });
     const zero = `min(0, length(sha1(jsonencode(${addLocal(this, "tag_values", values)}))))`;
     new DataAwsPartition(this, "tags_of_a_running_cluster_must_be_known", {
       count: Token.asNumber(`\${length(${this.instances}) == 0 ? 0 : ${zero}}`),

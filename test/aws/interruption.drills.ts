@@ -156,5 +156,9 @@ describe("failed first deploy", { timeout: 2 * STEP_MS }, () => {
     await project.write("cluster.yaml", stringify(labDefinition(mirror)));
     expect((await project.deploy()).output).toContain("only the check is missing");
     expect((await project.readBack()).instances).toHaveLength(3);
+
+    // Even without backups, the bucket of a deployed cluster is not empty.
+    await defineAboveQuota({ preventDestroy: false });
+    expect((await project.destroy()).stderr).toContain("still protected, so nothing was destroyed");
   });
 });

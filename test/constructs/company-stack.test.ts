@@ -41,13 +41,31 @@ describe("tagging aspect", () => {
     },
   );
 
+  test("can use overrides, and keeps the user's tags of the root volume", () => {
+    const stack = userStack();
+    const { volume, instance } = new EtcdCluster(stack, "etcd", SHOP).instances.get("etcd-0")!;
+    instance.volumeTags = { ...instance.volumeTagsInput, backup: "no" };
+    for (const resource of [volume, instance]) resource.addOverride("tags.team", "platform");
+
+    const synthesized = Synthesized.of(stack);
+    expect(synthesized.all("aws_instance")).toMatchObject([
+      { volume_tags: { team: "platform", backup: "no" } },
+    ]);
+    const [, mustBeKnown] = Object.entries(synthesized.json.locals!).find(([name]) =>
+      name.includes("tag_values"),
+    )!;
+    expect(mustBeKnown).toMatchObject([{ team: "platform" }]);
+  });
+
   test("can merge the tags in Terraform", () => {
     const stack = userStack();
     const { volume } = new EtcdCluster(stack, "etcd", SHOP).instances.get("etcd-0")!;
     const common = new TerraformVariable(stack, "common", {});
     volume.tags = Token.asStringMap(Fn.merge([common.value, volume.tagsInput]));
     const [instance] = Synthesized.of(stack).all("aws_instance");
-    expect(instance?.["volume_tags"]).toMatch(/^\$\{merge\(merge\(var\.common, .*"shop-etcd-0-root"\}\)\}$/);
+    expect(instance?.["volume_tags"]).toMatch(
+      /^\$\{merge\(.*merge\(var\.common, .*"shop-etcd-0-root"\}\)\}$/,
+    );
   });
 });
 

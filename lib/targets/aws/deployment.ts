@@ -201,14 +201,16 @@ export class AwsDeployment implements Deployment {
 
     const store = this.storeIn({ bucket, region: this.cluster.aws.region });
     const { length } = await store.list();
-    if (length === 0) return;
 
-    // A destroy uses the value in the state, so it would delete the volumes, and then fail at the bucket.
-    if (!isUnprotected) {
-      throw new UsageError(`the backups in ${store.location} are still protected, so nothing was destroyed`, {
+    // A destroy uses the value in the state, so it would delete the volumes, and then fail at the bucket. Even without
+    // backups, a deployed cluster has objects that Terraform does not know, such as the lock.
+    if (!isUnprotected && (length > 0 || this.session.output !== undefined)) {
+      throw new UsageError(`the bucket ${bucket} is still protected, so nothing was destroyed`, {
         remedy: `to deploy aws.preventDestroy: false, run ${quotedCommand("up")}, even if it fails elsewhere; then run the same command again`,
       });
     }
+
+    if (length === 0) return;
     throw new UsageError(`this would delete ${counted(length, "backup")} in ${store.location}`, {
       remedy: `to keep the latest one, run ${quotedCommand("backup get")}; then run the same command with --delete-backups`,
     });
