@@ -55,8 +55,14 @@ export function parseEndpoints(cluster: {
     } else {
       const { url } = parsed;
       const own = addressOf(url);
-      const address = cluster.connectTo?.(url) ?? own;
-      endpoints.push({ label: label ?? url, url, address, serverName: own.host });
+      const endpoint = { label: label ?? url, url, serverName: own.host };
+      endpoints.push({
+        ...endpoint,
+        // The route can change between two connections of a client.
+        get address() {
+          return cluster.connectTo?.(url) ?? own;
+        },
+      });
     }
   }
   if (mistakes.length > 0) {

@@ -51,7 +51,7 @@ export function openSockets(endpoints: readonly string[], tunnels: Tunnels): Tun
     const file = fileOf(folder, endpoint);
     mkdirSync(dirname(file));
     const server = createServer((near) => {
-      const far = connect(tunnels.connectTo(endpoint)!);
+      const far = connect(tunnels.connectTo(endpoint) ?? addressOf(endpoint));
       // Each direction closes both connections if it fails.
       pipeline(near, far, () => undefined);
       pipeline(far, near, () => undefined);

@@ -7,7 +7,7 @@ import { status } from "../../verification";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../../verification/options";
 import { probeTls } from "../../verification/probes/tls-handshake";
 import type { OpenOptions } from "../target";
-import { openTunnels } from "./deployed";
+import { isFromEtcd, route } from "./deployed";
 import type { SsmTunnels } from "./session-manager/tunnels";
 
 interface AwsAccessOptions extends Pick<OpenOptions, "user"> {
@@ -50,11 +50,12 @@ export class AwsAccess {
   async connect(): Promise<void> {
     const { outputs, tunnels: previous } = this;
     if (outputs.tls !== undefined && this.tls === undefined) return;
-    if (previous === undefined && ((await this.probe()) || outputs.aws?.sessionManager !== true)) return;
-    this.tunnels = await openTunnels(outputs, {
-      signal: this.options.signal,
-      isOptional: !this.hasResponded,
-    });
+    if (previous === undefined && this.hasResponded) return;
+
+    const connection = { ...this.connection, connectTo: undefined, tunnelFailure: undefined };
+    const options = { isForced: false, connection, signal: this.options.signal };
+    // Without a direct route, both wait for the same timeout.
+    [this.tunnels] = await Promise.all([route(outputs, options, !this.hasResponded), this.probe()]);
     await previous?.close();
     if (this.tunnels !== undefined) await this.probe();
   }
@@ -82,12 +83,10 @@ export class AwsAccess {
     await this.tunnels?.close();
   }
 
-  /** @returns whether etcd has responded; a refused connection can also come from a firewall */
-  private async probe(): Promise<boolean> {
-    if (this.hasResponded) return true;
-    const kinds = (await status(this.connection)).map(({ problem }) => problem?.kind);
-    this.isReachable ||= kinds.some((kind) => !isOutOfReach(kind));
-    this.hasResponded = kinds.some((kind) => !isOutOfReach(kind) && kind !== "refused");
-    return this.hasResponded;
+  private async probe(): Promise<void> {
+    if (this.hasResponded) return;
+    const rows = await status(this.connection);
+    this.isReachable ||= rows.some(({ problem }) => !isOutOfReach(problem?.kind));
+    this.hasResponded = rows.some(isFromEtcd);
   }
 }

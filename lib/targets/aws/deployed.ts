@@ -3,19 +3,12 @@ import type { ClusterOutputs } from "../../cluster/outputs";
 import { ExternalError } from "../../common/errors";
 import { counted } from "../../common/messages";
 import { printNotice, printWarning } from "../../common/print";
-import { status } from "../../verification";
-import type { DeployedTarget } from "../deployed";
+import { status, type EndpointStatus } from "../../verification";
+import type { DeployedTarget, RouteOptions } from "../deployed";
 import type { SsmTunnels } from "./session-manager/tunnels";
 
 export const deployed: DeployedTarget = {
-  async route(outputs, { isForced, connection, signal }) {
-    if (!isForced) {
-      if (outputs.aws?.sessionManager !== true) return undefined;
-      const rows = await status({ ...connection, signal });
-      if (!rows.every(({ problem }) => isOutOfReach(problem?.kind))) return undefined;
-    }
-    return openTunnels(outputs, { signal, isOptional: !isForced });
-  },
+  route,
   async withLock(outputs, options, io, use) {
     const { BucketLock } = await import("./lock.js");
     const lock = options.lock === false ? undefined : await BucketLock.take(outputs.aws!, io);
@@ -26,22 +19,30 @@ export const deployed: DeployedTarget = {
   backupFolder: undefined,
 };
 
-interface TunnelOptions {
-  readonly signal: AbortSignal;
-  /** Print why no tunnel can be opened, instead of throwing an error. */
-  readonly isOptional: boolean;
-}
+/** A firewall or a VPN causes these kinds of problems, too, if it rejects, ignores or closes connections. */
+const AMBIGUOUS = /^(?:refused|timed-out|disconnected|speaks-tls|speaks-plain-text|tls|unknown)$/;
+
+/** Whether etcd itself has answered, even if with an error. */
+export const isFromEtcd = ({ problem }: EndpointStatus): boolean =>
+  problem === undefined || !(isOutOfReach(problem.kind) || AMBIGUOUS.test(problem.kind));
 
 /**
- * Opens a tunnel to each member. The caller must close them.
+ * With Session Manager, opens a tunnel to each member, unless etcd itself answers directly. The caller must close them.
  *
- * @returns undefined if `isOptional` is set and no tunnel can be opened
+ * @param isOptional print why no tunnel can be opened, instead of throwing an error
+ * @returns undefined for the direct route
  * @throws {ExternalError} if no tunnel can be opened, e.g. without the AWS CLI
  */
-export async function openTunnels(
+export async function route(
   outputs: ClusterOutputs,
-  { signal, isOptional }: TunnelOptions,
+  { isForced, connection, signal }: RouteOptions,
+  isOptional = !isForced,
 ): Promise<SsmTunnels | undefined> {
+  const isDirect = async (signal: AbortSignal): Promise<boolean> =>
+    !isForced && (await status({ ...connection, signal })).some(isFromEtcd);
+  if (!isForced && outputs.aws?.sessionManager !== true) return undefined;
+  if (await isDirect(signal)) return undefined;
+
   const region = outputs.aws?.region;
   const members = outputs.members.flatMap(({ endpoint, aws }) =>
     aws === undefined ? [] : [{ endpoint, instanceId: aws.instanceId }],
@@ -53,10 +54,11 @@ export async function openTunnels(
   const tunnels = await import("./session-manager/tunnels.js");
   printNotice(`opening ${counted(members.length, "tunnel")} through AWS Session Manager`);
   try {
-    return await tunnels.SsmTunnels.open(members, region, signal);
+    return await tunnels.SsmTunnels.open(members, region, signal, isDirect);
   } catch (error) {
     if (!isOptional || !(error instanceof ExternalError)) throw error;
     printWarning(error);
+    printNotice("connecting directly; behind a firewall or VPN, healthy members can appear to be down");
     return undefined;
   }
 }

@@ -40,7 +40,8 @@ export async function pythonWithPatroni(): Promise<string> {
   return join(folder, "bin", "python3");
 }
 
-async function fromCondaForge(name: string, release: string, program: string): Promise<string> {
+/** @returns the folder with the program */
+export async function fromCondaForge(name: string, release: string, program: string): Promise<string> {
   const prefix = toolFolder(`${name}-${release}`);
   if (!existsSync(join(prefix, "bin", program))) {
     const channel = ["--override-channels", "--channel=conda-forge"];

@@ -156,7 +156,8 @@ function plugin(target, localPort, port, does) {
     process.stdout.write(`Cannot perform start session: ${error.message}\n`);
     process.exit(0);
   });
-  server.listen(Number(localPort), process.env.SSM_PLUGIN_LOCAL_HOST ?? "localhost", () =>
+  // The plugin listens on `localhost`, for which Go prefers IPv4: `Listen` in https://go.dev/src/net/dial.go
+  server.listen(Number(localPort), "127.0.0.1", () =>
     process.stdout.write(`Port ${localPort} opened for sessionId ${session}.\nWaiting for connections...\n`),
   );
 }

@@ -1,100 +1,33 @@
 /** `--via ssm`: connections to members in a private network through AWS Session Manager. */
-import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer, type Server } from "node:net";
-import { delimiter, dirname, join } from "node:path";
+import { dirname, join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterOutputs } from "../../../lib/cluster/outputs";
 import { NetworkNamespace } from "../../aws/support/network-namespace";
-import { CLI, CliProject, STACK, type CliResult, type RunOptions } from "../../support/cli";
-import { defaultEtcd } from "../../support/etcd";
-import { RawCluster } from "../../support/raw-cluster";
+import { CLI, STACK, type CliResult, type RunOptions } from "../../support/cli";
 import { ADDRESSES, INSTANCES, outputs, state } from "./deployment";
-
-const TEST_MS = 120_000;
-const WAIT = { timeout: 60_000, interval: 50 };
-
-let cluster: RawCluster;
-let project: CliProject;
-
-beforeAll(async () => {
-  project = await CliProject.createKept();
-  cluster = await RawCluster.start({ binaries: await defaultEtcd(), namePrefix: "etcd", tls: {} });
-  // Only valid for the private address, which clients must also verify through the tunnel.
-  for (const [index, member] of cluster.members.entries()) {
-    const names = [ADDRESSES[index]!];
-    const certificate = await secrets().clientAuthority.issue(`far-${index}`, { names });
-    await member.replaceCertificate("client", certificate);
-  }
-  await project.write("cluster.yaml", "name: demo\ntarget: aws\naws: { region: eu-central-1 }\n");
-  await project.write("terraform.demo-aws.tfstate", state(cluster));
-  const bin = join(project.folder, "bin");
-  mkdirSync(bin);
-  mkdirSync(join(project.folder, "empty"));
-  copyFileSync(join(__dirname, "aws-stand-in.mjs"), join(bin, "aws"));
-  // Without the extension .mjs, package.json must declare the file as a module.
-  await project.write("bin/package.json", '{ "type": "module" }');
-  chmodSync(join(bin, "aws"), 0o755);
-}, TEST_MS);
-
-afterAll(async () => {
-  await cluster.stop();
-  await project.dispose();
-}, TEST_MS);
-
-beforeEach(() => {
-  INSTANCES.forEach((_, index) => instance(index, "connected"));
-  rmSync(logFile(), { force: true });
-});
-
-const logFile = (): string => join(project.folder, "stand-in.log");
-const log = (): string => (existsSync(logFile()) ? readFileSync(logFile(), "utf8") : "");
-
-const secrets = (): NonNullable<RawCluster["secrets"]> => cluster.secrets!;
-
-/** Behavior of new sessions, by instance. */
-const behavior = new Map<string, { does: string; port: string }>();
-function instance(index: number, does: string, port = portOf(index)): void {
-  behavior.set(INSTANCES[index] ?? "", { does, port });
-  writeFileSync(join(project.folder, "stand-in.json"), JSON.stringify(Object.fromEntries(behavior)));
-}
-
-const portOf = (index: number): string => new URL(cluster.members[index]?.endpoint ?? "").port;
-
-function environment(): NonNullable<RunOptions["env"]> {
-  return {
-    PATH: [join(project.folder, "bin"), process.env["PATH"]].join(delimiter),
-    STAND_IN: join(project.folder, "stand-in.json"),
-    STAND_IN_LOG: logFile(),
-  };
-}
+import { useFirewall } from "./firewall";
+import {
+  behavior,
+  cluster,
+  environment,
+  instance,
+  isAlive,
+  left,
+  log,
+  portOf,
+  processes,
+  project,
+  TEST_MS,
+  useInstances,
+  WAIT,
+} from "./instances";
 
 /** Checks that do not compare addresses, which differ because the members run on this machine. */
 const CHECKS = ["--checks", "same-cluster,write-read"];
 const VERIFY = ["verify", "--via", "ssm", ...CHECKS];
 
-/** PIDs of the CLI and the plugin for all tunnels that were opened. */
-function processes(): { target: string; cli: number; plugin: number }[] {
-  return [...log().matchAll(/^opened (\S+) (\d+) (\d+)$/gm)].map(([, target = "", cli, plugin]) => ({
-    target,
-    cli: Number(cli),
-    plugin: Number(plugin),
-  }));
-}
-
-function isAlive(pid: number): boolean {
-  try {
-    // Zombies do not count.
-    return !/^\d+ \(.*\) Z /s.test(readFileSync(`/proc/${pid}/stat`, "utf8"));
-  } catch {
-    return false;
-  }
-}
-
-function left(): number[] {
-  return processes()
-    .flatMap(({ cli, plugin }) => [cli, plugin])
-    .filter(isAlive);
-}
+useInstances();
 
 describe("--via ssm", { timeout: TEST_MS }, () => {
   test("verify: opens a tunnel to each member, and closes it", async () => {
@@ -321,16 +254,17 @@ describe("without --via", { timeout: TEST_MS }, () => {
   });
   beforeEach(() => INSTANCES.forEach((_, index) => instance(index, "connected", socketOf(index))));
 
-  /** Runs a command in the namespace. */
-  const run = (words: readonly string[], env: RunOptions["env"] = {}): Promise<CliResult> =>
-    project.startProgram(namespace.command(words, project.folder), { env: { ...environment(), ...env } })
-      .result;
+  /** Starts a command in the namespace. */
+  const start = (words: readonly string[], env: RunOptions["env"] = {}) =>
+    project.startProgram(namespace.command(words, project.folder), { env: { ...environment(), ...env } });
+  const run = (...args: Parameters<typeof start>): Promise<CliResult> => start(...args).result;
   /** The command that Terraform runs. */
-  const verify = (aws: Partial<ClusterOutputs["aws"]>, timeout = "2s"): Promise<CliResult> =>
-    run([process.execPath, ...CLI, "verify", "--post-deploy", ...CHECKS], {
+  const startVerify = (aws: Partial<ClusterOutputs["aws"]>, timeout = "2s") =>
+    start([process.execPath, ...CLI, "verify", "--post-deploy", ...CHECKS], {
       CDKTF_ETCD_OUTPUTS: JSON.stringify(outputs(cluster, aws)),
       CDKTF_ETCD_TIMEOUT: timeout,
     });
+  const verify = (...args: Parameters<typeof startVerify>): Promise<CliResult> => startVerify(...args).result;
   const console = (index: number): string =>
     `\n  aws ec2 get-console-output --latest --output text --region eu-central-1 --instance-id ${INSTANCES[index]}\n`;
 
@@ -351,7 +285,8 @@ describe("without --via", { timeout: TEST_MS }, () => {
     expect(log().match(/^terminated /gm)).toHaveLength(processes().length);
   });
 
-  test("AwsAccess: reaches a member's new instance after reconnecting", async () => {
+  test("AwsAccess: reaches a member's new instance after reconnecting, behind a firewall", async () => {
+    await useFirewall(namespace, "rejects");
     const replacement = "i-0bbbbbbbbbbbbbbb0";
     behavior.set(replacement, { does: "connected", port: socketOf(1) });
     instance(1, "TargetNotConnected");
@@ -372,6 +307,50 @@ describe("without --via", { timeout: TEST_MS }, () => {
     expect(code, output).toBe(0);
     expect(output).toContain("cluster demo on AWS is healthy");
   });
+
+  test.each(["rejects", "stays silent", "resets", "closes"] as const)(
+    "status: uses tunnels behind a firewall that %s, with and without TLS",
+    async (does) => {
+      await useFirewall(namespace, does);
+      const status = (deployed: object) =>
+        run([process.execPath, ...CLI, "status"], { CDKTF_ETCD_OUTPUTS: JSON.stringify(deployed) });
+      const withTls = outputs(cluster, { sessionManager: true });
+      const members = withTls.members.map((member) => ({
+        ...member,
+        endpoint: `http://${member.address}:2379`,
+      }));
+
+      const [secure, plain] = await Promise.all([
+        status(withTls),
+        status({ ...withTls, members, tls: undefined }),
+      ]);
+      expect(secure.code, secure.output).toBe(0);
+      // Only the members can tell this.
+      expect(plain.output).toContain("the member requires TLS");
+    },
+  );
+
+  test("verify --post-deploy: advises the plugin behind a firewall", async () => {
+    await useFirewall(namespace, "rejects");
+    INSTANCES.forEach((_, index) => instance(index, "no-plugin"));
+    const { code, output } = await verify({ sessionManager: true }, "1s");
+    expect(code, output).toBe(1);
+    expect(output).toMatch(/install the plugin.*\n.*behind a firewall or VPN/);
+  });
+
+  test.each(["no-plugin", "AccessDeniedException", "TargetNotConnected"])(
+    "verify --post-deploy: waits for booting members on a direct route: %s",
+    async (does) => {
+      const firewall = await useFirewall(namespace, "rejects");
+      INSTANCES.forEach((_, index) => instance(index, does));
+      const check = startVerify({ sessionManager: true }, "60s");
+      await vi.waitFor(() => expect(check.output()).toContain("etcd-0: "), WAIT);
+
+      await firewall.forwardTo(INSTANCES.map((_, index) => socketOf(index)));
+      const { code, output } = await check.result;
+      expect(code, output).toBe(0);
+    },
+  );
 
   test("verify --post-deploy: fails if a member does not start, and names the command that shows the reason", async () => {
     instance(1, "TargetNotConnected");

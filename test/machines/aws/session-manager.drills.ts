@@ -1,8 +1,12 @@
 /** The route of the shipped definition: the commands reach the members only through Session Manager. */
-import { beforeAll, describe, expect, test } from "vitest";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { printed } from "../../acceptance/shared-steps";
+import { useFirewall } from "../../cli/ssm/firewall";
 import { expectRestored } from "../lab/backups";
 import { expectBooted, Lab } from "../lab/lab";
+import { useRealPrograms } from "../services/session-manager";
 import {
   etcdctl,
   expectNoLoss,
@@ -23,9 +27,42 @@ describe("only through Session Manager", IN_LAB, () => {
   beforeAll(async () => {
     lab = await Lab.create({ sessionManager: true });
     await useDeployPolicy(lab);
-    await succeeds(lab.deploy());
-    await expectBooted(lab);
   }, STEP_MS);
+
+  describe("with the real AWS CLI and plugin", () => {
+    let standIn: NodeJS.ProcessEnv;
+    beforeAll(async () => {
+      standIn = await useRealPrograms(lab.project, lab.host.disks);
+    }, STEP_MS);
+    afterAll(() => void Object.assign(lab.project.terraform.env, standIn));
+
+    test("cdktf deploy: checks the booting cluster behind a firewall that rejects connections", async () => {
+      await useFirewall(lab.project.namespace, "rejects");
+      const output = await succeeds(lab.deploy("npx cdktf deploy demo-aws"));
+      expect(output).toMatch(/opening 3 tunnels[^]*cluster demo on AWS is healthy/);
+      const state = await readFile(join(lab.project.folder, "terraform.demo-aws.tfstate"), "utf8");
+      expect(JSON.parse(state)).toMatchObject({ terraform_version: "1.15.5" });
+      await expectBooted(lab);
+    });
+
+    test("backup take: works behind a firewall that stays silent", async () => {
+      await useFirewall(lab.project.namespace, "stays silent");
+      expect(await succeeds(lab.project.run(["backup", "take"]))).toMatch(/^saved \d/m);
+    });
+
+    test("status: works with cli_auto_prompt", async () => {
+      await lab.project.write("aws-config", "[default]\ncli_auto_prompt = on\n");
+      await succeeds(
+        lab.project.run(["status"], { AWS_CONFIG_FILE: join(lab.project.folder, "aws-config") }),
+      );
+    });
+
+    test("status: shows the last output of a tunnel that times out", async () => {
+      const AWS_ENDPOINT_URL_SSM = `${lab.project.terraform.env["AWS_ENDPOINT_URL_SSM"]}/silent`;
+      const { output } = await lab.project.run(["status"], { AWS_ENDPOINT_URL_SSM });
+      expect(output).toContain("the tunnel timed out after 20 s: Starting session with SessionId");
+    });
+  });
 
   test("verify: finds no direct route, and opens tunnels", async () => {
     const output = await succeeds(lab.project.run(["verify", "--wait", "5m"]));

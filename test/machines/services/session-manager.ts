@@ -1,7 +1,10 @@
 /** Session Manager for the lab: the stand-in for `aws ssm start-session`, and an agent on each machine. */
+import { spawn } from "node:child_process";
 import { mkdir, symlink } from "node:fs/promises";
 import { delimiter, join } from "node:path";
+import { fromCondaForge } from "../../applications/support/programs";
 import type { AwsProject } from "../../aws/support/aws-project";
+import { firstLine, unref } from "../../aws/support/background-program";
 import { shell } from "../../aws/support/namespace-shell";
 import { writeMachineFile } from "../image/write-file";
 import type { MachineHost } from "../hypervisor/machine-host";
@@ -60,6 +63,35 @@ export async function useAwsStandIn(project: AwsProject, disks: string): Promise
   await symlink(join(__dirname, "../../cli/ssm/aws-stand-in.mjs"), join(bin, "aws"));
   const { env } = project.terraform;
   Object.assign(env, { PATH: [bin, env["PATH"]].join(delimiter), STAND_IN_MACHINES: disks });
+}
+
+/**
+ * Gives the project's commands the real AWS CLI and plugin, and the newest Terraform of conda-forge. Only the service
+ * is a stand-in, which ends with the project.
+ *
+ * @returns the variables that bring back the stand-in for the CLI, which is as slow as AWS
+ */
+export async function useRealPrograms(project: AwsProject, disks: string): Promise<NodeJS.ProcessEnv> {
+  const link = async (name: string, release: string, program: string): Promise<string> => {
+    // The package's folder has other programs, too, such as Python.
+    const bin = join(project.folder, "programs", name);
+    await mkdir(bin, { recursive: true });
+    await symlink(join(await fromCondaForge(name, release, program), program), join(bin, program));
+    return bin;
+  };
+  const terraform = await link("terraform", "1.15.5", "terraform");
+  const cli = await link("awscli", "2.36.47", "aws");
+  const plugin = await link("aws-session-manager-plugin", "1.2.398.0", "session-manager-plugin");
+
+  const [file, ...args] = project.namespace.command([process.execPath, "ssm-service.mjs", disks], __dirname);
+  const service = spawn(file, args, { stdio: ["ignore", "pipe", "inherit"] });
+  const { env } = project.terraform;
+  env["AWS_ENDPOINT_URL_SSM"] = await firstLine(service);
+  unref(service);
+
+  const PATH = [terraform, env["PATH"]].join(delimiter);
+  env["PATH"] = [cli, plugin, PATH].join(delimiter);
+  return { PATH };
 }
 
 export async function installAgent(root: string, instanceId: string): Promise<void> {

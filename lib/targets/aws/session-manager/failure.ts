@@ -26,9 +26,14 @@ export function cannotStart(code: string | undefined): SsmFailure {
   };
 }
 
-export function timedOut(deadlineMs: number): SsmFailure {
+export function timedOut(deadlineMs: number, output: string): SsmFailure {
+  return unexplained(`the tunnel timed out after ${deadlineMs / 1000} s`, output);
+}
+
+function unexplained(message: string, output: string): SsmFailure {
+  const last = lastLine(output);
   return {
-    message: `the tunnel timed out after ${deadlineMs / 1000} s`,
+    message: last === undefined ? message : `${message}: ${last}`,
     remedy: "to see the cause, run: aws ssm start-session --target INSTANCE_ID",
   };
 }
@@ -118,11 +123,7 @@ export function failureIn(output: string): SsmFailure {
         "instances and the document AWS-StartPortForwardingSession, ssm:ResumeSession and ssm:TerminateSession",
       isDenied: true,
     };
-  const last = lastLine(output);
-  return {
-    message: last === undefined ? "the tunnel was closed" : `the tunnel was closed: ${last}`,
-    remedy: "to see the cause, run: aws ssm start-session --target INSTANCE_ID",
-  };
+  return unexplained("the tunnel was closed", output);
 }
 
 export function asError({ message, remedy }: SsmFailure): ExternalError {

@@ -50,8 +50,8 @@ export class SsmTunnel {
     const session = ["--target", instanceId, "--document-name", "AWS-StartPortForwardingSession"];
     this.child = spawnBound(
       ["aws", "ssm", "start-session", "--region", region, ...session, "--parameters", ports],
-      // By default, the plugin listens on `localhost`, which can be ::1.
-      { ...process.env, SSM_PLUGIN_LOCAL_HOST: "127.0.0.1" },
+      // With `cli_auto_prompt = on` in the user's configuration, the CLI would wait for input.
+      { ...process.env, AWS_CLI_AUTO_PROMPT: "off" },
     );
     for (const stream of [this.child.stdout, this.child.stderr])
       stream?.setEncoding("utf8").on("data", (text: string) => this.read(text));
@@ -82,7 +82,7 @@ export class SsmTunnel {
    */
   async opened(): Promise<SsmFailure | undefined> {
     const timer = setTimeout(() => {
-      this.fail(timedOut(DEADLINE_MS));
+      this.fail(timedOut(DEADLINE_MS, this.output));
       void this.end();
     }, DEADLINE_MS);
     await this.settled;

@@ -23,26 +23,31 @@ export class SsmTunnels {
   private readonly closing = new AbortController();
   private readonly killAll = (): void => this.started.forEach((tunnel) => tunnel.kill());
 
-  private constructor(private readonly lines: ReadonlyMap<string, Line>) {
+  private constructor(
+    private readonly lines: ReadonlyMap<string, Line>,
+    private readonly isDirect: (signal: AbortSignal) => Promise<boolean>,
+  ) {
     process.once("exit", this.killAll);
   }
 
   /**
    * Opens all tunnels at the same time. If one fails, {@link tunnelFailure} returns the reason.
    *
+   * @param isDirect checks whether etcd answers without a tunnel
    * @throws {ExternalError} for problems that affect all members, e.g. missing credentials
    */
   static async open(
     members: readonly TunnelDestination[],
     region: string,
     signal: AbortSignal,
+    isDirect: (signal: AbortSignal) => Promise<boolean>,
   ): Promise<SsmTunnels> {
     const ports = await freePorts(members.length);
     const lines = members.map(({ endpoint, instanceId }, index): [string, Line] => [
       endpoint,
       { route: { region, instanceId, remotePort: addressOf(endpoint).port, localPort: ports[index] ?? 0 } },
     ]);
-    const tunnels = new SsmTunnels(new Map(lines));
+    const tunnels = new SsmTunnels(new Map(lines), isDirect);
     try {
       await tunnels.openAll(signal);
       return tunnels;
@@ -52,10 +57,10 @@ export class SsmTunnels {
     }
   }
 
-  /** Local address of an endpoint's tunnel. */
+  /** Local address of an endpoint's tunnel; undefined once the direct route has replaced it. */
   readonly connectTo = (endpoint: string): Address | undefined => {
     const line = this.lines.get(endpoint);
-    return line && { host: LOOPBACK, port: line.route.localPort };
+    return line?.tunnel && { host: LOOPBACK, port: line.route.localPort };
   };
 
   /** Why the tunnel to an endpoint cannot be used; undefined while it is open. */
@@ -99,8 +104,11 @@ export class SsmTunnels {
       await line.tunnel?.ended;
       await sleep(REOPEN_MS, undefined, { signal, ref: false }).catch(() => undefined);
       if (signal.aborted) return;
-      await this.open(line);
+      if ((await this.open(line)) === undefined || this.closing.signal.aborted) continue;
+      // Members that were still booting may answer directly by now, even if their agents never connect.
+      if (await this.isDirect(signal).catch(() => false)) break;
     }
+    delete line.tunnel;
   }
 }
 
