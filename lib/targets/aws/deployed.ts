@@ -1,4 +1,4 @@
-import { isOutOfReach } from "../../client";
+import { isOutOfReach, type ProblemKind } from "../../client";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { ExternalError } from "../../common/errors";
 import { counted } from "../../common/messages";
@@ -19,12 +19,14 @@ export const deployed: DeployedTarget = {
   backupFolder: undefined,
 };
 
-/** A firewall or a VPN causes these kinds of problems, too, if it rejects, ignores or closes connections. */
-const AMBIGUOUS = /^(?:refused|timed-out|disconnected|speaks-tls|speaks-plain-text|tls|unknown)$/;
+/** A firewall or a VPN causes these problems, too, if it rejects, ignores or closes connections. */
+const BLOCKED: ProblemKind[] = ["refused", "timed-out", "disconnected", "unknown"];
+/** So does one that answers by itself, e.g. to inspect TLS. */
+const INSPECTED: ProblemKind[] = ["tls", "speaks-tls", "speaks-plain-text", "server-certificate-unknown-ca"];
 
 /** Whether etcd itself has answered, even if with an error. */
 export const isFromEtcd = ({ problem }: EndpointStatus): boolean =>
-  problem === undefined || !(isOutOfReach(problem.kind) || AMBIGUOUS.test(problem.kind));
+  problem === undefined || !(isOutOfReach(problem.kind) || [...BLOCKED, ...INSPECTED].includes(problem.kind));
 
 /**
  * With Session Manager, opens a tunnel to each member, unless etcd itself answers directly. The caller must close them.
@@ -43,14 +45,8 @@ export async function route(
   if (!isForced && outputs.aws?.sessionManager !== true) return undefined;
   if (await isDirect(signal)) return undefined;
 
-  const region = outputs.aws?.region;
-  const members = outputs.members.flatMap(({ endpoint, aws }) =>
-    aws === undefined ? [] : [{ endpoint, instanceId: aws.instanceId }],
-  );
-  if (region === undefined || members.length < outputs.members.length)
-    throw new ExternalError("the Terraform outputs do not contain the instance of every member", {
-      remedy: "deploy the cluster again with this version",
-    });
+  const region = outputs.aws?.region ?? "";
+  const members = outputs.members.map(({ endpoint, aws }) => ({ endpoint, instanceId: "", ...aws }));
   const tunnels = await import("./session-manager/tunnels.js");
   printNotice(`opening ${counted(members.length, "tunnel")} through AWS Session Manager`);
   try {

@@ -62,13 +62,8 @@ export async function initStack(
 ): Promise<Stack & { warnings: readonly string[] }> {
   const { options, io, defer } = session;
   if (cluster.stack !== undefined) {
-    const terraform = await initOwnStack(cluster, session);
-    return {
-      terraform,
-      output: cluster.stack.output,
-      ownResources: cluster.stack.resources,
-      warnings: [],
-    };
+    const { output, resources: ownResources } = cluster.stack;
+    return { terraform: await initOwnStack(cluster, session), output, ownResources, warnings: [] };
   }
   const workspace = process.env["TF_WORKSPACE"] ?? "";
   if (!["", "default"].includes(workspace))

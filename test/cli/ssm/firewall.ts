@@ -21,10 +21,14 @@ nft "$1" table ip firewall
 
 const SERVER = `
 const [does, ...sockets] = process.argv.slice(1);
+const selfSigned = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout - -subj /CN=vpn";
+const pem = child_process.execSync(selfSigned, { stdio: "pipe" });
+const inspector = tls.createServer({ key: pem, cert: pem }, (socket) => socket.on("error", () => undefined));
 net.createServer((near) => {
   near.on("error", () => undefined);
   if (does === "resets") near.resetAndDestroy();
   if (does === "closes") near.resume().end();
+  if (does === "inspects TLS") inspector.emit("connection", near);
   if (does === "forwards") stream.pipeline(near, net.connect(sockets[near.localAddress.split(".")[2]]), near, () => undefined);
 }).listen(2379, "0.0.0.0", () => console.log("ready"));
 process.stdin.resume().on("end", () => process.exit());
@@ -38,7 +42,7 @@ interface Firewall {
 /** The firewall ends with the test. */
 export async function useFirewall(
   namespace: NetworkNamespace,
-  does: "rejects" | "stays silent" | "resets" | "closes",
+  does: "rejects" | "stays silent" | "resets" | "closes" | "inspects TLS",
 ): Promise<Firewall> {
   const listen = async (...words: readonly string[]): Promise<void> => {
     const [file, ...args] = namespace.command([process.execPath, "--eval", SERVER, ...words], "/");

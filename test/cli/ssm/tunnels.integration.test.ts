@@ -308,7 +308,7 @@ describe("without --via", { timeout: TEST_MS }, () => {
     expect(output).toContain("cluster demo on AWS is healthy");
   });
 
-  test.each(["rejects", "stays silent", "resets", "closes"] as const)(
+  test.each(["rejects", "stays silent", "resets", "closes", "inspects TLS"] as const)(
     "status: uses tunnels behind a firewall that %s, with and without TLS",
     async (does) => {
       await useFirewall(namespace, does);
