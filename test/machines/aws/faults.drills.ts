@@ -84,7 +84,7 @@ describe("faults on AWS", IN_LAB, () => {
       expect(await etcdctl(lab, "get a --consistency=s")).toContain("modified");
     }, WAIT);
     expect(await hourlyBackup(lab)).not.toContain("etcd-0");
-    expect((await lab.project.run(["verify"])).output).toMatch(/Run\s+`cdktf-etcd\s+up\s/);
+    expect((await lab.project.run(["verify"])).output).toMatch(/Run\s+`cdktf-etcd\s+up`/);
     await succeeds(lab.change("up"));
     expect(await etcdctl(lab, "get a --consistency=s"), "lost write").toContain("original");
     await shell(lab, "etcd-0", `ls ${MACHINE.dataDir}.removed-*/member/snap/db`);
