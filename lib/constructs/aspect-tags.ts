@@ -15,9 +15,11 @@ export function tagsOf(resource: EbsVolume | Instance): Record<string, string> {
   return valueAt(resource.toTerraform(), path) as Record<string, string>;
 }
 
-/** Removes the tags that an aspect adds. */
-export function keepUntagged(element: TerraformElement): void {
-  Aspects.of(element).add({ visit: () => element.addOverride("tags", undefined) });
+/** Removes the tags that an aspect adds. An override of ours would add lines to the stack's metadata. */
+export function keepUntagged(element: TerraformElement & { resetTags?: () => void }): void {
+  const overrides = valueAt(element, ["rawOverrides"]) as { tags?: unknown };
+  Aspects.of(element).add({ visit: () => element.resetTags?.() });
+  Aspects.of(element).add({ visit: () => delete overrides.tags });
 }
 
 /**

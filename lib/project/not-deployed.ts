@@ -48,9 +48,8 @@ export async function readRemains(cluster: Cluster, state: StateLocation): Promi
 /** @param advice more lines for the remedy */
 export function notDeployedError(cluster: Cluster, { stateName, resources }: Remains, ...advice: string[]) {
   if (resources.some(({ instances }) => instances.length > 0)) {
-    const remedy = `AWS bills its resources. To finish the deploy, fix its error, and run ${quotedCommand("up")}`;
     return new ExternalError(`the first deploy (or the destroy) of ${labelOf(cluster)} has not finished`, {
-      remedy: `${remedy}\nto destroy the cluster, follow docs/aws.md#destroy-the-cluster of cdktf-etcd`,
+      remedy: `AWS bills its resources. To finish the deploy, fix its error, and run ${quotedCommand("up")}\nto destroy the cluster, follow docs/aws.md#destroy-the-cluster of cdktf-etcd`,
     });
   }
 

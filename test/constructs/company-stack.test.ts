@@ -1,7 +1,16 @@
 /** An EtcdCluster among the aspects, stacks and tests of a larger app. */
 import { DataAwsVpc } from "@cdktf/provider-aws/lib/data-aws-vpc";
 import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
-import { App, Aspects, Fn, TerraformStack, TerraformVariable, Testing, Token } from "cdktf";
+import {
+  App,
+  Aspects,
+  Fn,
+  TerraformStack,
+  TerraformVariable,
+  Testing,
+  Token,
+  type TerraformElement,
+} from "cdktf";
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
@@ -27,6 +36,10 @@ describe("tagging aspect", () => {
       const stack = userStack();
       const cluster = new EtcdCluster(stack, "etcd", SHOP);
       cluster.grantClient("checkout", "checkout-role");
+      (cluster.node.findChild("deployed").node.findChild("instance") as TerraformElement).addOverride(
+        "tags.a",
+        "b",
+      );
       new DataAwsVpc(cluster, "of_the_user");
       Aspects.of({ stack, cluster }[scope]).add(taggingAspect({ team: "platform" }));
 

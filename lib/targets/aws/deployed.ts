@@ -45,12 +45,11 @@ export async function route(
   if (!isForced && outputs.aws?.sessionManager !== true) return undefined;
   if (await isDirect(signal)) return undefined;
 
-  const region = outputs.aws?.region ?? "";
   const members = outputs.members.map(({ endpoint, aws }) => ({ endpoint, instanceId: "", ...aws }));
   const tunnels = await import("./session-manager/tunnels.js");
   printNotice(`opening ${counted(members.length, "tunnel")} through AWS Session Manager`);
   try {
-    return await tunnels.SsmTunnels.open(members, region, signal, isDirect);
+    return await tunnels.SsmTunnels.open(members, outputs.aws?.region ?? "", signal, isDirect);
   } catch (error) {
     if (!isOptional || !(error instanceof ExternalError)) throw error;
     printWarning(error);
