@@ -5,11 +5,11 @@ import {
   App,
   Aspects,
   Fn,
+  TerraformDataSource,
   TerraformStack,
   TerraformVariable,
   Testing,
   Token,
-  type TerraformElement,
 } from "cdktf";
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
@@ -36,10 +36,9 @@ describe("tagging aspect", () => {
       const stack = userStack();
       const cluster = new EtcdCluster(stack, "etcd", SHOP);
       cluster.grantClient("checkout", "checkout-role");
-      (cluster.node.findChild("deployed").node.findChild("instance") as TerraformElement).addOverride(
-        "tags.a",
-        "b",
-      );
+      for (const node of cluster.node.findAll()) {
+        if (node instanceof TerraformDataSource) node.addOverride("tags.owner", "ops");
+      }
       new DataAwsVpc(cluster, "of_the_user");
       Aspects.of({ stack, cluster }[scope]).add(taggingAspect({ team: "platform" }));
 
