@@ -37,7 +37,7 @@ describe("tagging aspect", () => {
       const cluster = new EtcdCluster(stack, "etcd", SHOP);
       cluster.grantClient("checkout", "checkout-role");
       for (const node of cluster.node.findAll()) {
-        if (node instanceof TerraformDataSource) node.addOverride("tags.owner", "ops");
+        if (node instanceof TerraformDataSource && "tags" in node) node.addOverride("tags.owner", "ops");
       }
       new DataAwsVpc(cluster, "of_the_user");
       Aspects.of({ stack, cluster }[scope]).add(taggingAspect({ team: "platform" }));
