@@ -43,6 +43,17 @@ describe("provider", () => {
     }
   });
 
+  test("gives a client's policy a name for each region, because IAM is global", () => {
+    const names = [REGION, WEST].flatMap((region) => {
+      const stack = userStack();
+      const cluster = new EtcdCluster(stack, "etcd", { name: "locks", provider: west(stack, region) });
+      cluster.grantClient("checkout", "checkout-role");
+      const policies = Synthesized.of(stack).all("aws_iam_role_policy");
+      return policies.filter(({ role }) => role === "checkout-role").map(({ name }) => name);
+    });
+    expect(new Set(names).size).toBe(2);
+  });
+
   test.each<[string, (stack: TerraformStack) => Partial<EtcdClusterProps>, RegExp]>([
     [
       "no provider, and a default provider for another region",
