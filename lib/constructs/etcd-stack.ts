@@ -1,5 +1,5 @@
 import { Lazy, LocalBackend, S3Backend, TerraformOutput, TerraformStack, type TerraformElement } from "cdktf";
-import type { Construct } from "constructs";
+import { Construct } from "constructs";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { initialCluster, stackId, stateFileName, type Cluster } from "../cluster/cluster";
@@ -95,13 +95,16 @@ export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterO
     sensitive: true,
   });
   new TerraformOutput(scope, "etcd_endpoints", { value: members.map(({ endpoint }) => endpoint).join(",") });
-  // A plan hides the user data, so this is its only place with ETCD_INITIAL_CLUSTER.
-  new TerraformOutput(scope, "etcd_initial_cluster", { value: initialCluster(cluster.members) });
   if (aws !== undefined) new TerraformOutput(scope, "etcd_bucket", { value: aws.bucket });
+
+  // A plan hides the user data, so only this output shows the peer list. It is an override, because `cdktf deploy`
+  // prints each TerraformOutput a second time, which would push the verdict off the screen.
+  const parent = TerraformStack.of(scope);
+  const peerList = parent.getLogicalId(new Construct(scope, "etcd_initial_cluster").node);
+  parent.addOverride(`output.${peerList}.value`, initialCluster(cluster.members));
+
   const command = (words: string): string => {
-    const all = TerraformStack.of(scope)
-      .node.findAll()
-      .filter(({ node }) => node.id === CLUSTER_OUTPUT);
+    const all = parent.node.findAll().filter(({ node }) => node.id === CLUSTER_OUTPUT);
     const folder = stackOption(scope);
     const stack = folder && all.length > 1 ? `${name}=${folder}` : folder;
     return commandFor(words, { ...IN_ANY_SHELL, stack });

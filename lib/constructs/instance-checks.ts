@@ -26,13 +26,12 @@ export class InstanceChecks extends TerraformElement {
     // The attributes of a new instance are unknown during the plan, which Terraform would report as a warning.
     const isNew = (name: string): string => `${deployed.instanceIdOf({ name })} == "none"`;
     // Terraform does not wrap lines that start with a space, so the commands can be copied.
-    const roll = `\n  ${rollCommand(this)}`;
     const running = [...members].map(([name, { instance }]) => {
       const own = `aws_instance.${instance.friendlyUniqueId}`;
       const start = `aws ec2 start-instances --region ${aws.region} --instance-ids \${${own}.id}`;
       return {
         condition: `\${${isNew(name)} ? true : contains(["pending", "running"], ${own}.instance_state)}`,
-        error_message: `Member ${name} ${NOT_RUNNING}. To start its instance, run:\n\n  ${start}\n\nIf it does not start, replace it:\n${roll}`,
+        error_message: `Member ${name} ${NOT_RUNNING}. To start its instance, run:\n\n  ${start}\n\nIf it does not start, replace it:\n\n  ${rollCommand(this)}`,
       };
     });
     // A warning for each member would push the verdict of a deploy off the screen.
@@ -46,7 +45,7 @@ export class InstanceChecks extends TerraformElement {
     const outdated = named(this, "outdated", `[for text, names in ${grouped} : ${line}]`);
     const upToDate = {
       condition: `\${length(${outdated}) == 0}`,
-      error_message: `\${join("\\n", ${outdated})}\nTo replace these instances one at a time, run after this deploy:${roll}`,
+      error_message: `\${join("\\n", ${outdated})}\n  To replace them one at a time, run after this deploy: ${rollCommand(this)}`,
     };
     this.assertions = [upToDate, ...running];
   }

@@ -12,8 +12,7 @@ export interface Shell {
 /** The tests have no user who confirms a plan, and no access to Terraform's registry. */
 export const UNATTENDED = "--auto-approve --skip-provider-lock";
 
-/** With Terraform's warnings and all outputs, the verdict of a deploy is 53 lines from the end. */
-const SCREEN_LINES = 55;
+const SCREEN_LINES = 50;
 
 export const lastScreen = (output: string): string =>
   output.trimEnd().split("\n").slice(-SCREEN_LINES).join("\n");
