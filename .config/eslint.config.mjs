@@ -129,7 +129,7 @@ export default tseslint.config(
       },
     },
     rules: {
-      // test/bin/imports.test.ts rejects cycles.
+      // test/package/imports.test.ts rejects cycles.
       "import-x/no-restricted-paths": [
         "error",
         {

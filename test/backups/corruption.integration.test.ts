@@ -3,7 +3,7 @@ import { readFileSync, renameSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { raiseCorruptAlarm, replaceInDatabase } from "../support/corruption";
-import { BackupProject, LONG_TIMEOUT, TEST_MS } from "./backup-project";
+import { BackupProject, LONG_TIMEOUT, TEST_MS } from "../support/backup-project";
 
 const [GOOD, BAD] = ["original-data", "modified-data"];
 

@@ -7,8 +7,8 @@ import { unpack } from "../../lib/backups/snapshot-file";
 import { ClusterClient } from "../../lib/client";
 import * as programs from "../../lib/common/run-program";
 import { renderTemplate } from "../../lib/rendering/template";
-import { BackupProject, TEST_MS } from "./backup-project";
-import { fill } from "./fill";
+import { BackupProject, TEST_MS } from "../support/backup-project";
+import { fill } from "../support/fill";
 
 const { runProgram } = programs;
 

@@ -2,8 +2,8 @@
 import { readFileSync, rmSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { LONG_TIMEOUT, TEST_MS, WAIT } from "./backup-project";
-import { BAD, hashedCluster } from "./hashed-cluster";
+import { LONG_TIMEOUT, TEST_MS, WAIT } from "../support/backup-project";
+import { BAD, hashedCluster } from "./support/hashed-cluster";
 
 const OPTIONS = { timeout: TEST_MS };
 

@@ -1,8 +1,8 @@
 /** Hashes block writes. hashes.drills.ts has the slower commands, and the repairs. */
 import { rmSync } from "node:fs";
 import { expect, test } from "vitest";
-import { LONG_TIMEOUT, TEST_MS } from "./backup-project";
-import { hashedCluster } from "./hashed-cluster";
+import { LONG_TIMEOUT, TEST_MS } from "../support/backup-project";
+import { hashedCluster } from "./support/hashed-cluster";
 
 test(
   "large databases: are hashed only on request, and before members change",

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient, pause, settle } from "../../lib/client";
 import { ServiceRegistry } from "../../lib/discovery";
-import { BackupProject, LONG_TIMEOUT, TEST_MS, WAIT } from "./backup-project";
+import { BackupProject, LONG_TIMEOUT, TEST_MS, WAIT } from "../support/backup-project";
 
 /** Writes until the members stop. @returns the acknowledged keys */
 async function writeUntilStopped(project: BackupProject): Promise<string[]> {

@@ -8,8 +8,8 @@ import { saveSnapshotOf } from "../../lib/backups/save-snapshot";
 import { ClusterClient } from "../../lib/client";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { TEST_MS, WAIT } from "./backup-project";
-import { fill } from "./fill";
+import { TEST_MS, WAIT } from "../support/backup-project";
+import { fill } from "../support/fill";
 
 /** The real limits would make each test take minutes. */
 const LIMITS = { idleTimeoutMs: 3000, reportEveryMs: 500 };

@@ -4,7 +4,7 @@ import { restoredRevision } from "../../lib/backups/restore";
 import { parseTime, selectBackup } from "../../lib/backups/select";
 import { LocalBackupStore } from "../../lib/targets/local/backups";
 import { checkLatestBackup } from "../../lib/verification/checks/backups";
-import { inEmptyFolder } from "../cli/in-process";
+import { inEmptyFolder } from "../support/in-process";
 
 const NOW = new Date("2026-12-25T12:00Z");
 const HOUR_MS = 3_600_000;

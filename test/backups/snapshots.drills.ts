@@ -6,7 +6,7 @@ import { ClusterClient } from "../../lib/client";
 import { etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
 import { patientEtcdctl } from "../support/patient-etcdctl";
 import { RawCluster } from "../support/raw-cluster";
-import { BackupProject, LONG_TIMEOUT, TEST_MS, WAIT } from "./backup-project";
+import { BackupProject, LONG_TIMEOUT, TEST_MS, WAIT } from "../support/backup-project";
 
 test(
   "restore: accepts snapshots of etcd 3.4 to 3.7 and copied databases, or names the reason",

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { ClusterClient } from "../../lib/client";
 import { etcdBinaries, type TestEtcd } from "../support/etcd";
-import { BackupProject, LONG_TIMEOUT, TEST_MS } from "./backup-project";
-import { fill } from "./fill";
+import { BackupProject, LONG_TIMEOUT, TEST_MS } from "../support/backup-project";
+import { fill } from "../support/fill";
 
 /** Without a terminal, nobody confirms, so this is what the user reads before the question. */
 async function beforeQuestion(project: BackupProject, options: string): Promise<string> {

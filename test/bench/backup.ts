@@ -11,9 +11,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClusterClient } from "../../lib/client";
 import { BACKUP_MEMORY_MIB } from "../../lib/rendering/backup-files";
-import { fill } from "../backups/fill";
-import { backupMachine } from "../rendering/support/backup-machine";
-import { isRoot, sh } from "../rendering/support/private-machine";
+import { fill } from "../support/fill";
+import { backupMachine } from "../support/backup-machine";
+import { isRoot, sh } from "../support/private-machine";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 

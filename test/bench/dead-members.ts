@@ -1,6 +1,6 @@
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { blackHole } from "../verification/support/listeners";
+import { blackHole } from "../support/network/listeners";
 import { medianTimes, row } from "./measure";
 import { connectionTo, cdktfEtcd, etcdctl } from "./same-facts";
 

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
-import { labProblem } from "../machines/image/requirements";
-import { SshLab } from "../machines/ssh/ssh-lab";
+import { labProblem } from "../support/lab/image/requirements";
+import { SshLab } from "../support/lab/ssh/ssh-lab";
 import type { RunningCli } from "../support/captured-program";
 import { CliProject } from "../support/cli";
 import { median, row } from "./measure";

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
-import { labProblem } from "../machines/image/requirements";
-import { CLUSTER_NAME, SshLab, THREE } from "../machines/ssh/ssh-lab";
+import { labProblem } from "../support/lab/image/requirements";
+import { CLUSTER_NAME, SshLab, THREE } from "../support/lab/ssh/ssh-lab";
 import type { CliResult } from "../support/captured-program";
 import { median, row } from "./measure";
 

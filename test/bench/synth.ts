@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import { buildApp } from "../../lib/targets/synthesize";
 import { parseCluster } from "../../lib/cluster/define";
 import { ensurePki } from "../../lib/pki/issue";
-import { TYPICAL } from "../targets/definitions";
+import { TYPICAL } from "../support/definitions";
 import { medianTimes, row } from "./measure";
 
 const LOADER = resolve("bin/run.js");

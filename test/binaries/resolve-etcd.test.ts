@@ -6,8 +6,8 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vi
 import { hostArchitecture, type FoundEtcd } from "../../lib/binaries/etcd-source";
 import { resolveEtcd, resolveProgram, type ResolveEtcdOptions } from "../../lib/binaries/resolve-etcd";
 import { ExternalError } from "../../lib/common/errors";
-import { fakeEtcd } from "../targets/fake-etcd";
-import { releaseServer, sendTarball, type ReleaseServer } from "./release-server";
+import { fakeEtcd } from "../support/fake-etcd";
+import { releaseServer, sendTarball, type ReleaseServer } from "../support/release-server";
 
 const ARCHITECTURE = hostArchitecture()!;
 const RELEASE = "3.6.17";

@@ -4,8 +4,8 @@ import { delimiter, dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient } from "../../lib/client";
 import { LocalMachines } from "../../lib/targets/local/machines";
-import { BackupProject, LONG_TIMEOUT, TEST_MS } from "../backups/backup-project";
-import { cli, inEmptyFolder } from "../cli/in-process";
+import { BackupProject, LONG_TIMEOUT, TEST_MS } from "../support/backup-project";
+import { cli, inEmptyFolder } from "../support/in-process";
 
 test("time limits: grow with the database, unless --timeout is given", { timeout: TEST_MS }, async () => {
   const backups = await BackupProject.create({ members: 1 });

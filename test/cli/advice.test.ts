@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { beforeEach, expect, test, vi } from "vitest";
 import { restore } from "../../lib/operations";
-import { cli, inEmptyFolder } from "./in-process";
+import { cli, inEmptyFolder } from "../support/in-process";
 
 beforeEach(() => {
   inEmptyFolder();

@@ -1,4 +1,4 @@
-/** Authentication and the configuration of applications. `test/applications` runs the applications themselves. */
+/** Authentication and the configuration of applications. `test/e2e/applications` runs the applications themselves. */
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";

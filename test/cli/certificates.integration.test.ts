@@ -10,7 +10,7 @@ import { TestAuthority, type CertificateFiles, type IssueOptions } from "../supp
 import { CLI } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { cli, inEmptyFolder, type InProcessResult } from "./in-process";
+import { cli, inEmptyFolder, type InProcessResult } from "../support/in-process";
 
 let folder: string;
 let root: TestAuthority;

@@ -5,7 +5,7 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import type { ClusterOutputs } from "../../lib/cluster/outputs";
 import { TestAuthority } from "../support/certificates";
-import { cli, inEmptyFolder, writeState } from "./in-process";
+import { cli, inEmptyFolder, writeState } from "../support/in-process";
 
 const FORMATS = ["shell", "json"] as const;
 /** Names with characters that the output formats have to escape. */

@@ -3,7 +3,7 @@ import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { STACK } from "../support/cli";
-import { cli, inEmptyFolder, namesHere } from "./in-process";
+import { cli, inEmptyFolder, namesHere } from "../support/in-process";
 
 beforeEach(() => void inEmptyFolder());
 

@@ -6,7 +6,7 @@ import type { Target } from "../../lib/cluster/cluster";
 import type { ClusterOutputs } from "../../lib/cluster/outputs";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { cli, inEmptyFolder, writeState, type InProcessResult } from "./in-process";
+import { cli, inEmptyFolder, writeState, type InProcessResult } from "../support/in-process";
 
 const CA = "pki/demo.local/client-ca.crt";
 const OPERATOR = {

@@ -7,7 +7,7 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import { CLI, CliProject, type CliResult, type RunOptions } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { cli, inEmptyFolder } from "./in-process";
+import { cli, inEmptyFolder } from "../support/in-process";
 
 const ROOT = ["--user", "root:secret"];
 

@@ -8,7 +8,7 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import { TARBALL_VARIABLE } from "../../lib/cluster/bucket";
 import { proxyFor } from "../../lib/downloads/proxy";
 import { freePortRange } from "../support/free-ports";
-import { cli, inEmptyFolder, namesHere } from "./in-process";
+import { cli, inEmptyFolder, namesHere } from "../support/in-process";
 
 const CONTENT = Buffer.alloc(10_000, "etcd");
 const SHA256 = createHash("sha256").update(CONTENT).digest("hex");

@@ -6,7 +6,7 @@ import { placeFile } from "../../lib/downloads/cache";
 import { LocalBackupStore } from "../../lib/targets/local/backups";
 import { withClusterLock } from "../../lib/targets/local/cluster-lock";
 import { skipWithout } from "../support/skip";
-import { inEmptyFolder } from "./in-process";
+import { inEmptyFolder } from "../support/in-process";
 
 test(".cdktf-etcd: ignores itself in Git, whichever step writes to it first", async (context) => {
   skipWithout(context, "git");

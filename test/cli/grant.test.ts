@@ -9,7 +9,7 @@ import { STACK } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { stopAfterFailure } from "../support/stop-after-failure";
-import { cli, inEmptyFolder, type InProcessResult } from "./in-process";
+import { cli, inEmptyFolder, type InProcessResult } from "../support/in-process";
 
 const APP = "/micro/user-srv/";
 /** The machine that runs the tests may be busy. */

@@ -9,8 +9,8 @@ import { formats } from "../../lib/verification/printers";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { skipWithout } from "../support/skip";
-import { failingServer, type Listener } from "../verification/support/listeners";
-import { cli, inEmptyFolder, writeState, type InProcessResult } from "./in-process";
+import { failingServer, type Listener } from "../support/network/listeners";
+import { cli, inEmptyFolder, writeState, type InProcessResult } from "../support/in-process";
 
 const HOSTILE = [
   "a\u001b[31mb\u001b]0;title\u0007c\u009b2Jd\u202ee\u2066f",

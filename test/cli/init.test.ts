@@ -1,4 +1,4 @@
-/** test/bin/init.integration.test.ts runs the commands that `init` prints. */
+/** test/package/init.integration.test.ts runs the commands that `init` prints. */
 import { execFileSync } from "node:child_process";
 import { appendFileSync, mkdirSync, readFileSync, rmdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { beforeEach, expect, test, vi } from "vitest";
@@ -6,7 +6,7 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import { TARGETS } from "../../lib/cluster/cluster";
 import { loadCluster } from "../../lib/project/definition-file";
 import { skipWithout } from "../support/skip";
-import { cli, inEmptyFolder, namesHere } from "./in-process";
+import { cli, inEmptyFolder, namesHere } from "../support/in-process";
 
 const read = (file: string): string => readFileSync(file, "utf8");
 

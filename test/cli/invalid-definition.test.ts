@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { beforeEach, expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
-import { cli, inEmptyFolder, writeState } from "./in-process";
+import { cli, inEmptyFolder, writeState } from "../support/in-process";
 
 const endpoint = "http://127.0.0.1:1";
 

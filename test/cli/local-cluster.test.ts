@@ -4,8 +4,8 @@ import { delimiter, dirname } from "node:path";
 import { expect, test, vi } from "vitest";
 import { findLeader } from "../../lib/changes/stop-all";
 import { withClusterLock } from "../../lib/targets/local/cluster-lock";
-import { BackupProject, LONG_TIMEOUT, TEST_MS, WAIT } from "../backups/backup-project";
-import { cli, inEmptyFolder } from "./in-process";
+import { BackupProject, LONG_TIMEOUT, TEST_MS, WAIT } from "../support/backup-project";
+import { cli, inEmptyFolder } from "../support/in-process";
 
 async function run(line: string, expectedCode = 0): Promise<string> {
   const { code, stdout, stderr } = await cli(...line.split(" "));

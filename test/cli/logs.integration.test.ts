@@ -5,7 +5,7 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import { stateDirOf } from "../../lib/project/folders";
 import { memberFolder } from "../../lib/targets/local/process/member-folder";
 import { CliProject, STACK } from "../support/cli";
-import { cli, inEmptyFolder, runInProcess, writeState } from "./in-process";
+import { cli, inEmptyFolder, runInProcess, writeState } from "../support/in-process";
 
 const entry = (second: number, msg: string, fields: object = {}): string =>
   JSON.stringify({

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
-import { cli, inEmptyFolder } from "./in-process";
+import { cli, inEmptyFolder } from "../support/in-process";
 
 function define(etcd: string): void {
   writeFileSync("cluster.yaml", `name: demo\ntarget: aws\naws: { region: eu-central-1 }\netcd:\n${etcd}`);

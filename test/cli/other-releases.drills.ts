@@ -2,10 +2,10 @@
 import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, inject, onTestFinished, test } from "vitest";
-import { backupMachine } from "../rendering/support/backup-machine";
+import { backupMachine } from "../support/backup-machine";
 import { etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { cli, type InProcessResult } from "./in-process";
+import { cli, type InProcessResult } from "../support/in-process";
 
 test.each<[string, () => Promise<TestEtcd | undefined>]>([
   ["3.4", olderEtcd],

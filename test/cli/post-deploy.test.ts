@@ -7,8 +7,8 @@ import { OPERATOR, pkiLayout } from "../../lib/cluster/pki-layout";
 import { CliProject } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { blackHole } from "../verification/support/listeners";
-import { cli, inEmptyFolder, writeState } from "./in-process";
+import { blackHole } from "../support/network/listeners";
+import { cli, inEmptyFolder, writeState } from "../support/in-process";
 
 const REGION = "eu-west-1";
 const AWS = { region: REGION, vpcId: "", subnetIds: [], routeTableIds: [], securityGroupId: "", bucket: "b" };

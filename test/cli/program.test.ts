@@ -5,7 +5,7 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import { program } from "../../lib/cli/program";
 import { allChecks } from "../../lib/verification/checks";
 import { STACK } from "../support/cli";
-import { cli, inEmptyFolder } from "./in-process";
+import { cli, inEmptyFolder } from "../support/in-process";
 
 const GROUPS = {
   Deploy: ["init", "up", "down", "render"],

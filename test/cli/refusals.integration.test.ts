@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
-import { cli, inEmptyFolder, namesHere, writeState } from "./in-process";
+import { cli, inEmptyFolder, namesHere, writeState } from "../support/in-process";
 
 test("up: does not create a new CA for a cluster that is deployed on AWS", async () => {
   inEmptyFolder();

@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { defaultEtcd } from "../support/etcd";
-import { cli, inEmptyFolder, namesHere, writeState } from "./in-process";
+import { cli, inEmptyFolder, namesHere, writeState } from "../support/in-process";
 
 beforeEach(() => {
   inEmptyFolder();

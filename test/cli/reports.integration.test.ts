@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { CliProject } from "../support/cli";
-import { cli, inEmptyFolder, writeState } from "./in-process";
+import { cli, inEmptyFolder, writeState } from "../support/in-process";
 
 const DAY_SECONDS = 86_400;
 const REPORT = ["--report", "prometheus=etcd.prom"];

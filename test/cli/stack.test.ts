@@ -10,7 +10,7 @@ import { quotedCommand, withSelection } from "../../lib/common/advice";
 import { down, up } from "../../lib/operations";
 import { OUTPUTS_VARIABLE } from "../../lib/terraform/deploy-variables";
 import { failureAdvice } from "../../lib/terraform/failure-advice";
-import { cli, inEmptyFolder } from "./in-process";
+import { cli, inEmptyFolder } from "../support/in-process";
 
 const FOLDER = "cdktf.out/stacks/platform";
 const STACK = ["--stack", FOLDER];

@@ -7,7 +7,7 @@ import { tarballKey } from "../../lib/cluster/bucket";
 import { defineCluster } from "../../lib/cluster/define";
 import { quoteForShell } from "../../lib/common/messages";
 import { programEntry } from "../../lib/common/program-entry";
-import { cli, inEmptyFolder } from "./in-process";
+import { cli, inEmptyFolder } from "../support/in-process";
 
 interface FakeOutput {
   readonly init?: string;

@@ -5,7 +5,7 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import type { Target } from "../../lib/cluster/cluster";
 import type { ClusterOutputs } from "../../lib/cluster/outputs";
-import { cli, inEmptyFolder, writeState, type InProcessResult } from "./in-process";
+import { cli, inEmptyFolder, writeState, type InProcessResult } from "../support/in-process";
 
 const STATE = "terraform.demo-aws.tfstate";
 const [onLocal, onAws] = ["http://127.0.0.1:1", "http://127.0.0.1:2"];

@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
 import { defineCluster, parseCluster } from "../../lib/cluster/define";
 import type { JsonSchema } from "../../lib/cluster/schema-mistakes";
-import { definitionJsonSchema, describedYaml } from "./definition-docs";
+import { definitionJsonSchema, describedYaml } from "../support/definition-docs";
 
 const read = (file: string) => readFileSync(resolve(file), "utf8");
 const schema = definitionJsonSchema();

@@ -4,7 +4,7 @@ import { TARGETS } from "../../lib/cluster/cluster";
 import { defineCluster, parseCluster } from "../../lib/cluster/define";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
 import { DefinitionError } from "../../lib/common/errors";
-import { ALL_KEYS } from "../targets/definitions";
+import { ALL_KEYS } from "../support/definitions";
 
 const MUTATIONS = 50;
 

@@ -3,9 +3,9 @@ import { SnsTopic } from "@cdktf/provider-aws/lib/sns-topic";
 import { App, TerraformStack } from "cdktf";
 import { expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
-import { REGION } from "../targets/definitions";
-import { Synthesized } from "./synthesized";
-import { useProject } from "./use-project";
+import { REGION } from "../support/definitions";
+import { Synthesized } from "../support/synthesized";
+import { useProject } from "../support/use-project";
 
 useProject();
 

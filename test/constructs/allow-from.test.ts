@@ -7,9 +7,9 @@ import { Vpc } from "@cdktf/provider-aws/lib/vpc";
 import { App, TerraformStack, TerraformVariable } from "cdktf";
 import { describe, expect, test } from "vitest";
 import { EtcdCluster, type ClientPeer, type ClusterOutputs, type EtcdClusterProps } from "../../lib";
-import { EXISTING_VPC, REGION } from "../targets/definitions";
-import { Synthesized } from "./synthesized";
-import { useProject } from "./use-project";
+import { EXISTING_VPC, REGION } from "../support/definitions";
+import { Synthesized } from "../support/synthesized";
+import { useProject } from "../support/use-project";
 
 useProject();
 

@@ -4,8 +4,8 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { stringify } from "yaml";
 import { programs } from "../../lib/rendering/programs";
 import { writeBuild } from "../support/built-package";
-import { TYPICAL } from "../targets/definitions";
-import { Project } from "./run";
+import { TYPICAL } from "../support/definitions";
+import { Project } from "./support/run";
 
 const DEFINITION = "name: demo\ntarget: aws\naws: { region: eu-central-1 }\n";
 const LOCAL = DEFINITION.replace("target: aws", "target: local");

@@ -4,10 +4,10 @@ import { join, resolve } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
 import { renderUserData } from "../../lib/rendering/user-data";
-import { ALL_KEYS, aws, defaultCluster, REGION, VARIANTS } from "../targets/definitions";
-import { differences } from "./differences";
-import { synthesize, type Synthesized } from "./synthesized";
-import { useProject } from "./use-project";
+import { ALL_KEYS, aws, defaultCluster, REGION, VARIANTS } from "../support/definitions";
+import { differences } from "./support/differences";
+import { synthesize, type Synthesized } from "../support/synthesized";
+import { useProject } from "../support/use-project";
 
 useProject();
 

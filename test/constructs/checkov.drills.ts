@@ -6,9 +6,9 @@ import { expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
 import { runProgram } from "../../lib/common/run-program";
 import { buildApp } from "../../lib/targets/synthesize";
-import { pythonWith } from "../aws/support/python";
-import { aws, REGION, VARIANTS } from "../targets/definitions";
-import { useProject } from "./use-project";
+import { pythonWith } from "../support/aws/python";
+import { aws, REGION, VARIANTS } from "../support/definitions";
+import { useProject } from "../support/use-project";
 
 const RELEASE = "3.4.5";
 

@@ -6,8 +6,8 @@ import { parse } from "yaml";
 import { DefinitionError, EtcdCluster, parseCluster, type CloudInitDefinition } from "../../lib";
 import { MACHINE } from "../../lib/rendering/machine-layout";
 import { renderMemberFiles, renderUserData } from "../../lib/rendering/user-data";
-import { aws, REGION } from "../targets/definitions";
-import { Synthesized } from "./synthesized";
+import { aws, REGION } from "../support/definitions";
+import { Synthesized } from "../support/synthesized";
 
 function create(cloudInit: CloudInitDefinition = {}) {
   const stack = new TerraformStack(new App(), "platform");

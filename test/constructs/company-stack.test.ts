@@ -14,10 +14,10 @@ import {
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
-import { REGION } from "../targets/definitions";
-import { environmentOf, Synthesized } from "./synthesized";
-import { taggingAspect } from "./tagging-aspect";
-import { useProject } from "./use-project";
+import { REGION } from "../support/definitions";
+import { environmentOf, Synthesized } from "../support/synthesized";
+import { taggingAspect } from "../support/aws/tagging-aspect";
+import { useProject } from "../support/use-project";
 
 useProject();
 

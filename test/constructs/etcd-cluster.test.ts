@@ -3,9 +3,9 @@ import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
 import { App, DefaultTokenResolver, StringConcat, TerraformStack, Token, Tokenization } from "cdktf";
 import { describe, expect, test } from "vitest";
 import { DefinitionError, ensurePki, EtcdCluster, type EtcdClusterProps } from "../../lib";
-import { aws, EXISTING_VPC, REGION, TLS } from "../targets/definitions";
-import { Synthesized, type Attributes } from "./synthesized";
-import { useProject } from "./use-project";
+import { aws, EXISTING_VPC, REGION, TLS } from "../support/definitions";
+import { Synthesized, type Attributes } from "../support/synthesized";
+import { useProject } from "../support/use-project";
 
 useProject();
 

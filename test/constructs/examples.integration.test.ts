@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
 import { installPackage } from "../support/built-package";
 import { Terraform, TERRAFORM_TIMEOUT_MS } from "../support/terraform";
-import { longLines } from "./synthesized";
+import { longLines } from "../support/synthesized";
 
 const TSC = resolve("node_modules/typescript/bin/tsc");
 const PACKAGE = "node_modules/cdktf-etcd";

@@ -6,9 +6,9 @@ import { describe, expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
 import type { AwsCluster } from "../../lib/cluster/cluster";
 import { parseCluster } from "../../lib/cluster/define";
-import { aws, defaultCluster, local, VARIANTS } from "../targets/definitions";
-import { longLines, synthesize, Synthesized } from "./synthesized";
-import { useProject } from "./use-project";
+import { aws, defaultCluster, local, VARIANTS } from "../support/definitions";
+import { longLines, synthesize, Synthesized } from "../support/synthesized";
+import { useProject } from "../support/use-project";
 
 useProject();
 

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { LocalCluster } from "../../lib/cluster/cluster";
 import { buildApp } from "../../lib/targets/synthesize";
-import { defaultCluster, local } from "../targets/definitions";
-import { onlyStack, Synthesized } from "./synthesized";
+import { defaultCluster, local } from "../support/definitions";
+import { onlyStack, Synthesized } from "../support/synthesized";
 
 async function synthesize(cluster: LocalCluster): Promise<Synthesized> {
   return Synthesized.of(onlyStack(await buildApp(cluster)));

@@ -4,9 +4,9 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { EtcdCluster, type EtcdClusterProps } from "../../lib";
-import { REGION } from "../targets/definitions";
-import { Synthesized, type Attributes } from "./synthesized";
-import { useProject } from "./use-project";
+import { REGION } from "../support/definitions";
+import { Synthesized, type Attributes } from "../support/synthesized";
+import { useProject } from "../support/use-project";
 
 useProject();
 

@@ -4,9 +4,9 @@ import { Vpc } from "@cdktf/provider-aws/lib/vpc";
 import { App, TerraformStack, TerraformVariable } from "cdktf";
 import { describe, expect, test } from "vitest";
 import { DefinitionError, EtcdCluster } from "../../lib";
-import { aws, REGION } from "../targets/definitions";
-import { Synthesized } from "./synthesized";
-import { useProject } from "./use-project";
+import { aws, REGION } from "../support/definitions";
+import { Synthesized } from "../support/synthesized";
+import { useProject } from "../support/use-project";
 
 useProject();
 

@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
 import { requireProviderVersion } from "../../lib/constructs/provider-versions";
 import { buildApp } from "../../lib/targets/synthesize";
-import { aws, REGION } from "../targets/definitions";
-import { onlyStack, Synthesized } from "./synthesized";
+import { aws, REGION } from "../support/definitions";
+import { onlyStack, Synthesized } from "../support/synthesized";
 
 const PATH = "terraform.required_providers.aws";
 

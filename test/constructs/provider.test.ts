@@ -3,9 +3,9 @@ import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
 import { App, TerraformStack } from "cdktf";
 import { describe, expect, test } from "vitest";
 import { EtcdCluster, type EtcdClusterProps } from "../../lib";
-import { REGION } from "../targets/definitions";
-import { Synthesized } from "./synthesized";
-import { useProject } from "./use-project";
+import { REGION } from "../support/definitions";
+import { Synthesized } from "../support/synthesized";
+import { useProject } from "../support/use-project";
 
 useProject();
 

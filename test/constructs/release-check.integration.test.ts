@@ -3,9 +3,9 @@ import { execFileSync } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { terraformBinary } from "../support/terraform";
-import { aws, REGION } from "../targets/definitions";
-import { synthesize } from "./synthesized";
-import { useProject } from "./use-project";
+import { aws, REGION } from "../support/definitions";
+import { synthesize } from "../support/synthesized";
+import { useProject } from "../support/use-project";
 
 useProject();
 

@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 import type { AwsCluster } from "../../lib/cluster/cluster";
 import { CLUSTER_OUTPUT, parseOutputs } from "../../lib/cluster/outputs";
 import { buildApp } from "../../lib/targets/synthesize";
-import { aws, VARIANTS } from "../targets/definitions";
+import { aws, VARIANTS } from "../support/definitions";
 import {
   addCertificates,
   environmentOf,
@@ -14,8 +14,8 @@ import {
   synthesize,
   type Attributes,
   type Synthesized,
-} from "./synthesized";
-import { useProject } from "./use-project";
+} from "../support/synthesized";
+import { useProject } from "../support/use-project";
 
 useProject();
 

@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { aws } from "../targets/definitions";
-import { synthesize } from "./synthesized";
-import { useProject } from "./use-project";
+import { aws } from "../support/definitions";
+import { synthesize } from "../support/synthesized";
+import { useProject } from "../support/use-project";
 
 useProject();
 

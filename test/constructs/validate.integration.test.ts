@@ -13,9 +13,9 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
 import { Terraform, TERRAFORM_TIMEOUT_MS } from "../support/terraform";
-import { aws, local, REGION, TLS, VARIANTS } from "../targets/definitions";
-import { addCertificates, synthesize, Synthesized } from "./synthesized";
-import { useProject } from "./use-project";
+import { aws, local, REGION, TLS, VARIANTS } from "../support/definitions";
+import { addCertificates, synthesize, Synthesized } from "../support/synthesized";
+import { useProject } from "../support/use-project";
 
 useProject();
 

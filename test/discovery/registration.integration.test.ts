@@ -3,7 +3,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { type RegisterOptions, type Registration } from "../../lib/discovery";
 import { defaultEtcd } from "../support/etcd";
 import { DiscoveryFixture, SOON, statesOf } from "./support/discovery-fixture";
-import { GrpcProxy } from "./support/grpc-proxy";
+import { GrpcProxy } from "../support/network/grpc-proxy";
 
 let fixture: DiscoveryFixture;
 beforeAll(async () => {

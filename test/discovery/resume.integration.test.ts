@@ -3,7 +3,7 @@ import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from
 import { RawWatch } from "../../lib/client/watch";
 import { defaultEtcd } from "../support/etcd";
 import { DiscoveryFixture, recordReports, SOON, words } from "./support/discovery-fixture";
-import { GrpcProxy } from "./support/grpc-proxy";
+import { GrpcProxy } from "../support/network/grpc-proxy";
 
 let fixture: DiscoveryFixture;
 beforeAll(async () => {

@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { defaultEtcd } from "../support/etcd";
-import { MemberProxy } from "../verification/support/member-proxy";
+import { MemberProxy } from "../support/network/member-proxy";
 import { DiscoveryFixture, recordReports, names, SOON, words } from "./support/discovery-fixture";
-import { GrpcProxy } from "./support/grpc-proxy";
+import { GrpcProxy } from "../support/network/grpc-proxy";
 
 let fixture: DiscoveryFixture;
 beforeAll(async () => {

@@ -1,9 +1,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
-import { cli, inEmptyFolder } from "../cli/in-process";
-import { apiReference } from "./api-reference";
-import { commandReference } from "./command-reference";
+import { cli, inEmptyFolder } from "../support/in-process";
+import { apiReference } from "./support/api-reference";
+import { commandReference } from "./support/command-reference";
 
 /** Compares the part of a page between two markers, or updates it. */
 async function expectPart(page: string, name: string, text: string): Promise<void> {

@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { program } from "../../lib/cli/program";
 import { allChecks } from "../../lib/verification/checks";
-import { cli, inEmptyFolder } from "../cli/in-process";
+import { cli, inEmptyFolder } from "../support/in-process";
 
 const pages = ["README.md", ...["docs", "examples", "test"].flatMap(filesBelow)].filter((file) =>
   file.endsWith(".md"),

@@ -2,8 +2,8 @@
 import { cpSync, readFileSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { NetworkNamespace } from "../aws/support/network-namespace";
-import { labProblem } from "../machines/image/requirements";
+import { NetworkNamespace } from "../support/network/network-namespace";
+import { labProblem } from "../support/lab/image/requirements";
 import { CliProject } from "../support/cli";
 import { stopAfterFailure } from "../support/stop-after-failure";
 

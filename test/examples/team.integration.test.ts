@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { CliProject } from "../support/cli";
 import { stopAfterFailure } from "../support/stop-after-failure";
-import { Checkout } from "./team-checkout";
+import { Checkout } from "../support/team-checkout";
 
 const NAME = "e2e.local";
 const [PKI, SHARED] = [`pki/${NAME}`, `team/${NAME}`];

@@ -2,10 +2,10 @@
 import { readdirSync, statfsSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { WriteLoad } from "../machines/load/write-load";
+import { WriteLoad } from "../support/load/write-load";
 import { debianTool } from "../support/debian-tools";
 import { Prometheus } from "../support/prometheus";
-import { WatchedCluster } from "./watched-cluster";
+import { WatchedCluster } from "./support/watched-cluster";
 
 /** A minute becomes a second. */
 const speedUp = 60;

@@ -2,9 +2,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { stringify } from "yaml";
-import { inEmptyFolder } from "../cli/in-process";
+import { inEmptyFolder } from "../support/in-process";
 import { promtool } from "../support/prometheus";
-import { panelsIn, queryFor } from "./panels";
+import { panelsIn, queryFor } from "./support/panels";
 
 /** One sample per minute, in promtool's notation. */
 type Series = Record<string, string>;

@@ -5,9 +5,9 @@ import { parse, stringify } from "yaml";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { allChecks } from "../../lib/verification/checks";
 import { renderPrometheus } from "../../lib/verification/printers/prometheus";
-import { cli, inEmptyFolder } from "../cli/in-process";
-import { sampleReport } from "../verification/support/sample-report";
-import { alertsIn } from "./rules";
+import { cli, inEmptyFolder } from "../support/in-process";
+import { sampleReport } from "../support/sample-report";
+import { alertsIn } from "./support/rules";
 
 const etcd = { metricsPort: 2381 };
 const aws = { region: "eu-central-1" };

@@ -2,11 +2,11 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parse, stringify } from "yaml";
-import { inEmptyFolder } from "../cli/in-process";
-import { isRoot, sh } from "../rendering/support/private-machine";
+import { inEmptyFolder } from "../support/in-process";
+import { isRoot, sh } from "../support/private-machine";
 import { Prometheus, promtool } from "../support/prometheus";
-import { panelsIn, queryFor } from "./panels";
-import { WatchedCluster } from "./watched-cluster";
+import { panelsIn, queryFor } from "./support/panels";
+import { WatchedCluster } from "./support/watched-cluster";
 
 const WAIT = { timeout: 60_000, interval: 250 };
 

@@ -2,9 +2,9 @@
 import { writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { stringify } from "yaml";
-import { cli, inEmptyFolder } from "../cli/in-process";
+import { cli, inEmptyFolder } from "../support/in-process";
 import { promtool } from "../support/prometheus";
-import { alertsIn } from "./rules";
+import { alertsIn } from "./support/rules";
 
 /** The value in a minute; undefined if the series is absent. */
 type Series = (minute: number) => number | undefined;

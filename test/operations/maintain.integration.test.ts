@@ -12,8 +12,8 @@ import type { MaintenanceTask } from "../../lib/operations";
 import { validityFrom } from "../../lib/pki/make-certificate";
 import { clientPlan, planPki } from "../../lib/pki/plan";
 import { withClusterLock } from "../../lib/targets/local/cluster-lock";
-import { Checkout } from "../examples/team-checkout";
-import { daysFromNow, onLocal, reissueFor, withLifetime } from "../pki/pki-project";
+import { Checkout } from "../support/team-checkout";
+import { daysFromNow, onLocal, reissueFor, withLifetime } from "../support/pki-project";
 import { CliProject } from "../support/cli";
 import { stopAfterFailure } from "../support/stop-after-failure";
 

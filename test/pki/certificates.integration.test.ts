@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { pkiLayout, type KeyPairFiles } from "../../lib/cluster/pki-layout";
 import { issueCertificates } from "../../lib/pki/issue";
-import { onAws, PkiProject, REGION } from "./pki-project";
+import { onAws, PkiProject, REGION } from "../support/pki-project";
 
 function openssl({ folder }: PkiProject, ...args: string[]): string {
   return execFileSync("openssl", args, { cwd: folder, encoding: "utf8", stdio: "pipe" });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { planPki } from "../../lib/pki/plan";
 import { CliProject } from "../support/cli";
-import { daysFromNow, onLocal, reissueFor, withLifetime } from "./pki-project";
+import { daysFromNow, onLocal, reissueFor, withLifetime } from "../support/pki-project";
 
 const plan = planPki(onLocal({ name: "e2e" }));
 const VERIFY = ["verify", "--checks", "peer-certificate", "--call-timeout", "3s"];

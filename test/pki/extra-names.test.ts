@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
 import { namesOf } from "../../lib/certificates/facts";
 import { renewCertificates, type PkiStep } from "../../lib/pki/issue";
-import { onLocal, PkiProject } from "./pki-project";
+import { onLocal, PkiProject } from "../support/pki-project";
 
 const SERVER = "pki/demo.local/members/etcd-0/server.crt";
 const OWN_NAMES = ["127.0.0.1", "localhost", "etcd-0"];

@@ -9,7 +9,7 @@ import { issueCertificates } from "../../lib/pki/issue";
 import { pkiMistakes, pkiWarnings } from "../../lib/pki/mistakes";
 import { TestAuthority } from "../support/certificates";
 import { skipWithout } from "../support/skip";
-import { daysFromNow, onAws, PkiProject } from "./pki-project";
+import { daysFromNow, onAws, PkiProject } from "../support/pki-project";
 
 const CLUSTER = onAws({ members: 1 });
 const CA = "pki/demo/client-ca";

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import type { KeyPairFiles } from "../../lib/cluster/pki-layout";
 import type { PkiStep } from "../../lib/pki/issue";
 import { TestAuthority } from "../support/certificates";
-import { daysFromNow, MS_PER_DAY, onAws, onLocal, PkiProject } from "./pki-project";
+import { daysFromNow, MS_PER_DAY, onAws, onLocal, PkiProject } from "../support/pki-project";
 
 const ONE = { members: 1 } as const;
 

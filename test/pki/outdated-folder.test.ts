@@ -14,7 +14,7 @@ import { planPki } from "../../lib/pki/plan";
 import { endRotation, rotateCas } from "../../lib/pki/rotate";
 import { refuseOutdatedFolder, type DeployedCertificate } from "../../lib/project/outdated-pki";
 import { AwsAccess } from "../../lib/targets/aws/access";
-import { daysFromNow, onLocal, PkiProject } from "./pki-project";
+import { daysFromNow, onLocal, PkiProject } from "../support/pki-project";
 
 const CLUSTER = onLocal({ members: 1 });
 const SERVER = "pki/demo.local/members/etcd-0/server.crt";

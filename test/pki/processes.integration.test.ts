@@ -5,7 +5,7 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import { renewCertificates } from "../../lib/pki/issue";
 import { CLI } from "../support/cli";
 import { startCaptured, type CliResult } from "../support/captured-program";
-import { onLocal, PkiProject } from "./pki-project";
+import { onLocal, PkiProject } from "../support/pki-project";
 
 const CLUSTER = onLocal({ members: 1 });
 

@@ -1,7 +1,7 @@
 import { rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { issueCertificates, renewCertificates, type RenewRequest } from "../../lib/pki/issue";
-import { daysFromNow, MS_PER_DAY, onLocal, PkiProject } from "./pki-project";
+import { daysFromNow, MS_PER_DAY, onLocal, PkiProject } from "../support/pki-project";
 
 const CLUSTER = onLocal({ members: 1 });
 

@@ -5,8 +5,8 @@ import { pkiLayout } from "../../lib/cluster/pki-layout";
 import { issueCertificates } from "../../lib/pki/issue";
 import { rotateCas } from "../../lib/pki/rotate";
 import type { RotationStep } from "../../lib/pki/rotation-state";
-import { killedBefore } from "./killed-before";
-import { daysFromNow, onLocal, PkiProject } from "./pki-project";
+import { killedBefore } from "./support/killed-before";
+import { daysFromNow, onLocal, PkiProject } from "../support/pki-project";
 
 const CLUSTER = onLocal({ members: 1 });
 const STEPS = [1, 2, 3] as const;

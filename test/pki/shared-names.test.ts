@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ensurePki, issueCertificates } from "../../lib/pki/issue";
-import { aws } from "../targets/definitions";
-import { PkiProject } from "./pki-project";
+import { aws } from "../support/definitions";
+import { PkiProject } from "../support/pki-project";
 
 test("pki: never issues certificates with the same common name to a member and a client", async () => {
   const [one, three, five] = [aws({ members: 1 }), aws({ members: 3 }), aws({ members: 5 })];

@@ -2,11 +2,11 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient } from "../../lib/client";
 import { MAX_HASHED_BYTES } from "../../lib/cluster/etcd-release";
-import { fill } from "../backups/fill";
+import { fill } from "../support/fill";
 import { corruptOnMachine, raiseCorruptAlarm } from "../support/corruption";
 import { etcdBinaries, type TestEtcd } from "../support/etcd";
 import { RETRY, setUp } from "./support/backup-cluster";
-import { isRoot, sh } from "./support/private-machine";
+import { isRoot, sh } from "../support/private-machine";
 
 const MEMBERS = [0, 1, 2];
 const VALUE_BYTES = 8192;

@@ -7,12 +7,12 @@ import { ClusterClient } from "../../lib/client";
 import { MAX_INSPECTED_KEYS } from "../../lib/cluster/bucket";
 import { renderBackupFiles } from "../../lib/rendering/backup-files";
 import { MACHINE } from "../../lib/rendering/machine-layout";
-import { BackupProject, LONG_TIMEOUT } from "../backups/backup-project";
-import { fill } from "../backups/fill";
+import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
+import { fill } from "../support/fill";
 import { raiseCorruptAlarm, replaceInDatabase } from "../support/corruption";
 import { defaultEtcd, etcdBinaries } from "../support/etcd";
 import { RETRY, setUp } from "./support/backup-cluster";
-import { isRoot, OPEN_ACL, PrivateMachine } from "./support/private-machine";
+import { isRoot, OPEN_ACL, PrivateMachine } from "../support/private-machine";
 
 const nameAt = (time: string): string => `${time}0500Z_r1_k1_v3.6.17_etcd-9.db.gz`;
 

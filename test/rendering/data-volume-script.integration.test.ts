@@ -4,8 +4,8 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { runProgram, type ProgramResult } from "../../lib/common/run-program";
 import { MACHINE } from "../../lib/rendering/machine-layout";
 import { renderDataVolumeScript } from "../../lib/rendering/programs";
-import { createVolumeImage } from "../machines/hypervisor/data-volume";
-import { isRoot, PrivateMachine, sh } from "./support/private-machine";
+import { createVolumeImage } from "../support/lab/hypervisor/data-volume";
+import { isRoot, PrivateMachine, sh } from "../support/private-machine";
 
 const LINK = "/run/etcd/data-volume";
 const ID = "vol-0123456789abcdef0";

@@ -6,9 +6,9 @@ import type { AddressInfo } from "node:net";
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { installArguments } from "../../lib/rendering/programs";
 import { renderTemplate } from "../../lib/rendering/template";
-import { aws, REGION } from "../targets/definitions";
+import { aws, REGION } from "../support/definitions";
 import { defaultEtcd, type TestEtcd } from "../support/etcd";
-import { isRoot, PrivateMachine } from "./support/private-machine";
+import { isRoot, PrivateMachine } from "../support/private-machine";
 import { packRelease } from "./support/release-tarball";
 
 type Answer = (response: ServerResponse, tarball: Buffer, firstByte: number) => void;

@@ -6,10 +6,10 @@ import { memberPrefix } from "../../lib/cluster/bucket";
 import type { AwsCluster } from "../../lib/cluster/cluster";
 import { TestAuthority, type CertificateFiles } from "../support/certificates";
 import { defaultEtcd, type TestEtcd } from "../support/etcd";
-import { aws } from "../targets/definitions";
+import { aws } from "../support/definitions";
 import { Ec2Surroundings } from "./support/ec2-surroundings";
 import { JoiningMember } from "./support/joining-member";
-import { isRoot } from "./support/private-machine";
+import { isRoot } from "../support/private-machine";
 
 /** The first run on a machine downloads etcd. */
 const FIRST_RUN_MS = 300_000;

@@ -9,10 +9,10 @@ import { memberTlsFiles } from "../../lib/cluster/pki-layout";
 import { ensurePki } from "../../lib/pki/issue";
 import { programs, renderSetupScript } from "../../lib/rendering/programs";
 import { renderUserDataFiles } from "../../lib/rendering/user-data";
-import { aws, REGION } from "../targets/definitions";
+import { aws, REGION } from "../support/definitions";
 import { defaultEtcd } from "../support/etcd";
 import { Ec2Surroundings } from "./support/ec2-surroundings";
-import { isRoot, type PrivateMachine } from "./support/private-machine";
+import { isRoot, type PrivateMachine } from "../support/private-machine";
 import { packRelease } from "./support/release-tarball";
 import { traceTo, unsyncedFiles } from "./support/sync-trace";
 

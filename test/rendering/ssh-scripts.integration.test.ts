@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { dataPaths, MACHINE } from "../../lib/rendering/machine-layout";
 import { renderTemplate } from "../../lib/rendering/template";
-import { isRoot, OPEN_ACL, PrivateMachine } from "./support/private-machine";
+import { isRoot, OPEN_ACL, PrivateMachine } from "../support/private-machine";
 import { traceTo, unsyncedFiles } from "./support/sync-trace";
 
 const { mountPoint } = MACHINE;

@@ -8,7 +8,7 @@ import { renderBackupFiles } from "../../lib/rendering/backup-files";
 import { quoteValue } from "../../lib/rendering/quoting";
 import { renderMemberFiles, renderUserData } from "../../lib/rendering/user-data";
 import { debianTool } from "../support/debian-tools";
-import { aws, REGION, TLS } from "../targets/definitions";
+import { aws, REGION, TLS } from "../support/definitions";
 import { NASTY_VALUES } from "./support/nasty-values";
 
 /** The first run on a machine downloads the packages. */

@@ -12,7 +12,7 @@ import {
 import { renderEnvFile } from "../../lib/rendering/env-file";
 import { quoteValue, refuseUnwritable } from "../../lib/rendering/quoting";
 import { renderTemplate } from "../../lib/rendering/template";
-import { aws, local, REGION, TLS } from "../targets/definitions";
+import { aws, local, REGION, TLS } from "../support/definitions";
 import { NASTY_VALUES } from "./support/nasty-values";
 
 const sizesOf = (cluster: AwsCluster) =>

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
-import { checkWrites } from "../machines/load/write-check";
+import { checkWrites } from "./load/write-check";
 
 const CONFIG = {
   globals: true,

@@ -1,13 +1,13 @@
 /**
  * The order of `up` and `roll` on AWS, with real members. Terraform is replaced here, so that the test can read the
- * member list at the moment of the apply. The drills in test/machines/aws run the same changes with Terraform.
+ * member list at the moment of the apply. The drills in test/e2e/aws run the same changes with Terraform.
  */
 import { writeFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { ExternalError } from "../../lib/common/errors";
 import { CLUSTER_TAG, MEMBER_TAG } from "../../lib/constructs/tags";
 import { initStack, stateOf } from "../../lib/targets/aws/run-terraform";
-import { cli, inEmptyFolder } from "../cli/in-process";
+import { cli, inEmptyFolder } from "../support/in-process";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 

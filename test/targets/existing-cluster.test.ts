@@ -10,8 +10,8 @@ import { findEtcd } from "../../lib/targets/local/find-etcd";
 import { memberFolder, type MemberFolder } from "../../lib/targets/local/process/member-folder";
 import { startTimeOf } from "../../lib/common/process-identity";
 import { writeRecord } from "../../lib/targets/local/process/record";
-import { local } from "./definitions";
-import { fakeEtcd } from "./fake-etcd";
+import { local } from "../support/definitions";
+import { fakeEtcd } from "../support/fake-etcd";
 
 let folder: string;
 let stateDir: string;

@@ -8,7 +8,7 @@ import { memberMetrics, Metrics } from "../../lib/verification/probes/metrics";
 import { defaultEtcd } from "../support/etcd";
 import { freePorts } from "../support/free-ports";
 import { RawCluster } from "../support/raw-cluster";
-import { silentListener } from "./support/listeners";
+import { silentListener } from "../support/network/listeners";
 
 /** Compressed before the test, which has a timeout of one second. */
 const MANY_ZEROS = gzipSync(Buffer.alloc(64 * 2 ** 20));

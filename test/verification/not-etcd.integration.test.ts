@@ -4,12 +4,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { status, verify } from "../../lib/verification";
-import { cli, inEmptyFolder } from "../cli/in-process";
+import { cli, inEmptyFolder } from "../support/in-process";
 import { TestAuthority } from "../support/certificates";
 import { defaultEtcd } from "../support/etcd";
 import { freePorts } from "../support/free-ports";
 import { RawCluster } from "../support/raw-cluster";
-import { balancer, closingListener, gateway, silentListener, type Listener } from "./support/listeners";
+import {
+  balancer,
+  closingListener,
+  gateway,
+  silentListener,
+  type Listener,
+} from "../support/network/listeners";
 
 const listeners: Listener[] = [];
 let folder: string;

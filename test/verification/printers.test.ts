@@ -6,7 +6,7 @@ import { renderJson, renderStatusJson } from "../../lib/verification/printers/js
 import { renderStatusTable } from "../../lib/verification/printers/status-table";
 import { humanizeBytes } from "../../lib/common/messages";
 import { humanizeDuration } from "../../lib/verification/printers/text";
-import { hostileReport, reportOfMany, sampleReport } from "./support/sample-report";
+import { hostileReport, reportOfMany, sampleReport } from "../support/sample-report";
 
 const print = (name: (typeof formats)[number], report: VerificationReport): string => printers[name](report);
 

@@ -1,5 +1,5 @@
-import type { WriteCheck } from "../../machines/load/write-check";
-import type { AcknowledgedWrite } from "../../machines/load/write-program";
+import type { WriteCheck } from "../../support/load/write-check";
+import type { AcknowledgedWrite } from "../../support/load/write-program";
 import { MEMBERS, type LargeCluster } from "./cluster";
 import { runCommand, seconds, type CommandResult } from "./programs";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { EXIT } from "../../../lib/cli/exit-codes";
 import { STACK } from "../../support/cli";
-import { cli } from "../in-process";
+import { cli } from "../../support/in-process";
 
 const UNREACHABLE = ["--endpoints", "http://127.0.0.1:1"];
 

@@ -3,10 +3,10 @@ import { connect, createServer, type Server } from "node:net";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterOutputs } from "../../../lib/cluster/outputs";
-import { NetworkNamespace } from "../../aws/support/network-namespace";
+import { NetworkNamespace } from "../../support/network/network-namespace";
 import { CLI, STACK, type CliResult, type RunOptions } from "../../support/cli";
-import { ADDRESSES, INSTANCES, outputs, state } from "./deployment";
-import { useFirewall } from "./firewall";
+import { ADDRESSES, INSTANCES, outputs, state } from "./support/deployment";
+import { useFirewall } from "../../support/aws/firewall";
 import {
   behavior,
   cluster,
@@ -21,7 +21,7 @@ import {
   TEST_MS,
   useInstances,
   WAIT,
-} from "./instances";
+} from "./support/instances";
 
 /** Checks that do not compare addresses, which differ because the members run on this machine. */
 const CHECKS = ["--checks", "same-cluster,write-read"];
@@ -292,7 +292,7 @@ describe("without --via", { timeout: TEST_MS }, () => {
     instance(1, "TargetNotConnected");
     const before = JSON.stringify(outputs(cluster, { sessionManager: true }));
     const after = before.replace(INSTANCES[1]!, replacement);
-    const program = [process.execPath, CLI[0], join(__dirname, "observe-members.ts")];
+    const program = [process.execPath, CLI[0], join(__dirname, "support/observe-members.ts")];
     const { code, stdout, output } = await run([...program, before, after]);
     expect(code, output).toBe(0);
     expect(JSON.parse(stdout)).toMatchObject({

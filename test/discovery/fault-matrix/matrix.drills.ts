@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, test } from "vitest";
 import { etcdBinaries } from "../../support/etcd";
-import { filterProblem } from "../../verification/fault-matrix/support/packet-filter";
+import { filterProblem } from "../../support/network/packet-filter";
 import { writeMeasurements } from "./record";
 import type { Measurement } from "./scenario";
 import { scenarios } from "./scenarios";

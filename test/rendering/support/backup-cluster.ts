@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { defaultEtcd, type TestEtcd } from "../../support/etcd";
 import { RawCluster, type RawClusterOptions } from "../../support/raw-cluster";
-import { backupMachine } from "./backup-machine";
+import { backupMachine } from "../../support/backup-machine";
 
 /** On a busy machine, members can lose their leader for a moment. */
 export const RETRY = { timeout: 120_000, interval: 200 };

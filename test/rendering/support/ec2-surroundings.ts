@@ -12,15 +12,15 @@ import type { AwsCluster, AwsMember } from "../../../lib/cluster/cluster";
 import { runProgram } from "../../../lib/common/run-program";
 import { programs } from "../../../lib/rendering/programs";
 import { renderMemberFiles } from "../../../lib/rendering/user-data";
-import { readBack } from "../../aws/support/aws-state";
-import type { AwsAnswer } from "../../aws/support/boto-session";
-import { ACCOUNT_ID, Emulator } from "../../aws/support/emulator";
-import { NetworkNamespace } from "../../aws/support/network-namespace";
-import { makeRole } from "../../aws/support/test-role";
-import { TestVpc } from "../../aws/support/test-vpc";
-import { s3HostName } from "../../machines/services/aws-names";
-import { Ec2Services, type S3Connectivity } from "../../machines/services/ec2-services";
-import { PrivateMachine } from "./private-machine";
+import { readBack } from "../../support/aws/aws-state";
+import type { AwsAnswer } from "../../support/aws/boto-session";
+import { ACCOUNT_ID, Emulator } from "../../support/aws/emulator";
+import { NetworkNamespace } from "../../support/network/network-namespace";
+import { makeRole } from "../../support/aws/test-role";
+import { TestVpc } from "../../support/aws/test-vpc";
+import { s3HostName } from "../../support/lab/services/aws-names";
+import { Ec2Services, type S3Connectivity } from "../../support/lab/services/ec2-services";
+import { PrivateMachine } from "../../support/private-machine";
 
 /** Instance profile with a role that EC2 cannot assume. */
 export const STRANGERS_PROFILE = `arn:aws:iam::${ACCOUNT_ID}:instance-profile/stranger`;

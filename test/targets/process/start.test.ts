@@ -10,7 +10,7 @@ import type { ProcessOptions } from "../../../lib/targets/local/process/start";
 import { stopMember } from "../../../lib/targets/local/process/stop";
 import { TestAuthority } from "../../support/certificates";
 import { freePorts } from "../../support/free-ports";
-import { localMembers, type LocalMembers, type TestMember } from "../local-members";
+import { localMembers, type LocalMembers, type TestMember } from "../support/local-members";
 
 let members: LocalMembers;
 beforeEach(async () => {

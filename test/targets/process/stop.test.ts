@@ -6,7 +6,7 @@ import { memberFolder } from "../../../lib/targets/local/process/member-folder";
 import { startTimeOf } from "../../../lib/common/process-identity";
 import { isRunning, readRecord, writeRecord } from "../../../lib/targets/local/process/record";
 import { stopMember } from "../../../lib/targets/local/process/stop";
-import { localMembers, type LocalMembers } from "../local-members";
+import { localMembers, type LocalMembers } from "../support/local-members";
 
 let members: LocalMembers;
 beforeEach(async () => {

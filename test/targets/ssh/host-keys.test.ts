@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { SshMachine } from "../../../lib/cluster/cluster";
 import { SshConnection } from "../../../lib/targets/ssh/connection";
-import { inEmptyFolder } from "../../cli/in-process";
+import { inEmptyFolder } from "../../support/in-process";
 
 const SSH = `#!/bin/sh
 echo "$*" >>calls

@@ -7,7 +7,7 @@ import { releaseFaults } from "./faults/releases";
 import { ALLOWED_WHEN_HEALTHY, callTimeoutMs, FaultSetup } from "./setup";
 import { expectFindings } from "./findings";
 import { FaultRecord, isPageWritten } from "./record";
-import { filterProblem } from "./support/packet-filter";
+import { filterProblem } from "../../support/network/packet-filter";
 
 /** The index of etcd 3.6, which most tests use. */
 const DEFAULT_RELEASE = 1;

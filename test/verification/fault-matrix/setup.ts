@@ -25,7 +25,7 @@ import {
   type ExpectedFinding,
   type VerifyOverrides,
 } from "./findings";
-import { groupOf } from "./support/packet-filter";
+import { groupOf } from "../../support/network/packet-filter";
 
 export type Transport = "plain text" | "mTLS";
 

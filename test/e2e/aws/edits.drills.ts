@@ -1,0 +1,84 @@
+/** Plans for rare edits of a deployed cluster. cluster/harmful-changes.ts has the common ones. No instance boots. */
+import { readdir, rename } from "node:fs/promises";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { ClusterLife, type Changes } from "./cluster/life";
+import { boundaryArn, enforceDeployPolicy } from "../../support/aws/deploy-policy";
+
+const STEP_MS = 1_800_000;
+
+const HARMLESS: Changes = {
+  // Two more members, and the others in a different order with their addresses.
+  members: [
+    ...[2, 0, 1].map((index) => ({ name: `etcd-${index}`, address: `10.40.${index}.10` })),
+    { name: "etcd-3" },
+    { name: "etcd-4" },
+  ],
+  // The same value in another unit, and a default.
+  settings: { quotaBackendBytes: "2048MiB", heartbeatInterval: "100ms" },
+  aws: {
+    preventDestroy: false,
+    tags: { team: "platform" },
+    dataVolume: { size: "30GiB", iops: 4000, finalSnapshot: false },
+    rootVolume: { size: "16GiB" },
+    clientAccess: { cidrs: ["10.40.0.0/16", "10.99.0.0/16"] },
+    permissionsBoundary: "arn:aws:iam::aws:policy/PowerUserAccess",
+  },
+};
+
+let life: ClusterLife;
+beforeAll(async () => {
+  life = await ClusterLife.begin();
+  await enforceDeployPolicy(life.project.emulator);
+  await life.define({
+    postDeployCheck: false,
+    aws: { terminationProtection: false, permissionsBoundary: boundaryArn() },
+  });
+  const { code, output } = await life.deploy();
+  expect(code, output).toBe(0);
+}, STEP_MS);
+afterAll(() => life?.dispose(), STEP_MS);
+
+const pki = (name: string): string => join(life.project.folder, "pki", name);
+
+describe("cluster on AWS", { timeout: STEP_MS }, () => {
+  test("up --dry-run: plans the uploads of new and renewed certificates, and writes none", async () => {
+    const renewed = pki("demo/members/etcd-0/peer.key");
+    await rename(renewed, pki("peer.key"));
+    const files = () => readdir(pki("demo"), { recursive: true });
+    const before = { files: await files(), aws: await life.readBack() };
+    const { code, output } = await life.with({ members: 5 }, () => life.cli("up", "--dry-run"));
+    expect({ files: await files(), aws: await life.readBack() }).toEqual(before);
+    await rename(pki("peer.key"), renewed);
+    expect(code, output).toBe(0);
+    expect(output).toContain("would create 6 certificates in pki/demo");
+    expect(output).toContain("would renew pki/demo/members/etcd-0/peer.crt");
+    expect(output).toContain("etcd-4: add, new member");
+    expect(output).toMatch(/^change +aws_s3_object +etcd-0_peer_crt, etcd-0_peer_key$/m);
+  });
+
+  test("plan: fails if it would destroy the key of the backups, even if the definition names this key", async () => {
+    const bucket = { kmsKeyId: (await life.readBack()).kmsKeys[0]?.arn };
+    const { errors } = await life.with({ aws: { bucket } }, () => life.synthAndPlan());
+    expect(errors.join()).toMatch(
+      /aws.bucket.kmsKeyId cannot be changed[^]*\n {2}remove aws.bucket.kmsKeyId\n/,
+    );
+  });
+
+  test("plan: accepts harmless edits without a warning", async () => {
+    const { actions, ...plan } = await life.with(HARMLESS, async () => {
+      await life.pki("init");
+      return life.synthAndPlan();
+    });
+    expect(plan).toMatchObject({ errors: [], warnings: [] });
+    expect(
+      actions.filter((action) => /^(delete|replace) aws_(instance|ebs|network_int)/.test(action)),
+    ).toEqual([]);
+  });
+
+  test("up: asks for a free address for a renamed member", async () => {
+    const members = ["etcd-0", "other", "etcd-2"].map((name) => ({ name }));
+    const { output } = await life.with({ members, aws: { preventDestroy: false } }, () => life.deploy());
+    expect(output).toContain("- { name: other, address: A FREE ADDRESS IN 10.40.1.8/29 }");
+  });
+});

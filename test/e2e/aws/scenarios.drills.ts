@@ -1,0 +1,180 @@
+/**
+ * Edits, refusals and restores on one cluster with authentication. All targets share the guards, so this has only those
+ * cases of `test/e2e/scenarios` in which Terraform or the machines' own programs play a part. Each test also runs alone.
+ */
+import { beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { MACHINE } from "../../../lib/rendering/machine-layout";
+import { FILL_ABOVE_LIMIT } from "../../support/fill";
+import { awsDriver } from "../../support/drivers/aws";
+import { Testbed } from "../../support/testbed";
+import { etcdBinaries } from "../../support/etcd";
+import { expectRestored, hourlyBackup } from "../../support/lab/backups";
+import { Lab } from "../../support/lab/lab";
+import { grownAndShrunk } from "./faults/changes";
+import {
+  etcdctl,
+  expectNoLoss,
+  IN_LAB,
+  instanceIds,
+  memberList,
+  shareLab,
+  shell,
+  startLoad,
+  STEP_MS,
+  succeeds,
+  testDrills,
+  useDeployPolicy,
+  WAIT,
+} from "./support/shared-lab";
+
+const DEFINITION = {
+  members: ["a", "b", "c"],
+  settings: { quotaBackendBytes: "256MiB" },
+  auth: true,
+} as const;
+const NAMES = ["etcd-0", "etcd-1", "etcd-2"];
+
+let lab: Lab;
+let bed: Testbed;
+
+async function destroy(...names: readonly string[]): Promise<void> {
+  const { emulator } = lab.project;
+  await Promise.all(names.map((name) => lab.machine(name).cutPower()));
+  for (const name of names) {
+    const [InstanceId, VolumeId] = [lab.machine(name).instanceId, lab.volumeOf(name).id];
+    await emulator.response("ec2", "detach_volume", { InstanceId, VolumeId, Device: MACHINE.deviceName });
+    await emulator.response("ec2", "terminate_instances", { InstanceIds: [InstanceId] });
+    await emulator.response("ec2", "delete_volume", { VolumeId });
+    await lab.volumeOf(name).wipe();
+  }
+}
+
+/** Starts a restore. When etcd-0 is about to start or stop etcd, kills the command and cuts all power. */
+async function cutPowerAt(verb: "start" | "stop"): Promise<void> {
+  const wrapper = "/usr/local/sbin/systemctl";
+  const hang = `case "$*" in ${verb}*etcd.service) rm $0; sleep infinity ;; esac; exec /usr/bin/systemctl "$@"`;
+  await shell(lab, "etcd-0", `printf '#!/bin/sh\\n%s\\n' '${hang}' >${wrapper}; chmod +x ${wrapper}`);
+  const killed = lab.change("restore");
+  const hanging = vi.waitFor(() => shell(lab, "etcd-0", `test ! -e ${wrapper}`), WAIT);
+  await Promise.race([hanging, killed.then(({ output }) => expect.fail(output))]);
+  const { output } = await lab.change("restore");
+  await succeeds(lab.project.shell(`kill -KILL ${/is being changed by .*pid (\d+)/.exec(output)?.[1]}`));
+  await killed;
+  await Promise.all(lab.machines.map((machine) => machine.cutPower()));
+  await lab.undoFaults();
+}
+
+describe("scenarios on AWS", IN_LAB, () => {
+  shareLab(() => lab);
+  beforeAll(async () => {
+    lab = await Lab.create();
+    await useDeployPolicy(lab);
+    bed = new Testbed(awsDriver(lab), await etcdBinaries());
+    await bed.edit(DEFINITION);
+    expect((await bed.succeeds(bed.up)).output).toContain("enabled authentication");
+  }, STEP_MS);
+  beforeEach(() => bed.edit(DEFINITION));
+
+  testDrills(() => lab, [grownAndShrunk]);
+
+  test("auth: only the present members have users, and the gateway has no permissions", async () => {
+    expect((await etcdctl(lab, "user list")).split("\n")).toEqual([...NAMES, "operator", "root"]);
+    const { report } = await lab.verify("--checks", "gateway-access", "--call-timeout", "60s");
+    expect(JSON.stringify(report).match(/rejects requests without a password/g)).toHaveLength(3);
+  });
+
+  test("up: cancels a restore after a power cut while the members stop", async () => {
+    const load = await startLoad(lab);
+    await hourlyBackup(lab);
+    await cutPowerAt("stop");
+    expect(await succeeds(lab.change("up"))).toContain("canceling the unfinished restore");
+    expect((await load.check()).problems).toEqual([]);
+  });
+
+  test("restore: continues after a power cut while the data is replaced", async () => {
+    const load = await startLoad(lab);
+    const backup = await hourlyBackup(lab);
+    await cutPowerAt("start");
+    expect((await lab.change("up")).output).toContain("is not finished");
+    expect(await succeeds(lab.change("restore"))).toContain("continuing the restore");
+    await expectRestored(lab, load, backup);
+  });
+
+  test("two of three machines are lost with their disks: up refuses to exchange one, and restore recovers", async () => {
+    const load = await startLoad(lab);
+    const backup = await hourlyBackup(lab);
+    await destroy("etcd-1", "etcd-2");
+    await bed.edit({ members: ["a", "b", "d"] });
+    // `up` would issue the certificates of the new member before it checks the edit.
+    await bed.succeeds(["pki", "init"]);
+    expect(await bed.refuses(bed.up)).toMatch(/error: .*quorum/);
+    await bed.undo();
+    await succeeds(lab.change("restore"));
+    await expectRestored(lab, load, backup);
+  });
+
+  test("restore: recovers from the loss of all machines with their disks", async () => {
+    const load = await startLoad(lab);
+    const backup = await hourlyBackup(lab);
+    await destroy(...NAMES);
+    await succeeds(lab.change("restore"));
+    await expectRestored(lab, load, backup);
+  });
+
+  test("up: repairs the cluster after a new member could not start, and the edit was undone", async () => {
+    const load = await startLoad(lab);
+    const before = instanceIds(lab);
+    await bed.edit({
+      members: ["a", "b", "c", "d"],
+      settings: { ...DEFINITION.settings, authToken: "jwt,pub-key=/missing.pub,sign-method=RS256" },
+    });
+    expect(await bed.fails(["up", "--yes", "--timeout", "20s"])).toContain("timed out");
+    // The new machine adds itself as a learner.
+    await expect.poll(() => memberList(lab), WAIT).toHaveLength(4);
+    await bed.undo();
+    await bed.succeeds(bed.up);
+    expect(await memberList(lab)).toEqual(NAMES);
+    expect(instanceIds(lab)).toEqual(before);
+    await expectNoLoss(lab, load);
+  });
+
+  test("roll and restore: keep every write of a large database, the last ones in the undo", async () => {
+    await shell(lab, "etcd-0", FILL_ABOVE_LIMIT);
+    const load = await startLoad(lab);
+    expect(await succeeds(lab.change("roll", "etcd-1"))).toContain("may pause");
+    await expectNoLoss(lab, load);
+
+    const backup = await hourlyBackup(lab);
+    const output = await succeeds(lab.change("restore", "--from", backup));
+    expect(output.match(/restored cluster demo|uploaded its database/g)).toEqual([
+      "restored cluster demo",
+      "uploaded its database",
+    ]);
+    await expectRestored(lab, load, backup);
+
+    const [, restoredRevision, undo = ""] = /revision is now (\d+)[^]*to undo.* --from (\S+)/.exec(output)!;
+    await succeeds(lab.change("restore", "--from", undo));
+    const replaced = load.acknowledged.filter(({ revision }) => revision < Number(restoredRevision));
+    expect((await load.check(replaced)).problems, "lost write").toEqual([]);
+  });
+
+  test("up: refuses a quota below the size of the database", async () => {
+    await shell(
+      lab,
+      "etcd-0",
+      "for key in 1 2 3 4; do head -c 700000 /dev/zero | base64 | etcdctl --command-timeout=60s put large/$key; done",
+    );
+    await bed.edit({ settings: { quotaBackendBytes: "2MiB" } });
+    expect(await bed.refuses(bed.up)).toMatch(/quotaBackendBytes is .*, but the database of \S+ is larger/);
+  });
+
+  // This is last, because it leaves different members.
+  test("up: puts a new member in the place of one that is frozen", async () => {
+    onTestFinished(() => bed.stopWriting());
+    await bed.startWriting();
+    await bed.driver.freeze("c");
+    await bed.edit({ members: ["a", "b", "d"] });
+    await bed.converges();
+    expect(lab.unsafeStops).toEqual([]);
+  });
+});

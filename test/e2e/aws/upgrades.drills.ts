@@ -1,0 +1,82 @@
+/** Upgrades of the AWS provider and of etcd, and faults whose result can depend on the release. */
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { beforeAll, describe, expect, test } from "vitest";
+import { TOPIC } from "../../support/aws/alarms";
+import { planOf } from "../../support/aws/plan";
+import { OLDEST_PROVIDER_VERSION, PROVIDER_VERSION } from "../../support/aws-provider";
+import { etcdBinaries, type TestEtcd } from "../../support/etcd";
+import { replacedWithAnEmptyDisk } from "./faults/disks";
+import { runDrills } from "./faults/fault-runner";
+import { powerCut } from "./faults/power";
+import { recordDrills } from "./faults/table";
+import { expectBooted, Lab } from "../../support/lab/lab";
+import { oneReplaced, upgradeKilled, upgradeWithSecondFailure } from "./faults/changes";
+import {
+  expectAlarms,
+  IN_LAB,
+  setKey,
+  shareLab,
+  STEP_MS,
+  succeeds,
+  testDrills,
+  useDeployPolicy,
+} from "./support/shared-lab";
+
+describe("upgrades on AWS", IN_LAB, () => {
+  let lab: Lab;
+  let releases: readonly TestEtcd[];
+  shareLab(() => lab);
+  beforeAll(async () => {
+    releases = await etcdBinaries();
+    lab = await Lab.create({ etcd: releases[0] });
+    await lab.project.terraform.offerProvider(OLDEST_PROVIDER_VERSION);
+    await setKey(lab, ["aws", "alarms"], { topicArn: TOPIC });
+    await useDeployPolicy(lab);
+    expect(await succeeds(lab.deploy())).toContain("cluster demo on AWS is healthy");
+    await expectBooted(lab);
+  }, STEP_MS);
+
+  test("plan: is empty after an upgrade of the AWS provider", async () => {
+    const { project } = lab;
+    const folder = await project.synth();
+    const lockFile = () => readFile(join(folder, ".terraform.lock.hcl"), "utf8");
+    expect(await lockFile()).toContain(`= "${OLDEST_PROVIDER_VERSION}"`);
+    await project.terraform.offerProvider(PROVIDER_VERSION);
+    await project.terraform.run(folder, ["init", "-upgrade"]);
+    expect(await lockFile()).toContain(`= "${PROVIDER_VERSION}"`);
+    expect(await planOf(project.terraform, folder)).toMatchObject({
+      isEmpty: true,
+      warnings: [],
+      errors: [],
+    });
+  });
+
+  // A plan does not save the state, so `roll` finds that of the old provider.
+  test("roll: moves the alarms to the new instance, and repairs one that an interrupted run left behind", async () => {
+    const { emulator } = lab.project;
+    await emulator.response("cloudwatch", "put_metric_alarm", {
+      AlarmName: "etcd-demo/etcd-2/status",
+      Namespace: "AWS/EC2",
+      MetricName: "StatusCheckFailed",
+      Dimensions: [{ Name: "InstanceId", Value: "i-0123456789abcdef0" }],
+      Statistic: "Maximum",
+      Period: 60,
+      EvaluationPeriods: 3,
+      ComparisonOperator: "GreaterThanOrEqualToThreshold",
+      Threshold: 1,
+    });
+    recordDrills(await runDrills(lab, oneReplaced));
+    await expectAlarms(lab);
+  });
+
+  test("etcd 3.5: a member without data rejoins", () => runDrills(lab, replacedWithAnEmptyDisk));
+
+  test("up: continues the upgrade to etcd 3.6 after it was killed", () =>
+    runDrills(lab, upgradeKilled(releases[1]!)));
+
+  test("roll: upgrades to etcd 3.7 although a second machine fails", () =>
+    runDrills(lab, upgradeWithSecondFailure(releases[2]!)));
+
+  testDrills(() => lab, [powerCut, replacedWithAnEmptyDisk]);
+});

@@ -1,0 +1,43 @@
+/** Changes a cluster while an application writes. Each `up` is killed halfway, and then run again. */
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { stopAfterFailure } from "../../support/stop-after-failure";
+import { ChangingCluster, STEP_MS, TEST_MS, type Definition } from "./support/changing-cluster";
+
+let cluster: ChangingCluster;
+beforeAll(async () => {
+  cluster = await ChangingCluster.start({ members: 1, minor: "3.5" });
+}, STEP_MS);
+afterAll(() => cluster?.dispose(), STEP_MS);
+
+describe("up", { timeout: TEST_MS }, () => {
+  stopAfterFailure();
+
+  test.each<[string, Definition]>([
+    ["1 → 3 members", { members: 3, minor: "3.5" }],
+    ["3 → 5 members, etcd 3.5 → 3.6", { members: 5, minor: "3.6" }],
+    [
+      "5 → 3 members, and a changed setting",
+      { members: 3, minor: "3.6", etcd: { settings: { snapshotCount: 5000 } } },
+    ],
+  ])("%s: no acknowledged write is lost", (_title, definition) => cluster.change(definition));
+
+  test("roll: starts a member again that fails meanwhile", async () => {
+    const { project } = cluster;
+    const rolling = project.start(["roll", "--all"]);
+    await vi.waitUntil(() => rolling.output().includes(": started as"), { timeout: STEP_MS, interval: 5 });
+    const [, started] = /(\S+): started as/.exec(rolling.output())!;
+    const other = Object.keys(project.pids()).find((name) => name !== started)!;
+    await project.signal(other, "SIGKILL");
+    const { code, output } = await rolling.result;
+    expect(code, output).toBe(0);
+    await cluster.expectAllWrites();
+  });
+
+  test("defrag: does not wait if the user has no access", async () => {
+    const { project } = cluster;
+    await project.etcdctl(["user", "revoke-role", "operator", "root"]);
+    const { code, output } = await project.run(["defrag", "--timeout", "1h"]);
+    expect(code, output).toBe(4);
+    expect(output).toContain("use --user with a user who has the role root");
+  });
+});

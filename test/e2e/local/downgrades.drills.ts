@@ -1,0 +1,23 @@
+/** Changes the release of a cluster while an application writes. Each `up` is killed halfway, and then run again. */
+import { afterAll, beforeAll, describe, test } from "vitest";
+import { stopAfterFailure } from "../../support/stop-after-failure";
+import { ChangingCluster, STEP_MS, TEST_MS, type Definition } from "./support/changing-cluster";
+
+let cluster: ChangingCluster;
+beforeAll(async () => {
+  cluster = await ChangingCluster.start({ members: 3, minor: "3.6" });
+}, STEP_MS);
+afterAll(() => cluster?.dispose(), STEP_MS);
+
+describe("up", { timeout: TEST_MS }, () => {
+  stopAfterFailure();
+
+  test("etcd 3.6 → 3.5, and back halfway: no acknowledged write is lost", () =>
+    cluster.change({ members: 3, minor: "3.5" }, { members: 3, minor: "3.6" }));
+
+  test.each<[string, Definition]>([
+    ["etcd 3.6 → 3.7", { members: 3, minor: "3.7" }],
+    ["etcd 3.7 → 3.6", { members: 3, minor: "3.6" }],
+    ["etcd 3.6 → 3.5", { members: 3, minor: "3.5" }],
+  ])("%s: no acknowledged write is lost", (_title, definition) => cluster.change(definition));
+});

@@ -1,0 +1,116 @@
+/** `up` and `verify` in rare states of a local cluster. Each test continues where the previous one ended. */
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { CliProject, type CliResult } from "../../support/cli";
+import { stopAfterFailure } from "../../support/stop-after-failure";
+import { expectKept, putKept } from "./support/kept-key";
+
+const STEP_MS = 240_000;
+
+let project: CliProject;
+beforeAll(async () => {
+  project = await CliProject.createKept();
+  await up();
+  await putKept(project);
+}, STEP_MS);
+afterAll(() => project.dispose(), STEP_MS);
+
+const run = (...words: string[]): Promise<CliResult> => project.run(words);
+
+const up = (): Promise<string> => project.succeeds("up");
+
+describe("a local cluster", { timeout: STEP_MS }, () => {
+  stopAfterFailure();
+
+  test("up: rejects other peer ports while the members are stopped", async () => {
+    await project.succeeds("down");
+    await project.define({ local: { peerPort: project.firstPort + 3 } });
+    const { code, stderr } = await run("up");
+    expect(code, stderr).toBe(2);
+    expect(stderr).toMatch(/peer port of the member at .* cannot be changed/);
+    await project.define();
+    await up();
+    await expectKept(project, "etcd-0");
+  });
+
+  test("up: does not start a member on the ports of a different one", async () => {
+    await project.signal("etcd-0", "SIGKILL");
+    // It may have been the leader.
+    await vi.waitFor(() => putKept(project), STEP_MS);
+    const clientPort = project.firstPort + 2;
+    await project.define({ local: { clientPort } });
+    expect((await run("up")).stderr).toContain(`etcd-0: port ${clientPort} is in use`);
+    await project.define();
+    await up();
+    await expectKept(project, "etcd-0");
+  });
+
+  test("up: takes a backup and replaces all members if their files were deleted", async () => {
+    // Without the folder of its log, etcd would exit within 30 s.
+    expect((await project.shell("rm .cdktf-etcd/e2e/members/*/data/member/wal/*.wal")).code).toBe(0);
+    expect((await run("up", "--dry-run")).stdout).toContain("etcd-1: replace, has lost its data");
+    const stdout = await up();
+    const [, backup = ""] = /^saved (\S+)/m.exec(stdout) ?? [];
+    const { code, output } = await run("backup", "drill", backup);
+    expect(code, output).toBe(0);
+    for (const member of ["etcd-0", "etcd-1", "etcd-2"]) await expectKept(project, member);
+  });
+
+  test("up: warns that clients need new certificates if the CAs are missing, and removes no member meanwhile", async () => {
+    rmSync(join(project.folder, "pki"), { recursive: true });
+    await project.define({ members: 1 });
+    const { output } = await run("up");
+    expect(output).toContain("warning: cluster e2e gets new CAs");
+    expect(output).toMatch(/put etcd-[12] back in the definition/);
+    await project.define();
+    await up();
+    await expectKept(project, "etcd-0");
+    // The colon excludes the count of warnings in the report, e.g. for a slow disk.
+    expect(await up()).not.toContain("warning:");
+  });
+
+  test("verify: prints commands that free the space of a full database", async () => {
+    await project.define({ etcd: { settings: { quotaBackendBytes: "16MiB" } } });
+    await up();
+    await project.write("value", "x".repeat(1_400_000));
+    const filled = await project.shell("while $CLI etcdctl put /large <value; do :; done");
+    expect(filled.stderr).toContain("database space exceeded");
+    await project.define({ etcd: { settings: { quotaBackendBytes: "8MiB" } } });
+    expect((await run("up")).stderr).toContain("the database of etcd-0 is larger");
+    const verified = (await run("verify")).stdout.replaceAll(/\s+/g, " ");
+    const commands = /Run `(cdktf-etcd etcdctl compact .*?)`, then `(cdktf-etcd defrag)`, then `(.*?)`/.exec(
+      verified,
+    );
+    expect(commands, verified).toBeTruthy();
+    for (const command of commands!.slice(1)) {
+      const { code, output } = await run(...command.replace("cdktf-etcd ", "").split(" "));
+      expect(code, output).toBe(0);
+    }
+    await project.succeeds("verify");
+  });
+});
+
+test("up: removes stopped members after the project was moved", { timeout: STEP_MS }, async () => {
+  const moved = await CliProject.create();
+  for (const command of ["up", "down"]) expect((await moved.run([command])).code).toBe(0);
+  const { envFile } = moved.memberFolder("etcd-1");
+  writeFileSync(envFile, readFileSync(envFile, "utf8").replaceAll(moved.folder, "/old/project"));
+  await moved.define({ members: 1 });
+
+  const { code, output } = await moved.run(["up"]);
+
+  expect(code, output).toBe(0);
+  expect(output).toContain("etcd-1: removed from the member list");
+});
+
+test("up: does not warn about old CAs when it refuses to turn on TLS", { timeout: STEP_MS }, async () => {
+  const plain = await CliProject.create({ members: 1, tls: false });
+  await plain.succeeds("up");
+  await plain.define({ members: 1 });
+
+  const { output } = await plain.run(["up"]);
+
+  expect(output).toContain("created without TLS");
+  expect(output).not.toContain("gets new CAs");
+});

@@ -1,0 +1,58 @@
+import { cpSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { WriteLoad } from "../../support/load/write-load";
+import { CliProject } from "../../support/cli";
+
+/** Longer than the write load waits before it reports a lost quorum. */
+const TIMEOUT_MS = 900_000;
+/** Allows for a call that times out and an election on a busy machine. */
+const MAX_GAP_MS = 10_000;
+const ROTATE = ["pki", "rotate-ca", "--yes"];
+
+test("pki rotate-ca: replaces the CAs under write load", { timeout: TIMEOUT_MS }, async () => {
+  const project = await CliProject.create();
+  const pki = join(project.folder, "pki/e2e.local");
+  const run = async (args: readonly string[]): Promise<string> => {
+    const { code, output } = await project.run(args);
+    expect(code, output).toBe(0);
+    return output;
+  };
+  const killHalfway = async (): Promise<void> => {
+    const killed = project.start(ROTATE);
+    await vi.waitUntil(() => killed.output().includes(": started as") || killed.child.exitCode !== null, {
+      timeout: TIMEOUT_MS,
+      interval: 5,
+    });
+    killed.child.kill("SIGKILL");
+    await killed.result;
+  };
+  const acceptsOldCertificate = async (): Promise<boolean> => {
+    const tls = ["--cert=before-1/clients/operator.crt", "--key=before-1/clients/operator.key"];
+    const health = ["endpoint", "health", "--command-timeout=3s", `--cacert=${pki}/client-ca.crt`];
+    return (await project.etcdctl([...health, ...tls])).output.includes("is healthy");
+  };
+  await run(["up"]);
+
+  for (const step of [1, 2, 3]) {
+    // Like an application, the load has the files of the previous step.
+    const copy = join(project.folder, `before-${step}`);
+    cpSync(pki, copy, { recursive: true });
+    const operator = `${copy}/clients/operator`;
+    const tls = { caFile: `${copy}/client-ca.crt`, certFile: `${operator}.crt`, keyFile: `${operator}.key` };
+    const load = new WriteLoad({ endpoints: project.endpoints(), tls });
+    onTestFinished(() => load.stop());
+    const fromMs = await load.acknowledgedAfter(Date.now());
+
+    // Local members load new certificates without a restart, so step 2 has nothing to interrupt.
+    if (step !== 2) await killHalfway();
+    expect(await run(ROTATE)).toContain(`step ${step} of 3 is done`);
+
+    const toMs = await load.acknowledgedAfter(Date.now());
+    await load.stop();
+    expect(load.longestGapMs(fromMs, toMs), "lost quorum").toBeLessThan(MAX_GAP_MS);
+    expect((await load.check()).problems).toEqual([]);
+    expect(await acceptsOldCertificate()).toBe(step < 3);
+  }
+  expect(readdirSync(pki).filter((name) => /^(old|new)-/.test(name))).toEqual([]);
+});

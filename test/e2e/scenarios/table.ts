@@ -1,0 +1,370 @@
+/** What must hold on every target: for edits, for commands that must refuse, and after failures and interruptions. */
+import { expect } from "vitest";
+import { TRAITS } from "../../../lib/cluster/traits";
+import { AUTHENTICATION } from "./authentication";
+import type { Member } from "../../support/drivers/driver";
+import type { Scenario } from "./scenario";
+import type { Testbed } from "../../support/testbed";
+
+const ONE = { members: ["a"] } as const;
+const THREE = { members: ["a", "b", "c"] } as const;
+
+/** etcd does not start with it. */
+const BAD_SETTING = { authToken: "jwt,pub-key=/missing.pub,sign-method=RS256" };
+const DELETE_DATA = "rm -r member";
+
+/** `up` issues the certificates of new members before it checks the edit, so even a refusal leaves them in `pki/`. */
+const ISSUE_CERTIFICATES = ["pki", "init"];
+
+const MOVED = "addresses have changed";
+const LOCKED = /is being changed by/;
+const TOO_LARGE = /quotaBackendBytes is .*, but the database of \S+ is larger/;
+
+const NO_NEW_MAJORITY = "members leave before new ones join, so all of them cannot be replaced in one edit";
+const DOWN_DELETES = "`down` deletes the data";
+
+const stepsFor = ({ driver }: Testbed, kind: string, ...members: Member[]): string[] =>
+  members.map((member) => `${kind} ${driver.nameOf(member)}`);
+
+/** Adds about this much to the database. */
+const fill = (bed: Testbed, megabytes: number): Promise<string> =>
+  bed.shell(`head -c 1000000 /dev/zero | tr '\\0' x >value
+             for key in $(seq ${megabytes}); do etcdctl put "large/$key" <value; done`);
+
+export const EDITS: readonly Scenario[] = [
+  {
+    title: "up: changes nothing if the definition is the same",
+    from: THREE,
+    async run(bed) {
+      const output = await bed.changesNothing(() => bed.converges());
+      expect(output).toMatch(/^no changes\.?$/im);
+      for (const steps of [MOVED, "for production"]) expect(output).not.toContain(steps);
+    },
+  },
+  {
+    title: "up: changes a setting",
+    isSlow: true,
+    from: THREE,
+    async run(bed) {
+      await bed.edit({ settings: { quotaBackendBytes: "64MiB" } });
+      expect(await bed.steps()).toEqual(stepsFor(bed, "restart", "a", "b", "c"));
+      await bed.converges();
+      for (const { dbSizeQuota } of await bed.statuses()) expect(dbSizeQuota).toBe(64 * 2 ** 20);
+    },
+  },
+  {
+    title: "up: changes 1 → 3 members",
+    isSlow: true,
+    from: ONE,
+    async run(bed) {
+      await bed.edit(THREE);
+      expect(await bed.steps()).toEqual(stepsFor(bed, "add", "b", "c"));
+      expect(await bed.converges()).toContain(MOVED);
+    },
+  },
+  {
+    title: "up: changes 3 → 1 members",
+    isSlow: true,
+    from: THREE,
+    async run(bed) {
+      await bed.edit(ONE);
+      expect(await bed.steps()).toEqual(stepsFor(bed, "remove", "b", "c"));
+      expect(await bed.converges()).toContain(MOVED);
+    },
+  },
+  {
+    title: "up: gives a member a new name",
+    from: THREE,
+    async run(bed) {
+      await bed.edit({ members: ["a", "b", "c2"] });
+      const asNewMember = [...stepsFor(bed, "add", "c2"), ...stepsFor(bed, "remove", "c")];
+      const expected = { local: asNewMember, aws: asNewMember, ssh: stepsFor(bed, "restart", "c2") };
+      expect(await bed.steps()).toEqual(expected[bed.driver.target]);
+      expect((await bed.converges()).includes(MOVED)).toBe(bed.driver.target !== "ssh");
+    },
+  },
+  {
+    title: "up: takes a backup before an upgrade, which `backup` lists",
+    from: { ...ONE, release: "3.5" },
+    async run(bed) {
+      await bed.edit({ release: "3.6" });
+      const output = await bed.converges();
+      const [, name] = /saved (before-upgrade_\S+\.db\.gz)/.exec(output) ?? expect.fail(output);
+      expect(await bed.backups()).toContain(name);
+    },
+  },
+];
+
+export const REFUSALS: readonly Scenario[] = [
+  {
+    title: "up: refuses a quota below the size of the database",
+    from: THREE,
+    async run(bed) {
+      await fill(bed, 20);
+      await bed.edit({ settings: { quotaBackendBytes: "2MiB" } });
+      expect(await bed.refuses(bed.up)).toMatch(TOO_LARGE);
+      await bed.undo();
+      await bed.expectAsDefined();
+    },
+  },
+  {
+    title: "up: refuses the default quota if the key is deleted, and the database is larger",
+    from: { ...ONE, settings: { quotaBackendBytes: "4GiB" } },
+    notOn: { ssh: "the lab's disks are too small", aws: "the lab's disks are too small" },
+    isSlow: true,
+    async run(bed) {
+      await fill(bed, 2200);
+      await bed.edit({ settings: {} });
+      expect(await bed.refuses(bed.up)).toMatch(TOO_LARGE);
+      await bed.undo();
+      await bed.expectAsDefined();
+    },
+  },
+  {
+    title: "roll: restarts a member, and meanwhile restore, defrag and pki rotate-ca are refused",
+    from: THREE,
+    async run(bed) {
+      const { driver } = bed;
+      await bed.succeeds(["backup", "take", "--call-timeout", "60s"]);
+      const [backups, machines] = [await bed.backups(), await driver.fingerprint()];
+      const others = [["restore", "--yes"], ["defrag"], ["pki", "rotate-ca", "--yes"]];
+      await bed.during(["roll", driver.nameOf("b"), "--timeout", driver.timeout], async () => {
+        const outputs = await bed.changesNothing(() => Promise.all(others.map((args) => bed.fails(args))));
+        for (const output of outputs) expect(output).toMatch(LOCKED);
+      });
+      expect(await driver.fingerprint()).not.toEqual(machines);
+      const added = (await bed.backups()).filter((name) => !backups.includes(name));
+      expect(added.filter((name) => name.startsWith("before-"))).toEqual([]);
+      await bed.expectAsDefined();
+    },
+  },
+  {
+    title: "up: changes 4 → 2 → 1 members; with two, each outage needs --allow-downtime",
+    from: { members: ["a", "b", "c", "d"] },
+    notOn: { aws: "members leave before others are replaced, so the first edit is an outage, too" },
+    isSlow: true,
+    async run(bed) {
+      await bed.edit({ members: ["a", "b"], settings: { snapshotCount: 5000 } });
+      const output = await bed.converges();
+      expect(output).toMatch(/warning: \S+ has 2 members/);
+      expect(output).not.toContain("the cluster is down");
+
+      const { asks } = TRAITS[bed.driver.target];
+      for (const line of ["roll --all --yes", "defrag", "pki rotate-ca --yes"]) {
+        const args = line.split(" ");
+        if (asks) expect(await bed.refuses(args)).toContain("the same command with --allow-downtime");
+        const accepted = await bed.succeeds([...args, ...(asks ? ["--allow-downtime"] : [])]);
+        expect(accepted.output).toContain("the cluster is down");
+      }
+      await bed.expectAsDefined();
+
+      await bed.edit(ONE);
+      await bed.interrupt(bed.up, "SIGKILL", /removed from the member list/);
+      await bed.succeeds(["down", "--yes"]);
+      await bed.converges();
+    },
+  },
+  {
+    title: "up --dry-run: leaves nothing behind in a new folder",
+    from: ONE,
+    isNew: true,
+    async run(bed) {
+      const { steps, resources } = await bed.changesNothing(() => bed.plan());
+      expect([...steps, ...resources]).not.toEqual([]);
+      expect(bed.pki()).toBeUndefined();
+    },
+  },
+  {
+    title: "up: lists renewed certificates in its plan, and asks before it installs them",
+    from: THREE,
+    notOn: { local: "members read their certificates from the project's folder" },
+    async run(bed) {
+      await bed.succeeds(["pki", "renew", bed.driver.nameOf("a")]);
+      const { work, resources } = await bed.changesNothing(() => bed.plan());
+      expect(JSON.stringify([work, resources])).toMatch(/certificate/);
+      expect(await bed.refuses(["up"])).toContain("--yes");
+      await bed.converges();
+    },
+  },
+  {
+    title: "pki rotate-ca: reports what it has changed if the machines are unreachable",
+    from: THREE,
+    notOn: { local: "the members are on the operator's machine" },
+    async run(bed) {
+      const rotate = ["pki", "rotate-ca", "--yes"];
+      await bed.driver.setReachable(false);
+      await bed.refuses(rotate);
+      await bed.driver.setReachable(true);
+      await bed.expectAsDefined();
+    },
+  },
+  {
+    title: "up: refuses to replace members if the others have no quorum",
+    from: THREE,
+    async run(bed) {
+      for (const member of ["b", "c"] as const) await bed.driver.damage(member, DELETE_DATA);
+      await bed.edit({ members: ["a", "d", "e"] });
+      await bed.succeeds(ISSUE_CERTIFICATES);
+      expect(await bed.refuses(bed.up)).toMatch(/quorum|data of .* is missing/);
+    },
+  },
+  {
+    title: "up: refuses etcd 3.5 → 3.7, even if all members get new names",
+    isSlow: true,
+    from: { ...ONE, release: "3.5" },
+    async run(bed) {
+      for (const members of [["a"], ["a2"]] as const) {
+        await bed.edit({ members, release: "3.7" });
+        await bed.succeeds(ISSUE_CERTIFICATES);
+        expect(await bed.refuses(bed.up)).toMatch(/\b3\.6\b/);
+        await bed.undo();
+      }
+      await bed.expectAsDefined();
+    },
+  },
+];
+
+/** An edit with which new members cannot start. */
+const undoneEdit = (title: string, from: readonly Member[], members: readonly Member[]): Scenario => ({
+  title: `up: repairs the cluster after ${title} failed, and the edit was undone`,
+  from: { members: from },
+  async run(bed) {
+    await bed.edit({ members, settings: BAD_SETTING });
+    const output = await bed.fails(bed.up);
+    expect(output).toContain("/missing.pub");
+    await bed.undo();
+    await bed.converges();
+  },
+});
+
+const replacedMember = (title: string, fault: (bed: Testbed) => Promise<void>): Scenario => ({
+  title: `up: puts a new member in the place of one that ${title}`,
+  from: THREE,
+  async run(bed) {
+    await fault(bed);
+    await bed.edit({ members: ["a", "b", "d"] });
+    await bed.converges();
+  },
+});
+
+export const REPAIRS: readonly Scenario[] = [
+  { ...undoneEdit("3 → 5 members", THREE.members, ["a", "b", "c", "d", "e"]), isSlow: true },
+  { ...undoneEdit("a new name for the only member", ["a"], ["a2"]), notOn: { aws: NO_NEW_MAJORITY } },
+  {
+    ...undoneEdit("a new machine for the only member", ["a"], ["b"]),
+    notOn: { aws: NO_NEW_MAJORITY, local: "this is the same as a new name" },
+  },
+  {
+    title: "up: starts the last member after 3 → 1 was interrupted, and the cluster was stopped",
+    from: THREE,
+    notOn: { aws: DOWN_DELETES },
+    async run(bed) {
+      await bed.edit(ONE);
+      await bed.interrupt(bed.up, "SIGINT", /(removed from the member list[^]*){2}/);
+      await bed.succeeds(["down", "--yes"]);
+      await bed.converges();
+    },
+  },
+  ...(["up", "down"] as const).map((command): Scenario => ({
+    title: `${command}: finds the member that a killed command had just spawned`,
+    from: ONE,
+    isNew: true,
+    notOn: { ssh: "systemd starts the members", aws: "systemd starts the members" },
+    async run(bed) {
+      await bed.interrupt(bed.up, "SIGKILL", "spawn");
+      if (command === "down") {
+        await bed.succeeds(["down", "--yes"]);
+        expect(await bed.driver.countProcesses()).toBe(0);
+      }
+      await bed.converges();
+    },
+  })),
+  {
+    title: "up: keeps the data of a first deploy that was killed, if the member gets a new name",
+    from: ONE,
+    isNew: true,
+    notOn: { aws: DOWN_DELETES },
+    async run(bed) {
+      await bed.interrupt(bed.up, "SIGKILL", /: started/);
+      await bed.startWriting();
+      await bed.succeeds(["down", "--yes"]);
+      await bed.edit({ members: ["a2"] });
+      await bed.converges();
+    },
+  },
+  {
+    title: "up: starts no empty members if the first deploy was killed, and a majority loses its files",
+    from: THREE,
+    isNew: true,
+    notOn: {
+      ssh: "the lab cannot wipe a running machine",
+      aws: "the members form the cluster by themselves",
+    },
+    async run(bed) {
+      await bed.interrupt(bed.up, "SIGKILL", /(: started[^]*){3}/);
+      await bed.startWriting();
+      await bed.stopWriting();
+      for (const member of ["b", "c"] as const) await bed.driver.destroy(member);
+      expect(await bed.refuses(bed.up)).toMatch(/data of .* is missing/);
+    },
+  },
+  replacedMember("has lost its data", ({ driver }) => driver.damage("c", DELETE_DATA)),
+  { ...replacedMember("has lost all its files", ({ driver }) => driver.destroy("c")), isSlow: true },
+  { ...replacedMember("is frozen", ({ driver }) => driver.freeze("c")), isSlow: true },
+  {
+    title: "up: cancels a downgrade that was killed and undone; until then, verify reports it",
+    isSlow: true,
+    from: THREE,
+    notOn: { aws: "downgrades are refused" },
+    async run(bed) {
+      const isEnabled = async () => (await bed.statuses()).some((one) => one.downgradeInfo?.enabled);
+      await bed.edit({ release: "3.5" });
+      await bed.interrupt(bed.up, "SIGKILL", /: (process \d+ stopped|restarting)/);
+      await bed.undo();
+      expect((await bed.run(["verify"])).stdout).toMatch(/downgrade/);
+      await bed.converges();
+      expect(await isEnabled()).toBe(false);
+      await bed.edit({ members: ["a", "b", "d"] });
+      await bed.converges();
+    },
+  },
+  {
+    title: "up: waits for the first leader of a cluster with slow elections",
+    isSlow: true,
+    from: {
+      ...THREE,
+      settings: { electionTimeout: "5s", heartbeatInterval: "1s", initialElectionTickAdvance: false },
+    },
+    isNew: true,
+    async run(bed) {
+      await bed.converges();
+    },
+  },
+  {
+    title: "up: names the latest backup if the only member's database is empty",
+    // Without a snapshot of its log, etcd would build the database again.
+    from: { ...ONE, settings: { snapshotCount: 1 } },
+    async run(bed) {
+      await bed.succeeds(["backup", "take", "--call-timeout", "60s"]);
+      await bed.stopWriting();
+      await bed.etcdctl("put colour green");
+      await bed.succeeds(["backup", "take", "--call-timeout", "60s"]);
+      const latest = (await bed.backups()).at(-1);
+      await bed.driver.damage("a", ": >member/snap/db");
+      const output = await bed.fails(bed.up);
+      expect(output).not.toMatch(/other members|snap\/db`/);
+      const [, advice = ""] = /`cdktf-etcd (restore [^`]*)`/.exec(output) ?? expect.fail(output);
+      expect(advice).toContain(`--from ${latest}`);
+      // There is no terminal for the question.
+      await bed.succeeds([...advice.split(" "), "--yes"]);
+      await bed.expectAsDefined();
+      expect(await bed.etcdctl("get colour --print-value-only"), "lost write").toBe("green\n");
+    },
+  },
+];
+
+export const SCENARIOS: readonly Scenario[] = [...EDITS, ...REFUSALS, ...REPAIRS, ...AUTHENTICATION];
+
+/** For each text, the row whose title contains it. */
+export const rows = (...texts: readonly string[]): Scenario[] =>
+  texts.map((text) => SCENARIOS.find(({ title }) => title.includes(text)) ?? expect.fail(`no row "${text}"`));

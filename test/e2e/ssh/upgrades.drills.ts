@@ -1,0 +1,68 @@
+/** Upgrades and downgrades over SSH that need a repair. The tests share one cluster and run in this order. */
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { etcdBinaries, type TestEtcd } from "../../support/etcd";
+import { stopAfterFailure } from "../../support/stop-after-failure";
+import { HANG_MS } from "../../support/lab/hypervisor/machine";
+import { labProblem } from "../../support/lab/image/requirements";
+import {
+  etcdctl,
+  expectRolled,
+  interrupt,
+  STEP_MS,
+  succeeds,
+  underLoad,
+  up,
+  UP,
+} from "../../support/lab/ssh/expectations";
+import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+
+describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_MS }, () => {
+  stopAfterFailure();
+
+  let lab: SshLab;
+  let [etcd35, etcd36]: TestEtcd[] = [];
+  beforeAll(async () => {
+    [etcd35, etcd36] = await etcdBinaries();
+    lab = await SshLab.create(THREE, etcd35);
+    await up(lab);
+    await etcdctl(lab, "put", "colour", "green");
+  }, STEP_MS);
+  afterAll(() => lab?.dispose(), STEP_MS);
+
+  test("up: takes a backup, and upgrades one member at a time", async () => {
+    await lab.define({ etcd: etcd36! });
+    const output = await underLoad(lab, () => up(lab));
+    expectRolled(output);
+    expect(await succeeds(lab, "backup", "list", "--output", "json")).toContain(
+      /saved (before-upgrade_\S+\.gz)/.exec(output)![1],
+    );
+    for (const name of THREE)
+      expect(await lab.on(name, "/proc/$(systemctl show -P MainPID etcd)/exe --version")).toContain(
+        etcd36!.release,
+      );
+  });
+
+  test("up: cancels a downgrade that the definition does not ask for, even if the members were stopped", async () => {
+    // etcd accepts this some seconds after the upgrade.
+    const enable = async () => (await lab.run("etcdctl", "downgrade", "enable", "3.5")).code;
+    await expect.poll(enable, { timeout: HANG_MS }).toBe(0);
+    const { code, output } = await lab.run("verify");
+    expect(code, output).toBe(1);
+    expect(output.replaceAll(/\s+/g, " ")).toMatch(
+      /downgrade to etcd 3.5 is not finished.*Run `cdktf-etcd up/,
+    );
+    await succeeds(lab, "down", "--yes");
+    await up(lab);
+    expect(await etcdctl(lab, "endpoint", "status", "--write-out=json")).toContain('"downgradeInfo":{}');
+  });
+
+  test("up: continues an interrupted downgrade while a member is stopped", async () => {
+    await lab.define({ etcd: etcd35! });
+    await underLoad(lab, async () => {
+      await interrupt(lab, UP, "restarting", "SIGKILL");
+      await lab.on("etcd01", "flock /run/cdktf-etcd.change systemctl stop etcd");
+      await up(lab);
+    });
+    expect(await etcdctl(lab, "get", "colour"), "lost write").toBe("colour\ngreen\n");
+  });
+});

@@ -1,9 +1,0 @@
-/** The key `auth`, on the local target. */
-import { describe } from "vitest";
-import { AUTHENTICATION } from "./authentication";
-import { localDriver } from "./drivers/local";
-import { testScenarios } from "./scenario";
-
-describe("local target", () => {
-  testScenarios("local", AUTHENTICATION, localDriver);
-});

@@ -1,0 +1,68 @@
+import { stringify } from "yaml";
+import { PARALLEL } from "../aws/aws-project";
+import { boundaryArn } from "../aws/deploy-policy";
+import { HANG_MS } from "../lab/hypervisor/machine";
+import type { Lab } from "../lab/lab";
+import { labDefinition } from "../lab/lab-definition";
+import { indexOf, isRenamed, type Driver, type Member } from "./driver";
+import { systemdDriver } from "./systemd";
+
+const ZONES = 3;
+
+const nameOf = (member: Member): string => `etcd-${indexOf(member)}${isRenamed(member) ? "-new" : ""}`;
+
+/** The default address of this position. A new name is a new member, which needs an address of its own. */
+function addressOf(member: Member): string {
+  const index = indexOf(member);
+  return `10.40.${index % ZONES}.${(isRenamed(member) ? 20 : 10) + Math.floor(index / ZONES)}`;
+}
+
+export function awsDriver(lab: Lab): Driver {
+  const { project, mirror, network } = lab;
+  const checksums = new Map([[mirror.release, mirror.sha256]]);
+  return {
+    ...systemdDriver(
+      (member) => lab.machine(nameOf(member)),
+      () => lab.machines,
+    ),
+    target: "aws",
+    folder: project.folder,
+    tls: lab.tls,
+    wrap: (words) => project.namespace.command(words, "/"),
+    timeout: `${HANG_MS / 2000}s`,
+    nameOf,
+    async define({ members, settings, etcd, auth }) {
+      const { release } = etcd;
+      if (!checksums.has(release)) checksums.set(release, await mirror.add(etcd));
+      const base = labDefinition(mirror);
+      const definition = {
+        ...base,
+        auth,
+        aws: { ...base.aws, permissionsBoundary: boundaryArn() },
+        members: members.map((member) => ({ name: nameOf(member), address: addressOf(member) })),
+        etcd: {
+          ...base.etcd,
+          release,
+          sha256: { [mirror.architecture]: checksums.get(release) },
+          settings: { ...base.etcd?.settings, ...settings },
+        },
+      };
+      await project.write("cluster.yaml", stringify(definition));
+    },
+    start(words) {
+      const running = project.start(words, PARALLEL);
+      return { ...running, result: lab.syncDuring(running.result) };
+    },
+    async fingerprint() {
+      const { instances, volumes, vpcs, buckets, roles } = await project.readBack();
+      return [
+        [...instances, ...volumes, ...vpcs].map(({ id }) => id),
+        [...buckets, ...roles].map(({ name }) => name),
+      ];
+    },
+    async setReachable(isReachable) {
+      for (const { name } of lab.machines)
+        await (isReachable ? network.plugCable(name) : network.pullCable(name));
+    },
+  };
+}
