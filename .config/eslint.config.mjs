@@ -7,7 +7,6 @@ const layers = [
   "cluster",
   "rendering",
   "pki",
-  "downloads",
   "terraform",
   "binaries",
   "project",
@@ -149,25 +148,20 @@ export default tseslint.config(
               message: "lib/pki must not depend on lib/rendering.",
             },
             {
-              target: "./lib/downloads",
-              from: ["./lib/cluster", "./lib/rendering", "./lib/pki"],
-              message:
-                "lib/downloads gets URLs and checksums from its callers, and does not know what it downloads.",
-            },
-            {
               target: "./lib/verification",
               from: "./lib",
               except: [
                 "./verification",
                 "./client",
                 "./cluster/etcd-release.ts",
-                "./certificates",
+                "./x509",
                 "./common/advice.ts",
                 "./common/columns.ts",
                 "./common/etcd-version.ts",
                 "./common/errors.ts",
                 "./common/lazy-require.ts",
                 "./common/messages.ts",
+                "./common/time.ts",
               ],
               message:
                 "lib/verification works with any etcd cluster. From lib/cluster, it may only use the table of releases.",
@@ -184,25 +178,24 @@ export default tseslint.config(
               from: "./lib",
               except: [
                 "./client",
-                "./certificates",
+                "./x509",
                 "./common/errors.ts",
                 "./common/lazy-require.ts",
                 "./common/messages.ts",
               ],
-              message: "lib/client may only use lib/certificates and the listed files of lib/common.",
+              message: "lib/client may only use lib/x509 and the listed files of lib/common.",
             },
             {
-              target: "./lib/certificates",
+              target: "./lib/x509",
               from: "./lib",
-              except: ["./certificates", "./common/messages.ts"],
-              message: "lib/certificates may only use lib/common/messages.ts.",
+              except: ["./x509", "./common/errors.ts", "./common/messages.ts", "./common/time.ts"],
+              message: "lib/x509 may only use the listed files of lib/common.",
             },
             {
               target: [
                 "./lib/cluster",
                 "./lib/rendering",
                 "./lib/pki",
-                "./lib/downloads",
                 "./lib/terraform",
                 "./lib/binaries",
                 "./lib/constructs",
@@ -232,7 +225,7 @@ export default tseslint.config(
       "no-new": "off",
     },
   },
-  ...[...layers, "common", "certificates", "client", "verification", "discovery"].map((layer) => ({
+  ...[...layers, "common", "x509", "client", "verification", "discovery"].map((layer) => ({
     files: [`lib/${layer}/**/*.ts`],
     rules: { "no-restricted-imports": ["error", restricted(`lib/${layer}`)] },
   })),

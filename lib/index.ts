@@ -5,9 +5,9 @@
  */
 export { EtcdCluster } from "./constructs/etcd-cluster";
 export type { EtcdClusterProps, ValidatedClusterProps } from "./constructs/cluster-props";
-export type { ClientFiles } from "./constructs/client-certificate";
+export type { ClientFiles } from "./constructs/resources/client-certificate";
 export type { ClientPeer } from "./constructs/client-peer";
-export type { MemberInstance } from "./constructs/member-instance";
+export type { MemberInstance } from "./constructs/resources/member-instance";
 
 export { ensurePki, issueCertificates, renewCertificates } from "./pki/issue";
 

@@ -1,6 +1,6 @@
 import { decimal } from "../changes/membership";
 import type { MemberClient } from "../client";
-import { getStatus, listMembers } from "../verification/probes/member-status";
+import { getStatus, listMembers } from "../client/member-status";
 import { readBucket } from "./database-format";
 import type { Snapshot } from "./snapshot-file";
 

@@ -1,4 +1,4 @@
-import { DAY_MS } from "../certificates/facts";
+import { DAY_MS } from "../common/time";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { quote } from "../common/messages";

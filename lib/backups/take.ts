@@ -9,7 +9,7 @@ import type { ClusterConnection } from "../verification";
 import { withHeartbeat } from "../common/heartbeat";
 import { humanizeBytes } from "../common/messages";
 import { printNotice } from "../common/print";
-import { getStatus, listMembers } from "../verification/probes/member-status";
+import { getStatus, listMembers } from "../client/member-status";
 import { backupName, type Backup, type BackupFacts, type BackupKind, type BackupStore } from "./backup";
 import { saveSnapshotOf } from "./save-snapshot";
 import {

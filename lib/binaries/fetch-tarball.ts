@@ -3,8 +3,8 @@ import { TARBALL_VARIABLE, type TarballRequest } from "../cluster/bucket";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import type { Progress } from "../common/print";
-import { defaultCacheDir, placeFile } from "../downloads/cache";
-import { cachedTarball, sha256OfFile, tarballPath, type CachedTarball } from "../downloads/tarball";
+import { defaultCacheDir, placeFile } from "./cache";
+import { cachedTarball, sha256OfFile, tarballPath, type CachedTarball } from "./tarball";
 
 /** Downloads the tarball that Terraform is about to upload. Does nothing if `up` has already done it. */
 export async function fetchRequestedTarball(options: Progress): Promise<void> {

@@ -4,7 +4,7 @@ import { compareReleases } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { findOnPath } from "../common/run-program";
-import { publishFolder, withScratchFolder } from "../downloads/cache";
+import { publishFolder, withScratchFolder } from "./cache";
 import { distributionSuites, type Suite } from "./debian/apt-sources";
 import { PrivateApt } from "./debian/private-apt";
 import {

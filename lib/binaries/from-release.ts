@@ -3,9 +3,9 @@ import { basename, join } from "node:path";
 import { checksumsUrl, DEFAULT_RELEASE, tarballName, tarballUrl } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
 import { runProgram } from "../common/run-program";
-import { publishFolder, withScratchFolder } from "../downloads/cache";
-import { fetchChecksums } from "../downloads/download";
-import { cachedTarball } from "../downloads/tarball";
+import { publishFolder, withScratchFolder } from "./cache";
+import { fetchChecksums } from "./download";
+import { cachedTarball } from "./tarball";
 import { foundEtcd, readRelease, type EtcdSearch, type FoundEtcd, type SourceAnswer } from "./etcd-source";
 import { cacheEntry, expectedSha256 } from "./from-cache";
 

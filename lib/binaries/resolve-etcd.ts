@@ -11,7 +11,7 @@ import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { explainSystemError, joinOr } from "../common/messages";
 import { findOnPath } from "../common/run-program";
-import { defaultCacheDir } from "../downloads/cache";
+import { defaultCacheDir } from "./cache";
 import {
   hostArchitecture,
   readRelease,

@@ -1,6 +1,7 @@
 import { failureTolerance, initialCluster } from "../cluster/cluster";
-import type { ListedMember } from "../verification/probes/member-status";
-import { isAway, isUnreachable, votersOf, type Situation, type WantedMember } from "./situation";
+import type { ListedMember } from "../client/member-status";
+import { USER_DATA } from "../cluster/settings/named";
+import { isAway, isUnreachable, votersOf, type Situation, type WantedMember } from "./cluster-state";
 
 /**
  * - `create`: starts for the first time, as part of a new cluster
@@ -44,9 +45,6 @@ const ORDER = [
   "restart",
   "remove",
 ] as const;
-
-/** Key of a setting that stands for everything on a machine. It is only shown if no other one explains the change. */
-export const USER_DATA = "user data";
 
 /** The steps that lead from the actual members to the wanted ones, in order. Without I/O, and without side effects. */
 export function compare(situation: Situation): Step[] {

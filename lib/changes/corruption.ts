@@ -10,8 +10,8 @@ import {
   type HashedMember,
   type HashOptions,
 } from "../verification/probes/hashes";
-import { getStatus, listMembers } from "../verification/probes/member-status";
-import type { Corruption } from "./situation";
+import { getStatus, listMembers } from "../client/member-status";
+import type { Corruption } from "./cluster-state";
 
 const HASH_TIMEOUT_MS = 30_000;
 /** Hashes also differ while the members compact their history. */

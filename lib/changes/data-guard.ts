@@ -5,11 +5,11 @@ import { joinAnd } from "../common/messages";
 import { printNotice } from "../common/print";
 import { noMajorityRemedy } from "../verification/checks/same-data";
 import { isCostlyToHash } from "../verification/probes/hashes";
-import type { ListedMember } from "../verification/probes/member-status";
+import type { ListedMember } from "../client/member-status";
 import { compare, isCorrupt, type Step } from "./compare";
 import { isUndecided, repairOf, type DataComparison } from "./corruption";
 import type { EtcdApi } from "./etcd-api";
-import { isAway, votersOf, type Situation } from "./situation";
+import { isAway, votersOf, type Situation } from "./cluster-state";
 
 export type DataFindings = Pick<Situation, "corruption" | "compared">;
 

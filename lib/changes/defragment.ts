@@ -2,19 +2,14 @@ import { EndpointProblem, type ClusterClient, type MemberClient } from "../clien
 import { failureTolerance } from "../cluster/cluster";
 import { ExternalError } from "../common/errors";
 import { DELETE_OLD_DATA, humanizeBytes, joinAnd, quoteForShell } from "../common/messages";
+import { humanizeDuration } from "../common/time";
 import type { ClusterConnection } from "../verification";
 import { haveSameAddress } from "../verification/addresses";
-import { humanizeDuration } from "../verification/printers/text";
-import {
-  getStatus,
-  listMembers,
-  type ListedMember,
-  type MemberStatus,
-} from "../verification/probes/member-status";
+import { getStatus, listMembers, type ListedMember, type MemberStatus } from "../client/member-status";
 import { downtimeError } from "./guards";
 import { untilHealthy, type WaitOptions } from "./health";
 import { decimal } from "./membership";
-import { votersOf } from "./situation";
+import { votersOf } from "./cluster-state";
 
 export interface DefragmentedMember {
   readonly name: string;

@@ -1,7 +1,7 @@
 import { settle, type ClusterClient } from "../client";
 import { ExternalError } from "../common/errors";
 import { pollUntil } from "../common/poll";
-import { getStatus } from "../verification/probes/member-status";
+import { getStatus } from "../client/member-status";
 import type { WaitOptions } from "./health";
 import { send, type EtcdRequest } from "./membership";
 

@@ -2,7 +2,7 @@
 import { ClusterClient, untilAborted } from "../client";
 import type { Progress } from "../common/print";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
-import type { ListedMember } from "../verification/probes/member-status";
+import type { ListedMember } from "../client/member-status";
 import { compareData, type DataComparison } from "./corruption";
 import { CANCEL_DOWNGRADE, prepareDowngrade } from "./downgrade";
 import { untilHealthy, type HealthOptions } from "./health";

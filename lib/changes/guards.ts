@@ -8,7 +8,7 @@ import { joinAnd } from "../common/messages";
 import { describe, isWanted, restartCostsQuorum, type Step } from "./compare";
 import { LostDataError } from "./machines";
 import { dataReleasesIn, releaseRefusal, wantedReleaseIn } from "./releases";
-import { isRunning, isUnreachable, votersOf, type ActualMember, type Situation } from "./situation";
+import { isRunning, isUnreachable, votersOf, type ActualMember, type Situation } from "./cluster-state";
 import { QUOTA, quotaIn } from "./time-limit";
 import { otherMinorRelease, unreachableMajorityError } from "./unreachable";
 

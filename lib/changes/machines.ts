@@ -1,7 +1,7 @@
 import { ExternalError } from "../common/errors";
 import type { Step } from "./compare";
 import type { EtcdApi } from "./etcd-api";
-import type { Situation } from "./situation";
+import type { Situation } from "./cluster-state";
 
 export interface StartOptions {
   /** How long the start may take; see `timeLimitMs`. */

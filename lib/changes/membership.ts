@@ -3,8 +3,8 @@ import { ClusterClient, EndpointProblem, isAboutUser, pause, settle, type Member
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
-import { getStatus, listMembers } from "../verification/probes/member-status";
-import type { MembersAnswer, WantedMember } from "./situation";
+import { getStatus, listMembers } from "../client/member-status";
+import type { MembersAnswer, WantedMember } from "./cluster-state";
 import { WAIT_LONGER } from "./time-limit";
 
 /**

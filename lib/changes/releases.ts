@@ -10,7 +10,7 @@ import { quotedCommand } from "../common/advice";
 import { UsageError } from "../common/errors";
 import type { EtcdApi } from "./etcd-api";
 import type { WaitOptions } from "./health";
-import { isAway, type Situation } from "./situation";
+import { isAway, type Situation } from "./cluster-state";
 
 /** The oldest release among the members determines the format of the data. Undefined for a new cluster. */
 export const dataReleaseIn = (situation: Situation): string | undefined => dataReleasesIn(situation)[0];

@@ -5,7 +5,7 @@ import { ExternalError } from "../common/errors";
 import { pollUntil } from "../common/poll";
 import { noMajorityRemedy } from "../verification/checks/same-data";
 import { isCostlyToHash } from "../verification/probes/hashes";
-import type { ListedMember } from "../verification/probes/member-status";
+import type { ListedMember } from "../client/member-status";
 import { isCorrupt, isWanted, type Step } from "./compare";
 import { notComparedError } from "./data-guard";
 import type { WaitOptions } from "./health";
@@ -17,7 +17,7 @@ import {
   type Machines,
   type StartOptions,
 } from "./machines";
-import { isAway, isUnreachable, votersOf, type Situation } from "./situation";
+import { isAway, isUnreachable, votersOf, type Situation } from "./cluster-state";
 import { WAIT_LONGER } from "./time-limit";
 
 export interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOthers"> {

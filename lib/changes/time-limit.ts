@@ -1,6 +1,6 @@
 /** How long to wait for members, on every target. */
 import { parseSize } from "../cluster/units";
-import type { Situation } from "./situation";
+import type { Situation } from "./cluster-state";
 
 export interface TimeLimit {
   /** How long to wait for a member: `--timeout`, or the default for an empty database. */

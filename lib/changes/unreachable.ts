@@ -5,7 +5,7 @@ import { joinAnd } from "../common/messages";
 import { compare, describe, type Step } from "./compare";
 import { LostDataError } from "./machines";
 import { dataReleasesIn, wantedReleaseIn } from "./releases";
-import { isAway, type Situation, type UnreachableMember } from "./situation";
+import { isAway, type Situation, type UnreachableMember } from "./cluster-state";
 
 export const hasUnreachable = ({ unreachable = [] }: Situation): boolean => unreachable.length > 0;
 

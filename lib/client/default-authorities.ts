@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as tls from "node:tls";
-import { encodedCertificatesIn } from "../certificates/pem";
+import { encodedCertificatesIn } from "../x509/pem";
 import { orUndefined } from "../common/errors";
 
 /**

@@ -1,6 +1,6 @@
 /** Addresses of members: IP addresses and DNS names. */
 import * as z from "zod";
-import { canonicalName } from "../certificates/facts";
+import { canonicalName } from "../x509/facts";
 import { hostName, MUST_BE_HOST, refusal } from "./value-types";
 
 /** An address as it is written in a URL, or before a port. */

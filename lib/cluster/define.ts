@@ -5,7 +5,7 @@ import { cloudInitKeys, type CloudInitDefinition } from "./definition-cloud-init
 import { resolve, resolveCloudInit, type KnownMembers } from "./resolve";
 import { RULES } from "./rules";
 import { mistakeAt, type DefinedIn } from "./rules/rule";
-import { formatPath, schemaMistakes, valueAt, type PlacedMistake } from "./schema-mistakes";
+import { formatPath, schemaMistakes, valueAt, type PlacedMistake } from "./schema-issues";
 import { readYaml } from "./yaml";
 
 /**

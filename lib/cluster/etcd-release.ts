@@ -1,4 +1,4 @@
-import type { Advice } from "../certificates/files";
+import { type Advice } from "../common/errors";
 import table from "./etcd-releases.json";
 
 /** CPU architecture, as in the names of etcd's release tarballs. */

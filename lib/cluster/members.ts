@@ -20,7 +20,7 @@ const DEFAULT_ZONES = ["a", "b", "c"];
 
 /**
  * Regions in which new accounts do not have the zones a, b and c. Zones also differ by account, so the plan checks
- * them; see `lib/constructs/zone-checks.ts`.
+ * them; see `lib/constructs/plan-checks/zone-checks.ts`.
  * @see https://github.com/aws-cloudformation/cfn-lint/pull/1447 (`aws ec2 describe-availability-zones` in each region)
  * @see https://github.com/eksctl-io/eksctl/pull/3920 (cn-north-1)
  */

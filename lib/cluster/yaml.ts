@@ -11,7 +11,7 @@ import {
 } from "yaml";
 import { DefinitionError, type Mistake } from "../common/errors";
 import { escapeText } from "../common/messages";
-import { formatPath, type Path, type PlacedMistake } from "./schema-mistakes";
+import { formatPath, type Path, type PlacedMistake } from "./schema-issues";
 
 /** Upper limit that catches wrong files, which would cause thousands of YAML errors. */
 const MAX_CHARACTERS = 256 * 1024;

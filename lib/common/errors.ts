@@ -22,6 +22,12 @@ export abstract class CdktfEtcdError extends Error {
   }
 }
 
+/** A problem, and how to fix it. */
+export interface Advice {
+  readonly message: string;
+  readonly remedy: string;
+}
+
 /** An error in a cluster definition. */
 export interface Mistake {
   /** Path of the key, e.g. `etcd.settings.heartbeatInterval`; empty for the whole file. */

@@ -1,6 +1,6 @@
 /** Endpoints of a deployed cluster, and what `verify` expects of its members. */
 import { existsSync, readFileSync } from "node:fs";
-import { isPemFile, readPemFile } from "../certificates/files";
+import { isPemFile, readPemFile } from "../x509/files";
 import { memberUsers } from "../changes/member-users";
 import type { Cluster, TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";

@@ -1,4 +1,4 @@
-import type { Advice } from "../certificates/files";
+import { type Advice } from "../common/errors";
 import { commonNameOf, type TlsOptions } from "../client";
 import { OPERATOR } from "../cluster/pki-layout";
 import { AS_OPERATOR, commandFor } from "../common/advice";

@@ -7,7 +7,7 @@
 import type { EbsVolume } from "@cdktf/provider-aws/lib/ebs-volume";
 import type { Instance } from "@cdktf/provider-aws/lib/instance";
 import { Aspects, Fn, Token, type TerraformElement } from "cdktf";
-import { valueAt } from "../cluster/schema-mistakes";
+import { valueAt } from "../cluster/schema-issues";
 
 /** The tags so far, including those from `addOverride`. The map can be a token. */
 export function tagsOf(resource: EbsVolume | Instance): Record<string, string> {

@@ -1,7 +1,7 @@
 import type { Construct } from "constructs";
 import { awsId, clientCidr } from "../cluster/aws-value-types";
 import { isWiderThanPrivate } from "../cluster/ipv4";
-import { isRecord, schemaMistakes } from "../cluster/schema-mistakes";
+import { isRecord, schemaMistakes } from "../cluster/schema-issues";
 import { UsageError } from "../common/errors";
 import { quote } from "../common/messages";
 import { resolveTokens } from "./hcl-string";

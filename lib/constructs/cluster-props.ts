@@ -23,7 +23,7 @@ import {
   VALID_KEYS,
   valueAt,
   type PlacedMistake,
-} from "../cluster/schema-mistakes";
+} from "../cluster/schema-issues";
 import { DefinitionError } from "../common/errors";
 import { providerRegion } from "./provider";
 

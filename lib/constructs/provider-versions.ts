@@ -1,6 +1,6 @@
 import { Annotations, Aspects, TerraformStack } from "cdktf";
 import type { Construct } from "constructs";
-import { valueAt } from "../cluster/schema-mistakes";
+import { valueAt } from "../cluster/schema-issues";
 import { stackOption } from "./etcd-stack";
 
 /**

@@ -3,7 +3,7 @@ import type { Construct } from "constructs";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { AwsCluster } from "../cluster/cluster";
-import { pkiMistakes } from "../pki/mistakes";
+import { pkiMistakes } from "../pki/validate";
 import { writeStackFile, type StackContent } from "../project/stack-file";
 import { renderUserData } from "../rendering/user-data";
 import { unescapedProjectFolder } from "./cli-command";

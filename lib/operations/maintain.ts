@@ -1,15 +1,14 @@
 /** The command `maintain`: what is safe without a person. It never applies the definition, and starts no member. */
 import { unfinishedRestoreError } from "../backups/restore";
 import { formatCount, formatTime } from "../backups/select";
-import { formatDay } from "../certificates/facts";
-import type { Advice } from "../certificates/files";
+import { formatDay } from "../common/time";
 import { defragment } from "../changes/defragment";
 import { seeVerify } from "../changes/health";
-import { votersOf } from "../changes/situation";
+import { votersOf } from "../changes/cluster-state";
 import { failureTolerance, hasManagedPki, type Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
 import { commandFor, quotedCommand } from "../common/advice";
-import { CdktfEtcdError } from "../common/errors";
+import { CdktfEtcdError, type Advice } from "../common/errors";
 import { withHeartbeat } from "../common/heartbeat";
 import { counted, explainSystemError, humanizeBytes, joinAnd, oneLine } from "../common/messages";
 import { withMembers, type ConnectionOptions } from "../connection/connect";
@@ -26,7 +25,7 @@ import type { Deployment } from "../targets/target";
 import { status } from "../verification";
 import { checkFragmentation } from "../verification/checks/database";
 import { countsOf, groupResults, verdictOf } from "../verification/printers/summary";
-import { listMembers, type MemberStatus } from "../verification/probes/member-status";
+import { listMembers, type MemberStatus } from "../client/member-status";
 import { drillBackup, listBackups } from "./backups";
 import { openOptions, type ClusterOptions } from "./options";
 import { verifyCluster } from "./verify";

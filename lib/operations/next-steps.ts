@@ -4,7 +4,7 @@ import { outputsOf, sshDestination, type ClusterOutputs, type MemberOutput } fro
 import { TRAITS } from "../cluster/traits";
 import { quotedCommand } from "../common/advice";
 import { joinAnd } from "../common/messages";
-import type { ListedMember } from "../verification/probes/member-status";
+import type { ListedMember } from "../client/member-status";
 
 const TEAMS = "docs/certificates.md#teams-and-ci";
 

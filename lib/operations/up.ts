@@ -1,6 +1,6 @@
 /** The commands `up` and `roll`. */
 import { isCorrupt } from "../changes/compare";
-import { votersOf } from "../changes/situation";
+import { votersOf } from "../changes/cluster-state";
 import { timeLimitMs } from "../changes/time-limit";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
 import { labelOf, TRAITS } from "../cluster/traits";

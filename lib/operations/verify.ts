@@ -19,7 +19,7 @@ import {
   type VerificationReport,
   type VerifyOptions,
 } from "../verification";
-import { listMembers } from "../verification/probes/member-status";
+import { listMembers } from "../client/member-status";
 import { backupsToVerify } from "./backup-report";
 
 export interface Verification {

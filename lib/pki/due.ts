@@ -1,6 +1,7 @@
 /** What is due for renewal in `pki/`, for runs without a person. */
-import { endsSoon, formatDay, isSignedByAny, lifetimeOf, namesOf } from "../certificates/facts";
-import type { Advice } from "../certificates/files";
+import { type Advice } from "../common/errors";
+import { formatDay } from "../common/time";
+import { endsSoon, isSignedByAny, lifetimeOf, namesOf } from "../x509/facts";
 import { OPERATOR } from "../cluster/pki-layout";
 import { endsWithItsCa, examineLeaf } from "./examine";
 import { authoritiesOf, type ListedCertificate } from "./inventory";

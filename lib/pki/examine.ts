@@ -1,7 +1,7 @@
 /** Certificates and keys as they are on disk, and what is wrong with them. */
 import type { X509Certificate } from "node:crypto";
 import { join } from "node:path";
-import { canonicalName, endOf, isSignedBy, lifetimeOf, namesOf } from "../certificates/facts";
+import { canonicalName, endOf, isSignedBy, lifetimeOf, namesOf } from "../x509/facts";
 import {
   certificateProblems,
   isPemFile,
@@ -9,8 +9,8 @@ import {
   readPemFile,
   tlsProblems,
   type FileProblem,
-} from "../certificates/files";
-import { certificatesIn, privateKeyIn } from "../certificates/pem";
+} from "../x509/files";
+import { certificatesIn, privateKeyIn } from "../x509/pem";
 import { formatDays } from "../cluster/units";
 import { isOpenToOthers } from "./files";
 import type { Signer } from "./make-certificate";

@@ -11,9 +11,9 @@ import {
   issuerOf,
   namesOf,
   renewalOf,
-} from "../certificates/facts";
-import { isPemFile, readPemFile, type FileProblem } from "../certificates/files";
-import { certificatesIn } from "../certificates/pem";
+} from "../x509/facts";
+import { isPemFile, readPemFile, type FileProblem } from "../x509/files";
+import { certificatesIn } from "../x509/pem";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
 import { ExternalError } from "../common/errors";

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { dirname, join } from "node:path";
-import { endOf, endsSoon } from "../certificates/facts";
-import { summarize, type FileProblem } from "../certificates/files";
+import { endOf, endsSoon } from "../x509/facts";
+import { summarize, type FileProblem } from "../x509/files";
 import type { Cluster } from "../cluster/cluster";
 import { checkClientNames, rejectSharedNames, type KeyPairFiles } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../common/errors";
@@ -38,7 +38,7 @@ import {
   planesInUse,
 } from "./inventory";
 import { createAuthority, createLeaf, validityFrom } from "./make-certificate";
-import { authorityProblems, leafProblems, otherTargetProblems } from "./mistakes";
+import { authorityProblems, leafProblems, otherTargetProblems } from "./validate";
 import { PLANES, planPki, type LeafPlan, type Pki, type PkiOptions, type Plane } from "./plan";
 import { rotationOf, withOldCaProblem } from "./rotation-state";
 

@@ -1,6 +1,6 @@
 import { KeyObject, randomBytes, webcrypto, type X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { BACKDATED_MS, canonicalName, CURVES } from "../certificates/facts";
+import { BACKDATED_MS, canonicalName, CURVES } from "../x509/facts";
 import { ExternalError } from "../common/errors";
 import { lazyRequire } from "../common/lazy-require";
 import type { LeafPlan } from "./plan";

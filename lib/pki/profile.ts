@@ -1,5 +1,5 @@
-import { DAY_MS } from "../certificates/facts";
-import type { Usage } from "../certificates/faults";
+import { DAY_MS } from "../common/time";
+import type { Usage } from "../x509/faults";
 import type { MemberPurpose } from "../cluster/pki-layout";
 
 export type LeafPurpose = MemberPurpose | "client";

@@ -2,9 +2,9 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { endOf, isSignedBy } from "../certificates/facts";
-import { problemOf } from "../certificates/files";
-import { privateKeyIn } from "../certificates/pem";
+import { endOf, isSignedBy } from "../x509/facts";
+import { problemOf } from "../x509/files";
+import { privateKeyIn } from "../x509/pem";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../common/errors";
@@ -13,7 +13,7 @@ import { replaceLeaf, replacePem, withPkiFolder } from "./files";
 import { allLeaves, assertNotEmpty, authoritiesOf, fileExists, hasExpired } from "./inventory";
 import { absolute, issueWithLock, refuse, type PkiWriteOptions } from "./issue";
 import { createAuthority, createLeaf, validityFrom, type Signer } from "./make-certificate";
-import { authorityProblems, otherTargetProblems } from "./mistakes";
+import { authorityProblems, otherTargetProblems } from "./validate";
 import { clientPlan, PLANES, planPki, type LeafPlan, type Pki, type Plane } from "./plan";
 import { rotationOf, type Rotation, type RotationStep } from "./rotation-state";
 

@@ -1,9 +1,9 @@
 import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { isSignedBy } from "../certificates/facts";
-import { problemOf } from "../certificates/files";
-import { certificatesIn } from "../certificates/pem";
+import { isSignedBy } from "../x509/facts";
+import { problemOf } from "../x509/files";
+import { certificatesIn } from "../x509/pem";
 import type { Authority, Leaf } from "./examine";
 import { authoritiesOf, fileExists } from "./inventory";
 import { PLANES, type Pki, type Plane } from "./plan";

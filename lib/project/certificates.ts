@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { DAY_MS } from "../certificates/facts";
+import { DAY_MS, humanizeDuration } from "../common/time";
 import type { Cluster } from "../cluster/cluster";
 import { pkiLayout } from "../cluster/pki-layout";
 import { labelOf, TRAITS } from "../cluster/traits";
@@ -8,7 +8,6 @@ import { counted } from "../common/messages";
 import type { Progress } from "../common/print";
 import { pkiAdvice } from "../pki/advice";
 import type { PkiChange } from "../pki/issue";
-import { humanizeDuration } from "../verification/printers/text";
 import { loadCluster, type DefinitionOptions } from "./definition-file";
 import { otherClustersHint } from "./not-deployed";
 
@@ -34,7 +33,7 @@ export async function ensureCertificates(
       `warning: certificates expire after ${humanizeDuration(lifetimeMs)} (tls.lifetime), so a nightly \`maintain\` is not enough`,
     );
   const { ensurePki, previewPki } = await import("../pki/issue.js");
-  const { pkiMistakes } = await import("../pki/mistakes.js");
+  const { pkiMistakes } = await import("../pki/validate.js");
   if (isWithoutCaKeys(cluster) && pkiMistakes(cluster).some(({ kind }) => kind === "missing")) return [];
   const changes = dryRun ? previewPki(cluster) : await ensurePki(cluster, { signal });
   summarize(cluster, changes, dryRun).forEach(onLine);

@@ -2,7 +2,8 @@
 import type { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { parse } from "node:path";
-import { endOf, endsSoon, formatDay, timeUntil } from "../certificates/facts";
+import { formatDay } from "../common/time";
+import { endOf, endsSoon, timeUntil } from "../x509/facts";
 import {
   certificateProblems,
   isPemFile,
@@ -12,8 +13,8 @@ import {
   type FileProblem,
   type PemFile,
   type PemFiles,
-} from "../certificates/files";
-import { certificatesIn, privateKeyIn } from "../certificates/pem";
+} from "../x509/files";
+import { certificatesIn, privateKeyIn } from "../x509/pem";
 import type { TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { PKI_ROOT, pkiLayout } from "../cluster/pki-layout";

@@ -8,7 +8,7 @@ import { orUndefined } from "../common/errors";
 import { jsonIn, parseJson } from "../common/parse-json";
 import { makePrivateFolder } from "../common/private-folder";
 import { replaceFile } from "../common/replace-file";
-import type { ListedMember } from "../verification/probes/member-status";
+import type { ListedMember } from "../client/member-status";
 
 /** What `up` knows about a local cluster when its members are stopped. */
 export interface LocalRecord {

@@ -1,6 +1,7 @@
 /** Detects a copy of `pki/` that is older than what the members have. */
 import type { X509Certificate } from "node:crypto";
-import { BACKDATED_MS, beginOf, endOf, formatTime, isSignedBy } from "../certificates/facts";
+import { formatTime } from "../common/time";
+import { BACKDATED_MS, beginOf, endOf, isSignedBy } from "../x509/facts";
 import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import { MEMBER_CERTIFICATES, type MemberPurpose } from "../cluster/pki-layout";
 import { commandFor } from "../common/advice";

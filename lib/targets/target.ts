@@ -2,11 +2,11 @@
 import type { App, TerraformStack } from "cdktf";
 import type { BackupStore, Restore, RestoreMachines } from "../backups/backup";
 import type { EtcdTools } from "../binaries/tools";
-import type { Advice } from "../certificates/files";
+import { type Advice } from "../common/errors";
 import type { Step } from "../changes/compare";
 import type { Machines } from "../changes/machines";
 import type { MemberUsers } from "../changes/member-users";
-import type { Situation, UnreachableMember } from "../changes/situation";
+import type { Situation, UnreachableMember } from "../changes/cluster-state";
 import type { TimeLimit } from "../changes/time-limit";
 import type { UserCredentials } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";

@@ -11,7 +11,7 @@ import { joinAnd } from "../common/messages";
 import { groupBy } from "./group-by";
 import type { BackupReport, ClusterExpectation } from "./options";
 import type { HashOptions } from "./probes/hashes";
-import type { ListedMember, MemberFacts, MemberStatus, StatusAnswer } from "./probes/member-status";
+import type { ListedMember, MemberFacts, MemberStatus, StatusAnswer } from "../client/member-status";
 import type { Metrics } from "./probes/metrics";
 import type { PeerPort, ProbeOptions } from "./probes/ports";
 import type { TlsHandshake } from "./probes/tls-handshake";

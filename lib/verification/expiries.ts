@@ -1,7 +1,7 @@
 /** When the certificates in use expire, for alerts. */
 import type { X509Certificate } from "node:crypto";
-import { CA_ENDS_SOON_MS, endOf, isSignedByAny, renewalOf, subjectOf } from "../certificates/facts";
-import { certificatesIn } from "../certificates/pem";
+import { CA_ENDS_SOON_MS, endOf, isSignedByAny, renewalOf, subjectOf } from "../x509/facts";
+import { certificatesIn } from "../x509/pem";
 import { isPlainText } from "./addresses";
 import { isSilent, type Check, type CheckContext, type CheckedMember } from "./check";
 import { peerCertificate, serverCertificate } from "./checks/certificates";

@@ -15,7 +15,7 @@ export type { TlsOptions } from "../client";
 export type { FindingKind, Outcome } from "./check";
 export type { ClusterConnection, ClusterExpectation, ExpectedMember } from "./options";
 export { renderTable } from "./printers/table";
-export type { MemberStatus } from "./probes/member-status";
+export type { MemberStatus } from "../client/member-status";
 export type { CheckReport, CheckResult, EndpointStatus, PrinterOptions, VerificationReport } from "./report";
 export { status } from "./status";
 export { verify, type VerifyOptions } from "./verify";

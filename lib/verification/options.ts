@@ -1,6 +1,5 @@
-import type { Advice } from "../certificates/files";
 import type { Address, ProblemKind, TlsOptions, UserCredentials } from "../client";
-import { UsageError } from "../common/errors";
+import { UsageError, type Advice } from "../common/errors";
 
 /** The cluster, as exactly one of `endpoints` and `expectation`. */
 export type ClusterEndpoints =

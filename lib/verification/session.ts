@@ -5,7 +5,7 @@ import { haveSameAddress } from "./addresses";
 import { seeLogs } from "./check";
 import { callTimeoutOf, type ClusterConnection } from "./options";
 import { askStatus } from "./probes/diagnose";
-import { listMembers, type ListedMember, type StatusAnswer } from "./probes/member-status";
+import { listMembers, type ListedMember, type StatusAnswer } from "../client/member-status";
 import type { ProbeOptions } from "./probes/ports";
 import { TlsContexts } from "./probes/tls-handshake";
 

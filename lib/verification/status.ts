@@ -1,6 +1,6 @@
 import { untilAborted, type Endpoint } from "../client";
 import type { ClusterConnection, ClusterExpectation } from "./options";
-import type { StatusAnswer } from "./probes/member-status";
+import type { StatusAnswer } from "../client/member-status";
 import type { EndpointStatus } from "./report";
 import { withSession } from "./session";
 

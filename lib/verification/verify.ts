@@ -11,7 +11,7 @@ import { certificateExpiries } from "./expiries";
 import type { BackupReport, ClusterConnection } from "./options";
 import { worstOutcome } from "./printers/summary";
 import type { HashOptions } from "./probes/hashes";
-import type { ListedMember, MemberFacts } from "./probes/member-status";
+import type { ListedMember, MemberFacts } from "../client/member-status";
 import { memberMetrics } from "./probes/metrics";
 import { peerUrlsOf, probePeerPort } from "./probes/ports";
 import { probeTls } from "./probes/tls-handshake";

@@ -1,5 +1,5 @@
 import { isAboutUser, isOutOfReach, pause, untilAborted, type Endpoint } from "../client";
-import type { StatusAnswer } from "./probes/member-status";
+import type { StatusAnswer } from "../client/member-status";
 import type { VerificationReport } from "./report";
 import { withSession, type Session } from "./session";
 import { selectChecks, verifyOnce, type VerifyOptions } from "./verify";

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/downloads/cache";
+import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/binaries/cache";
 
 let folder: string;
 beforeEach(async () => {

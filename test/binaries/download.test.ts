@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { download, type DownloadOptions } from "../../lib/downloads/download";
+import { download, type DownloadOptions } from "../../lib/binaries/download";
 import { TestAuthority } from "../support/certificates";
 
 /** Small, because vitest compares buffers slowly. */

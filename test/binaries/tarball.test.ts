@@ -6,8 +6,8 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { cachedTarball, tarballPath, type CachedTarball } from "../../lib/downloads/tarball";
-import { placeFile } from "../../lib/downloads/cache";
+import { cachedTarball, tarballPath, type CachedTarball } from "../../lib/binaries/tarball";
+import { placeFile } from "../../lib/binaries/cache";
 
 /** Small, because vitest compares buffers slowly. */
 const CONTENT = Buffer.alloc(10_000, "etcd");

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { compare, describe as describeStep } from "../../lib/changes/compare";
 import { checkGuards } from "../../lib/changes/guards";
-import type { ActualMember, Situation } from "../../lib/changes/situation";
+import type { ActualMember, Situation } from "../../lib/changes/cluster-state";
 import type { MemberStatus } from "../../lib/verification";
 
 const url = (port: number): string => `https://127.0.0.1:${port}`;

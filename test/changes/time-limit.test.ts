@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Situation } from "../../lib/changes/situation";
+import type { Situation } from "../../lib/changes/cluster-state";
 import { largestDatabaseBytes, timeLimitMs } from "../../lib/changes/time-limit";
 import { timeoutOf } from "../../lib/operations/options";
 

@@ -8,7 +8,7 @@ import { transform } from "esbuild";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { clientFormats } from "../../lib/cli/output/client-configuration";
 import type { ClientConfiguration } from "../../lib/connection/client-configuration";
-import { defaultCacheDir } from "../../lib/downloads/cache";
+import { defaultCacheDir } from "../../lib/binaries/cache";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { TARBALL_VARIABLE } from "../../lib/cluster/bucket";
-import { proxyFor } from "../../lib/downloads/proxy";
+import { proxyFor } from "../../lib/common/proxy";
 import { freePortRange } from "../support/free-ports";
 import { cli, inEmptyFolder, namesHere } from "../support/in-process";
 

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
-import { placeFile } from "../../lib/downloads/cache";
+import { placeFile } from "../../lib/binaries/cache";
 import { LocalBackupStore } from "../../lib/targets/local/backups";
 import { withClusterLock } from "../../lib/targets/local/cluster-lock";
 import { skipWithout } from "../support/skip";

@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
 import { defineCluster, parseCluster } from "../../lib/cluster/define";
-import type { JsonSchema } from "../../lib/cluster/schema-mistakes";
+import type { JsonSchema } from "../../lib/cluster/schema-issues";
 import { definitionJsonSchema, describedYaml } from "../support/definition-docs";
 
 const read = (file: string) => readFileSync(resolve(file), "utf8");

@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { namesOf } from "../../lib/certificates/facts";
+import { namesOf } from "../../lib/x509/facts";
 import { ClusterClient } from "../../lib/client";
 import type { MaintenanceTask } from "../../lib/operations";
 import { validityFrom } from "../../lib/pki/make-certificate";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
-import { defaultCacheDir } from "../../lib/downloads/cache";
+import { defaultCacheDir } from "../../lib/binaries/cache";
 import { skipWithout } from "../support/skip";
 
 const RELEASE = "1.7.12";

@@ -1,6 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
-import { namesOf } from "../../lib/certificates/facts";
+import { namesOf } from "../../lib/x509/facts";
 import { renewCertificates, type PkiStep } from "../../lib/pki/issue";
 import { onLocal, PkiProject } from "../support/pki-project";
 

@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 import { UPDATE_PKI } from "../../lib/pki/advice";
 import type { ExternalError } from "../../lib/common/errors";
 import { issueCertificates } from "../../lib/pki/issue";
-import { pkiMistakes, pkiWarnings } from "../../lib/pki/mistakes";
+import { pkiMistakes, pkiWarnings } from "../../lib/pki/validate";
 import { TestAuthority } from "../support/certificates";
 import { skipWithout } from "../support/skip";
 import { daysFromNow, onAws, PkiProject } from "../support/pki-project";

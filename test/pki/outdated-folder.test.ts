@@ -4,7 +4,7 @@ import { cpSync, rmSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { createServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { certificatesIn } from "../../lib/certificates/pem";
+import { certificatesIn } from "../../lib/x509/pem";
 import { outputsOf } from "../../lib/cluster/outputs";
 import { withSelection } from "../../lib/common/advice";
 import { UsageError } from "../../lib/common/errors";

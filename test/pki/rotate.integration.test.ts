@@ -1,6 +1,6 @@
 import { cpSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
-import { isSignedBy } from "../../lib/certificates/facts";
+import { isSignedBy } from "../../lib/x509/facts";
 import { pkiLayout } from "../../lib/cluster/pki-layout";
 import { issueCertificates } from "../../lib/pki/issue";
 import { rotateCas } from "../../lib/pki/rotate";

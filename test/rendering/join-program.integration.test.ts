@@ -129,7 +129,7 @@ async function change(
   await expect.poll(() => asked.etcdctl("member", action, id), LONG_POLL).toContain(`${action}d`);
 }
 
-// The drills in test/machines also replace members and disks, on several releases.
+// The drills in test/e2e/aws also replace members and disks, on several releases.
 describe.skipIf(!isRoot)("etcd-join", { timeout: 180_000 }, () => {
   let real: RealCluster;
   let first: JoiningMember;

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { findOnPath, runProgram } from "../../lib/common/run-program";
-import { defaultCacheDir, publishFolder } from "../../lib/downloads/cache";
+import { defaultCacheDir, publishFolder } from "../../lib/binaries/cache";
 
 export const KUBERNETES_RELEASE = "1.34.3";
 const POSTGRESQL_RELEASE = "18.6";

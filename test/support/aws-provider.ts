@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { rename, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { findOnPath, runProgram } from "../../lib/common/run-program";
-import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/downloads/cache";
+import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/binaries/cache";
 import { terraformBinary } from "../../lib/terraform/terraform-binary";
 
 export const AWS_PROVIDER = "registry.terraform.io/hashicorp/aws";

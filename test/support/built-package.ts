@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import { extract } from "tar";
 import { inject } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
-import { publishFolder } from "../../lib/downloads/cache";
+import { publishFolder } from "../../lib/binaries/cache";
 
 /** Time for a build on a busy machine. */
 export const BUILD_TIMEOUT_MS = 600_000;

@@ -10,7 +10,7 @@ import {
   readAptSources,
 } from "../../lib/binaries/debian/apt-sources";
 import { PrivateApt } from "../../lib/binaries/debian/private-apt";
-import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/downloads/cache";
+import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/binaries/cache";
 
 /** The command and complete environment for a tool. */
 export interface ToolCommand {

@@ -6,7 +6,7 @@ import ts from "typescript";
 import { Document, isMap, isSeq, type Scalar } from "yaml";
 import * as z from "zod";
 import { definitionSchema } from "../../lib/cluster/definition";
-import type { JsonSchema } from "../../lib/cluster/schema-mistakes";
+import type { JsonSchema } from "../../lib/cluster/schema-issues";
 
 /**
  * JSON Schema of `cluster.yaml`, for completion and checks in editors.

@@ -16,9 +16,9 @@ import {
   type Architecture,
 } from "../../lib/cluster/etcd-release";
 import { runProgram } from "../../lib/common/run-program";
-import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/downloads/cache";
-import { fetchChecksums } from "../../lib/downloads/download";
-import { cachedTarball } from "../../lib/downloads/tarball";
+import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/binaries/cache";
+import { fetchChecksums } from "../../lib/binaries/download";
+import { cachedTarball } from "../../lib/binaries/tarball";
 
 export interface TestEtcd {
   /** The release that `etcd --version` prints, e.g. `3.6.17`. */

@@ -7,7 +7,7 @@ import { openEtcd3 } from "../../lib/client/open-etcd3";
 import { status, verify, type EndpointStatus } from "../../lib/verification";
 import { allChecks } from "../../lib/verification/checks";
 import { hashKv } from "../../lib/verification/probes/hashes";
-import { listMembers } from "../../lib/verification/probes/member-status";
+import { listMembers } from "../../lib/client/member-status";
 import { parseExactly } from "../support/endpoint-status";
 import { etcdBinaries } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";

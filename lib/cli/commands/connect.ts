@@ -69,7 +69,7 @@ async function connect(
       `--user cannot be combined with --output ${format}: Kubernetes logs in with its certificate`,
     );
   const password = passwordFile === undefined ? undefined : readPassword(passwordFile);
-  const { applicationConfiguration } = await import("../../operations/application-access.js");
+  const { applicationConfiguration } = await import("../../operations/auth/application-access.js");
   const { applicationFormats } = await import("../output/client-configuration/applications.js");
   const configuration = await applicationConfiguration(
     format === "kubeadm" ? "kube-apiserver" : format,

@@ -14,8 +14,8 @@ import {
   type GrantRequest,
   type GrantStep,
   type Permission,
-} from "../../operations/grant";
-import { accessWords, permissionTable, rangeWords, textOf } from "../../operations/permission-table";
+} from "../../operations/auth/grant";
+import { accessWords, permissionTable, rangeWords, textOf } from "../../operations/auth/permission-table";
 import { readPassword } from "../../project/credentials";
 import { oneOf } from "../../project/options";
 import { repeated, type CliCommand } from "../common-options";

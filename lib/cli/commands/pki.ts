@@ -1,4 +1,5 @@
-import { ENDS_SOON_MS, formatDay } from "../../certificates/facts";
+import { formatDay } from "../../common/time";
+import { ENDS_SOON_MS } from "../../x509/facts";
 import { isAuthEnabled, ROOT } from "../../client";
 import { parseDays } from "../../cluster/units";
 import { quotedCommand } from "../../common/advice";
@@ -11,7 +12,7 @@ import type { UpOptions } from "../../operations/up";
 import { reasons } from "../../pki/examine";
 import { listCertificates, type ListedCertificate } from "../../pki/inventory";
 import { ensurePki, issueCertificates, renewCertificates, type PkiStep } from "../../pki/issue";
-import { pkiWarnings } from "../../pki/mistakes";
+import { pkiWarnings } from "../../pki/validate";
 import { loadForPki, requirePkiFolder } from "../../project/certificates";
 import { explicitDefinition, type DefinitionOptions } from "../../project/definition-file";
 import { oneOf } from "../../project/options";
@@ -125,7 +126,7 @@ async function issue(members: readonly string[], options: IssueOptions, signal: 
   if (options.commonName) await issueCertificates(cluster, { members, clients }, io);
   else {
     if (members.length > 0) throw new UsageError("--no-common-name is only for --client, not for members");
-    const { issueWithoutCommonName } = await import("../../operations/gateway-clients.js");
+    const { issueWithoutCommonName } = await import("../../operations/auth/gateway-clients.js");
     await issueWithoutCommonName(cluster, clients, selected, io);
   }
   pkiWarnings(cluster).forEach(printWarning);

@@ -1,5 +1,5 @@
 import type { ParsedDefinition } from "../definition";
-import type { PlacedMistake } from "../schema-mistakes";
+import type { PlacedMistake } from "../schema-issues";
 
 /** Only TypeScript can have tokens of CDKTF. */
 export type DefinedIn = "yaml" | "typescript";

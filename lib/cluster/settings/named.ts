@@ -3,6 +3,9 @@ import { etcdNames, SETTING_KEYS } from "./index";
 
 export const GATEWAY_CERTIFICATE = "gateway certificate";
 
+/** Key of a setting that stands for everything on a machine. It is only shown if no other one explains the change. */
+export const USER_DATA = "user data";
+
 /**
  * Other keys of the definition that members need a restart for. Names, addresses and the member list are compared
  * separately.

@@ -1,6 +1,6 @@
 import type { BackupKind } from "../../backups/backup";
 import { isUpgrade } from "../../changes/releases";
-import type { Situation } from "../../changes/situation";
+import type { Situation } from "../../changes/cluster-state";
 import { hasUnreachable } from "../../changes/unreachable";
 import { NO_WORK } from "../../targets/target";
 import type { Phase, PhaseWork } from "./phase";

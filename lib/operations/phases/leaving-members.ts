@@ -1,5 +1,5 @@
 import { applyChanges } from "../../changes/apply";
-import { votersOf, type Situation } from "../../changes/situation";
+import { votersOf, type Situation } from "../../changes/cluster-state";
 import { quorum } from "../../cluster/cluster";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";

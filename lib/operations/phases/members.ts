@@ -1,5 +1,5 @@
 import { applyChanges } from "../../changes/apply";
-import type { Situation } from "../../changes/situation";
+import type { Situation } from "../../changes/cluster-state";
 import { largestDatabaseBytes } from "../../changes/time-limit";
 import { TRAITS } from "../../cluster/traits";
 import { NO_WORK } from "../../targets/target";

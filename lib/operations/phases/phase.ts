@@ -2,7 +2,7 @@
 import type { Backup, BackupKind } from "../../backups/backup";
 import type { Step } from "../../changes/compare";
 import type { EtcdApi } from "../../changes/etcd-api";
-import type { Situation } from "../../changes/situation";
+import type { Situation } from "../../changes/cluster-state";
 import type { TimeLimit } from "../../changes/time-limit";
 import type { Cluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";

@@ -1,7 +1,7 @@
 /** Terraform's part of a change of a deployed cluster, and what it refuses. */
 import { compare, describe, type Step } from "../../changes/compare";
 import { downtimeError } from "../../changes/guards";
-import type { Situation } from "../../changes/situation";
+import type { Situation } from "../../changes/cluster-state";
 import { failureTolerance } from "../../cluster/cluster";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";

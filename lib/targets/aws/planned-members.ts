@@ -1,5 +1,5 @@
 /** What a Terraform plan means for the members of a deployed cluster. */
-import type { WantedMember } from "../../changes/situation";
+import type { WantedMember } from "../../changes/cluster-state";
 import { quorum } from "../../cluster/cluster";
 import type { MemberOutput } from "../../cluster/outputs";
 import { UsageError } from "../../common/errors";

@@ -5,7 +5,7 @@ import { join, relative } from "node:path";
 import { stackId, type AwsCluster } from "../../cluster/cluster";
 import { ExternalError, orUndefined } from "../../common/errors";
 import { ignoreInGit, makePrivateFolder } from "../../common/private-folder";
-import { PLANNED_FILES } from "../../constructs/bucket-objects";
+import { PLANNED_FILES } from "../../constructs/resources/bucket-objects";
 import { AwsStack } from "./aws-stack";
 
 interface SynthesizedStack {

@@ -1,9 +1,9 @@
 import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { relative } from "node:path";
 import type { BackupStore, Restore, RestoreMachines } from "../../backups/backup";
-import { readPemFile, tlsProblems } from "../../certificates/files";
+import { readPemFile, tlsProblems } from "../../x509/files";
 import { describe, isWanted, type Step } from "../../changes/compare";
-import type { Situation } from "../../changes/situation";
+import type { Situation } from "../../changes/cluster-state";
 import { tlsFilesOf, type LocalCluster } from "../../cluster/cluster";
 import { evenCountWarning } from "../../cluster/members";
 import { outputsOf } from "../../cluster/outputs";

@@ -5,7 +5,7 @@ import type { Step } from "../../changes/compare";
 import { etcdApi, type Credentials, type EtcdApi } from "../../changes/etcd-api";
 import type { Machines, StartOptions } from "../../changes/machines";
 import { askMembers } from "../../changes/membership";
-import { membershipOf, unaskedMember, type ActualMember, type Situation } from "../../changes/situation";
+import { membershipOf, unaskedMember, type ActualMember, type Situation } from "../../changes/cluster-state";
 import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
 import { addressOf } from "../../client";
 import type { LocalCluster, Member } from "../../cluster/cluster";
@@ -23,7 +23,7 @@ import {
 import { keepsTrust, checkOperatorKey, operatorTls, trustOf, withAbsoluteTls } from "../../project/trust";
 import { renderEnvFile } from "../../rendering/env-file";
 import { parseEnvFile, readEnvFile } from "../../rendering/parse-env-file";
-import type { ListedMember } from "../../verification/probes/member-status";
+import type { ListedMember } from "../../client/member-status";
 import type { OpenOptions } from "../target";
 import { lastRunOf } from "./current-etcd";
 import {

@@ -4,7 +4,7 @@ import { parseRevision, stopStateOf, type Restore, type RestoreMachines } from "
 import { createDataDir, restoreFlags, type Snapshot } from "../../backups/snapshot-file";
 import type { FoundEtcd } from "../../binaries/etcd-source";
 import type { EtcdTools } from "../../binaries/tools";
-import { unaskedMember } from "../../changes/situation";
+import { unaskedMember } from "../../changes/cluster-state";
 import { allDone } from "../../changes/stop-all";
 import type { LocalCluster } from "../../cluster/cluster";
 import { ExternalError } from "../../common/errors";

@@ -11,7 +11,7 @@ import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { joinAnd, joinOr } from "../../common/messages";
 import { printNotice, type Progress } from "../../common/print";
-import { sha256OfFile } from "../../downloads/tarball";
+import { sha256OfFile } from "../../binaries/tarball";
 import { backupFolderOf } from "../../rendering/backup-files";
 import { ignoreOwnError } from "../../project/definition-file";
 import type { OpenOptions } from "../target";

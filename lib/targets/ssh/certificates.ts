@@ -2,12 +2,12 @@
 import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
-import { beginOf, endOf, endsSoon, lifetimeOf, namesOf } from "../../certificates/facts";
-import { isPemFile, readPemFile, tlsProblems, type Advice } from "../../certificates/files";
-import { certificatesIn } from "../../certificates/pem";
+import { beginOf, endOf, endsSoon, lifetimeOf, namesOf } from "../../x509/facts";
+import { isPemFile, readPemFile, tlsProblems } from "../../x509/files";
+import { certificatesIn } from "../../x509/pem";
 import { MACHINE_TLS_FOLDER, MEMBER_CERTIFICATES, pkiLayout } from "../../cluster/pki-layout";
 import { quotedCommand } from "../../common/advice";
-import { ExternalError, UsageError } from "../../common/errors";
+import { ExternalError, UsageError, type Advice } from "../../common/errors";
 import type { Progress } from "../../common/print";
 import { UPDATE_PKI } from "../../pki/advice";
 import { PLANES } from "../../pki/plan";

@@ -1,6 +1,6 @@
 import type { Restore, RestoreMachines } from "../../backups/backup";
 import { compare, describe, type Step } from "../../changes/compare";
-import type { Situation, UnreachableMember } from "../../changes/situation";
+import type { Situation, UnreachableMember } from "../../changes/cluster-state";
 import { urlHost } from "../../cluster/addresses";
 import { outputsOf } from "../../cluster/outputs";
 import { evenCountWarning } from "../../cluster/members";

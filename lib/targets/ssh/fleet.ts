@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import type { UnreachableMember } from "../../changes/situation";
+import type { UnreachableMember } from "../../changes/cluster-state";
 import { urlHost } from "../../cluster/addresses";
 import type { SshCluster, SshMachine } from "../../cluster/cluster";
 import { quotedCommand } from "../../common/advice";

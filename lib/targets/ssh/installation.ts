@@ -1,7 +1,7 @@
 /** What should be on a member's machine, and what is there. */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
-import type { ActualMember } from "../../changes/situation";
+import type { ActualMember } from "../../changes/cluster-state";
 import type { Member, SshCluster } from "../../cluster/cluster";
 import { parseRelease, type Architecture } from "../../cluster/etcd-release";
 import { memberTlsFiles, pkiLayout, type MemberPurpose } from "../../cluster/pki-layout";

@@ -10,7 +10,7 @@ import {
 } from "../../changes/machines";
 import { memberUsers, type MemberUsers } from "../../changes/member-users";
 import { askMembers } from "../../changes/membership";
-import { membershipOf, type Situation } from "../../changes/situation";
+import { membershipOf, type Situation } from "../../changes/cluster-state";
 import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
 import { WAIT_LONGER } from "../../changes/time-limit";
 import { addressOf, pause } from "../../client";
@@ -21,7 +21,7 @@ import { ExternalError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
 import type { Progress } from "../../common/print";
 import { keepsTrust, checkOperatorKey, operatorTls } from "../../project/trust";
-import type { ListedMember } from "../../verification/probes/member-status";
+import type { ListedMember } from "../../client/member-status";
 import type { OpenOptions } from "../target";
 import { changedPairs, installPairs, type Pair } from "./certificates";
 import { isDirectlyReachable } from "./connection";

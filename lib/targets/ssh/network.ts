@@ -1,7 +1,7 @@
 /** Checks the addresses and ports of the machines. */
 import { isIP } from "node:net";
 import { movedPeerError } from "../../changes/guards";
-import { votersOf, type Situation } from "../../changes/situation";
+import { votersOf, type Situation } from "../../changes/cluster-state";
 import { addressOf } from "../../client";
 import { memberAddress, urlHost, urlOf } from "../../cluster/addresses";
 import { quorum, type SshCluster } from "../../cluster/cluster";

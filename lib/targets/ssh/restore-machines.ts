@@ -7,7 +7,7 @@ import {
   type RestoreMachines,
 } from "../../backups/backup";
 import { restoreFlags, type Snapshot } from "../../backups/snapshot-file";
-import { unaskedMember } from "../../changes/situation";
+import { unaskedMember } from "../../changes/cluster-state";
 import { quotedCommand } from "../../common/advice";
 import { CdktfEtcdError, ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";

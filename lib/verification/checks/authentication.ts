@@ -30,7 +30,7 @@ import {
   type Finding,
 } from "../check";
 import { groupBy } from "../group-by";
-import type { StatusAnswer } from "../probes/member-status";
+import type { StatusAnswer } from "../../client/member-status";
 import { memberMetrics, type Metrics } from "../probes/metrics";
 import { verificationPrefix } from "../temporary-keys";
 import { permissionBypass } from "./releases";

@@ -1,5 +1,6 @@
 import { quotedCommand } from "../../common/advice";
 import { reasonOf } from "../../common/messages";
+import { humanizeDuration } from "../../common/time";
 import {
   allMetrics,
   failed,
@@ -11,7 +12,6 @@ import {
   type Finding,
 } from "../check";
 import type { BackupReport } from "../options";
-import { humanizeDuration } from "../printers/text";
 import { processAgeMs } from "../probes/metrics";
 
 const HOUR_MS = 3_600_000;

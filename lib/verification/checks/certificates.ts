@@ -1,6 +1,6 @@
-import { endOf, endsSoon, isSignedByAny, issuerOf, keyOf, leftOf, subjectOf } from "../../certificates/facts";
-import { missingUsages, type Requirements } from "../../certificates/faults";
-import { certificatesIn } from "../../certificates/pem";
+import { endOf, endsSoon, isSignedByAny, issuerOf, keyOf, leftOf, subjectOf } from "../../x509/facts";
+import { missingUsages, type Requirements } from "../../x509/faults";
+import { certificatesIn } from "../../x509/pem";
 import { trustOf, type Endpoint } from "../../client";
 import { isPlainText } from "../addresses";
 import {

@@ -12,7 +12,7 @@ import {
   type Finding,
 } from "../check";
 import { humanizeBytes } from "../../common/messages";
-import type { MemberStatus } from "../probes/member-status";
+import type { MemberStatus } from "../../client/member-status";
 
 /**
  * OpenShift's limit for a warning: etcdDatabaseQuotaLowSpace in

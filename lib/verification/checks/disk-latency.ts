@@ -1,4 +1,4 @@
-import { formatTime } from "../../certificates/facts";
+import { formatTime } from "../../common/time";
 import { checkEachByMetrics, passed, skipped, warned, type Check, type Finding } from "../check";
 import type { Metrics } from "../probes/metrics";
 

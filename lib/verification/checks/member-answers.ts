@@ -14,7 +14,7 @@ import {
   type CheckContext,
   type Finding,
 } from "../check";
-import { hasShortStatus, listAlarms, parseAlarm } from "../probes/member-status";
+import { hasShortStatus, listAlarms, parseAlarm } from "../../client/member-status";
 import { freeSpaceRemedy, latestRevision, type FullDatabase } from "./database";
 import { corruptionRemedy } from "./same-data";
 

@@ -19,7 +19,7 @@ import {
 } from "../check";
 import { groupBy } from "../group-by";
 import type { ExpectedMember } from "../options";
-import type { ListedMember, MemberFacts, MemberStatus } from "../probes/member-status";
+import type { ListedMember, MemberFacts, MemberStatus } from "../../client/member-status";
 
 /** A teammate may have replaced a machine. Then the cluster is right, and must not be changed to match our file. */
 const UPDATE_DEFINITION = "The definition may be out of date: get the latest one, or correct it.";

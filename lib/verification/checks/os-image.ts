@@ -1,4 +1,4 @@
-import { DAY_MS } from "../../certificates/facts";
+import { DAY_MS } from "../../common/time";
 import { joinAnd } from "../../common/messages";
 import { passed, warned, type Check } from "../check";
 

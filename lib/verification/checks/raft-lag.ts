@@ -9,7 +9,7 @@ import {
   type CheckedMember,
   type Finding,
 } from "../check";
-import { getStatus, type MemberStatus } from "../probes/member-status";
+import { getStatus, type MemberStatus } from "../../client/member-status";
 
 /**
  * A member that is this far behind rejects requests: `maxGapBetweenApplyAndCommitIndex` in

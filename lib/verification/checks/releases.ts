@@ -25,7 +25,7 @@ import {
   type Check,
   type Finding,
 } from "../check";
-import type { MemberStatus } from "../probes/member-status";
+import type { MemberStatus } from "../../client/member-status";
 
 export const release: Check = {
   id: "release",

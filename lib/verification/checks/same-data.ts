@@ -14,7 +14,7 @@ import {
 } from "../check";
 import { groupBy } from "../group-by";
 import { hashRound, isCostlyToHash, lowestRevision, type HashedMember } from "../probes/hashes";
-import { getStatus } from "../probes/member-status";
+import { getStatus } from "../../client/member-status";
 
 const docs = "https://etcd.io/docs/v3.5/op-guide/data_corruption/";
 

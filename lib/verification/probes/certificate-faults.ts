@@ -1,7 +1,7 @@
-import { isSignedByAny, issuerOf, subjectOf } from "../../certificates/facts";
-import { faultsOf, type Fault, type Requirements } from "../../certificates/faults";
-import type { Advice } from "../../certificates/files";
-import { certificatesIn } from "../../certificates/pem";
+import { type Advice } from "../../common/errors";
+import { isSignedByAny, issuerOf, subjectOf } from "../../x509/facts";
+import { faultsOf, type Fault, type Requirements } from "../../x509/faults";
+import { certificatesIn } from "../../x509/pem";
 import { trustOf, type ProblemKind, type TlsOptions } from "../../client";
 import type { CertificateRemedies } from "../options";
 import type { TlsHandshake } from "./tls-handshake";

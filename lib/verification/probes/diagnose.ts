@@ -1,4 +1,4 @@
-import { issuerOf } from "../../certificates/facts";
+import { issuerOf } from "../../x509/facts";
 import {
   classify,
   restate,
@@ -14,7 +14,7 @@ import { seeLogs } from "../check";
 import type { CertificateRemedies } from "../options";
 import { clientCertificateFault, serverCertificateFaults } from "./certificate-faults";
 import { httpGet } from "./member-http";
-import { getStatus, type MemberStatus } from "./member-status";
+import { getStatus, type MemberStatus } from "../../client/member-status";
 import { probeEndpoint, type EndpointProbe, type ProbeOptions } from "./ports";
 
 interface AskStatusOptions extends ProbeOptions {

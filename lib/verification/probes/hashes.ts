@@ -3,7 +3,7 @@ import type { ICallable } from "etcd3";
 import { settle, type Answer, type CallOptions, type EndpointProblem, type MemberClient } from "../../client";
 import { MAX_HASHED_BYTES } from "../../cluster/etcd-release";
 import { largestGroup } from "../group-by";
-import type { MemberStatus } from "./member-status";
+import type { MemberStatus } from "../../client/member-status";
 
 export interface HashOptions {
   /**

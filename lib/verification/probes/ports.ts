@@ -1,12 +1,12 @@
 import type { SecureContext } from "node:tls";
-import { isSignedByAny } from "../../certificates/facts";
-import { certificatesIn } from "../../certificates/pem";
+import { isSignedByAny } from "../../x509/facts";
+import { certificatesIn } from "../../x509/pem";
 import { addressOf, type Answer, type Endpoint, type TlsOptions } from "../../client";
 import { getVersion, type VersionReply } from "../../common/etcd-version";
 import { isLoopback, isPlainText, isUnspecified } from "../addresses";
 import type { ClusterExpectation } from "../options";
 import type { HttpOptions } from "./member-http";
-import type { ListedMember, StatusAnswer } from "./member-status";
+import type { ListedMember, StatusAnswer } from "../../client/member-status";
 import { NO_HANDSHAKE, probeTls, type TlsContexts, type TlsHandshake } from "./tls-handshake";
 
 export interface ProbeOptions extends HttpOptions {

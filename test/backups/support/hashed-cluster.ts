@@ -1,7 +1,7 @@
 import { expect } from "vitest";
 import { ClusterClient } from "../../../lib/client";
 import { MAX_HASHED_BYTES } from "../../../lib/cluster/etcd-release";
-import { getStatus } from "../../../lib/verification/probes/member-status";
+import { getStatus } from "../../../lib/client/member-status";
 import type { ProjectOptions } from "../../support/cli";
 import { corruptOnMachine } from "../../support/corruption";
 import { BackupProject, WAIT } from "../../support/backup-project";

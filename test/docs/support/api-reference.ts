@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import ts from "typescript";
 import schema from "../../../lib/cluster/cluster.schema.json";
-import type { JsonSchema } from "../../../lib/cluster/schema-mistakes";
+import type { JsonSchema } from "../../../lib/cluster/schema-issues";
 import { OMITTED_KEYS } from "../../../lib/constructs/cluster-props";
 
 const WIDTH = 118;

@@ -1,7 +1,7 @@
 /**
  * A cluster on an emulated AWS, from the first deploy until it is destroyed, with the real cdktf, Terraform and AWS
  * provider. The tests share the cluster and run in order. test/constructs tests the synthesized stack, and
- * test/machines boots the instances.
+ * main-path.integration.test.ts boots the instances.
  */
 import { createHash } from "node:crypto";
 import { appendFile, readFile, rename, rm } from "node:fs/promises";

@@ -1,6 +1,6 @@
 /**
  * Edits, refusals and restores on one cluster with authentication. All targets share the guards, so this has only those
- * cases of `test/e2e/scenarios` in which Terraform or the machines' own programs play a part. Each test also runs alone.
+ * cases of `../scenarios` in which Terraform or the machines' own programs play a part. Each test also runs alone.
  */
 import { beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { MACHINE } from "../../../lib/rendering/machine-layout";

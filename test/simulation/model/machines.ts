@@ -7,9 +7,9 @@ import {
   type Machines,
   type StartOptions,
 } from "../../../lib/changes/machines";
-import { membershipOf, type ActualMember, type Situation } from "../../../lib/changes/situation";
+import { membershipOf, type ActualMember, type Situation } from "../../../lib/changes/cluster-state";
 import { ExternalError } from "../../../lib/common/errors";
-import type { ListedMember } from "../../../lib/verification/probes/member-status";
+import type { ListedMember } from "../../../lib/client/member-status";
 import {
   Cluster,
   minorOf,

@@ -8,7 +8,7 @@ import {
 import { restore, type RestoreIo, type RestoreRequest } from "../../../lib/backups/restore";
 import type { RestoreContext } from "../../../lib/backups/review";
 import { DamagedSnapshotError, type Snapshot } from "../../../lib/backups/snapshot-file";
-import { unaskedMember } from "../../../lib/changes/situation";
+import { unaskedMember } from "../../../lib/changes/cluster-state";
 import { ExternalError } from "../../../lib/common/errors";
 import { minorOf, peerUrlOf, Violation, type Cluster, type Data, type Host, type Network } from "./cluster";
 import { ModelMachines, type Project } from "./machines";

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { runProgram } from "../../../lib/common/run-program";
-import { defaultCacheDir, publishFolder } from "../../../lib/downloads/cache";
+import { defaultCacheDir, publishFolder } from "../../../lib/binaries/cache";
 
 /** The release that `emulator/` patches. */
 const MOTO_RELEASE = "5.2.1";

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { oneLeader } from "../../../lib/verification/checks/leader";
 import { learners, noAlarms } from "../../../lib/verification/checks/member-answers";
 import { compareMembership } from "../../../lib/verification/checks/membership";
-import type { MemberFacts, ListedMember } from "../../../lib/verification/probes/member-status";
+import type { MemberFacts, ListedMember } from "../../../lib/client/member-status";
 import {
   factsOf,
   describeFindings,

@@ -2,7 +2,7 @@
 import { EndpointProblem, parseEndpoints } from "../../../lib/client";
 import type { ExpectedMember } from "../../../lib/verification";
 import type { Check, CheckContext, Finding } from "../../../lib/verification/check";
-import type { MemberFacts, ListedMember, MemberStatus } from "../../../lib/verification/probes/member-status";
+import type { MemberFacts, ListedMember, MemberStatus } from "../../../lib/client/member-status";
 
 export interface TestMember extends ExpectedMember {
   readonly clientUrls: readonly string[];

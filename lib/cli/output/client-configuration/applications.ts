@@ -1,7 +1,7 @@
 /** Sections for the configuration files of applications. */
 import { stringify } from "yaml";
 import { joinOr, oneLine } from "../../../common/messages";
-import type { ApplicationConfiguration } from "../../../operations/application-access";
+import type { ApplicationConfiguration } from "../../../operations/auth/application-access";
 
 type Configuration = ApplicationConfiguration & { readonly password?: string | undefined };
 /** The CA, the certificate and the key on the application's machines. */

@@ -7,7 +7,7 @@ import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { ExternalError } from "../../../common/errors";
 import { lazyRequire } from "../../../common/lazy-require";
-import { proxyFor } from "../../../downloads/proxy";
+import { proxyFor } from "../../../common/proxy";
 
 export interface ObjectVersion {
   readonly key: string;

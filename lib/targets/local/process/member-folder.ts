@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join, relative, resolve } from "node:path";
 import type { EtcdBinary } from "../../../binaries/etcd-source";
-import type { ActualMember } from "../../../changes/situation";
+import type { ActualMember } from "../../../changes/cluster-state";
 import { parseRelease } from "../../../cluster/etcd-release";
 import { ExternalError, orUndefined } from "../../../common/errors";
 import { reasonOf } from "../../../common/messages";

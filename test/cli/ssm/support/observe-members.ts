@@ -4,7 +4,7 @@
  *
  * Arguments: the cluster's outputs before and after the replacement, as JSON.
  */
-import { unaskedMember } from "../../../../lib/changes/situation";
+import { unaskedMember } from "../../../../lib/changes/cluster-state";
 import type { ClusterOutputs } from "../../../../lib/cluster/outputs";
 import { printLine, printNotice } from "../../../../lib/common/print";
 import { AwsAccess } from "../../../../lib/targets/aws/access";

@@ -10,7 +10,7 @@ import {
 } from "../../../../lib/binaries/debian/apt-sources";
 import { packageRoot } from "../../../../lib/common/package-root";
 import { runProgram } from "../../../../lib/common/run-program";
-import { defaultCacheDir } from "../../../../lib/downloads/cache";
+import { defaultCacheDir } from "../../../../lib/binaries/cache";
 import { CHANGES, type ImageChange } from "./changes";
 import { withFileLock } from "./file-lock";
 import { MMDEBSTRAP_OPTIONS, SUITE } from "./recipe";

@@ -1,0 +1,153 @@
+/** What a target observes of a cluster. Each machine has one name here: the target matches it by a key of its own. */
+import { quorum } from "../cluster/cluster";
+import type { ListedMember, MemberStatus } from "../client/member-status";
+
+/** A member as it should run. */
+export interface WantedMember {
+  readonly name: string;
+  readonly peerUrl: string;
+  /** What etcd reads only when it starts, by key of the definition. */
+  readonly settings: Readonly<Record<string, string>>;
+}
+
+/** What is on a member's machine. */
+export interface ActualMember {
+  readonly name: string;
+  /** Identifies a member that leaves before it has ever started. @default - unknown */
+  readonly peerUrl?: string | undefined;
+  readonly isRunning: boolean;
+  /** `lost`: it had data. `none`: it has never started, or nothing is left of it. */
+  readonly data: "kept" | "lost" | "none";
+  /** Those with which it runs, or ran last; empty if unknown. */
+  readonly settings: Readonly<Record<string, string>>;
+  /** The release that last used its data. @default - unknown */
+  readonly dataRelease?: string | undefined;
+  /** Size of the file of its database. @default - unknown */
+  readonly databaseBytes?: number | undefined;
+  /** Path of its data directory, for advice. @default - unknown */
+  readonly dataDir?: string | undefined;
+  /** The same for two members only if one has a copy of the other's data. @default - unknown */
+  readonly dataId?: string | undefined;
+  /** Whether it has ever had a leader. @default - unknown */
+  readonly wasReady?: boolean | undefined;
+  /** `ETCD_INITIAL_CLUSTER` of its last start. @default - unknown */
+  readonly initialCluster?: string | undefined;
+}
+
+/** A member of both the definition and the cluster, whose machine cannot be reached. */
+export interface UnreachableMember {
+  readonly name: string;
+  /** For example `No route to host`. */
+  readonly cause: string;
+  /** A command that shows whether the machine is back. */
+  readonly check: string;
+}
+
+export interface Situation {
+  readonly wanted: readonly WantedMember[];
+  readonly actual: readonly ActualMember[];
+  /**
+   * etcd's member list, or if there is no quorum, the last one that is known. Empty if the members have never formed a
+   * cluster.
+   */
+  readonly listed: readonly ListedMember[];
+  readonly hasQuorum: boolean;
+  /** ID of the leader; undefined without a quorum. */
+  readonly leaderId?: string | undefined;
+  /** Those of the members that respond. @default - the members were not asked */
+  readonly statuses?: readonly MemberStatus[] | undefined;
+  /** Names of the members that stay learners. */
+  readonly learners: readonly string[];
+  /** Names of members to restart even if nothing has changed. @default - none */
+  readonly restart?: ReadonlySet<string> | undefined;
+  /** @default - none is known */
+  readonly corruption?: Corruption | undefined;
+  /** Names of the members that need no further comparison in this run. @default - it has not compared the data */
+  readonly compared?: readonly string[] | undefined;
+  /** Whether members with the old and the new settings cannot connect to each other. @default false */
+  readonly mustRestartTogether?: boolean | undefined;
+  /** They get no steps. In `actual`, they are stopped and have no data. @default - none */
+  readonly unreachable?: readonly UnreachableMember[] | undefined;
+}
+
+/** What the members report while they have a leader. */
+export interface MembersAnswer {
+  readonly leaderId: string;
+  readonly listed: readonly ListedMember[];
+  readonly statuses: readonly MemberStatus[];
+}
+
+export const votersOf = (listed: readonly ListedMember[]): ListedMember[] =>
+  listed.filter(({ isLearner }) => !isLearner);
+
+/**
+ * Decides who the members are, and whether they have a quorum.
+ *
+ * @param recorded the member list that was last saved; it only counts without an answer
+ */
+export function membershipOf(
+  actual: readonly ActualMember[],
+  answer: MembersAnswer | undefined,
+  recorded: readonly ListedMember[],
+): Pick<Situation, "listed" | "hasQuorum" | "leaderId" | "statuses"> {
+  if (answer === undefined)
+    return { listed: recorded.length > 0 ? recorded : initialMembers(actual), hasQuorum: false };
+  const { leaderId, listed, statuses } = answer;
+  const voters = votersOf(listed);
+  // After a leader has failed, the others name it until the next election. Members that were added by hand cannot be
+  // asked.
+  const following = voters.filter(
+    ({ id, name }) =>
+      statuses.some((status) => status.memberId === id && status.leaderId === leaderId) ||
+      (name !== "" && !actual.some((machine) => machine.name === name)),
+  );
+  const hasQuorum = following.length >= quorum(voters.length);
+  return { listed, statuses, hasQuorum, leaderId: hasQuorum ? leaderId : undefined };
+}
+
+/** If the first deploy was interrupted, a quorum of its members may have accepted writes after that. */
+function initialMembers(actual: readonly ActualMember[]): ListedMember[] {
+  const started = actual.filter(({ data }) => data !== "none");
+  const formed = started.find(
+    ({ initialCluster: text, wasReady = false }) =>
+      text !== undefined &&
+      (wasReady ||
+        started.filter((one) => one.initialCluster === text).length >= quorum(text.split(",").length)),
+  )?.initialCluster;
+  return (formed?.split(",") ?? []).map((entry) => {
+    const [name = "", peerUrl = ""] = entry.split("=");
+    return unaskedMember(actual.find((one) => one.peerUrl === peerUrl)?.name ?? name, peerUrl);
+  });
+}
+
+/** Stands for a voting member until etcd has reported its ID. */
+export const unaskedMember = (name: string, peerUrl: string): ListedMember => ({
+  id: name,
+  name,
+  peerUrls: [peerUrl],
+  clientUrls: [],
+  isLearner: false,
+});
+
+export const isRunning = (name: string, { actual }: Situation): boolean =>
+  actual.some((one) => one.name === name && one.isRunning);
+
+export const isUnreachable = (name: string, { unreachable = [] }: Situation): boolean =>
+  unreachable.some((one) => one.name === name);
+
+/** Whether the quorum does not depend on this member, because it is stopped, frozen or cut off. */
+export function isAway(name: string, situation: Situation): boolean {
+  const { listed, statuses, leaderId } = situation;
+  if (!isRunning(name, situation)) return true;
+  const own = votersOf(listed).find((one) => one.name === name);
+  if (own === undefined || statuses === undefined || leaderId === undefined) return false;
+  return !statuses.some((status) => status.memberId === own.id && status.leaderId === leaderId);
+}
+
+/** What `up` can repair, because a majority has the same data. */
+export interface Corruption {
+  /** The members whose data differs from that of the majority. */
+  readonly memberIds: readonly string[];
+  /** The members that the alarm CORRUPT names. */
+  readonly alarms: readonly string[];
+}

@@ -1,0 +1,147 @@
+import type { Endpoint } from "./endpoint";
+import { requestStatus } from "./etcd3-fixes";
+import type { CallOptions, MemberClient } from "./member-client";
+import { EndpointProblem, isAboutUser, restate, settle, type Answer } from "./problem";
+
+/** The status of a member. IDs are hexadecimal, as etcdctl prints them. */
+export interface MemberStatus {
+  readonly clusterId: string;
+  readonly memberId: string;
+  /** `undefined` while the member has no leader. */
+  readonly leaderId: string | undefined;
+  readonly isLeader: boolean;
+  readonly isLearner: boolean;
+  readonly version: string;
+  /** The version whose format its data has, e.g. `3.5.0`. `undefined` before etcd 3.6. */
+  readonly storageVersion?: string | undefined;
+  /** The version to which a downgrade is enabled, e.g. `3.5.0`. Members do not report it before etcd 3.6. */
+  readonly downgradeTarget?: string | undefined;
+  readonly dbSizeBytes: number;
+  /** `undefined` before etcd 3.4. */
+  readonly dbSizeInUseBytes: number | undefined;
+  readonly raftTerm: bigint;
+  readonly raftIndex: bigint;
+  /** `undefined` before etcd 3.4. */
+  readonly raftAppliedIndex: bigint | undefined;
+  readonly revision: bigint;
+  /** All alarms that this member knows, including those of other members. Empty before etcd 3.4. */
+  readonly alarms: readonly Alarm[];
+  /** etcd's error messages, for example `etcdserver: no leader`, including alarms. */
+  readonly errors: readonly string[];
+}
+
+export interface Alarm {
+  /** `0` if the alarm does not belong to a member. */
+  readonly memberId: string;
+  /** `NOSPACE` or `CORRUPT`, as etcdctl spells them. */
+  readonly type: string;
+}
+
+/** One row of `etcdctl member list`. */
+export interface ListedMember {
+  readonly id: string;
+  /** Empty until the member has started for the first time. */
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly clientUrls: readonly string[];
+  readonly isLearner: boolean;
+}
+
+/** A status or the problem, and the response time. */
+export type StatusAnswer = Answer<MemberStatus> & { readonly tookMs: number };
+
+/** The responses of one endpoint. */
+export interface MemberFacts {
+  readonly endpoint: Endpoint;
+  readonly status: StatusAnswer;
+  readonly memberList: Answer<readonly ListedMember[]>;
+}
+
+/** etcd sends 64-bit IDs as decimal text; a JavaScript number would corrupt them beyond 2^53. */
+const hex = (id: string): string => BigInt(id).toString(16);
+
+/** Before 3.4, the status has no applied index, size in use, errors or alarms. gRPC returns missing numbers as 0. */
+export const hasShortStatus = ({ version }: Pick<MemberStatus, "version">): boolean =>
+  /^3\.[0-3]\./.test(version);
+
+/** @throws EndpointProblem */
+export async function getStatus(member: MemberClient): Promise<MemberStatus> {
+  const reply = await callWithoutUser((call) => member.call(requestStatus, call)).catch((error: unknown) => {
+    if (!(error instanceof EndpointProblem) || error.kind !== "permission-denied") throw error;
+    throw restate(error, error.kind, "permission denied: the status requires a user with the role root", {
+      remedy: "Use a user with the role root.",
+    });
+  });
+  return {
+    clusterId: hex(reply.header.cluster_id),
+    memberId: hex(reply.header.member_id),
+    leaderId: reply.leader === "0" ? undefined : hex(reply.leader),
+    isLeader: reply.leader === reply.header.member_id,
+    isLearner: reply.isLearner,
+    version: reply.version,
+    storageVersion: reply.storageVersion,
+    downgradeTarget: reply.downgradeTarget,
+    dbSizeBytes: Number(reply.dbSize),
+    dbSizeInUseBytes: hasShortStatus(reply) ? undefined : Number(reply.dbSizeInUse),
+    raftTerm: BigInt(reply.raftTerm),
+    raftIndex: BigInt(reply.raftIndex),
+    raftAppliedIndex: hasShortStatus(reply) ? undefined : BigInt(reply.raftAppliedIndex),
+    revision: BigInt(reply.header.revision),
+    alarms: reply.errors.flatMap((error) => parseAlarm(error) ?? []),
+    errors: reply.errors,
+  };
+}
+
+/**
+ * The member's own member list, which it also returns without a quorum.
+ *
+ * @throws EndpointProblem
+ */
+export async function listMembers(member: MemberClient): Promise<ListedMember[]> {
+  const { members } = await callWithoutUser((call) =>
+    member.call((etcd, options) => etcd.cluster.memberList({ linearizable: false }, options), call),
+  );
+  return members.map(({ ID, name, peerURLs, clientURLs, isLearner }) => ({
+    id: hex(ID),
+    name,
+    peerUrls: peerURLs,
+    clientUrls: clientURLs,
+    isLearner,
+  }));
+}
+
+/**
+ * The alarms of all members. Unlike the status, this needs a quorum.
+ *
+ * @throws EndpointProblem
+ */
+export async function listAlarms(member: MemberClient): Promise<Alarm[]> {
+  const { alarms } = await member.call((etcd, options) => etcd.maintenance.alarm({ action: "Get" }, options));
+  return alarms.map(({ memberID, alarm }) => ({ memberId: hex(memberID), type: alarm.toUpperCase() }));
+}
+
+/**
+ * Sends a request without the user if possible, because a login needs a quorum. Only 3.4.42, 3.5.28, 3.6.0 and later
+ * require a user: https://etcd.io/blog/2026/mar20-patch-release/
+ */
+async function callWithoutUser<T>(ask: (options: CallOptions) => Promise<T>): Promise<T> {
+  const answer = await settle(ask({ needsQuorum: false, isAnonymous: true }));
+  if (answer.ok) return answer.value;
+  if (!isAboutUser(answer.problem.kind)) throw answer.problem;
+  return ask({ needsQuorum: false });
+}
+
+/**
+ * Reads the alarm from an error in a member's status, for example `memberID:10276657743932975437 alarm:NOSPACE `.
+ * Unlike a request for the list of alarms, the status does not need a quorum.
+ *
+ * The text is in Go's protobuf format, in which the white space varies and fields with the value 0 are missing. The
+ * member is 0 if etcd does not know whose data is corrupt (`CompactHashCheck` in server/etcdserver/corrupt.go).
+ *
+ * @returns `undefined` if the error is not an alarm
+ */
+export function parseAlarm(error: string): Alarm | undefined {
+  const type = /\balarm\s*:\s*(\w+)/.exec(error)?.[1];
+  const memberId = /\bmemberID\s*:\s*(\d+)/.exec(error)?.[1] ?? "0";
+  return type === undefined ? undefined : { memberId: hex(memberId), type };
+}

@@ -1,0 +1,80 @@
+import { BlockList, isIP } from "node:net";
+import { unescape } from "node:querystring";
+import { ExternalError } from "./errors";
+
+/** An HTTP proxy. */
+export interface Proxy {
+  /** Without user name and password. */
+  readonly url: URL;
+  /** User name and password, if there are any. */
+  readonly headers: { readonly "proxy-authorization"?: string };
+}
+
+/** Proxies are not used for these, as in Go and therefore in Terraform. */
+const LOOPBACK = ["localhost", "127.0.0.0/8", "::1"];
+
+const DEFAULT_PORTS: Readonly<Record<string, string>> = { "http:": "80", "https:": "443" };
+
+/**
+ * The proxy for a URL, from the same variables as in curl: HTTP_PROXY, HTTPS_PROXY, ALL_PROXY and NO_PROXY, in lower or
+ * upper case. The S3 client cannot use `EnvHttpProxyAgent` of undici 6, for which `amazonaws.com` in NO_PROXY would
+ * also not match subdomains.
+ *
+ * @throws {ExternalError} if the variable is not the URL of an HTTP proxy
+ */
+export function proxyFor(url: string | URL): Proxy | undefined {
+  const { protocol, hostname, port } = new URL(url);
+  const [name, value] = variable(`${protocol.slice(0, -1)}_proxy`) ?? variable("all_proxy") ?? [];
+  if (name === undefined || value === undefined) return undefined;
+  const exceptions = [...LOOPBACK, ...(variable("no_proxy")?.[1].split(/[\s,]+/) ?? [])];
+  const host = hostname.replace(/^\[|\]$/g, "");
+  return exceptions.some((entry) => matches(entry, host, port || DEFAULT_PORTS[protocol]))
+    ? undefined
+    : parseProxy(name, value);
+}
+
+/** Name and value of an environment variable; undefined if it is unset or empty. */
+function variable(name: string): readonly [string, string] | undefined {
+  for (const each of [name, name.toUpperCase()]) {
+    const value = process.env[each]?.trim() ?? "";
+    if (value !== "") return [each, value];
+  }
+  return undefined;
+}
+
+/**
+ * @param entry an entry of NO_PROXY: `*`, an address, a network, or a domain with its subdomains; optionally with a
+ * port
+ */
+function matches(entry: string, host: string, port: string | undefined): boolean {
+  if (entry === "*") return true;
+  const [, address = "", bits] = /^\[?([\da-f.:]+?)\]?(?:\/(\d+))?$/i.exec(entry) ?? [];
+  const version = isIP(address);
+  if (version !== 0) {
+    const [family, length] = version === 4 ? (["ipv4", 32] as const) : (["ipv6", 128] as const);
+    const network = new BlockList();
+    network.addSubnet(address, Math.min(Number(bits ?? length), length), family);
+    return isIP(host) === version && network.check(host, family);
+  }
+  const [, domain = "", onlyPort = port] = /^\*?\.?(.*?)(?::(\d+))?$/.exec(entry.toLowerCase()) ?? [];
+  return domain !== "" && onlyPort === port && `.${host}`.endsWith(`.${domain}`);
+}
+
+/** Error messages do not contain the value, because it can have a password. */
+function parseProxy(name: string, value: string): Proxy {
+  const text = value.includes("://") ? value : `http://${value}`;
+  if (!URL.canParse(text))
+    throw new ExternalError(
+      `the environment variable ${name} is not a valid URL; special characters in the password must be encoded, e.g. # as %23`,
+    );
+  const { protocol, host, username, password } = new URL(text);
+  if (protocol !== "http:" && protocol !== "https:")
+    throw new ExternalError(
+      `the environment variable ${name} must be the URL of an HTTP proxy, got ${protocol}//${host}`,
+    );
+  const credentials = Buffer.from(unescape(`${username}:${password}`)).toString("base64");
+  return {
+    url: new URL(`${protocol}//${host}`),
+    headers: username === "" ? {} : { "proxy-authorization": `Basic ${credentials}` },
+  };
+}

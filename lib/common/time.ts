@@ -1,0 +1,32 @@
+/** Dates and durations, as messages show them. */
+
+export const DAY_MS = 24 * 60 * 60 * 1000;
+
+/** `2026-11-24`, UTC */
+export const formatDay = (date: Date): string => date.toISOString().slice(0, 10);
+
+/** `2026-11-24 02:31 UTC` */
+export const formatTime = (date: Date): string => `${date.toISOString().slice(0, 16).replace("T", " ")} UTC`;
+
+const durationUnits = [
+  { name: "d", ms: 86_400_000 },
+  { name: "h", ms: 3_600_000 },
+  { name: "min", ms: 60_000 },
+  { name: "s", ms: 1000 },
+] as const;
+
+/** A duration in its two largest units: `2 d 3 h`, `45 s`. */
+export function humanizeDuration(ms: number): string {
+  const first = durationUnits.findIndex((unit) => ms >= unit.ms);
+  if (first === -1) return `${Math.round(ms)} ms`;
+  let left = ms;
+  const parts = durationUnits.slice(first, first + 2).map(({ name, ms: unitMs }) => {
+    const count = Math.floor(left / unitMs);
+    left -= count * unitMs;
+    return { count, name };
+  });
+  return parts
+    .filter(({ count }) => count > 0)
+    .map(({ count, name }) => `${count} ${name}`)
+    .join(" ");
+}

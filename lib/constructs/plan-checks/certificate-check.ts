@@ -1,0 +1,149 @@
+import { S3Object } from "@cdktf/provider-aws/lib/s3-object";
+import type { Precondition } from "cdktf";
+import type { Construct } from "constructs";
+import type { AwsCluster } from "../../cluster/cluster";
+import { MEMBER_CERTIFICATES, memberTlsFiles, pkiLayout, type TlsFile } from "../../cluster/pki-layout";
+import { pkiAdvice } from "../../pki/advice";
+import { pkiMistakes } from "../../pki/validate";
+import { isKept, isPlanned, NOT_FOUND, plannedFiles, tlsObjectId } from "../resources/bucket-objects";
+import { projectFolder } from "../cli-command";
+import { addLocal, hclString, literal, named, namedList } from "../hcl-string";
+
+interface CheckedMembers {
+  /** By name, each the scope of its objects in the bucket. */
+  readonly members: ReadonlyMap<string, Construct>;
+  /** Terraform expression for the {@link casDigest} of each deployed instance. */
+  readonly deployedCas: string;
+}
+
+const NO_DIGEST = '"none"';
+
+function digestOf(scope: Construct, ...files: readonly string[]): string {
+  const contents = files.map((file) => `file(${hclString(`${projectFolder(scope)}/${file}`)})`);
+  // Git on Windows changes line ends.
+  return `try(substr(sha256(replace(join("", [${contents.join(", ")}]), "\\r", "")), 0, 12), ${NO_DIGEST})`;
+}
+
+/** Returns a Terraform expression that identifies the project's CA files, which etcd only reads when it starts. */
+export function casDigest(scope: Construct, cluster: AwsCluster): string {
+  const { clientCa, peerCa } = pkiLayout(cluster);
+  return cluster.tls?.pkiFolder === undefined
+    ? NO_DIGEST
+    : digestOf(scope, clientCa.certFile, peerCa.certFile);
+}
+
+/**
+ * Fails the plan when the cluster cannot run with the certificates in the project. All problems are reported at once.
+ * `destroy` is not affected.
+ *
+ * The plan itself looks for the files, so that a stack can be synthesized before they exist, or on another machine.
+ * Terraform cannot read certificates, so expired and unsuitable ones are found at synthesis.
+ */
+export function addCertificateCheck(
+  scope: Construct,
+  cluster: AwsCluster,
+  { members, deployedCas }: CheckedMembers,
+): void {
+  const { name, tls } = cluster;
+  const [first] = members.values();
+  if (first === undefined || tls?.pkiFolder === undefined) return;
+  const restore = `copy ${tls.pkiFolder} from the machine that deployed ${name}, or from a backup`;
+  /** Fails the plan if any of the Terraform expressions returns a string that is not empty. */
+  const expectNone = (
+    id: string,
+    expressions: readonly string[],
+    message: (found: string) => string,
+  ): Precondition[] => {
+    if (expressions.length === 0) return [];
+    const found = named(scope, id, `distinct(compact(${namedList(scope, `${id}_per_file`, expressions)}))`);
+    const paragraphs = addLocal(scope, `${id}_message`, message(`\${join("\\n", ${found})}`).split("\n\n"));
+    return [{ condition: `\${length(${found}) == 0}`, errorMessage: `\${join("\\n\\n", ${paragraphs})}` }];
+  };
+  const { missing, missingKeys } = findings(scope, cluster, members);
+  const { clientCa, peerCa, previousCasFile } = pkiLayout(cluster);
+  // Each step of a rotation only works with members that have the step before it.
+  const present = named(scope, "ca_digest_in_project", casDigest(scope, cluster));
+  const previous = named(scope, "ca_digest_before_rotation", digestOf(scope, previousCasFile));
+  const unknown = named(
+    scope,
+    "ca_digests_only_on_instances",
+    `setsubtract(${deployedCas}, [${present}, ${previous}])`,
+  );
+  const otherCas = [
+    `${present} == ${NO_DIGEST} || length(${unknown}) == 0 ? "" : "  ${clientCa.certFile}\\n  ${peerCa.certFile}"`,
+  ];
+  // A real run would have fixed these mistakes.
+  const mistakes = plannedFiles(scope).length > 0 ? [] : pkiMistakes(cluster);
+  const unusable = mistakes.filter(({ kind }) => kind !== "missing");
+  const precondition = [
+    ...expectNone(
+      "missing_certificates",
+      missing,
+      (files) =>
+        `Certificates of ${name} not found:\n${files}\n\nTo create them, ${pkiAdvice(cluster).init}. If ${name} is already deployed, ${restore}.`,
+    ),
+    ...expectNone(
+      "mismatched_ca_files",
+      otherCas,
+      (files) =>
+        `${name} was deployed with a different CA than the one in this project:\n${files}\n\nMembers do not trust certificates of another CA. To get the right one, ${restore}. If it is lost, or to replace the CA, see docs/certificates.md of cdktf-etcd.`,
+    ),
+    ...expectNone(
+      "missing_private_keys",
+      missingKeys,
+      (files) =>
+        `This deploy has to upload private keys that cdktf synth did not find:\n${files}\n\nTo get them, ${restore}. Then run cdktf synth again.`,
+    ),
+    ...expectNone(
+      "unusable_certificates",
+      unusable.map(({ message, remedy }) => hclString(literal(`  ${message}\n    ${remedy}`))),
+      (texts) =>
+        `${name} cannot run with these certificates:\n${texts}\n\nFix them, then run cdktf synth again.`,
+    ),
+  ];
+  // An object that all deployed clusters have, so that their plan stays empty, and that the conditions do not refer to.
+  // Preconditions of an output would also fail `destroy`.
+  objectOf(first, "data_volume").lifecycle = { precondition };
+}
+
+/** Terraform expressions that return the name of a file if it has a problem, and an empty string otherwise. */
+function findings(scope: Construct, cluster: AwsCluster, members: ReadonlyMap<string, Construct>) {
+  const path = (file: string): string => hclString(`${projectFolder(scope)}/${file}`);
+  const fileIf = (condition: string, file: string): string => `${condition} ? "  ${file}" : ""`;
+  const missing: string[] = [];
+  const missingKeys: string[] = [];
+  for (const [memberName, member] of members) {
+    const files = memberTlsFiles(cluster, memberName);
+    // If Terraform ignores changes of an object, the planned hash is that of the deployed file.
+    const plannedHash = (name: TlsFile): string => {
+      const { terraformResourceType, friendlyUniqueId } = objectOf(member, tlsObjectId(name));
+      return `${terraformResourceType}.${friendlyUniqueId}.source_hash`;
+    };
+    const isDifferent = (name: TlsFile): string =>
+      `try(filesha256(${path(files[name])}), ${plannedHash(name)}) != ${plannedHash(name)}`;
+
+    for (const { purpose, plane } of MEMBER_CERTIFICATES) {
+      const [ca, certificate, key] = [`${plane}-ca.crt`, `${purpose}.crt`, `${purpose}.key`] as const;
+      if (isPlanned(scope, files[certificate])) continue;
+      const hasCertificate = `fileexists(${path(files[certificate])})`;
+      missing.push(fileIf(`!fileexists(${path(files[ca])})`, files[ca]));
+      missing.push(fileIf(`!${hasCertificate}`, files[certificate]));
+      if (!isKept(scope, key, files)) continue;
+      const isChanged = named(member, `${tlsObjectId(certificate)}_changed`, isDifferent(certificate));
+      const isNeeded = named(
+        member,
+        `${tlsObjectId(key)}_needed`,
+        `${plannedHash(key)} == "${NOT_FOUND}" || ${isChanged}`,
+      );
+      missingKeys.push(fileIf(`${hasCertificate} && ${isNeeded}`, files[key]));
+    }
+  }
+  return { missing: [...new Set(missing)], missingKeys };
+}
+
+function objectOf(member: Construct, id: string): S3Object {
+  const object = member.node.findChild(id);
+  if (!(object instanceof S3Object))
+    throw new TypeError(`${object.node.path} is not an object in the bucket`);
+  return object;
+}

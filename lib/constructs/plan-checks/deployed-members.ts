@@ -1,0 +1,325 @@
+import { DataAwsInstance } from "@cdktf/provider-aws/lib/data-aws-instance";
+import { DataAwsInstances } from "@cdktf/provider-aws/lib/data-aws-instances";
+import { DataAwsNetworkInterfaces } from "@cdktf/provider-aws/lib/data-aws-network-interfaces";
+import { DataAwsPartition } from "@cdktf/provider-aws/lib/data-aws-partition";
+import type { Instance } from "@cdktf/provider-aws/lib/instance";
+import { Lazy, TerraformIterator, TerraformStack, Token } from "cdktf";
+import type { Postcondition, Precondition } from "cdktf";
+import { Construct } from "constructs";
+import { RELEASE_PREFIX } from "../../cluster/bucket";
+import type { AwsCluster, Member } from "../../cluster/cluster";
+import {
+  LINE_SUPPORT,
+  parseReleaseOrLine,
+  RELEASE_LINES,
+  releaseChangeProblem,
+} from "../../cluster/etcd-release";
+import { memberAddresses } from "../../cluster/members";
+import { MACHINE } from "../../rendering/machine-layout";
+import { REMOVES_MEMBERS_VARIABLE } from "../../terraform/deploy-variables";
+import { tagsOf } from "../aspect-tags";
+import { addLocal, named, namedList } from "../hcl-string";
+import { rollCommand } from "../etcd-stack";
+import { CAS_TAG, CLUSTER_TAG, MEMBER_TAG, REPLACES_TAG } from "../tags";
+import { TerraformData } from "../terraform-data";
+
+/** All states except `shutting-down` and `terminated`, which replaced instances have. */
+const EXISTING = ["pending", "running", "stopping", "stopped"];
+
+/**
+ * The members' instances as EC2 reports them at the start of each plan, including those of members that were removed
+ * from the definition. With them, a plan fails before it harms the cluster.
+ *
+ * `terraform destroy` reports failed conditions as warnings.
+ */
+export class DeployedMembers extends Construct {
+  /** Terraform address of the instances, a map. */
+  private readonly instances: string;
+  private readonly names: string;
+  /** Command without the ID of the instance. */
+  private readonly disableProtection: string;
+  /** Template with the advice for a member that is no longer in the definition. */
+  private readonly keepOrRemove: string;
+
+  constructor(
+    scope: Construct,
+    id: string,
+    private readonly cluster: AwsCluster,
+  ) {
+    super(scope, id);
+    this.disableProtection = `aws ec2 modify-instance-attribute --region ${cluster.aws.region} --no-disable-api-termination --instance-id`;
+    const names = cluster.members.map(({ name }) => name);
+    this.names = addLocal(this, "names_in_definition", names);
+    // Terraform does not wrap lines that start with a space, so the command can be copied.
+    const advice = [
+      "To keep the member, add it to the definition again. To remove it, run this first:",
+      `  ${rollCommand(this)}`,
+    ];
+    this.keepOrRemove = `\${join("\\n\\n", ${addLocal(this, "removal_advice", advice)})}`;
+    const found = new DataAwsInstances(this, "instances", {
+      instanceTags: { [CLUSTER_TAG]: cluster.name },
+      filter: [{ name: "tag-key", values: [MEMBER_TAG] }],
+      instanceStateNames: EXISTING,
+    });
+    const each = TerraformIterator.fromList(found.ids);
+    const instances = new DataAwsInstance(this, "instance", {
+      forEach: each,
+      instanceId: each.value as string,
+      fetchUserData: true,
+      lifecycle: {
+        postcondition: [
+          ...this.isDefinedOrRemoved(),
+          this.keepsZone(),
+          this.keepsTls(),
+          this.keepsVolumeSize(),
+        ],
+      },
+    });
+    this.instances = `data.aws_instance.${instances.friendlyUniqueId}`;
+    // Conditions need a block. This one sends no request, and does not depend on resources whose plan may fail.
+    new DataAwsPartition(this, "members", {
+      lifecycle: {
+        precondition: [this.keepsAddresses(), this.keepsMembersWithoutInstance(), this.canChangeRelease()],
+      },
+    });
+    // An override, because all clusters of a stack share it.
+    TerraformStack.of(this).addOverride(`variable.${REMOVES_MEMBERS_VARIABLE}`, {
+      default: false,
+      description: "Only for cdktf-etcd, which removes members from etcd before Terraform deletes them",
+    });
+  }
+
+  /**
+   * If the value of one tag is unknown, a plan shows all tags as unknown, and postpones the checks that use
+   * {@link REPLACES_TAG} until the deploy. Conditions cannot detect this, but an unknown `count` fails the plan.
+   */
+  requireKnownTags(instances: readonly Instance[]): void {
+    // The tags of a cluster.yaml are plain text.
+    if (this.cluster.stackOption === undefined) return;
+
+    // An aspect can add tags until synthesis.
+    const values = Lazy.anyValue({ produce: () => instances.map(tagsOf) });
+    const zero = `min(0, length(sha1(jsonencode(${addLocal(this, "tag_values", values)}))))`;
+    new DataAwsPartition(this, "tags_of_a_running_cluster_must_be_known", {
+      count: Token.asNumber(`\${length(${this.instances}) == 0 ? 0 : ${zero}}`),
+    });
+  }
+
+  /**
+   * Terraform ignores `prevent_destroy` once a resource is gone from the configuration, so a shorter list of members
+   * would delete running members with their data. `roll` confirms that a member has left by detaching its volume.
+   * @see https://developer.hashicorp.com/terraform/language/meta-arguments/lifecycle#prevent_destroy
+   */
+  private isDefinedOrRemoved(): Postcondition[] {
+    const volumes = `\${join(" ", self.ebs_block_device[*].volume_id)}`;
+    const isDefined = `contains(${this.names}, self.tags["${MEMBER_TAG}"])`;
+    const subject = `Member \${self.tags["${MEMBER_TAG}"]} is no longer in the definition, but its instance \${self.id}`;
+    return [
+      {
+        condition: `\${${isDefined} || var.${REMOVES_MEMBERS_VARIABLE} || !contains(self.ebs_block_device[*].device_name, "${MACHINE.deviceName}")}`,
+        errorMessage: `${subject} is \${self.instance_state}. This deploy would delete the instance and its data volume ${volumes}.\n\n${this.keepOrRemove}`,
+      },
+      {
+        condition: `\${${isDefined} || !self.disable_api_termination}`,
+        errorMessage: `${subject} has termination protection. To turn that off, run:\n\n  ${this.disableProtection} \${self.id}`,
+      },
+    ];
+  }
+
+  /** A member whose instance was terminated still has a vote. Its network interface shows that it exists. */
+  private keepsMembersWithoutInstance(): Precondition {
+    const find = (id: string, name: string, values: string[]): string => {
+      const filter = [
+        { name: `tag:${CLUSTER_TAG}`, values: [this.cluster.name] },
+        { name, values },
+      ];
+      return `data.aws_network_interfaces.${new DataAwsNetworkInterfaces(this, id, { filter }).friendlyUniqueId}.ids`;
+    };
+    const all = find("interfaces", "tag-key", [MEMBER_TAG]);
+    const names = this.cluster.members.map(({ name }) => name);
+    const defined = find("defined_interfaces", `tag:${MEMBER_TAG}`, names);
+    const interfaces = named(this, "count_of_interfaces_to_delete", `length(${all}) - length(${defined})`);
+    const instances = named(
+      this,
+      "instances_to_delete",
+      `[for instance in ${this.instances} : instance.id if !contains(${this.names}, instance.tags["${MEMBER_TAG}"])]`,
+    );
+    return {
+      condition: `\${var.${REMOVES_MEMBERS_VARIABLE} || ${interfaces} <= length(${instances})}`,
+      errorMessage: `A member without an instance is no longer in the definition. This deploy would delete its data volume.\n\n${this.keepOrRemove}`,
+    };
+  }
+
+  /**
+   * Default addresses depend on the position in the list. A member cannot move to another address, and a new one cannot
+   * have that of a member that still exists.
+   */
+  private keepsAddresses(): Precondition {
+    const { cluster } = this;
+    const used = addLocal(
+      this,
+      "address_by_member",
+      `\${merge([for instance in ${this.instances} : { (instance.tags["${MEMBER_TAG}"]) = instance.private_ip }]...)}`,
+    );
+    const wanted = cluster.members.map(({ address }) => address);
+    const defined = addLocal(this, "addresses_in_definition", wanted);
+    const possible = cluster.members.map(
+      ({ name, address, subnet }) =>
+        `lookup(${used}, "${name}", contains(values(${used}), "${address}") ? "A FREE ADDRESS IN ${memberAddresses(cluster, subnet).range}" : "${address}")`,
+    );
+    const addresses = namedList(this, "addresses_to_keep", possible);
+    const lines = named(
+      this,
+      "address_advice",
+      `formatlist("    - { name: %s, address: %s }", ${this.names}, ${addresses})`,
+    );
+    return {
+      condition: `\${join(",", ${addresses}) == join(",", ${defined})}`,
+      errorMessage: `Members cannot change their addresses, and a new or renamed member needs an unused one. If you changed the network, undo that. Otherwise, set the addresses in the definition:\n\n  members:\n\${join("\\n", ${lines})}`,
+    };
+  }
+
+  /** A data volume cannot move to another availability zone. */
+  private keepsZone(): Postcondition {
+    const byAddress = this.cluster.members.map(({ address, subnet }) => [address, subnet.availabilityZone]);
+    const zones = addLocal(this, "zones_in_definition", Object.fromEntries(byAddress));
+    return {
+      condition: `\${lookup(${zones}, self.private_ip, self.availability_zone) == self.availability_zone}`,
+      errorMessage: `aws.network.subnets: member \${self.tags["${MEMBER_TAG}"]} has its data in \${self.availability_zone}, and cannot move to another availability zone. Add a subnet with a new member instead.`,
+    };
+  }
+
+  /** A member that is replaced with or without TLS, unlike the others, could not connect to them. */
+  private keepsTls(): Postcondition {
+    const { tls, name } = this.cluster;
+    const scheme = tls === undefined ? "http" : "https";
+    const deployed = `regex("ETCD_INITIAL_ADVERTISE_PEER_URLS=(https?)://", base64decode(self.user_data_base64))[0]`;
+    return {
+      condition: `\${try(${deployed}, "${scheme}") == "${scheme}"}`,
+      errorMessage: `tls: member \${self.tags["${MEMBER_TAG}"]} was deployed ${tls === undefined ? "with" : "without"} TLS, which cannot be changed in a running cluster.\n\n${tls === undefined ? "Remove tls: false" : "Set tls: false"} to keep cluster ${name}, or deploy a cluster with another name, and copy the keys.`,
+    };
+  }
+
+  /** EBS volumes can only grow. Otherwise, the deploy would fail in the middle. */
+  private keepsVolumeSize(): Postcondition {
+    const { sizeGiB } = this.cluster.aws.dataVolume;
+    const size = `max(0, [for device in self.ebs_block_device : device.volume_size if device.device_name == "${MACHINE.deviceName}"]...)`;
+    return {
+      condition: `\${${size} <= ${sizeGiB}}`,
+      errorMessage: `aws.dataVolume.size: member \${self.tags["${MEMBER_TAG}"]} has a data volume of \${${size}}GiB, which cannot shrink to ${sizeGiB}GiB.`,
+    };
+  }
+
+  /** Fails a plan that changes the etcd release in a way that etcd does not support. */
+  private canChangeRelease(): Precondition {
+    // User data contains the name of the tarball that was installed when the instance was created.
+    const releases = addLocal(
+      this,
+      "etcd_releases",
+      `\${flatten([for instance in ${this.instances} : try(regex("etcd-v([0-9.]+)-linux-", base64decode(instance.user_data_base64)), []) if contains(${this.names}, instance.tags["${MEMBER_TAG}"])])}`,
+    );
+    const next = this.cluster.etcd.release;
+    const patch = `tonumber(split(".", release)[2])`;
+    // Terraform knows the members' releases, this program does not: it checks one release of each kind.
+    const kinds = RELEASE_LINES.flatMap((line) => {
+      const { leaveFrom } = LINE_SUPPORT[line];
+      const [release, isOfLine] = [`${line}.0`, `startswith(release, "${line}.")`];
+      if (leaveFrom === undefined) return [{ release, condition: isOfLine }];
+      const first = parseReleaseOrLine(leaveFrom).patch;
+      return [
+        { release, condition: `${isOfLine} && ${patch} < ${first}` },
+        { release: leaveFrom, condition: `${isOfLine} && ${patch} >= ${first}` },
+      ];
+    });
+    const texts = kinds.map(({ release }) => {
+      const problem = releaseChangeProblem(release, next);
+      const text = problem && `etcd.release: ${problem.message}.\n\nTo fix this, ${problem.remedy}.`;
+      return [release, text?.replaceAll(release, "RELEASE") ?? ""];
+    });
+    const messages = addLocal(this, "upgrade_error_texts", Object.fromEntries(texts));
+    const byKind = kinds.map(
+      ({ release, condition }) =>
+        `[for release in ${releases} : replace(${messages}["${release}"], "RELEASE", release) if ${condition}]`,
+    );
+    const problems = namedList(this, "upgrade_errors", byKind);
+    // The oldest release is relevant, because the cluster version is that of the oldest member.
+    const problem = named(this, "first_upgrade_error", `concat(flatten(${problems}), [""])[0]`);
+    return { condition: `\${${problem} == ""}`, errorMessage: `\${${problem}}` };
+  }
+
+  /** Returns a Terraform expression for the keys of the release tarballs that the members install when they start. */
+  tarballKeys(): string {
+    const key = `regex("etcd-install (${RELEASE_PREFIX}[^ ]+)", base64decode(instance.user_data_base64))`;
+    return `flatten([for instance in ${this.instances} : try(${key}, [])])`;
+  }
+
+  /** Returns a Terraform expression for the digests of the CAs that the members trust. */
+  casDigests(): string {
+    return `compact([for instance in ${this.instances} : lookup(instance.tags, "${CAS_TAG}", "")])`;
+  }
+
+  /**
+   * Returns a Terraform expression for the ID of a member's present instance, for {@link REPLACES_TAG}.
+   *
+   * Terraform ignores changes of that tag. Its planned value is therefore only the ID of an existing instance if the
+   * plan replaces this instance. There is no other way for a condition to detect this.
+   */
+  instanceIdOf({ name }: Pick<Member, "name">): string {
+    return `try([for instance in ${this.instances} : instance.id if instance.tags["${MEMBER_TAG}"] == "${name}"][0], "none")`;
+  }
+
+  /**
+   * Fails a plan that creates a network interface for a member that has an instance. If the construct's path changes,
+   * all resources get new addresses, and Terraform deletes the old ones in spite of `prevent_destroy`.
+   */
+  keepsInterface({ name }: Member): Postcondition {
+    return {
+      condition: `\${!contains([for instance in ${this.instances} : instance.id], lookup(self.tags, "${REPLACES_TAG}", ""))}`,
+      errorMessage: `Member ${name} already has an instance, but this deploy would create the member again, and could delete its data. Undo the change of its network, or of the ID or scope of the EtcdCluster. If the cluster was deployed with a different Terraform state, use that state.`,
+    };
+  }
+
+  /** Fails a plan that stops several members at once, because of `-replace` or a change of their network or disks. */
+  preventParallelReplacements(instances: readonly Instance[]): void {
+    const tags = instances.map(
+      ({ friendlyUniqueId }) => `lookup(aws_instance.${friendlyUniqueId}.tags, "${REPLACES_TAG}", "")`,
+    );
+    const ids = namedList(this, "instances_to_replace", tags);
+    // Instances without a data volume are left from an interrupted deploy.
+    const names = named(
+      this,
+      "members_to_replace",
+      `sort([for instance in ${this.instances} : instance.tags["${MEMBER_TAG}"] if instance.instance_state == "running" && length(instance.ebs_block_device) > 0 && contains(${ids}, instance.id)])`,
+    );
+    const precondition = {
+      condition: `\${length(${names}) <= 1}`,
+      errorMessage: `This deploy would replace the instances of \${join(", ", ${names})} at the same time. The network and the encryption of a running cluster cannot be changed. To replace instances one at a time, run:\n\n  ${rollCommand(this)} --all`,
+    };
+    new TerraformData(this, "one_at_a_time", {
+      triggersReplace: {},
+      lifecycle: { precondition: [precondition] },
+    });
+  }
+
+  /**
+   * Keeps Terraform from replacing an instance that EC2 refuses to terminate: it would stop the member and detach its
+   * volume first. AWS provider 5 turns termination protection off by itself, 6.8 and later do not.
+   * @see https://github.com/hashicorp/terraform-provider-aws/pull/43722
+   */
+  preventReplacementIfProtected(instance: Instance, { name }: Member): void {
+    const ids = named(
+      instance,
+      "ids_with_termination_protection",
+      `[for instance in ${this.instances} : instance.id if instance.disable_api_termination && instance.tags["${MEMBER_TAG}"] == "${name}"]`,
+    );
+    instance.lifecycle = {
+      ...instance.lifecycle,
+      postcondition: [
+        {
+          condition: `\${!contains(${ids}, lookup(self.tags, "${REPLACES_TAG}", ""))}`,
+          errorMessage: `The instance of member ${name} cannot be replaced while it has termination protection in EC2. To turn that off, deploy without replacing it, or run:\n\n  ${this.disableProtection} \${join(" ", ${ids})}`,
+        },
+      ],
+    };
+  }
+}

@@ -1,0 +1,57 @@
+import type { ITerraformDependable, Postcondition } from "cdktf";
+import type { Construct } from "constructs";
+import type { AwsCluster } from "../../cluster/cluster";
+import { addLocal, hclString } from "../hcl-string";
+import { TerraformData } from "../terraform-data";
+
+/**
+ * Records the settings that a deployed cluster cannot change in Terraform's state, and fails plans that change them.
+ *
+ * `prevent_destroy` does not help here: these changes remove resources from the configuration, or hide the deployed
+ * ones from the plan.
+ *
+ * @param uploads objects in the bucket. The record is created after them, so that a wrong key can still be corrected.
+ */
+export function fixedSettings(
+  scope: Construct,
+  { name, aws }: AwsCluster,
+  uploads: readonly ITerraformDependable[],
+): ITerraformDependable {
+  const settings: readonly [key: string, value: string | undefined, reason: string][] = [
+    ["name", name, "all resources are found by this name"],
+    ["aws.region", aws.region, "Terraform would lose track of the members"],
+    ["aws.network.vpcId", aws.network.vpcId, "the members cannot leave their network"],
+    [
+      "aws.bucket.kmsKeyId",
+      aws.bucket.kmsKeyId,
+      "the existing backups can only be read with the present key",
+    ],
+  ];
+  const advice = addLocal(
+    scope,
+    "fixed_settings_advice",
+    'To use the new value, deploy a second cluster with a different name and its own state, and restore a backup there: see "Move to a new cluster" in docs/changes.md of cdktf-etcd.',
+  );
+  const postcondition = settings.flatMap(([key, value, reason]): Postcondition[] => {
+    const deployed = `self.input["${key}"]`;
+    const expect = (condition: string, undo = `set ${key}: \${${deployed}}`): Postcondition => ({
+      condition: `\${${condition}}`,
+      errorMessage: `${key} cannot be changed in a deployed cluster: ${reason}. To keep the cluster, undo the change:\n\n  ${undo}\n\n\${${advice}}`,
+    });
+    // A reference to a new resource is unknown during the plan, but the first condition does not depend on its value.
+    return value === undefined
+      ? [expect(`${deployed} == ""`)]
+      : [
+          expect(`${deployed} != ""`, `remove ${key}`),
+          expect(`contains(["", ${hclString(value)}], ${deployed})`),
+        ];
+  });
+  const record = new TerraformData(scope, "fixed_settings", {
+    triggersReplace: {},
+    dependsOn: [...uploads],
+    lifecycle: { ignoreChanges: ["input"], postcondition },
+  });
+  const values = settings.map(([key, value = ""]) => `"${key}" = ${hclString(value)}`);
+  record.addOverride("input", `\${{ ${values.join(", ")} }}`);
+  return record;
+}

@@ -1,0 +1,188 @@
+import type { S3Object } from "@cdktf/provider-aws/lib/s3-object";
+import { TerraformIterator, TerraformStack, Token, type Postcondition } from "cdktf";
+import type { Construct } from "constructs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import {
+  dataVolumeKey,
+  memberPrefix,
+  PROGRAM_PREFIX,
+  TARBALL_FOLDER,
+  TARBALL_VARIABLE,
+  tarballKey,
+  tarballRequest,
+} from "../../cluster/bucket";
+import type { AwsCluster, AwsMember } from "../../cluster/cluster";
+import { MEMBER_TLS_FILES, memberTlsFiles, type TlsFile } from "../../cluster/pki-layout";
+import { programs } from "../../rendering/programs";
+import { bucketObject, type Storage } from "./bucket";
+import { cliCommand, projectFolder } from "../cli-command";
+import { afterSynthesis } from "../etcd-stack";
+import { addLocal, hclString, named } from "../hcl-string";
+import { TerraformData } from "../terraform-data";
+
+/** Relative to the stack's folder. All clusters of a stack have the same programs. */
+const PROGRAM_ASSETS = "assets/programs";
+
+const CA_FILES: readonly TlsFile[] = ["client-ca.crt", "peer-ca.crt"];
+
+/** `source_hash` of a missing file. */
+export const NOT_FOUND = "not found";
+
+/** `source_hash` of a file in {@link PLANNED_FILES}. */
+const NOT_ISSUED = "not issued yet";
+
+/**
+ * Key of the context in which a dry run lists the certificates that a real run would have issued. The plan treats them
+ * and their keys as new files.
+ */
+export const PLANNED_FILES = "cdktf-etcd:plannedFiles";
+
+export const plannedFiles = (scope: Construct): readonly string[] =>
+  (scope.node.tryGetContext(PLANNED_FILES) as readonly string[] | undefined) ?? [];
+
+export const isPlanned = (scope: Construct, file: string): boolean =>
+  plannedFiles(scope).includes(file.replace(/\.key$/, ".crt"));
+
+/** Objects that a member reads when it starts: its certificates and keys, and the ID of its data volume. */
+export function memberObjects(
+  scope: Construct,
+  cluster: AwsCluster,
+  member: AwsMember,
+  { storage, dataVolumeId }: { storage: Storage; dataVolumeId: string },
+): S3Object[] {
+  const dataVolume = bucketObject(scope, "data_volume", storage, {
+    key: dataVolumeKey(member),
+    content: dataVolumeId,
+  });
+  if (cluster.tls?.pkiFolder === undefined) return [dataVolume];
+  const files = memberTlsFiles(cluster, member.name);
+  // Each has its own block, because `ignore_changes` applies to all instances of a block.
+  const certificates = MEMBER_TLS_FILES.filter((name) => !CA_FILES.includes(name)).map((name) =>
+    tlsObject(scope, tlsObjectId(name), storage, {
+      key: `${memberPrefix(member)}${name}`,
+      file: files[name],
+      isKept: isKept(scope, name, files),
+    }),
+  );
+  return [...certificates, dataVolume];
+}
+
+/** Each member's copy of the CA certificates. */
+export function caObjects(scope: Construct, cluster: AwsCluster, storage: Storage): S3Object[] {
+  if (cluster.tls?.pkiFolder === undefined) return [];
+  const files = cluster.members.flatMap((member) =>
+    CA_FILES.map((name) => ({
+      key: `${memberPrefix(member)}${name}`,
+      file: memberTlsFiles(cluster, member.name)[name],
+    })),
+  );
+  const sources = files.map(({ key, file }) => [key, `${projectFolder(scope)}/${file}`]);
+  const objects = bucketObject(scope, "ca_certificates", storage, {
+    forEach: eachOf(addLocal(scope, "ca_certificate_files", Object.fromEntries(sources))),
+    key: `\${each.key}`,
+    source: `\${each.value}`,
+    sourceHash: files.some(({ file }) => isPlanned(scope, file)) ? NOT_ISSUED : hashOf("each.value"),
+  });
+  return [objects];
+}
+
+const eachOf = (expression: string): TerraformIterator =>
+  TerraformIterator.fromMap(Token.asStringMap(`\${${expression}}`));
+
+/** Terraform reads the file, so that neither the synthesized JSON nor the state contains private keys. */
+const hashOf = (pathExpression: string): string => `\${try(filesha256(${pathExpression}), "${NOT_FOUND}")}`;
+
+interface TlsObject {
+  readonly key: string;
+  /** Path relative to the project's folder. */
+  readonly file: string;
+  /** Whether Terraform ignores changes of the file. */
+  readonly isKept: boolean;
+  /** @default [] */
+  readonly postcondition?: Postcondition[];
+}
+
+/** A certificate or key. */
+export function tlsObject(
+  scope: Construct,
+  id: string,
+  storage: Storage,
+  { key, file, isKept, postcondition }: TlsObject,
+): S3Object {
+  const source = `${projectFolder(scope)}/${file}`;
+  const lifecycle = {
+    ...(isKept ? { ignoreChanges: ["source_hash"] } : {}),
+    ...(postcondition === undefined ? {} : { postcondition }),
+  };
+  return bucketObject(scope, id, storage, {
+    key,
+    source,
+    sourceHash: isPlanned(scope, file) ? NOT_ISSUED : hashOf(hclString(source)),
+    ...(Object.keys(lifecycle).length === 0 ? {} : { lifecycle }),
+  });
+}
+
+/**
+ * Whether Terraform ignores changes of the file. This applies to certificates whose key is not on this machine. If they
+ * have to be replaced, the plan fails: see certificate-check.ts.
+ */
+export function isKept(scope: Construct, name: TlsFile, files: Readonly<Record<TlsFile, string>>): boolean {
+  const keyFile = files[name].replace(/\.crt$/, ".key");
+  return !existsSync(keyFile) && !isPlanned(scope, keyFile);
+}
+
+/** Construct ID of a file's object in the scope of the member. */
+export function tlsObjectId(name: TlsFile): string {
+  return name.replace(/\W/g, "_");
+}
+
+/** The programs that each member downloads when it starts. User data pins their checksums. */
+export function programObjects(scope: Construct, storage: Storage): S3Object {
+  // CDKTF's TerraformAsset only copies existing files, and has a hash in its path, which defeats a diff of two folders.
+  afterSynthesis(TerraformStack.of(scope), (stackFolder) => {
+    const folder = join(stackFolder, PROGRAM_ASSETS);
+    mkdirSync(folder, { recursive: true });
+    for (const { name, content } of programs()) writeFileSync(join(folder, name), content);
+  });
+  const names = programs().map(({ name }) => name);
+  const source = `${PROGRAM_ASSETS}/\${each.key}`;
+  return bucketObject(scope, "programs", storage, {
+    // Not `fileset`: without the assets, the plan would delete the programs instead of failing.
+    forEach: eachOf(`toset(${addLocal(scope, "program_names", names)})`),
+    key: `${PROGRAM_PREFIX}\${each.key}`,
+    source,
+    sourceHash: `\${filesha256("${source}")}`,
+  });
+}
+
+/**
+ * The release tarball in the bucket, which the deploy downloads and verifies, and those of members that run another
+ * release: they stay until these members are replaced.
+ *
+ * @param options.deployedKeys Terraform expression for the keys of the tarballs that deployed members install
+ */
+export function tarballObjects(
+  scope: Construct,
+  cluster: AwsCluster,
+  { storage, deployedKeys }: { storage: Storage; deployedKeys: string },
+): S3Object {
+  const request = tarballRequest(cluster);
+  const next = cluster.etcd.source === "bucket" ? [tarballKey(cluster)] : [];
+  const keys = named(scope, "tarball_keys", `concat(${JSON.stringify(next)}, ${deployedKeys})`);
+  const forEach = eachOf(`toset(${keys})`);
+  const fetched = new TerraformData(scope, "tarball", {
+    forEach,
+    // The file is only on this machine, so it is downloaded again whenever the object is created.
+    triggersReplace: { bucket: storage.bucketName },
+    // It waits for all that the upload needs. After a failure in between, no other machine could finish the deploy.
+    dependsOn: [storage.isSafe],
+    provisioners: [cliCommand(scope, ["aws", "fetch-tarball"], { [TARBALL_VARIABLE]: request })],
+  });
+  return bucketObject(scope, "tarball_object", storage, {
+    forEach,
+    key: `\${each.value}`,
+    source: `${projectFolder(scope)}/${TARBALL_FOLDER}/\${basename(each.value)}`,
+    dependsOn: [fetched],
+  });
+}

@@ -1,0 +1,87 @@
+import { DataAwsIamPolicyDocument } from "@cdktf/provider-aws/lib/data-aws-iam-policy-document";
+import { IamRolePolicy } from "@cdktf/provider-aws/lib/iam-role-policy";
+import { Construct } from "constructs";
+import { existsSync } from "node:fs";
+import { clientPrefix } from "../../cluster/bucket";
+import type { AwsCluster } from "../../cluster/cluster";
+import { checkClientNames, OPERATOR } from "../../cluster/pki-layout";
+import { UsageError } from "../../common/errors";
+import { quote } from "../../common/messages";
+import { planPki } from "../../pki/plan";
+import type { Storage } from "./bucket";
+import { NOT_FOUND, tlsObject } from "./bucket-objects";
+import { resolveTokens } from "../hcl-string";
+import { decryptStatement } from "./member-role";
+
+/** A name, or a reference other than an ARN or a security group. */
+const ROLE_NAME = /^[\w+=,.@-]{1,64}$|\$\{(?!aws_security_group\.|.*\.arn\}$)/;
+
+/** S3 URLs of an application's PEM files, for `aws s3 cp`. */
+export interface ClientFiles {
+  /** The CA of the members' certificates: `s3://BUCKET/clients/NAME/ca.crt`. */
+  readonly caUrl: string;
+  /** The application's certificate: `s3://BUCKET/clients/NAME/client.crt`. */
+  readonly certUrl: string;
+  /** Its private key: `s3://BUCKET/clients/NAME/client.key`. */
+  readonly keyUrl: string;
+}
+
+/**
+ * The certificate and key of an application in the cluster's bucket. Of all roles, only the application's can read
+ * them.
+ */
+export function clientCertificate(
+  parent: Construct,
+  cluster: AwsCluster,
+  storage: Storage,
+  { clientName, roleName }: { clientName: string; roleName: unknown },
+): ClientFiles {
+  if (typeof clientName !== "string")
+    throw new UsageError("grantClient: pass the client's name, then its role");
+  checkClientNames([clientName]);
+  if ([OPERATOR, "root", ...cluster.members.map(({ name }) => name)].includes(clientName))
+    throw new UsageError(`the client name ${clientName} is reserved for an administrator or a member`);
+  if (typeof roleName !== "string" || !ROLE_NAME.test(resolveTokens(parent, roleName)))
+    throw new UsageError(`the name of an IAM role is required, got ${quote(roleName)}`, {
+      remedy: "pass the role or its name, not its ARN",
+    });
+  if (parent.node.tryFindChild(`client_${clientName}`))
+    throw new UsageError(`the client ${clientName} already has a role`, {
+      remedy: "use one name for each role",
+    });
+  const { layout, advice } = planPki(cluster);
+  const scope = new Construct(parent, `client_${clientName}`);
+  const { certFile, keyFile } = layout.client(clientName);
+  const prefix = clientPrefix(clientName);
+  const isKept = !existsSync(keyFile);
+  for (const [name, file] of [
+    ["ca.crt", layout.clientCa.certFile],
+    ["client.crt", certFile],
+    ["client.key", keyFile],
+  ] as const)
+    tlsObject(scope, name.replace(".", "_"), storage, {
+      key: `${prefix}${name}`,
+      file,
+      isKept,
+      postcondition: [
+        {
+          condition: `\${self.source_hash != "${NOT_FOUND}"}`,
+          errorMessage: `${file} not found. To create it, ${advice.init}. If it is already deployed, copy it from the machine that created it.`,
+        },
+      ],
+    });
+  const objects = `${storage.bucketArn}/${prefix}*`;
+  new IamRolePolicy(scope, "role_policy", {
+    // Roles are global, so the region prevents conflicts between clusters with the same name.
+    name: `etcd-${cluster.name}-${clientName}-${cluster.aws.region}`,
+    role: roleName,
+    policy: new DataAwsIamPolicyDocument(scope, "access", {
+      statement: [
+        { sid: "ReadCertificate", actions: ["s3:GetObject"], resources: [objects] },
+        decryptStatement(storage, [objects]),
+      ],
+    }).json,
+  });
+  const folder = `s3://${storage.bucketName}/${prefix}`;
+  return { caUrl: `${folder}ca.crt`, certUrl: `${folder}client.crt`, keyUrl: `${folder}client.key` };
+}

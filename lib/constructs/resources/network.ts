@@ -1,0 +1,173 @@
+import { DataAwsIamPolicyDocument } from "@cdktf/provider-aws/lib/data-aws-iam-policy-document";
+import { DataAwsPrefixList } from "@cdktf/provider-aws/lib/data-aws-prefix-list";
+import { DataAwsSubnet } from "@cdktf/provider-aws/lib/data-aws-subnet";
+import { VpcEndpoint } from "@cdktf/provider-aws/lib/vpc-endpoint";
+import type { ITerraformDependable } from "cdktf";
+import { Construct } from "constructs";
+import type { AwsCluster, AwsSubnet } from "../../cluster/cluster";
+import type { Account } from "../account";
+import type { Storage } from "./bucket";
+import { hclString } from "../hcl-string";
+import { tagsFor } from "../tags";
+import type { ZoneChecks } from "../plan-checks/zone-checks";
+
+/** A subnet of the definition, for members. */
+export interface MemberSubnet {
+  readonly id: string;
+  /** Zone in which the subnet was created. */
+  readonly availabilityZone: string;
+  /** Checks that the subnet matches the definition. Resources in the subnet depend on them. */
+  readonly checks: ITerraformDependable[];
+  /** Routes that instances in the subnet depend on, because they need S3 to start. */
+  readonly routes: ITerraformDependable[];
+}
+
+/** The VPC and the subnets of the members. */
+export interface Network {
+  readonly vpcId: string;
+  subnet(definition: AwsSubnet): MemberSubnet;
+  /** IDs of the subnets for other resources, which do not get the address of a member. */
+  readonly sharedSubnetIds: readonly string[];
+  /** Route tables of the subnets, as far as they are known. */
+  readonly routeTableIds: readonly string[];
+  /** ID of the prefix list for S3. */
+  readonly s3PrefixListId: string;
+}
+
+/** An existing VPC. If the definition has route tables, creates a gateway endpoint for S3. */
+export class ExistingNetwork extends Construct implements Network {
+  readonly vpcId: string;
+  readonly s3PrefixListId: string;
+  readonly routeTableIds: readonly string[];
+  readonly sharedSubnetIds: readonly string[];
+  private readonly endpoint: VpcEndpoint | undefined;
+  private readonly subnets: ReadonlyMap<string, DataAwsSubnet>;
+
+  constructor(
+    scope: Construct,
+    id: string,
+    cluster: AwsCluster,
+    { vpcId, zoneChecks }: { vpcId: string; zoneChecks: ZoneChecks },
+  ) {
+    super(scope, id);
+    const { subnets, routeTableIds } = cluster.aws.network;
+    this.vpcId = vpcId;
+    this.routeTableIds = routeTableIds;
+    this.sharedSubnetIds = subnets.map(idOf);
+    this.subnets = new Map(
+      subnets.map((subnet, index) => [subnet.cidr, this.findSubnet(`subnet_${index}`, subnet, zoneChecks)]),
+    );
+    // No policy, because it would also apply to other clients that use these route tables.
+    this.endpoint =
+      routeTableIds.length === 0
+        ? undefined
+        : s3Endpoint(this, "s3", { cluster, vpcId, routeTableIds: [...routeTableIds] });
+    this.s3PrefixListId =
+      this.endpoint?.prefixListId ??
+      new DataAwsPrefixList(this, "s3_addresses", { name: s3ServiceName(cluster) }).id;
+  }
+
+  subnet(definition: AwsSubnet): MemberSubnet {
+    const { cidr, availabilityZone } = definition;
+    const found = this.subnets.get(cidr);
+    if (found === undefined) throw new TypeError(`the subnet ${cidr} is not part of this network`);
+    const routes = this.endpoint === undefined ? [] : [this.endpoint];
+    // Not the ID from the data source: if that was unknown during the plan, Terraform would replace the network
+    // interfaces.
+    return { id: idOf(definition), availabilityZone, checks: [found], routes };
+  }
+
+  /** Reads the subnet and compares it with the definition, which determines addresses and volumes. */
+  private findSubnet(id: string, subnet: AwsSubnet, zoneChecks: ZoneChecks): DataAwsSubnet {
+    const postcondition = (attribute: string, key: string, expected: string) => ({
+      condition: `\${self.${attribute} == ${hclString(expected)}}`,
+      errorMessage: `Subnet \${self.id} has the ${key} \${self.${attribute}}, but the definition has ${expected}. Fix ${key} or id in aws.network.subnets.`,
+    });
+    return new DataAwsSubnet(this, id, {
+      id: idOf(subnet),
+      lifecycle: {
+        postcondition: [
+          postcondition("availability_zone", "availabilityZone", subnet.availabilityZone),
+          postcondition("cidr_block", "cidr", subnet.cidr),
+          {
+            condition: `\${self.vpc_id == ${hclString(this.vpcId)}}`,
+            errorMessage: `Subnet \${self.id} is in VPC \${self.vpc_id}, but the definition has ${this.vpcId}. Fix aws.network.`,
+          },
+          ...zoneChecks.instanceTypeIsOffered(subnet),
+        ],
+      },
+    });
+  }
+}
+
+function idOf({ id, cidr }: AwsSubnet): string {
+  if (id === undefined) throw new TypeError(`the definition was not validated: no ID for the subnet ${cidr}`);
+  return id;
+}
+
+interface S3EndpointProps {
+  readonly cluster: AwsCluster;
+  readonly vpcId: string;
+  readonly routeTableIds: string[];
+  /** Limits access through the endpoint; see {@link s3EndpointPolicy}. */
+  readonly policy?: DataAwsIamPolicyDocument | undefined;
+}
+
+/** A gateway endpoint for S3, which is free. */
+export function s3Endpoint(
+  scope: Construct,
+  id: string,
+  { cluster, vpcId, routeTableIds, policy }: S3EndpointProps,
+): VpcEndpoint {
+  return new VpcEndpoint(scope, id, {
+    vpcId,
+    vpcEndpointType: "Gateway",
+    serviceName: s3ServiceName(cluster),
+    routeTableIds,
+    ...(policy === undefined ? {} : { policy: policy.json }),
+    tags: tagsFor(cluster, `${cluster.name}-s3`),
+  });
+}
+
+/** Name of the gateway endpoint's service, and of the prefix list for S3. */
+function s3ServiceName({ aws }: AwsCluster): string {
+  return `com.amazonaws.${aws.region}.s3`;
+}
+
+/**
+ * Allows only the cluster's bucket, so that data cannot be copied from a member to another one, and the repositories of
+ * Amazon Linux. If the definition adds policies to the members' roles, these policies determine the buckets.
+ */
+export function s3EndpointPolicy(
+  scope: Construct,
+  id: string,
+  { bucketArn }: Storage,
+  { aws }: AwsCluster,
+  account: Account,
+): DataAwsIamPolicyDocument {
+  const everyone = [{ type: "*", identifiers: ["*"] }];
+  const isOwnBucket = aws.rolePolicyArns.length === 0;
+  return new DataAwsIamPolicyDocument(scope, id, {
+    statement: [
+      {
+        sid: isOwnBucket ? "OnlyTheBucketOfTheCluster" : "OnlyRolesOfThisAccount",
+        principals: everyone,
+        actions: isOwnBucket
+          ? ["s3:GetObject", "s3:PutObject", "s3:ListBucket", "s3:GetEncryptionConfiguration"]
+          : ["s3:*"],
+        resources: isOwnBucket ? [bucketArn, `${bucketArn}/*`] : ["*"],
+        condition: [{ test: "StringEquals", variable: "aws:PrincipalAccount", values: [account.id] }],
+      },
+      {
+        // dnf sends no credentials. For the names of the buckets, see
+        // https://github.com/aws-samples/data-perimeter-policy-examples/blob/main/service_owned_resources.md
+        sid: "UpdatesOfAmazonLinux",
+        principals: everyone,
+        actions: ["s3:GetObject"],
+        resources: [`al2023-repos-${aws.region}-de612dc2`, `al2023-${aws.region}`].map(
+          (bucket) => `arn:${account.partition}:s3:::${bucket}/*`,
+        ),
+      },
+    ],
+  });
+}

@@ -1,0 +1,187 @@
+import { SecurityGroup as AwsSecurityGroup } from "@cdktf/provider-aws/lib/security-group";
+import { VpcSecurityGroupEgressRule } from "@cdktf/provider-aws/lib/vpc-security-group-egress-rule";
+import { VpcSecurityGroupIngressRule } from "@cdktf/provider-aws/lib/vpc-security-group-ingress-rule";
+import { Token, type Precondition } from "cdktf";
+import { Construct } from "constructs";
+import { createHash } from "node:crypto";
+import { CLIENT_PORT, PEER_PORT, type AwsCluster } from "../../cluster/cluster";
+import { LARGEST_PRIVATE_NETWORK } from "../../cluster/ipv4";
+import { UsageError } from "../../common/errors";
+import type { Peer } from "../client-peer";
+import { addLocal, resolveTokens } from "../hcl-string";
+import type { Network } from "./network";
+import { tagsFor } from "../tags";
+
+export const HTTPS_PORT = 443;
+
+/** https://docs.aws.amazon.com/vpc/latest/userguide/vpc-cidr-blocks.html */
+const PRIVATE_RANGES = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"];
+
+const NO_CLIENTS =
+  "a cluster in an existing VPC has no clients by default. Call allowFrom, or set aws.clientAccess";
+
+/**
+ * Allows clients in the definition and other members to connect to the members. Outbound, members can connect to each
+ * other and S3, in an existing VPC to interface endpoints, and to other addresses only if the definition requires it.
+ * Security groups do not filter Amazon's DNS, NTP and instance metadata.
+ * @see https://docs.aws.amazon.com/vpc/latest/userguide/vpc-security-groups.html#security-group-basics
+ */
+export class SecurityGroup extends Construct {
+  readonly id: string;
+  /** Rules for outbound connections. */
+  readonly outbound: VpcSecurityGroupEgressRule[] = [];
+  /** IPv4 ranges of the clients. {@link allowFrom} changes this list. */
+  readonly clientCidrs: string[] = [];
+  /** IDs of the rules that allow the whole of a new VPC. Undefined once a client is named. */
+  private defaultRules: string[] | undefined;
+  private readonly metricsPort: number | undefined;
+
+  constructor(
+    scope: Construct,
+    id: string,
+    private readonly cluster: AwsCluster,
+    network: Network,
+  ) {
+    super(scope, id);
+    const name = `etcd-${cluster.name}`;
+    const group = new AwsSecurityGroup(this, "members", {
+      name,
+      description: `members of the etcd cluster ${cluster.name}`,
+      vpcId: network.vpcId,
+      tags: tagsFor(cluster, name),
+    });
+    this.id = group.id;
+    const metricsUrl = cluster.members[0]?.metricsUrl;
+    this.metricsPort = metricsUrl === undefined ? undefined : portOf(metricsUrl);
+    const members: Peer = { referencedSecurityGroupId: group.id };
+
+    // A member that has lost its data connects to the client port of the others.
+    this.allowIn("clients_members", CLIENT_PORT, "members as clients of each other", members);
+    this.allowIn("peers", PEER_PORT, "etcd peers", members);
+    const { cidrs, securityGroupIds, isDefault } = cluster.aws.clientAccess;
+    const rules = cidrs.flatMap((cidrIpv4) => this.allowClient({ cidrIpv4 }));
+    this.defaultRules = isDefault ? rules : undefined;
+    this.node.addValidation({ validate: () => (this.defaultRules?.length === 0 ? [NO_CLIENTS] : []) });
+    for (const referencedSecurityGroupId of securityGroupIds) this.allowClient({ referencedSecurityGroupId });
+    const scrapers = cluster.aws.metricsAccess;
+    for (const cidrIpv4 of scrapers.cidrs) this.allowMetricsFrom({ cidrIpv4 });
+    for (const id of scrapers.securityGroupIds) this.allowMetricsFrom({ referencedSecurityGroupId: id });
+
+    this.allowOut("to_members", CLIENT_PORT, "members as clients of each other", members);
+    this.allowOut("to_peers", PEER_PORT, "etcd peers", members);
+    this.allowOut("to_s3", HTTPS_PORT, "the bucket of the cluster, in S3", {
+      prefixListId: network.s3PrefixListId,
+    });
+    // Names of AWS services can resolve to endpoints in this VPC or a connected one. Then the prefix list does not
+    // contain them.
+    if (cluster.aws.network.vpcId !== undefined)
+      for (const cidrIpv4 of PRIVATE_RANGES)
+        this.allowOut(`to_${cidrIpv4.replace(/[./]/g, "-")}`, HTTPS_PORT, "VPC endpoints of AWS services", {
+          cidrIpv4,
+        });
+    for (const [port, description] of portsToAnywhere(cluster))
+      this.allowOut(`to_anywhere_${port}`, port, description, { cidrIpv4: "0.0.0.0/0" });
+  }
+
+  allowOut(id: string, port: number, description: string, to: Peer): void {
+    this.outbound.push(
+      new VpcSecurityGroupEgressRule(this, id, { ...this.rule(id, port, description), ...to }),
+    );
+  }
+
+  /** Allows one more client. Like the first client in the definition, it replaces the default, the whole VPC. */
+  allowFrom(client: Peer): void {
+    for (const id of this.defaultRules ?? []) this.node.tryRemoveChild(id);
+    if (this.defaultRules !== undefined) this.clientCidrs.length = 0;
+    this.defaultRules = undefined;
+    this.allowClient(client);
+  }
+
+  /** @throws {UsageError} if the members have no metrics port */
+  allowMetricsFrom(scraper: Peer): void {
+    if (this.metricsPort === undefined)
+      throw new UsageError("allowMetricsFrom: requires etcd.metricsPort", { remedy: "set it, e.g. to 2381" });
+    const id = this.allowOnce("metrics", this.metricsPort, scraper);
+    // If the scraper's range is the whole VPC, its rule must stay when the first client is named.
+    this.defaultRules = this.defaultRules?.filter((other) => other !== id);
+  }
+
+  /** @returns the IDs of the rules */
+  private allowClient(client: Peer): string[] {
+    if ("cidrIpv4" in client && !this.node.tryFindChild(`clients_${this.nameOf(client.cidrIpv4)}`))
+      this.clientCidrs.push(client.cidrIpv4);
+    const id = this.allowOnce("clients", CLIENT_PORT, client);
+    return this.metricsPort === undefined ? [id] : [id, this.allowOnce("metrics", this.metricsPort, client)];
+  }
+
+  /** @returns the ID of the rule */
+  private allowOnce(use: "clients" | "metrics", port: number, from: Peer): string {
+    const id = `${use}_${this.nameOf(Object.values(from)[0]!)}`;
+    // EC2 rejects duplicate rules.
+    if (this.node.tryFindChild(id)) return id;
+    const rule = this.allowIn(id, port, `etcd ${use}`, from);
+    if ("cidrIpv4" in from && Token.isUnresolved(from.cidrIpv4))
+      rule.lifecycle = { precondition: [isNotTooWide(addLocal(rule, "range", from.cidrIpv4), use)] };
+    return id;
+  }
+
+  /**
+   * Names depend only on the source, not on its place in a list: if a rule got a new name, EC2 would reject it as a
+   * duplicate of the old one.
+   */
+  private nameOf(source: string): string {
+    if (!Token.isUnresolved(source)) return source.replace(/[./]/g, "-");
+    const expression = resolveTokens(this, source, true);
+    if (expression === resolveTokens(this, this.id)) return "members";
+    return createHash("sha256").update(expression).digest("hex").slice(0, 8);
+  }
+
+  private allowIn(id: string, port: number, description: string, from: Peer): VpcSecurityGroupIngressRule {
+    return new VpcSecurityGroupIngressRule(this, id, { ...this.rule(id, port, description), ...from });
+  }
+
+  private rule(id: string, port: number, description: string) {
+    return { ...tcpRule(this.cluster, id, port, description), securityGroupId: this.id };
+  }
+}
+
+/** @param cidr Terraform expression for a range that is not known during synthesis */
+function isNotTooWide(cidr: string, use: "clients" | "metrics"): Precondition {
+  const [port, users] = use === "clients" ? ["client", "clients"] : ["metrics", "scrapers"];
+  return {
+    condition: `\${tonumber(split("/", ${cidr})[1]) >= ${LARGEST_PRIVATE_NETWORK}}`,
+    errorMessage: `This range is wider than a /${LARGEST_PRIVATE_NETWORK}, and opens the ${port} port to the internet. Allow the ${users}' ranges instead.`,
+  };
+}
+
+/** Properties that all rules share. */
+export function tcpRule(cluster: AwsCluster, id: string, port: number, description: string) {
+  return {
+    ipProtocol: "tcp",
+    fromPort: port,
+    toPort: port,
+    description,
+    tags: tagsFor(cluster, `${cluster.name}-${id}`),
+  };
+}
+
+/** Outbound ports to any address, with a description. */
+function portsToAnywhere({ aws, etcd }: AwsCluster): Map<number, string> {
+  const { vpcId, internet } = aws.network;
+  const reasons = new Map<number, string>();
+  const add = (port: number, reason: string): void => {
+    const known = reasons.get(port);
+    reasons.set(port, known === undefined ? reason : `${known}, ${reason}`);
+  };
+  if (etcd.source === "download") add(portOf(etcd.downloadBaseUrl), "download of the etcd release");
+  if (internet !== "none") add(HTTPS_PORT, "updates of the operating system, APIs of AWS");
+  // An existing VPC can have endpoints for Session Manager or a route to the internet.
+  if (aws.sessionManager && vpcId !== undefined) add(HTTPS_PORT, "AWS Session Manager");
+  return reasons;
+}
+
+function portOf(url: string): number {
+  const { port, protocol } = new URL(url);
+  if (port !== "") return Number(port);
+  return protocol === "https:" ? HTTPS_PORT : 80;
+}

@@ -1,0 +1,148 @@
+/** The key `auth` of the definition, for `up`, `roll` and `restore`. */
+import { OPEN, presentAuthentication } from "../../backups/authentication";
+import { withTemporaryFolder } from "../../backups/snapshot-file";
+import { conflictOf, managedUsers } from "../../changes/member-users";
+import { untilAccepted } from "../../changes/membership";
+import {
+  grantRoot,
+  hasPassword,
+  isAuthEnabled,
+  rolesOf,
+  ROOT,
+  type ClusterClient,
+  type MemberClient,
+} from "../../client";
+import { hasManagedPki, type Cluster } from "../../cluster/cluster";
+import { OPERATOR } from "../../cluster/pki-layout";
+import { commandFor, quotedCommand } from "../../common/advice";
+import { ExternalError, UsageError } from "../../common/errors";
+import { joinAnd } from "../../common/messages";
+import { printNotice, type Progress } from "../../common/print";
+import { applicationLeaves } from "../../pki/inventory";
+import { planPki, type LeafPlan } from "../../pki/plan";
+
+/** The applications in `pki/` that cannot log in. Without a common name, they need a user with a password. */
+export const lockedOut = (
+  cluster: Cluster,
+  users: readonly string[],
+  withPassword: readonly string[],
+): LeafPlan[] =>
+  (hasManagedPki(cluster) ? applicationLeaves(planPki(cluster)) : []).filter(
+    ({ owner, hasCommonName }) => owner !== ROOT && !(hasCommonName ? users : withPassword).includes(owner),
+  );
+
+export const lockoutWarning = (leaves: readonly LeafPlan[]): string =>
+  `warning: applications that cannot log in will be locked out: ${joinAnd(leaves.map(({ owner }) => owner))}`;
+
+/**
+ * Compares the cluster with `auth`, which must be set. Changes nothing.
+ *
+ * @returns `summary` has lines for the plan, and `switches` is whether authentication is turned on or off
+ * @throws {UsageError} if a user that would get the role root may belong to an application
+ * @throws EndpointProblem
+ */
+export async function planAuth(client: ClusterClient, cluster: Cluster, context: Progress, force = false) {
+  const { signal, onLine } = context;
+  // The list goes through the Raft log, so the member is up to date afterwards.
+  const { member, value } = await client.hedged((one) => one.call(({ auth }, call) => auth.userList(call)), {
+    signal,
+  });
+  const { users } = value;
+  const isEnabled = await isAuthEnabled(member);
+  const managed = managedUsers(cluster);
+  const existing = managed.filter((name) => users.includes(name));
+  const enables = cluster.auth === true && !isEnabled;
+  const gatewayUsers = (enables ? lockedOut(cluster, users, []) : []).flatMap(({ owner }) =>
+    users.includes(owner) ? owner : [],
+  );
+  const withPassword = await usersWithPassword(member, [...existing, ...gatewayUsers], signal, onLine);
+  const roles = await Promise.all(existing.map((name) => rolesOf(member, name)));
+  const conflicts = existing.flatMap((name, index) =>
+    conflictOf(name, roles[index]!, withPassword.includes(name)).map((reason) => ({ name, reason })),
+  );
+  if (conflicts.length > 0 && !(force && enables)) throw conflictError(conflicts, isEnabled);
+  const missing = managed.filter((name) => roles[existing.indexOf(name)]?.includes(ROOT) !== true);
+  const switches = isEnabled !== cluster.auth;
+  const summary = missing.length === 0 ? [] : [`grant the role root to ${joinAnd(missing)}`];
+  if (switches && isEnabled) summary.push(`disable authentication: ${OPEN}`);
+  if (enables) {
+    summary.push(
+      "enable authentication",
+      "  Patroni and APISIX then need a password, and a certificate without a common name",
+      `  open watches keep their access until the members restart: \`${commandFor("roll")} --all\``,
+    );
+    const leaves = lockedOut(cluster, users, withPassword);
+    if (leaves.length > 0)
+      summary.push(`${lockoutWarning(leaves)}; first create their users with ${quotedCommand("grant")}`);
+  }
+  return { member, users, missing, switches, summary };
+}
+
+/** Without authentication, only a snapshot shows who has a password. */
+export async function usersWithPassword(
+  member: MemberClient,
+  names: readonly string[],
+  signal: AbortSignal,
+  onLine = printNotice,
+): Promise<string[]> {
+  if (names.length === 0 || (await isAuthEnabled(member))) {
+    const answers = await Promise.all(names.map((name) => hasPassword(member, name)));
+    return names.filter((_, index) => answers[index]);
+  }
+  const saved = await withTemporaryFolder((folder) =>
+    presentAuthentication({ client: member, hasQuorum: true }, { folder, signal, onLine }),
+  );
+  if (saved !== undefined) return names.filter((name) => Boolean(saved.users.get(name)?.passwordHash));
+  throw new ExternalError(`cannot read the users in the database of ${member.endpoint.label}`, {
+    remedy: `run ${quotedCommand("verify")}; if \`up\` has to repair the member, remove auth: true for that run`,
+  });
+}
+
+function conflictError(
+  conflicts: readonly { name: string; reason: string }[],
+  isEnabled: boolean,
+): UsageError {
+  const names = conflicts.map(({ name }) => name);
+  // etcd does not delete root while authentication is enabled, and without its user, the operator is locked out.
+  const disable = isEnabled && (names.includes(ROOT) || names.includes(OPERATOR)) ? ["auth disable"] : [];
+  const commands = [...disable, ...names.map((name) => `user delete ${name}`)];
+  return new UsageError(
+    `auth: true does not accept users that an application may have created: ${joinAnd(conflicts.map(({ reason }) => reason))}`,
+    {
+      remedy: [
+        "to keep these users, remove auth: true; authentication then stays as it is",
+        `to replace them${disable.length > 0 ? " (meanwhile, every client has full access)" : ""}, run:`,
+        ...commands.map((words) => `  ${commandFor("etcdctl")} ${words}`),
+        `  ${commandFor("up")}`,
+      ].join("\n"),
+    },
+  );
+}
+
+/**
+ * Makes the cluster agree with `auth`, which must be set. If it is interrupted, the next run continues.
+ *
+ * @param force enables authentication first, and only then rejects users that may belong to an application
+ * @throws {UsageError} as {@link planAuth} does
+ * @throws {ExternalError} if the members reject a request
+ */
+export function applyAuth(
+  client: ClusterClient,
+  cluster: Cluster,
+  context: Progress,
+  force = false,
+): Promise<void> {
+  const verb = cluster.auth === true ? "enable" : "disable";
+  return untilAccepted({ purpose: `${verb} authentication` }, context.signal, async () => {
+    const { member, users, missing, switches } = await planAuth(client, cluster, context, force);
+    for (const name of missing) await grantRoot(member, name, !users.includes(name));
+    if (missing.length > 0) context.onLine(`granted the role root to ${joinAnd(missing)}`);
+    if (!switches) return;
+    await member.call(({ auth }, call) =>
+      verb === "enable" ? auth.authEnable(call) : auth.authDisable(call),
+    );
+    context.onLine(`${verb}d authentication`);
+    // Until now, any client could replace these users.
+    if (verb === "enable") await planAuth(client, cluster, context);
+  });
+}

@@ -1,0 +1,79 @@
+/** Certificates without a common name, which clients of etcd's HTTP gateway need with authentication. */
+import { ROOT } from "../../client";
+import type { Cluster } from "../../cluster/cluster";
+import { checkClientNames, OPERATOR } from "../../cluster/pki-layout";
+import { GATEWAY_CERTIFICATE } from "../../cluster/settings/named";
+import { TRAITS } from "../../cluster/traits";
+import { quotedCommand } from "../../common/advice";
+import { ExternalError, UsageError } from "../../common/errors";
+import { joinAnd } from "../../common/messages";
+import { withEndpoints } from "../../connection/connect";
+import { issueLeaves, type PkiWriteOptions } from "../../pki/issue";
+import { clientPlan, planPki } from "../../pki/plan";
+import type { DefinitionOptions } from "../../project/definition-file";
+import type { Io } from "../../project/io";
+import { requireOutput } from "../../project/not-deployed";
+import { targetOf } from "../../targets";
+import { verify } from "../../verification";
+import { gatewayAccess } from "../../verification/checks/gateway";
+import { openOptions } from "../options";
+
+/**
+ * @throws {UsageError} if a name is invalid
+ * @throws {ExternalError} unless the gateway of every member is known to have its own certificate
+ */
+export async function issueWithoutCommonName(
+  cluster: Cluster,
+  names: readonly string[],
+  options: DefinitionOptions,
+  io: Io & PkiWriteOptions,
+): Promise<void> {
+  const pki = planPki(cluster);
+  checkClientNames(names);
+  if (names.includes(OPERATOR) || names.includes(ROOT))
+    throw new UsageError(`${OPERATOR} and ${ROOT} log in with the common name of their certificates`);
+  const { state } = await targetOf(cluster);
+  await requireOutput(cluster, state, "--no-common-name has to check the running members");
+  const unsafe = await unconfirmedMembers(cluster, options, io);
+  if (unsafe.length > 0)
+    throw new ExternalError(
+      `gateway certificate not confirmed for ${joinAnd(unsafe)}; --no-common-name is safe only if each member's HTTP gateway has its own certificate`,
+      { remedy: `run ${quotedCommand("up")} with etcd 3.5 or newer, then this command again` },
+    );
+  await issueLeaves(
+    pki,
+    [...new Set(names)].map((name) => clientPlan(pki.layout, name, false)),
+    io,
+  );
+}
+
+async function unconfirmedMembers(cluster: Cluster, options: DefinitionOptions, io: Io): Promise<string[]> {
+  const { verdict, checks } = await withEndpoints(options, io.signal, (connection) =>
+    verify({ ...connection, checks: [gatewayAccess.id, "membership"] }),
+  );
+  const { results = [] } = checks.find(({ id }) => id === gatewayAccess.id) ?? {};
+  const open = results.filter(
+    ({ outcome, kind }) => outcome === "failed" || (outcome === "warned" && kind !== "unfinished"),
+  );
+  if (open.length > 0) return open.map(({ endpoint = "" }) => endpoint);
+  const isTested = results.every(({ kind }) => kind === "gateway-rejects-anonymous");
+  if (verdict === "healthy" && isTested && cluster.learners.length === 0) return [];
+  // Without authentication, no request shows the gateway's user, but the members' settings do.
+  const settings = openOptions(options, io, TRAITS[cluster.target].stepTimeoutMs);
+  const quiet = { ...io, onLine: () => undefined };
+  return (await targetOf(cluster)).open("read", settings, quiet, async (deployment) => {
+    await deployment.preflight();
+    const request = { command: "up", restart: [], dryRun: true, plannedCertificates: [] } as const;
+    const { situation, machines } = await deployment.survey(request);
+    const members = machines && situation.hasQuorum ? situation.listed : undefined;
+    const isSafe = (name: string): boolean =>
+      situation.actual.some(
+        (one) => one.name === name && one.isRunning && GATEWAY_CERTIFICATE in one.settings,
+      );
+    return (
+      members?.flatMap(({ name, id }) => (isSafe(name) ? [] : name || id)) ?? [
+        "a cluster that does not respond",
+      ]
+    );
+  });
+}

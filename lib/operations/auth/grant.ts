@@ -1,0 +1,341 @@
+/** Permissions of etcd's own users on keys. Each user that `grant` creates has one role, of the same name. */
+import { existsSync } from "node:fs";
+import {
+  isAuthEnabled,
+  prefixRange,
+  rolesOf,
+  ROOT,
+  usersWithFullAccess,
+  type ClusterClient,
+  type FullAccess,
+  type KeyRange,
+  type MemberClient,
+} from "../../client";
+import { AS_OPERATOR, commandFor, quotedCommand } from "../../common/advice";
+import { ExternalError, UsageError } from "../../common/errors";
+import { joinAnd, quoteForShell } from "../../common/messages";
+
+export interface Access {
+  readonly canRead: boolean;
+  readonly canWrite: boolean;
+}
+
+/** A role's permission on a range of keys. */
+export interface Permission extends Access, KeyRange {}
+
+export interface Role {
+  readonly name: string;
+  readonly permissions: readonly Permission[];
+}
+
+export interface GrantRequest {
+  /** Name of the user and its role. */
+  readonly name: string;
+  readonly kind: "grant" | "revoke";
+  readonly permissions: readonly Permission[];
+  /** Grant the role root, instead of a role with permissions. @default false */
+  readonly isRoot?: boolean | undefined;
+  /** For a new user, or any user while authentication is off. @default - the user logs in with a client certificate */
+  readonly password?: string | undefined;
+}
+
+/** A change, or a part of the request that is already fulfilled. */
+export type GrantStep = { readonly isNeeded: boolean } & (
+  | { readonly kind: "role" }
+  | { readonly kind: "user-role"; readonly role: string }
+  | { readonly kind: "user"; readonly password: string | undefined }
+  | { readonly kind: "password"; readonly password: string }
+  | {
+      readonly kind: "grant" | "revoke";
+      readonly requested: Permission;
+      /** Access of the role to these keys after the change. */
+      readonly result: Access;
+    }
+);
+
+export interface GrantReport {
+  readonly isAuthEnabled: boolean;
+  readonly steps: readonly GrantStep[];
+  readonly users: readonly { readonly user: string; readonly roles: readonly Role[] }[];
+  /** Includes users that the request does not name. */
+  readonly fullAccess: readonly FullAccess[];
+}
+
+/**
+ * Grants or revokes permissions. Creates the role and the user if they are missing.
+ *
+ * @throws {UsageError} for a new user without a password or TLS, or if a different client could get the access
+ * @throws {ExternalError} if the user does not exist
+ * @throws EndpointProblem
+ */
+export async function changePermissions(
+  client: ClusterClient,
+  request: GrantRequest,
+  signal: AbortSignal,
+): Promise<GrantReport> {
+  const { name, kind, password } = request;
+  const { member, value: before } = await client.hedged((each) => readUser(each, name), { signal });
+  if (kind === "revoke" && !before.isUser && !before.isRole)
+    throw new ExternalError(`user ${name} not found`, {
+      remedy: `to list all users, run ${quotedCommand("grant")}`,
+    });
+  const isTls = member.endpoint.url.startsWith("https:");
+  if (kind === "grant" && !before.isUser && password === undefined && !isTls)
+    throw new UsageError(`the cluster does not use TLS, so ${name} needs a password to log in`, {
+      remedy: "use --password-file FILE, or - for standard input",
+    });
+  if (kind === "grant" && before.isRole && request.isRoot !== true) await refuseSharedRole(member, name);
+  if (kind === "grant" && before.isUser) await checkPassword(member, before, request, signal);
+  const steps = planSteps(before, request);
+  for (const step of steps) {
+    signal.throwIfAborted();
+    if (step.isNeeded) await applyStep(member, name, step);
+  }
+  return { ...(await readReport(member, await readNames(member), name)), steps };
+}
+
+/** Before authentication was enabled, any client could create the role for itself. */
+async function refuseSharedRole(member: MemberClient, role: string): Promise<void> {
+  const others = (await readNames(member)).users.filter((user) => user !== role);
+  const roles = await Promise.all(others.map((user) => rolesOf(member, user)));
+  const holders = others.filter((_, index) => roles[index]?.includes(role));
+  if (holders.length === 0) return;
+  const commands = holders.map((user) => `\n  ${userCommand("revoke-role", user, role)}`);
+  throw new UsageError(
+    `the role ${role} would also give this access to ${joinAnd(holders.map(quoteForShell))}`,
+    {
+      remedy: `use a different name, or first run:${commands.join("")}`,
+    },
+  );
+}
+
+/** While authentication is off, any client can set a password, and no login can test it. */
+async function checkPassword(
+  member: MemberClient,
+  { isAuthEnabled, roles }: UserState,
+  { name, password, isRoot }: GrantRequest,
+  signal: AbortSignal,
+): Promise<void> {
+  const { usersWithPassword } = await import("./authentication.js");
+  const hasPassword = (await usersWithPassword(member, [name], signal)).length > 0;
+  const remedy = `to replace the user, run \`${userCommand("delete", name)}\`, then this command again`;
+  if (!hasPassword && password !== undefined)
+    throw new UsageError(`the user ${name} was created without a password, and etcd cannot add one`, {
+      remedy,
+    });
+  const becomesRoot = isRoot === true && !roles.some((role) => role.name === ROOT);
+  if (hasPassword && (isAuthEnabled ? becomesRoot : password === undefined))
+    throw new UsageError(`the user ${name} already has a password, which an application may have set`, {
+      remedy: isAuthEnabled ? remedy : `to set the password, add --password-file FILE\n${remedy}`,
+    });
+}
+
+/** Names from etcd can contain any character, and can look like options. */
+export const userCommand = (verb: "delete" | "revoke-role", ...names: string[]): string =>
+  `${commandFor("etcdctl")} user ${verb} -- ${names.map(quoteForShell).join(" ")}`;
+
+/**
+ * Returns the permissions of one user, or of all users.
+ *
+ * @throws {ExternalError} if the user does not exist
+ * @throws EndpointProblem
+ */
+export async function listPermissions(
+  client: ClusterClient,
+  name: string | undefined,
+  signal: AbortSignal,
+): Promise<GrantReport> {
+  const read = async (member: MemberClient): Promise<GrantReport> => {
+    const names = await readNames(member);
+    if (name !== undefined && !names.users.includes(name))
+      throw new ExternalError(`user ${name} not found`, {
+        remedy: `to create it, run: ${commandFor("grant")} ${quoteForShell(name)} --prefix PREFIX --read --write`,
+      });
+    return readReport(member, names, name);
+  };
+  return (await client.hedged(read, { signal })).value;
+}
+
+/** @param name the only user to report. @default - all */
+async function readReport(member: MemberClient, names: AuthNames, name?: string): Promise<GrantReport> {
+  const users = names.users
+    .filter((user) => name === undefined || user === name)
+    .map(async (user) => ({ user, roles: await readRoles(member, names, user) }));
+  return {
+    isAuthEnabled: names.isAuthEnabled,
+    steps: [],
+    users: await Promise.all(users),
+    fullAccess: await usersWithFullAccess(member, names.users),
+  };
+}
+
+/** The prefix, if the range contains exactly the keys that start with it. Empty for all keys. */
+export function prefixOf(range: KeyRange): Buffer | undefined {
+  return [Buffer.alloc(0), range.key].find((prefix) => isSameRange(range, prefixRange(prefix)));
+}
+
+/** The options of the `grant` commands that give the access of these roles, with a placeholder for what is unknown. */
+export function grantOptionsFor(roles: readonly Role[]): string[] {
+  if (roles.some(({ name }) => name === ROOT)) return ["--root"];
+  const known = roles
+    .flatMap(({ permissions }) => permissions)
+    .map((permission) => {
+      const prefix = prefixOf(permission)?.toString() ?? "PREFIX";
+      const keys = prefix === "" ? "--all-keys" : `--prefix ${quoteForShell(prefix)}`;
+      return `${keys}${permission.canRead ? " --read" : ""}${permission.canWrite ? " --write" : ""}`;
+    });
+  return known.length > 0 ? known : ["--prefix PREFIX --read --write"];
+}
+
+/** A password is kept beside the client's key, where Git ignores it. */
+export const passwordFileOf = (keyFile: string): string => keyFile.replace(/\.key$/, ".password");
+
+/**
+ * The commands that create a user with a password.
+ *
+ * @param user `exists` is whether it exists without a password; `access` has the options of `grant`
+ */
+export function passwordCommands(
+  { name, exists, access }: { name: string; exists: boolean; access: string },
+  keyFile: string,
+): string[] {
+  const file = passwordFileOf(keyFile);
+  return [
+    ...(existsSync(file) ? [] : [`(umask 077; openssl rand -hex 24 > ${file})`]),
+    // etcd cannot add a password to a user that was created without one.
+    ...(exists ? [`${commandFor("etcdctl", AS_OPERATOR)} user delete ${quoteForShell(name)}`] : []),
+    `${commandFor("grant", AS_OPERATOR)} ${quoteForShell(name)} ${access} --password-file ${file}`,
+  ];
+}
+
+const isSameRange = (one: KeyRange, other: KeyRange): boolean =>
+  one.key.equals(other.key) && endOf(one).equals(endOf(other));
+const endOf = ({ range_end }: KeyRange): Buffer => range_end ?? Buffer.alloc(0);
+
+interface AuthNames {
+  readonly isAuthEnabled: boolean;
+  readonly users: readonly string[];
+  readonly roles: readonly string[];
+}
+
+async function readNames(member: MemberClient): Promise<AuthNames> {
+  const [isEnabled, { users }, { roles }] = await Promise.all([
+    isAuthEnabled(member),
+    member.call((etcd, options) => etcd.auth.userList(options)),
+    member.call((etcd, options) => etcd.auth.roleList(options)),
+  ]);
+  return { isAuthEnabled: isEnabled, users: users.toSorted(), roles: roles.toSorted() };
+}
+
+async function readRoles(member: MemberClient, names: AuthNames, user: string): Promise<readonly Role[]> {
+  const roles = await rolesOf(member, user);
+  return Promise.all(
+    roles.map(async (name) => ({
+      name,
+      // A user can have the role `root` even if the role does not exist.
+      permissions: names.roles.includes(name) ? await readPermissions(member, name) : [],
+    })),
+  );
+}
+
+async function readPermissions(member: MemberClient, role: string): Promise<readonly Permission[]> {
+  const { perm } = await member.call((etcd, options) => etcd.auth.roleGet({ role }, options));
+  return perm.map(({ permType, key, range_end }) => ({
+    key,
+    ...(range_end.length === 0 ? {} : { range_end }),
+    canRead: permType !== "Write",
+    canWrite: permType !== "Read",
+  }));
+}
+
+interface UserState {
+  readonly isAuthEnabled: boolean;
+  readonly isUser: boolean;
+  /** Whether a role with the user's name exists. */
+  readonly isRole: boolean;
+  /** Roles of the user. */
+  readonly roles: readonly Role[];
+  /** Permissions of the role with the user's name, whether the user has this role or not. */
+  readonly permissions: readonly Permission[];
+}
+
+async function readUser(member: MemberClient, name: string): Promise<UserState> {
+  const names = await readNames(member);
+  const isUser = names.users.includes(name);
+  const isRole = names.roles.includes(name);
+  return {
+    isAuthEnabled: names.isAuthEnabled,
+    isUser,
+    isRole,
+    roles: isUser ? await readRoles(member, names, name) : [],
+    permissions: isRole ? await readPermissions(member, name) : [],
+  };
+}
+
+/** The order ensures that the user never has more permissions than requested, even if a step fails. */
+function planSteps(state: UserState, request: GrantRequest): GrantStep[] {
+  const { name, kind, permissions, password, isRoot = false } = request;
+  const changes = permissions.map((requested): GrantStep => {
+    const has = accessTo(state.permissions, requested);
+    const isGrant = kind === "grant";
+    const result = {
+      canRead: requested.canRead ? isGrant : has.canRead,
+      canWrite: requested.canWrite ? isGrant : has.canWrite,
+    };
+    const isNeeded = result.canRead !== has.canRead || result.canWrite !== has.canWrite;
+    return { kind, isNeeded, requested, result };
+  });
+  if (kind === "revoke") return changes;
+  const role = isRoot ? ROOT : name;
+  const setsPassword = state.isUser && !state.isAuthEnabled && password !== undefined;
+  return [
+    ...(setsPassword ? [{ kind: "password", isNeeded: true, password } as const] : []),
+    ...(isRoot ? [] : [{ kind: "role", isNeeded: !state.isRole } as const]),
+    ...changes,
+    ...(setsPassword ? [] : [{ kind: "user", isNeeded: !state.isUser, password } as const]),
+    { kind: "user-role", role, isNeeded: !state.roles.some((one) => one.name === role) },
+  ];
+}
+
+/** Other tools can create several permissions for the same keys, which add up. */
+function accessTo(permissions: readonly Permission[], range: Permission): Access {
+  const same = permissions.filter((permission) => isSameRange(permission, range));
+  return {
+    canRead: same.some(({ canRead }) => canRead),
+    canWrite: same.some(({ canWrite }) => canWrite),
+  };
+}
+
+/** One request at a time, because each change of users and roles invalidates the token of the client. */
+async function applyStep(member: MemberClient, name: string, step: GrantStep): Promise<unknown> {
+  switch (step.kind) {
+    case "role":
+      return member.call(({ auth }, options) => auth.roleAdd({ name }, options));
+    case "user": {
+      const { password } = step;
+      const login = password === undefined ? { options: { no_password: true } } : { password };
+      return member.call(({ auth }, options) => auth.userAdd({ name, ...login }, options));
+    }
+    case "password":
+      return member.call(({ auth }, call) =>
+        auth.userChangePassword({ name, password: step.password }, call),
+      );
+    case "user-role":
+      return member.call(({ auth }, options) => auth.userGrantRole({ user: name, role: step.role }, options));
+    case "grant":
+    case "revoke": {
+      const { canRead, canWrite } = step.result;
+      const { key, range_end = Buffer.alloc(0) } = step.requested;
+      // etcd may add a permission with less access instead of replacing the old one: `RoleGrantPermission` in etcd's
+      // auth/store.go.
+      if (step.kind === "revoke")
+        await member.call(({ auth }, options) =>
+          auth.roleRevokePermission({ role: name, key, range_end }, options),
+        );
+      if (!canRead && !canWrite) return undefined;
+      const permType = canRead ? (canWrite ? "Readwrite" : "Read") : "Write";
+      const perm = { permType, key, range_end } as const;
+      return member.call(({ auth }, options) => auth.roleGrantPermission({ name, perm }, options));
+    }
+  }
+}

@@ -1,0 +1,51 @@
+import { ROOT, type KeyRange } from "../../client";
+import { renderColumns } from "../../common/columns";
+import { joinAnd, quoteForShell } from "../../common/messages";
+import { prefixOf, type Access, type GrantReport, type Role } from "./grant";
+
+/** Names are quoted, so that one user cannot look like another. */
+export function permissionTable(users: GrantReport["users"]): string {
+  const rows = users.flatMap(({ user, roles }) => {
+    const own = roles.flatMap((role) => rowsOf(role).map((row) => [quoteForShell(role.name), ...row]));
+    return (own.length === 0 ? [["", "none", ""]] : own).map((row) => [quoteForShell(user), ...row]);
+  });
+  return renderColumns(["USER", "ROLE", "ACCESS", "KEYS"], rows);
+}
+
+function rowsOf({ name, permissions }: Role): string[][] {
+  if (name === ROOT) return [["read and write", "all keys"]];
+  if (permissions.length === 0) return [["none", ""]];
+  return permissions.map((permission) => [accessWords(permission), rangeWords(permission)]);
+}
+
+export function accessWords({ canRead, canWrite }: Access): string {
+  return joinAnd([...(canRead ? ["read"] : []), ...(canWrite ? ["write"] : [])]);
+}
+
+/** `/micro/*`, `all keys`, `/a`, `/a up to /b` or `/a and all greater keys`. */
+export function rangeWords(range: KeyRange): string {
+  const prefix = prefixOf(range);
+  if (prefix !== undefined) return prefix.length === 0 ? "all keys" : `${keyText(prefix)}*`;
+  const { key, range_end: end } = range;
+  if (end === undefined) return keyText(key);
+  const isToTheEnd = end.equals(Buffer.of(0));
+  return isToTheEnd ? `${keyText(key)} and all greater keys` : `${keyText(key)} up to ${keyText(end)}`;
+}
+
+/** Keys that are not printable text are quoted and escaped like Go's `%q`. */
+function keyText(key: Buffer): string {
+  const text = textOf(key);
+  if (text !== null && /^[^\s"\\\p{C}]+$/u.test(text)) return text;
+  const escaped = Array.from(key, (byte) =>
+    byte >= 0x20 && byte < 0x7f && byte !== 0x22 && byte !== 0x5c
+      ? String.fromCharCode(byte)
+      : `\\x${byte.toString(16).padStart(2, "0")}`,
+  );
+  return `"${escaped.join("")}"`;
+}
+
+/** @returns null if the bytes are not UTF-8 */
+export function textOf(bytes: Buffer | undefined): string | null {
+  const text = bytes?.toString();
+  return text !== undefined && bytes?.equals(Buffer.from(text)) === true ? text : null;
+}

@@ -1,0 +1,93 @@
+import { type Advice } from "../common/errors";
+import { formatDay } from "../common/time";
+import { timeUntil } from "../x509/facts";
+import { isPemFile, readPemFile, type FileProblem } from "../x509/files";
+import { hasManagedPki, type Cluster } from "../cluster/cluster";
+import { pkiAdvice, UPDATE_PKI } from "./advice";
+import { examineLeaf, modeProblems, type Authority, type Leaf } from "./examine";
+import { authoritiesOf, listCertificates, planesInUse } from "./inventory";
+import { planPki, type Pki, type PkiOptions } from "./plan";
+import { rotationOf } from "./rotation-state";
+
+/**
+ * Certificates and keys that are missing or cannot be used. Does not change anything. Empty if `cdktf-etcd pki` does
+ * not manage the certificates of this cluster.
+ */
+export function pkiMistakes(cluster: Cluster, options: PkiOptions = {}): FileProblem[] {
+  if (!hasManagedPki(cluster)) return [];
+  const pki = planPki(cluster, options);
+  const authorities = authoritiesOf(pki);
+  const inUse = planesInUse(pki);
+  // Instances that were created with such CA files would match neither this step nor the previous one.
+  const split: FileProblem = {
+    kind: "unsuitable",
+    message: `an interrupted CA rotation has changed only one of the CA files in ${pki.layout.folder}`,
+    remedy: pki.advice.rotate,
+  };
+  return [
+    ...otherTargetProblems(pki),
+    ...(rotationOf(pki)?.isSplit === true ? [split] : []),
+    ...Object.values(authorities).flatMap((authority) =>
+      authorityProblems(authority, inUse.includes(authority.plan.plane), pki),
+    ),
+    ...pki.leaves.flatMap((leaf) => leafProblems(examineLeaf(leaf, authorities[leaf.plane], pki), pki)),
+    ...[...Object.values(pki.authorities), ...pki.leaves].flatMap((pair) => modeProblems(pair, pki)),
+  ];
+}
+
+/** Two definitions with the same name would share the CAs, and replace each other's certificates. */
+export function otherTargetProblems({ layout, projectDir, target }: Pki): FileProblem[] {
+  const file = readPemFile(layout.targetFile, undefined, projectDir);
+  const owner = isPemFile(file) ? String(file.content).trim() : target;
+  const message = `${layout.folder} belongs to a cluster on the target ${owner}, not ${target}`;
+  const remedy = `give this cluster a different name; if the other one no longer exists, delete ${layout.targetFile}`;
+  return owner === target ? [] : [{ kind: "unsuitable", message, remedy }];
+}
+
+/** The problems of a CA with their remedies. A new CA is the last resort: all members and clients trust the old one. */
+export function authorityProblems(
+  { plan: { certFile }, problems, keyProblem }: Authority,
+  hasLeaves: boolean,
+  { layout, advice }: Pki,
+): FileProblem[] {
+  const canCreate = keyProblem?.kind === "missing" && !hasLeaves;
+  const restore = `restore it from a member or a backup; for a new CA, move ${layout.folder} away and ${advice.init}; all members and clients then need new certificates at the same time`;
+  const remedies: { readonly [K in FileProblem["kind"]]?: string } = {
+    missing: canCreate ? advice.init : restore,
+    "wrong-key": `${UPDATE_PKI}\nor replace the file with the key of ${certFile}, or remove it: it is only needed to issue certificates`,
+    unreadable: "make it readable for the current user",
+    expired: `${advice.replaceExpired}: it replaces both CAs and all certificates, and keeps the data`,
+    unsuitable: restore,
+  };
+  return problems.map((problem) => ({ ...problem, remedy: remedies[problem.kind] ?? problem.remedy }));
+}
+
+/** The problems of a certificate with their remedies. */
+export function leafProblems({ problems }: Leaf, { advice }: Pki): FileProblem[] {
+  return problems.map((problem) => ({
+    ...problem,
+    remedy:
+      problem.kind === "not-yet-valid"
+        ? problem.remedy
+        : problem.kind === "unreadable"
+          ? `make it readable for the current user, or move it away and ${advice.init}`
+          : advice.init,
+  }));
+}
+
+/** Valid certificates that expire soon: in the last third of their life, at most 30 days; CAs, 180 days. */
+export function pkiWarnings(cluster: Cluster, options: PkiOptions = {}): Advice[] {
+  if (!hasManagedPki(cluster)) return [];
+  return listCertificates(cluster, options).flatMap(({ certificate, certFile, purpose, owner }) => {
+    if (certificate?.endsSoon !== true || certificate.daysLeft < 0) return [];
+    const { notAfter, endsWithCa } = certificate;
+    return {
+      message: `${certFile} expires in ${timeUntil(notAfter, options.now ?? new Date())}, on ${formatDay(notAfter)}`,
+      remedy: purpose.endsWith("CA")
+        ? `replace the CA, because its certificates expire with it: ${pkiAdvice(cluster).rotate}`
+        : endsWithCa
+          ? "its CA expires at the same time: replace the CA first"
+          : pkiAdvice(cluster).renew(owner),
+    };
+  });
+}

@@ -1,0 +1,101 @@
+/** What a certificate says. */
+import type { X509Certificate } from "node:crypto";
+import { isIPv6 } from "node:net";
+import { counted } from "../common/messages";
+import { DAY_MS } from "../common/time";
+
+/** Leaves time to replace the certificates, and for a second attempt. */
+export const ENDS_SOON_MS = 30 * DAY_MS;
+/** Replacing a CA takes two rollouts to all members and clients. In its last year, certificates expire with the CA. */
+export const CA_ENDS_SOON_MS = 180 * DAY_MS;
+
+export const beginOf = (certificate: X509Certificate): Date => new Date(certificate.validFrom);
+export const endOf = (certificate: X509Certificate): Date => new Date(certificate.validTo);
+
+/** Our certificates are backdated, because the clock of the machine that issues them may be ahead. */
+export const BACKDATED_MS = 3_600_000;
+
+/**
+ * The `tls.lifetime` with which a certificate was issued, in milliseconds. That is at least a minute, so a shorter
+ * certificate is from a different CA, and counts in full.
+ */
+export function lifetimeOf(certificate: X509Certificate): number {
+  const validMs = +endOf(certificate) - +beginOf(certificate);
+  return validMs < BACKDATED_MS + 60_000 ? validMs : validMs - BACKDATED_MS;
+}
+
+/** Whole days; negative if `end` has passed. */
+export const daysUntil = (end: Date, now: Date): number =>
+  Math.floor((end.getTime() - now.getTime()) / DAY_MS);
+
+/**
+ * When the certificate is due for renewal: this long before it expires, or at the start of the last third of its
+ * lifetime if that is later, like cert-manager
+ * (https://cert-manager.io/docs/usage/certificate/#reissuance-triggered-by-expiry-renewal).
+ */
+export function renewalOf(certificate: X509Certificate, soonMs = ENDS_SOON_MS): Date {
+  return new Date(+endOf(certificate) - Math.min(soonMs, lifetimeOf(certificate) / 3));
+}
+
+/** Whether the certificate should be renewed: see {@link renewalOf}. */
+export function endsSoon(certificate: X509Certificate, now: Date, soonMs = ENDS_SOON_MS): boolean {
+  return now > renewalOf(certificate, soonMs);
+}
+
+export const leftOf = (certificate: X509Certificate, now: Date): string => timeUntil(endOf(certificate), now);
+
+/** `12 days`, `3 hours`, `1 minute` */
+export function timeUntil(end: Date, now: Date): string {
+  const minutes = Math.max(0, Math.floor((end.getTime() - now.getTime()) / 60_000));
+  const hours = Math.floor(minutes / 60);
+  if (hours === 0) return counted(minutes, "minute");
+  return hours < 24 ? counted(hours, "hour") : counted(Math.floor(hours / 24), "day");
+}
+
+/** The common name, or the whole name if there is none. */
+function shortName(distinguishedName: string): string {
+  return /^CN=(.*)$/m.exec(distinguishedName)?.[1] ?? distinguishedName.replaceAll("\n", ", ");
+}
+
+export const issuerOf = (certificate: X509Certificate): string => shortName(certificate.issuer);
+export const subjectOf = (certificate: X509Certificate): string => shortName(certificate.subject);
+
+/** The host names and addresses in the certificate. */
+export function namesOf(certificate: X509Certificate): string[] {
+  return (certificate.subjectAltName ?? "")
+    .split(", ")
+    .flatMap((entry) => /^(?:DNS|IP Address):(.+)$/.exec(entry)?.[1] ?? [])
+    .map(canonicalName);
+}
+
+/** `0:0:0:0:0:0:0:1` -> `::1` */
+export const canonicalName = (name: string): string =>
+  isIPv6(name) ? new URL(`http://[${name}]`).hostname.slice(1, -1) : name;
+
+/** The curves that etcd supports for certificates of CAs. */
+export const CURVES: Readonly<Record<string, string>> = {
+  prime256v1: "P-256",
+  secp384r1: "P-384",
+  secp521r1: "P-521",
+};
+
+/** `ECDSA P-256`, `RSA 2048` */
+export function keyOf({ publicKey }: X509Certificate): string {
+  const { asymmetricKeyType: type = "unknown", asymmetricKeyDetails: details } = publicKey;
+  if (details?.namedCurve !== undefined) return `ECDSA ${CURVES[details.namedCurve] ?? details.namedCurve}`;
+  return details?.modulusLength === undefined ? type : `${type.toUpperCase()} ${details.modulusLength}`;
+}
+
+/** Whether this CA, and not one with the same name, signed the certificate. */
+export const isSignedBy = (certificate: X509Certificate, ca: X509Certificate): boolean =>
+  certificate.checkIssued(ca) && certificate.verify(ca.publicKey);
+
+/** Whether the chain contains one of these CAs or a certificate that one of them signed. */
+export function isSignedByAny(
+  chain: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
+): boolean {
+  return chain.some((certificate) =>
+    authorities.some((ca) => ca.fingerprint256 === certificate.fingerprint256 || isSignedBy(certificate, ca)),
+  );
+}

@@ -1,0 +1,162 @@
+/** What is wrong with a certificate. */
+import type { X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
+import { counted, joinAnd } from "../common/messages";
+import { formatTime } from "../common/time";
+import { beginOf, daysUntil, endOf, isSignedBy, issuerOf, keyOf, namesOf, subjectOf } from "./facts";
+
+export interface Fault {
+  /** `outdated-ca`: a CA in its chain has expired, or is not yet valid. */
+  readonly kind: "unknown-ca" | "outdated-ca" | "expired" | "not-yet-valid" | "wrong-name" | "unsuitable";
+  /** Continues the name of the certificate: `expired on …`. */
+  readonly message: string;
+}
+
+/** Extended key usages: https://www.rfc-editor.org/rfc/rfc5280#section-4.2.1.12 */
+const USAGES = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" } as const;
+const ANY_USAGE = "2.5.29.37.0";
+export type Usage = keyof typeof USAGES;
+
+/** The CAs that the other side of a connection trusts. */
+export interface Trust {
+  readonly authorities: readonly X509Certificate[];
+  /** `the CA in ca.crt` */
+  readonly title: string;
+}
+
+export interface Requirements {
+  /** Host names and addresses for which the certificate must be valid. @default - none */
+  readonly hosts?: readonly string[];
+  /** @default - any */
+  readonly usages?: readonly Usage[];
+  /** @default - the CA is not checked */
+  readonly trust?: Trust | undefined;
+}
+
+/**
+ * Why the other side of a connection would reject a certificate, the most important reason first.
+ *
+ * @param chain the certificate, followed by those of its CAs that are sent with it
+ */
+export function faultsOf(
+  [certificate, ...others]: readonly X509Certificate[],
+  { hosts = [], usages = [], trust }: Requirements,
+  now: Date,
+): Fault[] {
+  if (certificate === undefined) return [];
+  const unsuitable = [missingUsages(certificate, usages), weaknessOf(certificate)];
+  return [
+    trust && issuerFault(certificate, others, trust, now),
+    timeFault(certificate, now),
+    nameFault(certificate, hosts),
+    ...unsuitable.map((message) => message && ({ kind: "unsuitable", message } as const)),
+  ].filter((fault) => typeof fault === "object");
+}
+
+function timeFault(certificate: X509Certificate, now: Date): Fault | undefined {
+  const [begin, end] = [beginOf(certificate), endOf(certificate)];
+  if (now > end) {
+    const days = daysUntil(now, end);
+    const ago = days === 0 ? "" : ` (${counted(days, "day")} ago)`;
+    return { kind: "expired", message: `expired on ${formatTime(end)}${ago}` };
+  }
+  return now < begin
+    ? { kind: "not-yet-valid", message: `is not valid before ${formatTime(begin)} (now: ${formatTime(now)})` }
+    : undefined;
+}
+
+/** Like Go and therefore etcd, this ignores the common name. */
+function nameFault(certificate: X509Certificate, hosts: readonly string[]): Fault | undefined {
+  const wrong = hosts.filter((host) =>
+    isIP(host) === 0
+      ? certificate.checkHost(host, { subject: "never" }) === undefined
+      : certificate.checkIP(host) === undefined,
+  );
+  if (wrong.length === 0) return undefined;
+  const names = namesOf(certificate);
+  const message =
+    names.length === 0
+      ? `has no subject alternative name, and must be valid for ${joinAnd(wrong)}`
+      : `is valid for ${joinAnd(names)}, not for ${joinAnd(wrong)}`;
+  return { kind: "wrong-name", message };
+}
+
+/**
+ * `lacks the extended key usage clientAuth`; `undefined` if it has all of them. Without the extension, a certificate
+ * can be used for everything.
+ */
+export function missingUsages({ keyUsage }: X509Certificate, required: readonly Usage[]): string | undefined {
+  // `undefined` if there are none, unlike in Node's types.
+  const usages = keyUsage as string[] | undefined;
+  if (usages === undefined || usages.includes(ANY_USAGE)) return undefined;
+  const missing = required.filter((usage) => !usages.includes(USAGES[usage]));
+  return missing.length === 0 ? undefined : `lacks the extended key usage ${joinAnd(missing)}`;
+}
+
+/**
+ * Minimum key sizes of the CA/Browser Forum and NIST:
+ * https://cabforum.org/working-groups/server/baseline-requirements/requirements/#615-key-sizes
+ */
+const MIN_RSA_BITS = 2048;
+const SHORT_CURVE = /1\d\d|224/;
+
+/**
+ * Signature algorithms in DER that Go, and therefore etcd and etcdctl, rejects (https://go.dev/doc/go1.18#sha1). Node
+ * only reports the algorithm since 24.9.
+ */
+const BROKEN_SIGNATURES = {
+  "\x2a\x86\x48\x86\xf7\x0d\x01\x01\x04": "MD5",
+  "\x2a\x86\x48\x86\xf7\x0d\x01\x01\x05": "SHA-1",
+  "\x2a\x86\x48\xce\x3d\x04\x01": "SHA-1",
+};
+
+function weaknessOf(certificate: X509Certificate): string | undefined {
+  const { modulusLength = MIN_RSA_BITS, namedCurve = "" } = certificate.publicKey.asymmetricKeyDetails ?? {};
+  if (modulusLength < MIN_RSA_BITS || SHORT_CURVE.test(namedCurve))
+    return `has a key that is too short: ${keyOf(certificate)}`;
+  const der = certificate.raw.toString("latin1");
+  const hash = Object.entries(BROKEN_SIGNATURES).find(([oid]) => der.includes(oid))?.[1];
+  return hash && `is signed with ${hash}`;
+}
+
+function issuerFault(
+  certificate: X509Certificate,
+  others: readonly X509Certificate[],
+  { authorities, title }: Trust,
+  now: Date,
+): Fault | undefined {
+  const isValid = (ca: X509Certificate): boolean => timeFault(ca, now) === undefined;
+  if (issuersOf(certificate, others.filter(isValid), authorities.filter(isValid)) !== undefined)
+    return undefined;
+  const outdated = issuersOf(certificate, others, authorities)?.find((ca) => !isValid(ca));
+  if (outdated !== undefined)
+    return {
+      kind: "outdated-ca",
+      message: `is signed by "${subjectOf(outdated)}", which ${timeFault(outdated, now)?.message ?? ""}`,
+    };
+  const chain = [certificate, ...others];
+  const last = chain.find(({ issuer }) => !chain.some(({ subject }) => subject === issuer)) ?? certificate;
+  const name = `"${issuerOf(last)}"`;
+  const isSameName = authorities.some(({ subject }) => subject === last.issuer);
+  return {
+    kind: "unknown-ca",
+    message: `is signed by ${isSameName ? `another CA with the name ${name}` : name}, not by ${title}`,
+  };
+}
+
+/** The issuers up to one that is trusted; undefined if there is none. */
+function issuersOf(
+  certificate: X509Certificate,
+  others: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+): X509Certificate[] | undefined {
+  if (trusted.some(({ fingerprint256 }) => fingerprint256 === certificate.fingerprint256)) return [];
+  const anchor = trusted.find((ca) => isSignedBy(certificate, ca));
+  if (anchor !== undefined) return [anchor];
+  for (const issuer of others.filter((ca) => isSignedBy(certificate, ca))) {
+    const remaining = others.filter((ca) => ca !== issuer);
+    const further = issuersOf(issuer, remaining, trusted);
+    if (further !== undefined) return [issuer, ...further];
+  }
+  return undefined;
+}

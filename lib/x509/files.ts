@@ -1,0 +1,166 @@
+/** Files with certificates and private keys, and why they cannot be used. */
+import type { X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { isIP } from "node:net";
+import { basename, resolve } from "node:path";
+import { type Advice } from "../common/errors";
+import { quoteForShell, reasonOf } from "../common/messages";
+import { namesOf, subjectOf } from "./facts";
+import { faultsOf, type Fault, type Requirements } from "./faults";
+import { certificatesIn, privateKeyIn } from "./pem";
+
+export interface PemFile {
+  /** How messages name it, for example `--key client.key`. */
+  readonly title: string;
+  /** For the commands in remedies. */
+  readonly path: string;
+  readonly content: Buffer;
+}
+
+export interface FileProblem extends Advice {
+  readonly kind: "missing" | "unreadable" | "encrypted" | "unusable" | "wrong-key" | Fault["kind"];
+  /** The file that is missing. */
+  readonly path?: string;
+  /** The parts of a message that begins with the title of a file. */
+  readonly about?: { readonly title: string; readonly fault: string };
+}
+
+/** @param fault continues the title of the file: `does not exist` */
+export function problemOf(kind: FileProblem["kind"], title: string, fault: string, remedy = ""): FileProblem {
+  return { kind, message: `${title} ${fault}`, about: { title, fault }, remedy };
+}
+
+/** The message and the remedy of an error for all problems. Consecutive problems can share a remedy. */
+export function summarize(problems: readonly Advice[]): Advice {
+  const lines = problems.flatMap(({ message, remedy }, index) =>
+    remedy === problems[index + 1]?.remedy ? [message] : [message, `  ${remedy.replaceAll("\n", "\n  ")}`],
+  );
+  return { message: lines.slice(0, -1).join("\n"), remedy: problems.at(-1)?.remedy ?? "" };
+}
+
+/**
+ * @param path relative to the folder
+ * @param origin what names the file, for example `--key`
+ */
+export function readPemFile(path: string, origin?: string, folder = ""): PemFile | FileProblem {
+  const title = origin === undefined ? path : `${origin} ${path}`;
+  try {
+    return { title, path, content: readFileSync(resolve(folder, path)) };
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    const remedy = readingRemedy(path, code);
+    return code === "ENOENT"
+      ? { ...problemOf("missing", title, "does not exist", remedy), path }
+      : { kind: "unreadable", message: `cannot read ${title}: ${reasonOf(error)}`, remedy };
+  }
+}
+
+export const isPemFile = (file: PemFile | FileProblem | undefined): file is PemFile =>
+  file !== undefined && "content" in file;
+
+function readingRemedy(path: string, code: string | undefined): string {
+  if (code === "EACCES")
+    return `copy it for this user, and use the copy: sudo install -m 600 -o "$(id -un)" ${quoteForShell(path)} ${quoteForShell(newFile(basename(path)))}`;
+  return path.startsWith("~")
+    ? `the shell did not replace ~: use "$HOME${path.slice(1)}"`
+    : "correct the path";
+}
+
+/** The file name for a corrected copy: `client.pem` -> `client-new.pem` */
+function newFile(path: string, extension = /\.\w+$/.exec(path)?.[0] ?? ""): string {
+  return `${path.replace(/\.\w+$/, "")}-new${extension}`;
+}
+
+/** The files of a connection. If a file could not be read, its value is the problem. */
+export interface PemFiles {
+  readonly ca?: PemFile | FileProblem | undefined;
+  readonly cert?: PemFile | FileProblem | undefined;
+  readonly key?: PemFile | FileProblem | undefined;
+  readonly peerCa?: PemFile | FileProblem | undefined;
+}
+
+/** Why connections with these files would fail before they reach a member. */
+export function tlsProblems({ ca, cert, key, peerCa }: PemFiles): FileProblem[] {
+  const authorities = [ca, peerCa].flatMap((file) => fileProblems(file, "certificate"));
+  const pair = [...fileProblems(cert, "certificate"), ...fileProblems(key, "private key")];
+  if (!isPemFile(cert) || !isPemFile(key)) return [...authorities, ...pair];
+  // A file with both needs only one explanation.
+  if (pair.length > 0) return [...authorities, ...(cert.path === key.path ? pair.slice(0, 1) : pair)];
+  return [...authorities, ...matchProblems(cert, key)];
+}
+
+function fileProblems(
+  file: PemFile | FileProblem | undefined,
+  expected: "certificate" | "private key",
+): FileProblem[] {
+  if (file === undefined) return [];
+  if (!isPemFile(file)) return [file];
+  const { title, path, content } = file;
+  const isUsable =
+    expected === "certificate" ? certificatesIn(content).length > 0 : privateKeyIn(content) !== undefined;
+  if (isUsable) return [];
+  if (expected === "private key" && content.includes("ENCRYPTED")) {
+    const [from, to] = [path, newFile(path, ".key")].map(quoteForShell);
+    const fault = "is encrypted with a passphrase, which etcd does not support";
+    const remedy = `remove the passphrase, and use the new file: openssl pkey -in ${from} -out ${to}`;
+    return [problemOf("encrypted", title, fault, remedy)];
+  }
+  const remedy = 'see "File formats" in docs/certificates.md';
+  return [problemOf("unusable", title, `is not a PEM ${expected}`, remedy)];
+}
+
+/** Like etcd, expects the certificate of the key first, followed by those of its CAs. */
+function matchProblems(cert: PemFile, key: PemFile): FileProblem[] {
+  const [first, ...others] = certificatesIn(cert.content);
+  const privateKey = privateKeyIn(key.content);
+  if (first === undefined || privateKey === undefined || first.checkPrivateKey(privateKey)) return [];
+  if (others.some((other) => other.checkPrivateKey(privateKey))) {
+    const fault = `begins with the certificate of "${subjectOf(first)}", which does not belong to the key`;
+    const remedy = "move the certificate of the key to the beginning of the file";
+    return [problemOf("wrong-key", cert.title, fault, remedy)];
+  }
+  const [certPath, keyPath] = [cert.path, key.path].map(quoteForShell);
+  const remedy = `use the key of the certificate. Both commands must print the same: openssl x509 -noout -pubkey -in ${certPath}; openssl pkey -pubout -in ${keyPath}`;
+  return [problemOf("wrong-key", key.title, `does not belong to ${cert.title}`, remedy)];
+}
+
+/** Why the other side of a connection would reject a certificate. */
+export function certificateProblems(
+  { title, path, content }: PemFile,
+  requirements: Requirements,
+  now: Date,
+  chain = certificatesIn(content),
+): FileProblem[] {
+  const remedies: { readonly [K in Fault["kind"]]?: string } = {
+    "unknown-ca": `use files that belong together; if an intermediate CA has signed it, append the certificate of that CA to ${path}`,
+    "outdated-ca":
+      "replace the certificate of this CA with a new one with the same key, here and in the files of the members",
+    "not-yet-valid": "correct the clock of this machine",
+  };
+  return faultsOf(chain, requirements, now).map(({ kind, message }) => {
+    const remedy =
+      remedies[kind] ??
+      `create a request, and have your CA sign it: ${requestCommand(chain[0]!, path, requirements)}`;
+    return problemOf(kind, title, message, remedy);
+  });
+}
+
+/** Keeps the subject, which is the name of an etcd user for client certificates. */
+function requestCommand(
+  certificate: X509Certificate,
+  path: string,
+  { hosts = [], usages = [] }: Requirements,
+): string {
+  const subject = certificate.subject.replaceAll("/", "\\/").replace(/^/gm, "/").replaceAll("\n", "");
+  const names = [...new Set([...hosts, ...namesOf(certificate)])]
+    .map((name) => `${isIP(name) === 0 ? "DNS" : "IP"}:${name}`)
+    .join(",");
+  return [
+    ...["openssl", "req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"],
+    ...["-keyout", newFile(path, ".key"), "-out", newFile(path, ".csr"), "-subj", subject],
+    ...(names === "" ? [] : ["-addext", `subjectAltName=${names}`]),
+    ...["-addext", `extendedKeyUsage=${usages.join(",")}`],
+  ]
+    .map(quoteForShell)
+    .join(" ");
+}
