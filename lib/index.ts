@@ -41,4 +41,10 @@ export type {
 } from "./cluster/cluster";
 export { CLUSTER_OUTPUT, outputsOf, type ClusterOutputs, type MemberOutput } from "./cluster/outputs";
 
-export { CdktfEtcdError, DefinitionError, ExternalError, UsageError, type Mistake } from "./common/errors";
+export {
+  CdktfEtcdError,
+  DefinitionError,
+  ExternalError,
+  UsageError,
+  type ValidationIssue,
+} from "./common/errors";

@@ -6,7 +6,7 @@ import { isAboutUser, readRevision, settle } from "../client";
 import { initialCluster, quorum } from "../cluster/cluster";
 import { compareReleases } from "../cluster/etcd-release";
 import { labelOf } from "../cluster/traits";
-import { addToSelection, quotedCommand } from "../common/advice";
+import { addToRunContext, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
 import { pollUntil } from "../common/poll";
@@ -15,7 +15,7 @@ import { verify } from "../verification";
 import { disarmRestoredAlarms } from "./alarms";
 import { backupName, parseBackupName, type BackupFacts, type Restore } from "./backup";
 import { review, type RestoreContext, type Source } from "./review";
-import { formatTime, selectBackup, type Selection } from "./select";
+import { formatTime, selectBackup, type BackupQuery } from "./select";
 import { explainFileError, requireTemporarySpace, unpack, type Snapshot } from "./snapshot-file";
 import { backupTime, fetchSnapshot, PROBE_KEY } from "./take";
 import {
@@ -29,7 +29,7 @@ import {
   type RunningState,
 } from "./undo";
 
-export interface RestoreRequest extends Selection {
+export interface RestoreRequest extends BackupQuery {
   /** Snapshots or members' databases on this machine. The one with the highest revision is restored. */
   readonly files?: readonly [string, ...string[]] | undefined;
   /** Do not continue an unfinished restore. */
@@ -287,7 +287,7 @@ async function saveBothStates(done: Restore, context: Context): Promise<Restore>
   const { machines, io, signal, onLine } = context;
   const isRestored = `the data is restored, so do not restore again; run ${quotedCommand("backup take")}, then ${quotedCommand("verify")}`;
   const remedy = [...undoAdvice(done, context), isRestored].join("\n");
-  addToSelection({ afterInterruption: remedy });
+  addToRunContext({ afterInterruption: remedy });
 
   let record = done;
   try {
@@ -301,7 +301,7 @@ async function saveBothStates(done: Restore, context: Context): Promise<Restore>
     throw new ExternalError(`cannot save the final state: ${reasonOf(cause)}`, { remedy, cause });
   }
   undoAdvice(record, context).forEach((line) => onLine(line));
-  addToSelection({ afterInterruption: isRestored });
+  addToRunContext({ afterInterruption: isRestored });
 
   // Otherwise, the latest backup would have the data that was just replaced.
   await context

@@ -5,7 +5,7 @@ import { quote } from "../common/messages";
 import { printWarning } from "../common/print";
 import { backupName, type Backup, type BackupStore } from "./backup";
 
-export interface Selection {
+export interface BackupQuery {
   /** Name of a backup of any kind. @default - the latest regular one */
   readonly name?: string | undefined;
   /** Ignores later backups. */
@@ -35,7 +35,7 @@ export function futureWarnings(backups: readonly Backup[]): { message: string; r
 }
 
 /** @throws {ExternalError} if no backup matches */
-export async function selectBackup(store: BackupStore, { name, at }: Selection): Promise<Backup> {
+export async function selectBackup(store: BackupStore, { name, at }: BackupQuery): Promise<Backup> {
   const all = await oldestFirst(store);
   const matching = all.filter((backup) =>
     name === undefined

@@ -3,13 +3,13 @@ import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import type { Progress } from "../common/print";
 import type { ListedMember } from "../client/member-status";
-import { compare, describe, isCorrupt, isWanted, restartCostsQuorum, type Step } from "./compare";
+import { planSteps, describeStep, isCorrupt, isWanted, restartCostsQuorum, type Step } from "./compare";
 import { inspectData, presentVoters } from "./data-guard";
 import { downtimeError } from "./guards";
 import type { WaitOptions } from "./health";
-import { DamagedDataError, LostDataError, SituationChangedError, type Machines } from "./machines";
+import { DamagedDataError, LostDataError, StateChangedError, type Machines } from "./machines";
 import { abandonedDowngradeIn } from "./releases";
-import { votersOf, type Situation } from "./cluster-state";
+import { votersOf, type ClusterState } from "./cluster-state";
 import { carryOut, discardFirstAttempt, noQuorum, setDamagedDataAside, untilObserved } from "./steps";
 import type { StepContext } from "./steps";
 import { largestDatabaseBytes, timeLimitMs, type TimeLimit } from "./time-limit";
@@ -23,40 +23,40 @@ interface StepLimits {
 
 interface ApplyOptions extends StepLimits, TimeLimit {
   /** What the plan knows, and the machines cannot observe. */
-  readonly planned: Pick<Situation, "restart" | "corruption" | "compared">;
+  readonly planned: Pick<ClusterState, "restart" | "corruption" | "compared">;
   /** Is called whenever steps are due. */
-  readonly beforeSteps?: (situation: Situation) => Promise<void>;
+  readonly beforeSteps?: (state: ClusterState) => Promise<void>;
 }
 
-/** The steps of {@link compare} that a run can carry out. */
-export const possibleSteps = (situation: Situation, { allowDowntime, onlyRemovals }: StepLimits): Step[] =>
-  compare(situation).filter(
-    (step) => (!onlyRemovals || step.kind === "remove") && !mustWait(step, situation, allowDowntime),
+/** The steps of {@link planSteps} that a run can carry out. */
+export const possibleSteps = (state: ClusterState, { allowDowntime, onlyRemovals }: StepLimits): Step[] =>
+  planSteps(state).filter(
+    (step) => (!onlyRemovals || step.kind === "remove") && !mustWait(step, state, allowDowntime),
   );
 
 /**
  * Carries out the possible steps, one member at a time. If it is interrupted, the next run continues, because it
  * compares again.
  *
- * @returns the situation after the last step
+ * @returns the cluster state after the last step
  * @throws {ExternalError} at the first step that fails; the other members are left as they are
  */
 export async function applyChanges(
   machines: Machines,
   options: ApplyOptions,
   progress: Progress,
-): Promise<Situation> {
+): Promise<ClusterState> {
   const rollout = new Rollout(machines, options, { ...progress, timeoutMs: options.timeoutMs });
   for (;;) {
     progress.signal.throwIfAborted();
-    const situation = await rollout.observe();
-    const steps = possibleSteps(situation, options);
-    const due = rollout.dueSteps(steps, situation);
+    const state = await rollout.observe();
+    const steps = possibleSteps(state, options);
+    const due = rollout.dueSteps(steps, state);
     // Without a quorum, the removals are not known.
-    if (options.onlyRemovals && !situation.hasQuorum) await rollout.requireQuorum();
-    else if (due.length > 0) await rollout.carryOut(due, situation);
-    else if (steps.length > 0 || rollout.isForming(situation)) await rollout.waitForLeader(steps);
-    else if (await rollout.isFinished(situation)) return situation;
+    if (options.onlyRemovals && !state.hasQuorum) await rollout.requireQuorum();
+    else if (due.length > 0) await rollout.carryOut(due, state);
+    else if (steps.length > 0 || rollout.isForming(state)) await rollout.waitForLeader(steps);
+    else if (await rollout.isFinished(state)) return state;
   }
 }
 
@@ -65,8 +65,8 @@ class Rollout {
   private readonly done = new Map<string, Step>();
   /** Names of the members whose requested restart is still to come. */
   private readonly restart: Set<string>;
-  private corruption: Situation["corruption"];
-  private compared: Situation["compared"];
+  private corruption: ClusterState["corruption"];
+  private compared: ClusterState["compared"];
   /** For example because the project's folder was moved, so that members no longer find their certificates. */
   private cannotElect = false;
 
@@ -81,7 +81,7 @@ class Rollout {
   }
 
   /** It also cancels an abandoned downgrade, which the plan cannot know about if the members were stopped. */
-  async observe(): Promise<Situation> {
+  async observe(): Promise<ClusterState> {
     const observed = await this.machines.observe();
     this.wait = { ...this.wait, timeoutMs: timeLimitMs(this.options, largestDatabaseBytes(observed)) };
 
@@ -96,37 +96,37 @@ class Rollout {
     return { restart, ...observed, corruption, compared, mustRestartTogether };
   }
 
-  dueSteps(steps: readonly Step[], situation: Situation): readonly Step[] {
+  dueSteps(steps: readonly Step[], state: ClusterState): readonly Step[] {
     // A former member exits again if an interrupted run has already removed it. Then the others do not need it.
     // If it is back in the definition, only the saved list shows this, where it is a learner.
     const mayBeRemoved = (name: string): boolean =>
-      !isWanted(name, situation) ||
-      (!situation.hasQuorum && situation.listed.some((one) => one.name === name && one.isLearner));
-    return nextSteps(steps, situation).filter(
-      (step) => step.kind !== "start" || !mayBeRemoved(step.member) || !this.done.has(describe(step)),
+      !isWanted(name, state) ||
+      (!state.hasQuorum && state.listed.some((one) => one.name === name && one.isLearner));
+    return nextSteps(steps, state).filter(
+      (step) => step.kind !== "start" || !mayBeRemoved(step.member) || !this.done.has(describeStep(step)),
     );
   }
 
-  async carryOut(steps: readonly Step[], situation: Situation): Promise<void> {
+  async carryOut(steps: readonly Step[], state: ClusterState): Promise<void> {
     const { machines, options, done } = this;
-    if (!options.allowDowntime) refuseOutage(steps, situation);
+    if (!options.allowDowntime) refuseOutage(steps, state);
     await machines.checkLock();
-    await options.beforeSteps?.(situation);
-    const repeated = steps.find((step) => done.has(describe(step)));
+    await options.beforeSteps?.(state);
+    const repeated = steps.find((step) => done.has(describeStep(step)));
     if (repeated !== undefined)
-      throw new ExternalError(`${describe(repeated)}: this has been done, but is needed again`, {
+      throw new ExternalError(`${describeStep(repeated)}: this has been done, but is needed again`, {
         remedy: `see ${quotedCommand("logs")}`,
       });
     try {
-      const requireCompared = (): Promise<void> => this.compareLateMembers(steps[0]!, situation);
-      await carryOutAll(steps, { ...this.wait, situation, machines, requireCompared });
+      const requireCompared = (): Promise<void> => this.compareLateMembers(steps[0]!, state);
+      await carryOutAll(steps, { ...this.wait, state, machines, requireCompared });
     } catch (error) {
-      if (!(error instanceof SituationChangedError)) throw error;
+      if (!(error instanceof StateChangedError)) throw error;
       if (this.cannotElect) throw noQuorum();
       return;
     }
     for (const step of steps) {
-      done.set(describe(step), step);
+      done.set(describeStep(step), step);
       this.restart.delete(step.member);
       // A new member has a copy of data that was compared.
       if (step.kind === "add") this.compared = this.compared?.concat(step.member);
@@ -135,19 +135,19 @@ class Rollout {
   }
 
   /**
-   * Members that were away at the beginning can only be compared now. A restart keeps the data, so it is not worth a
+   * Members that were unavailable at the beginning can only be compared now. A restart keeps the data, so it is not worth a
    * second comparison.
    *
-   * @throws {SituationChangedError} after a comparison, which can take minutes
+   * @throws {StateChangedError} after a comparison, which can take minutes
    */
-  private async compareLateMembers(step: Step, situation: Situation): Promise<void> {
+  private async compareLateMembers(step: Step, state: ClusterState): Promise<void> {
     if (step.kind === "restart" && this.compared !== undefined) return;
     const isUnknown = (voter: ListedMember): boolean =>
-      voter.name !== step.member && !isCorrupt(voter, situation) && !this.compared?.includes(voter.name);
-    if (!votersOf(situation.listed).some(isUnknown)) return;
+      voter.name !== step.member && !isCorrupt(voter, state) && !this.compared?.includes(voter.name);
+    if (!votersOf(state.listed).some(isUnknown)) return;
 
     const now = await this.observe();
-    if (!now.hasQuorum) throw new SituationChangedError();
+    if (!now.hasQuorum) throw new StateChangedError();
     const present = presentVoters(now);
     if (!present.some(isUnknown)) return;
 
@@ -157,7 +157,7 @@ class Rollout {
     const corrupt = present.find(
       (one) => isCorrupt(one, findings) && !isCorrupt(one, now) && !isLeaving(one),
     );
-    if (corrupt === undefined) throw new SituationChangedError();
+    if (corrupt === undefined) throw new StateChangedError();
 
     // The user has not agreed to a repair.
     throw new ExternalError(`the data of ${corrupt.name} differs from the majority's`, {
@@ -172,7 +172,7 @@ class Rollout {
   }
 
   /** Whether the members of a new cluster have yet to elect their first leader. */
-  isForming({ hasQuorum }: Situation): boolean {
+  isForming({ hasQuorum }: ClusterState): boolean {
     return !hasQuorum && [...this.done.values()].some(({ kind }) => kind === "create");
   }
 
@@ -184,32 +184,35 @@ class Rollout {
   }
 
   /** Members that were stopped report an unfinished downgrade only when they have a leader. */
-  async isFinished({ hasQuorum }: Situation): Promise<boolean> {
+  async isFinished({ hasQuorum }: ClusterState): Promise<boolean> {
     return hasQuorum || this.done.size === 0 || !(await this.untilLeaderOrWork());
   }
 
   private untilLeaderOrWork(): Promise<boolean> {
     const { machines, wait, corruption } = this;
-    const hasWork = (now: Situation): boolean =>
-      this.dueSteps(compare({ ...now, corruption }), now).length > 0;
+    const hasWork = (now: ClusterState): boolean =>
+      this.dueSteps(planSteps({ ...now, corruption }), now).length > 0;
     return untilObserved(machines, wait, (now) => now.hasQuorum || hasWork(now));
   }
 }
 
 /** The plan may have counted on a member that has failed since. */
-function refuseOutage(steps: readonly Step[], situation: Situation): void {
+function refuseOutage(steps: readonly Step[], state: ClusterState): void {
   const step = steps.find(({ kind }) => kind === "restart");
   if (step === undefined) return;
-  if (restartCostsQuorum(situation)) throw downtimeError(describe(step));
+  if (restartCostsQuorum(state)) throw downtimeError(describeStep(step));
   // From here, a firewall looks like members that are down.
-  if (!situation.hasQuorum)
+  if (!state.hasQuorum)
     throw new ExternalError(`${step.member} is not restarted, because no quorum responds`, {
       remedy: `see ${quotedCommand("verify")}; if the cluster is down anyway, use --allow-downtime`,
     });
 }
 
 /** Without a quorum, there is no service to interrupt, and members can only become healthy together. */
-function nextSteps(steps: readonly Step[], { hasQuorum, mustRestartTogether }: Situation): readonly Step[] {
+function nextSteps(
+  steps: readonly Step[],
+  { hasQuorum, mustRestartTogether }: ClusterState,
+): readonly Step[] {
   const together = steps.filter(({ kind }) => ["create", "start", "restart"].includes(kind));
   if (mustRestartTogether === true && together.length > 0) return together;
   const starts = steps.filter(({ kind }) => kind === "create" || kind === "start");
@@ -217,12 +220,10 @@ function nextSteps(steps: readonly Step[], { hasQuorum, mustRestartTogether }: S
 }
 
 async function carryOutAll(steps: readonly Step[], options: StepContext): Promise<void> {
-  const { situation } = options;
+  const { state } = options;
   const withAllOthers =
     steps.length > 1 &&
-    situation.actual.every(
-      ({ name, isRunning }) => !isRunning || steps.some(({ member }) => member === name),
-    );
+    state.actual.every(({ name, isRunning }) => !isRunning || steps.some(({ member }) => member === name));
   const context = { ...options, withAllOthers };
   for (const step of steps) await discardFirstAttempt(step, context);
   const results = await Promise.allSettled(steps.map((step) => carryOut(step, context)));
@@ -240,7 +241,7 @@ async function carryOutAll(steps: readonly Step[], options: StepContext): Promis
   if (others.length === 0 || !errors.every((error) => error instanceof ExternalError)) throw first as Error;
   const isLost =
     errors.filter((error) => error instanceof DamagedDataError).length >
-    failureTolerance(votersOf(situation.listed).length);
+    failureTolerance(votersOf(state.listed).length);
   const Combined = isLost ? LostDataError : ExternalError;
   throw new Combined(errors.map(({ message }) => message).join("\n"), {
     remedy: isLost ? undefined : [...new Set(errors.flatMap(({ remedy }) => remedy ?? []))].join("\n"),

@@ -43,7 +43,7 @@ export interface UnreachableMember {
   readonly check: string;
 }
 
-export interface Situation {
+export interface ClusterState {
   readonly wanted: readonly WantedMember[];
   readonly actual: readonly ActualMember[];
   /**
@@ -89,7 +89,7 @@ export function membershipOf(
   actual: readonly ActualMember[],
   answer: MembersAnswer | undefined,
   recorded: readonly ListedMember[],
-): Pick<Situation, "listed" | "hasQuorum" | "leaderId" | "statuses"> {
+): Pick<ClusterState, "listed" | "hasQuorum" | "leaderId" | "statuses"> {
   if (answer === undefined)
     return { listed: recorded.length > 0 ? recorded : initialMembers(actual), hasQuorum: false };
   const { leaderId, listed, statuses } = answer;
@@ -129,16 +129,16 @@ export const unaskedMember = (name: string, peerUrl: string): ListedMember => ({
   isLearner: false,
 });
 
-export const isRunning = (name: string, { actual }: Situation): boolean =>
+export const isRunning = (name: string, { actual }: ClusterState): boolean =>
   actual.some((one) => one.name === name && one.isRunning);
 
-export const isUnreachable = (name: string, { unreachable = [] }: Situation): boolean =>
+export const isUnreachable = (name: string, { unreachable = [] }: ClusterState): boolean =>
   unreachable.some((one) => one.name === name);
 
 /** Whether the quorum does not depend on this member, because it is stopped, frozen or cut off. */
-export function isAway(name: string, situation: Situation): boolean {
-  const { listed, statuses, leaderId } = situation;
-  if (!isRunning(name, situation)) return true;
+export function isUnavailable(name: string, state: ClusterState): boolean {
+  const { listed, statuses, leaderId } = state;
+  if (!isRunning(name, state)) return true;
   const own = votersOf(listed).find((one) => one.name === name);
   if (own === undefined || statuses === undefined || leaderId === undefined) return false;
   return !statuses.some((status) => status.memberId === own.id && status.leaderId === leaderId);

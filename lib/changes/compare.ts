@@ -1,7 +1,13 @@
 import { failureTolerance, initialCluster } from "../cluster/cluster";
 import type { ListedMember } from "../client/member-status";
 import { USER_DATA } from "../cluster/settings/named";
-import { isAway, isUnreachable, votersOf, type Situation, type WantedMember } from "./cluster-state";
+import {
+  isUnavailable,
+  isUnreachable,
+  votersOf,
+  type ClusterState,
+  type WantedMember,
+} from "./cluster-state";
 
 /**
  * - `create`: starts for the first time, as part of a new cluster
@@ -23,18 +29,18 @@ export interface Step {
   readonly reason: string;
 }
 
-export const describe = ({ member, kind, reason }: Step): string => `${member}: ${kind}, ${reason}`;
+export const describeStep = ({ member, kind, reason }: Step): string => `${member}: ${kind}, ${reason}`;
 
 /**
  * Repairs come first, because every other step needs healthy members. Members are added before a running one is taken
- * away, so that the quorum does not get smaller with each step. etcd allows one learner at a time, so the one in the
+ * unavailable, so that the quorum does not get smaller with each step. etcd allows one learner at a time, so the one in the
  * member list is first. Corrupt members leave before any is added, because a corrupt leader would pass on its data.
  */
 const ORDER = [
   "create",
   "start",
-  "replace away",
-  "remove away",
+  "replace unavailable",
+  "remove unavailable",
   "learner",
   "corrupt",
   "disarm",
@@ -47,11 +53,11 @@ const ORDER = [
 ] as const;
 
 /** The steps that lead from the actual members to the wanted ones, in order. Without I/O, and without side effects. */
-export function compare(situation: Situation): Step[] {
-  const { wanted, actual, listed, hasQuorum, leaderId, learners, mustRestartTogether = false } = situation;
-  const pairs = wanted.map((member) => ({ member, own: ownEntry(member, situation) }));
+export function planSteps(state: ClusterState): Step[] {
+  const { wanted, actual, listed, hasQuorum, leaderId, learners, mustRestartTogether = false } = state;
+  const pairs = wanted.map((member) => ({ member, own: ownEntry(member, state) }));
   const steps = pairs.flatMap(({ member, own }) => {
-    const step = isUnreachable(member.name, situation) ? undefined : stepFor(member, own, situation);
+    const step = isUnreachable(member.name, state) ? undefined : stepFor(member, own, state);
     if (step === undefined) return [];
     const isLeader = own !== undefined && own.id === leaderId;
     return [{ step, isLeader }];
@@ -79,21 +85,20 @@ export function compare(situation: Situation): Step[] {
         : removalOf(name);
       return [{ step, isLeader: one.id === leaderId }];
     });
-  if ((situation.corruption?.alarms.length ?? 0) > 0) steps.push({ step: DISARM, isLeader: false });
+  if ((state.corruption?.alarms.length ?? 0) > 0) steps.push({ step: DISARM, isLeader: false });
   const rank = ({ kind, member }: Step): number => {
     // A learner has no vote, and keeps others from joining. While it runs, it only leaves if they are healthy.
     const isLearner = listed.some((one) => one.name === member && one.isLearner);
-    if ((isLearner || isAway(member, situation)) && (kind === "replace" || kind === "remove"))
-      return ORDER.indexOf(isAway(member, situation) ? `${kind} away` : "learner");
-    if (listed.some((one) => one.name === member && isCorrupt(one, situation)))
-      return ORDER.indexOf("corrupt");
+    if ((isLearner || isUnavailable(member, state)) && (kind === "replace" || kind === "remove"))
+      return ORDER.indexOf(isUnavailable(member, state) ? `${kind} unavailable` : "learner");
+    if (listed.some((one) => one.name === member && isCorrupt(one, state))) return ORDER.indexOf("corrupt");
     // A member that runs with deleted files cannot start again, so the quorum must not come to depend on it.
     if (kind === "remove" && actual.some(({ name, data }) => name === member && data === "lost"))
       return ORDER.indexOf("remove lost");
     const isListed = pairs.some((pair) => pair.member.name === member && pair.own !== undefined);
     return ORDER.indexOf(kind === "add" && isListed ? "add listed" : kind);
   };
-  const isOutage = mustRestartTogether || restartCostsQuorum(situation);
+  const isOutage = mustRestartTogether || restartCostsQuorum(state);
   return [...steps, ...leaving]
     .sort((a, b) => rank(a.step) - rank(b.step) || Number(a.isLeader) - Number(b.isLeader))
     .map(({ step, isLeader }, index, sorted) => {
@@ -104,29 +109,30 @@ export function compare(situation: Situation): Step[] {
     });
 }
 
-/** Members are added before others restart, and removed after that, unless they are away or lack sound data. */
-export function restartCostsQuorum(situation: Situation): boolean {
-  const { wanted, actual, listed, hasQuorum } = situation;
+/** Members are added before others restart, and removed after that, unless they are unavailable or lack sound data. */
+export function restartCostsQuorum(state: ClusterState): boolean {
+  const { wanted, actual, listed, hasQuorum } = state;
   const others = votersOf(listed).filter((one) => {
     const machine = actual.find(({ name }) => name === one.name);
-    if (wanted.some((member) => ownEntry(member, situation) === one) || isCorrupt(one, situation))
-      return false;
-    return machine === undefined || (machine.data === "kept" && !(hasQuorum && isAway(one.name, situation)));
+    if (wanted.some((member) => ownEntry(member, state) === one) || isCorrupt(one, state)) return false;
+    return (
+      machine === undefined || (machine.data === "kept" && !(hasQuorum && isUnavailable(one.name, state)))
+    );
   });
-  const { unreachable = [] } = situation;
+  const { unreachable = [] } = state;
   // While a machine is not reachable, new members wait.
   const staying = wanted.filter(
-    (one) => unreachable.length === 0 || ownEntry(one, situation)?.isLearner === false,
+    (one) => unreachable.length === 0 || ownEntry(one, state)?.isLearner === false,
   );
   return failureTolerance(staying.length + others.length) <= unreachable.length;
 }
 
 const DISARM: Step = { kind: "disarm", member: "alarm CORRUPT", reason: "a majority has the same data" };
 
-export const isCorrupt = ({ id }: ListedMember, { corruption }: Pick<Situation, "corruption">): boolean =>
+export const isCorrupt = ({ id }: ListedMember, { corruption }: Pick<ClusterState, "corruption">): boolean =>
   corruption?.memberIds.includes(id) === true;
 
-export const isWanted = (name: string, { wanted }: Situation): boolean =>
+export const isWanted = (name: string, { wanted }: ClusterState): boolean =>
   wanted.some((one) => one.name === name);
 
 const removalOf = (member: string): Step => ({ kind: "remove", member, reason: "not in the definition" });
@@ -135,14 +141,14 @@ const isSameHost = (peerUrl: string, { peerUrls }: ListedMember): boolean =>
   peerUrls.some((url) => new URL(url).hostname === new URL(peerUrl).hostname);
 
 /** A member has no name in the list until it has started. */
-const ownEntry = ({ name, peerUrl }: WantedMember, { listed }: Situation): ListedMember | undefined =>
+const ownEntry = ({ name, peerUrl }: WantedMember, { listed }: ClusterState): ListedMember | undefined =>
   listed.find((one) => one.name === name) ??
   listed.find((one) => one.name === "" && one.peerUrls.includes(peerUrl));
 
 function stepFor(
   { name: member, settings }: WantedMember,
   own: ListedMember | undefined,
-  { wanted, actual, listed, learners, restart, corruption }: Situation,
+  { wanted, actual, listed, learners, restart, corruption }: ClusterState,
 ): Step | undefined {
   const machine = actual.find(({ name }) => name === member);
   if (listed.length === 0) {

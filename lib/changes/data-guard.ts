@@ -6,19 +6,19 @@ import { printNotice } from "../common/print";
 import { noMajorityRemedy } from "../verification/checks/same-data";
 import { isCostlyToHash } from "../verification/probes/hashes";
 import type { ListedMember } from "../client/member-status";
-import { compare, isCorrupt, type Step } from "./compare";
+import { planSteps, isCorrupt, type Step } from "./compare";
 import { isUndecided, repairOf, type DataComparison } from "./corruption";
 import type { EtcdApi } from "./etcd-api";
-import { isAway, votersOf, type Situation } from "./cluster-state";
+import { isUnavailable, votersOf, type ClusterState } from "./cluster-state";
 
-export type DataFindings = Pick<Situation, "corruption" | "compared">;
+export type DataFindings = Pick<ClusterState, "corruption" | "compared">;
 
 /** Whether the step copies data, discards it, or declares it sound. */
 const choosesData = ({ kind }: Step): boolean => !["create", "start", "restart"].includes(kind);
 
-export const presentVoters = (situation: Situation): ListedMember[] =>
-  votersOf(situation.listed).filter(
-    ({ name, clientUrls }) => clientUrls.length > 0 && !isAway(name, situation),
+export const presentVoters = (state: ClusterState): ListedMember[] =>
+  votersOf(state.listed).filter(
+    ({ name, clientUrls }) => clientUrls.length > 0 && !isUnavailable(name, state),
   );
 
 /**
@@ -28,22 +28,21 @@ export const presentVoters = (situation: Situation): ListedMember[] =>
  * @throws {ExternalError} if a step depends on which data is correct, and the comparison does not show it
  */
 export async function inspectData(
-  situation: Situation,
+  state: ClusterState,
   etcd: EtcdApi,
   { evenIfLarge = false } = {},
 ): Promise<DataFindings> {
-  const present = situation.listed.filter(
+  const present = state.listed.filter(
     ({ name, clientUrls }) =>
-      clientUrls.length > 0 &&
-      !(situation.actual.some((one) => one.name === name) && isAway(name, situation)),
+      clientUrls.length > 0 && !(state.actual.some((one) => one.name === name) && isUnavailable(name, state)),
   );
-  if (!situation.hasQuorum || present.length === 0) return {};
+  if (!state.hasQuorum || present.length === 0) return {};
 
   const comparison = await etcd.compareData(present, { evenIfLarge });
   if (!evenIfLarge && isCostlyToHash(comparison.members)) return {};
 
   const corruption = repairOf(comparison);
-  const steps = compare({ ...situation, corruption });
+  const steps = planSteps({ ...state, corruption });
   if (steps[0] !== undefined && isUndecided(comparison)) throw undecidedError(steps[0], comparison);
 
   const isCompared = ({ id }: ListedMember): boolean =>
@@ -53,7 +52,7 @@ export async function inspectData(
   const canLeave = ({ name }: ListedMember): boolean =>
     comparison.majority.length > 0 &&
     steps.some(({ kind, member }) => member === name && (kind === "remove" || kind === "replace"));
-  const unknown = presentVoters(situation).filter((voter) => !isCompared(voter) && !canLeave(voter));
+  const unknown = presentVoters(state).filter((voter) => !isCompared(voter) && !canLeave(voter));
   if (unknown.length > 0) {
     const names = joinAnd(unknown.map(({ name }) => name));
     if (steps.some(choosesData)) throw notComparedError(names);

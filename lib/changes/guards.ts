@@ -5,15 +5,15 @@ import { formatSize } from "../cluster/units";
 import { changeByRestore, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
-import { describe, isWanted, restartCostsQuorum, type Step } from "./compare";
+import { describeStep, isWanted, restartCostsQuorum, type Step } from "./compare";
 import { LostDataError } from "./machines";
 import { dataReleasesIn, releaseRefusal, wantedReleaseIn } from "./releases";
-import { isRunning, isUnreachable, votersOf, type ActualMember, type Situation } from "./cluster-state";
+import { isRunning, isUnreachable, votersOf, type ActualMember, type ClusterState } from "./cluster-state";
 import { QUOTA, quotaIn } from "./time-limit";
 import { otherMinorRelease, unreachableMajorityError } from "./unreachable";
 
 export interface GuardContext {
-  readonly situation: Situation;
+  readonly state: ClusterState;
   readonly steps: readonly Step[];
   readonly allowDowntime: boolean;
 }
@@ -44,7 +44,7 @@ export function checkGuards(context: GuardContext): void {
 }
 
 /** The members could not connect to each other during the change. */
-function otherScheme({ situation: { wanted, listed } }: GuardContext): UsageError | undefined {
+function otherScheme({ state: { wanted, listed } }: GuardContext): UsageError | undefined {
   const schemes = (urls: readonly string[]): Set<string> => new Set(urls.map((url) => new URL(url).protocol));
   const old = schemes(listed.flatMap(({ peerUrls }) => peerUrls));
   const isSame = [...schemes(wanted.map(({ peerUrl }) => peerUrl))].every((scheme) => old.has(scheme));
@@ -62,29 +62,29 @@ const needsRestore = (message: string, firstStep = ""): UsageError =>
     remedy: `undo the edit\nif you still need the change: ${firstStep}${changeByRestore("repeat the edit")}`,
   });
 
-function unsupportedRelease({ situation }: GuardContext): UsageError | undefined {
-  const [releases, to] = [dataReleasesIn(situation), wantedReleaseIn(situation)];
+function unsupportedRelease({ state }: GuardContext): UsageError | undefined {
+  const [releases, to] = [dataReleasesIn(state), wantedReleaseIn(state)];
   const [oldest, latest] = [releases[0], releases.at(-1)];
   if (oldest === undefined || latest === undefined || to === undefined) return undefined;
   // An unfinished upgrade can be undone, but not together with a downgrade.
-  return releaseRefusal(canDowngrade(oldest, to) ? latest : oldest, to, situation.hasQuorum);
+  return releaseRefusal(canDowngrade(oldest, to) ? latest : oldest, to, state.hasQuorum);
 }
 
-function startWithOtherRelease({ situation, steps }: GuardContext): UsageError | undefined {
-  const [away] = situation.unreachable ?? [];
-  const from = away && otherMinorRelease(situation);
+function startWithOtherRelease({ state, steps }: GuardContext): UsageError | undefined {
+  const [unavailable] = state.unreachable ?? [];
+  const from = unavailable && otherMinorRelease(state);
   const started = steps.find(({ kind }) => kind === "start");
   if (from === undefined || started === undefined) return undefined;
   return new UsageError(
-    `${started.member} cannot start with etcd ${wantedReleaseIn(situation)} while ${away?.name} is not reachable`,
+    `${started.member} cannot start with etcd ${wantedReleaseIn(state)} while ${unavailable?.name} is not reachable`,
     { remedy: `set etcd.release to ${from}, and run the same command again` },
   );
 }
 
 /** No member could start: `allowedVersionRange` in etcd's server/etcdserver/cluster_util.go. */
-function joinDuringDowngrade({ situation, steps }: GuardContext): UsageError | undefined {
-  const [releases, to] = [dataReleasesIn(situation), wantedReleaseIn(situation)];
-  const isEnabled = situation.statuses?.some(({ downgradeTarget }) => downgradeTarget) === true;
+function joinDuringDowngrade({ state, steps }: GuardContext): UsageError | undefined {
+  const [releases, to] = [dataReleasesIn(state), wantedReleaseIn(state)];
+  const isEnabled = state.statuses?.some(({ downgradeTarget }) => downgradeTarget) === true;
   const from = releases.at(isEnabled ? -1 : 0);
   const joining = steps.find(({ kind }) => kind === "add" || kind === "replace");
   if (joining === undefined || from === undefined || to === undefined || !canDowngrade(from, to))
@@ -95,13 +95,13 @@ function joinDuringDowngrade({ situation, steps }: GuardContext): UsageError | u
 }
 
 /** When the last member with the old release leaves, etcd completes the upgrade, and rejects that release. */
-function removalOfOldRelease({ situation, steps }: GuardContext): UsageError | undefined {
-  const to = wantedReleaseIn(situation);
-  const staying = situation.actual.filter(
+function removalOfOldRelease({ state, steps }: GuardContext): UsageError | undefined {
+  const to = wantedReleaseIn(state);
+  const staying = state.actual.filter(
     ({ name }) =>
-      isWanted(name, situation) && !steps.some((one) => one.member === name && one.kind === "replace"),
+      isWanted(name, state) && !steps.some((one) => one.member === name && one.kind === "replace"),
   );
-  const [releases, kept] = [dataReleasesIn(situation), dataReleasesIn({ ...situation, actual: staying })];
+  const [releases, kept] = [dataReleasesIn(state), dataReleasesIn({ ...state, actual: staying })];
   const isNewer = (release: string): boolean =>
     compareReleases(minorVersion(release), minorVersion(to ?? release)) > 0;
   const from = releases.findLast(isNewer);
@@ -115,7 +115,7 @@ function removalOfOldRelease({ situation, steps }: GuardContext): UsageError | u
 }
 
 /** The others would look for the member at its old peer URL. */
-function movedPeers({ situation: { wanted, actual, listed } }: GuardContext): UsageError | undefined {
+function movedPeers({ state: { wanted, actual, listed } }: GuardContext): UsageError | undefined {
   for (const { name, peerUrl } of wanted) {
     const known = listed.find((one) => one.name === name)?.peerUrls;
     const isMoved = actual.some((one) => one.name === name && one.data !== "none" && one.peerUrl !== peerUrl);
@@ -128,9 +128,9 @@ export const movedPeerError = (oldUrl: string): UsageError =>
   needsRestore(`the address and peer port of the member at ${oldUrl} cannot be changed`);
 
 /** A member that leaves would keep the old CAs, so the others could not count on its vote. */
-function removalWithNewCas({ situation, steps }: GuardContext): UsageError | undefined {
-  const leaving = steps.find(({ kind, member }) => kind === "remove" && isRunning(member, situation));
-  if (leaving === undefined || situation.mustRestartTogether !== true) return undefined;
+function removalWithNewCas({ state, steps }: GuardContext): UsageError | undefined {
+  const leaving = steps.find(({ kind, member }) => kind === "remove" && isRunning(member, state));
+  if (leaving === undefined || state.mustRestartTogether !== true) return undefined;
   return new UsageError(`${leaving.member} cannot be removed while the members get new CAs`, {
     remedy: `put ${leaving.member} back in the definition, run the same command again, and then remove it`,
   });
@@ -143,10 +143,10 @@ const PREALLOCATED_BYTES = 16 * 2 ** 20;
  * etcd would reject all writes. It compares the size of all pages, including free ones. A database that has filled its
  * present quota is not a reason to refuse other changes.
  */
-function smallQuota({ situation }: GuardContext): UsageError | undefined {
-  const { wanted, actual, listed, statuses } = situation;
+function smallQuota({ state }: GuardContext): UsageError | undefined {
+  const { wanted, actual, listed, statuses } = state;
   const text = wanted[0]?.settings[QUOTA];
-  const quotaBytes = quotaIn(situation);
+  const quotaBytes = quotaIn(state);
   const tooLarge = actual.find(({ name, settings, databaseBytes = 0 }) => {
     const id = listed.find((one) => one.name === name)?.id;
     const status = statuses?.find(({ memberId }) => memberId === id);
@@ -161,9 +161,9 @@ function smallQuota({ situation }: GuardContext): UsageError | undefined {
 }
 
 /** Two members with the same ID would damage each other's data. */
-function copiedData({ situation }: GuardContext): ExternalError | undefined {
-  const members = situation.actual
-    .filter(({ name, dataId }) => dataId !== undefined && isWanted(name, situation))
+function copiedData({ state }: GuardContext): ExternalError | undefined {
+  const members = state.actual
+    .filter(({ name, dataId }) => dataId !== undefined && isWanted(name, state))
     .sort((one, other) => Number(other.isRunning) - Number(one.isRunning));
   for (const { name, dataId, dataDir } of members) {
     const owner = members.find((one) => one.dataId === dataId)?.name;
@@ -176,18 +176,18 @@ function copiedData({ situation }: GuardContext): ExternalError | undefined {
 }
 
 /** Without this check, the members would start again as a new, empty cluster. */
-function lostData({ situation }: GuardContext): ExternalError | undefined {
-  const { listed, actual, hasQuorum } = situation;
+function lostData({ state }: GuardContext): ExternalError | undefined {
+  const { listed, actual, hasQuorum } = state;
   const voters = votersOf(listed);
   // Members that run with deleted files can be replaced one after another.
   if (hasQuorum && voters.length > 1) return undefined;
-  const lostOf = (members: Situation["listed"]): ActualMember[] =>
+  const lostOf = (members: ClusterState["listed"]): ActualMember[] =>
     actual.filter(({ name, data }) => data !== "kept" && members.some((one) => one.name === name));
   const lost = lostOf(voters);
   // A member that is saved as a learner may have a vote, if its promotion or its removal was interrupted.
   const canElect = [voters, listed].some((all) => all.length - lostOf(all).length >= quorum(all.length));
   if (lost.length === 0 || canElect) return undefined;
-  if (lost.every(({ name }) => isUnreachable(name, situation))) return unreachableMajorityError(situation);
+  if (lost.every(({ name }) => isUnreachable(name, state))) return unreachableMajorityError(state);
   const names = (members: readonly ActualMember[]): string =>
     joinAnd(members.map(({ name }) => name).toSorted());
   const running = lost.filter((one) => one.isRunning);
@@ -202,10 +202,10 @@ function lostData({ situation }: GuardContext): ExternalError | undefined {
   );
 }
 
-function downtime({ situation, steps, allowDowntime }: GuardContext): UsageError | undefined {
+function downtime({ state, steps, allowDowntime }: GuardContext): UsageError | undefined {
   const restarted = steps.find(({ kind }) => kind === "restart");
-  if (allowDowntime || restarted === undefined || !restartCostsQuorum(situation)) return undefined;
-  return downtimeError(describe(restarted));
+  if (allowDowntime || restarted === undefined || !restartCostsQuorum(state)) return undefined;
+  return downtimeError(describeStep(restarted));
 }
 
 export const downtimeError = (message: string): UsageError =>

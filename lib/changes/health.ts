@@ -59,10 +59,10 @@ export async function untilHealthy(
     const reasons = joinAnd(failures.map(({ endpoint = "", reason }) => `${endpoint} ${reason}`.trim()));
     const waitedMs = performance.now() - began;
     // Waiting does not help, for example, if the user has no access.
-    if (waitedMs > timeoutMs || failures.some(({ lasting }) => lasting)) {
-      const remedies = failures.flatMap(({ id, kind, lasting, remedy }) => {
+    if (waitedMs > timeoutMs || failures.some(({ permanent }) => permanent)) {
+      const remedies = failures.flatMap(({ id, kind, permanent, remedy }) => {
         if (kind === "different-data" || kind === "corrupt") return seeVerify();
-        return id === "authentication" && lasting ? needsRoot() : (remedy ?? []);
+        return id === "authentication" && permanent ? needsRoot() : (remedy ?? []);
       });
       throw new ExternalError(`${problem}: ${reasons}`, {
         remedy: [...new Set(remedies)].join("\n") || "run the same command again when the cause is fixed",

@@ -1,7 +1,7 @@
 import { ExternalError } from "../common/errors";
 import type { Step } from "./compare";
 import type { EtcdApi } from "./etcd-api";
-import type { Situation } from "./cluster-state";
+import type { ClusterState } from "./cluster-state";
 
 export interface StartOptions {
   /** How long the start may take; see `timeLimitMs`. */
@@ -20,9 +20,9 @@ export interface StartOptions {
 export interface Machines {
   readonly etcd: EtcdApi;
   /** Looks at the machines and asks the members. With a quorum, it saves their list for times without one. */
-  observe(): Promise<Situation>;
+  observe(): Promise<ClusterState>;
   /** Saves the member list for times without a quorum. */
-  save(listed: Situation["listed"]): Promise<void> | void;
+  save(listed: ClusterState["listed"]): Promise<void> | void;
   /** Starts a member, with its data if it has any. Resolves when etcd responds to the other members. */
   start(step: Step, options: StartOptions): Promise<void>;
   /** Stops a member if it runs. A target can leave this to {@link start} and {@link setDataAside}. */
@@ -45,4 +45,4 @@ export class DamagedDataError extends ExternalError {}
 export class RemovedMemberError extends ExternalError {}
 
 /** A step has not been carried out, because another one has to come first: e.g. a member has stopped meanwhile. */
-export class SituationChangedError extends Error {}
+export class StateChangedError extends Error {}

@@ -10,13 +10,13 @@ import { quotedCommand } from "../common/advice";
 import { UsageError } from "../common/errors";
 import type { EtcdApi } from "./etcd-api";
 import type { WaitOptions } from "./health";
-import { isAway, type Situation } from "./cluster-state";
+import { isUnavailable, type ClusterState } from "./cluster-state";
 
 /** The oldest release among the members determines the format of the data. Undefined for a new cluster. */
-export const dataReleaseIn = (situation: Situation): string | undefined => dataReleasesIn(situation)[0];
+export const dataReleaseIn = (state: ClusterState): string | undefined => dataReleasesIn(state)[0];
 
 /** The oldest first. */
-export function dataReleasesIn({ actual, listed }: Situation): string[] {
+export function dataReleasesIn({ actual, listed }: ClusterState): string[] {
   return actual
     .filter(({ name }) => listed.some((one) => one.name === name))
     .filter(({ data, isRunning }) => data === "kept" || isRunning)
@@ -24,7 +24,7 @@ export function dataReleasesIn({ actual, listed }: Situation): string[] {
     .sort(compareReleases);
 }
 
-export const wantedReleaseIn = ({ wanted }: Situation): string | undefined =>
+export const wantedReleaseIn = ({ wanted }: ClusterState): string | undefined =>
   wanted[0]?.settings["etcd.release"];
 
 /** @returns why members with data of `dataRelease` cannot change to `release` next */
@@ -58,27 +58,27 @@ export interface ReleaseChange {
 }
 
 /** The minor version of a downgrade that is enabled, although the definition no longer asks for it. */
-export function abandonedDowngradeIn(situation: Situation): string | undefined {
-  const target = situation.statuses?.find(({ downgradeTarget }) => downgradeTarget)?.downgradeTarget;
-  const wanted = wantedReleaseIn(situation);
-  if (target === undefined || wanted === undefined || !situation.hasQuorum) return undefined;
+export function abandonedDowngradeIn(state: ClusterState): string | undefined {
+  const target = state.statuses?.find(({ downgradeTarget }) => downgradeTarget)?.downgradeTarget;
+  const wanted = wantedReleaseIn(state);
+  if (target === undefined || wanted === undefined || !state.hasQuorum) return undefined;
   return minorVersion(target) === minorVersion(wanted) ? undefined : minorVersion(target);
 }
 
 /** Whether the members change to a later minor version, or have yet to finish that. */
-export function isUpgrade(situation: Situation): boolean {
-  const [from, to] = [dataReleaseIn(situation), wantedReleaseIn(situation)];
+export function isUpgrade(state: ClusterState): boolean {
+  const [from, to] = [dataReleaseIn(state), wantedReleaseIn(state)];
   return from !== undefined && to !== undefined && compareReleases(minorVersion(to), minorVersion(from)) > 0;
 }
 
 /** @returns undefined if there is nothing to do, or the members have no quorum */
-export function planReleaseChange(situation: Situation): ReleaseChange | undefined {
-  const [from, to] = [dataReleaseIn(situation), wantedReleaseIn(situation)];
-  if (from === undefined || to === undefined || !situation.hasQuorum) return undefined;
+export function planReleaseChange(state: ClusterState): ReleaseChange | undefined {
+  const [from, to] = [dataReleaseIn(state), wantedReleaseIn(state)];
+  if (from === undefined || to === undefined || !state.hasQuorum) return undefined;
   const version = minorVersion(to);
   const direction = compareReleases(version, minorVersion(from));
   // An interrupted downgrade may have stopped a member. etcd itself changes the format only while all members respond.
-  const members = situation.listed.filter(({ name }) => !isAway(name, situation));
+  const members = state.listed.filter(({ name }) => !isUnavailable(name, state));
   if (direction < 0)
     return {
       summary: [`prepare the data for etcd ${version}`],
@@ -88,7 +88,7 @@ export function planReleaseChange(situation: Situation): ReleaseChange | undefin
         return etcd.prepareDowngrade(members, version, timeoutMs);
       },
     };
-  const abandoned = abandonedDowngradeIn(situation);
+  const abandoned = abandonedDowngradeIn(state);
   if (direction === 0 && abandoned === undefined) return undefined;
   return {
     summary: abandoned === undefined ? [] : [`cancel the unfinished downgrade to etcd ${abandoned}`],

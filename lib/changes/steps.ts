@@ -12,16 +12,16 @@ import type { WaitOptions } from "./health";
 import {
   LostDataError,
   RemovedMemberError,
-  SituationChangedError,
+  StateChangedError,
   type DamagedDataError,
   type Machines,
   type StartOptions,
 } from "./machines";
-import { isAway, isUnreachable, votersOf, type Situation } from "./cluster-state";
+import { isUnavailable, isUnreachable, votersOf, type ClusterState } from "./cluster-state";
 import { WAIT_LONGER } from "./time-limit";
 
 export interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOthers"> {
-  readonly situation: Situation;
+  readonly state: ClusterState;
   readonly machines: Machines;
   /** The health check does not compare large databases. */
   readonly requireCompared: () => Promise<void>;
@@ -38,7 +38,7 @@ export const noQuorum = (): ExternalError =>
 export function untilObserved(
   machines: Machines,
   { signal, timeoutMs }: WaitOptions,
-  isReached: (situation: Situation) => boolean,
+  isReached: (state: ClusterState) => boolean,
 ): Promise<boolean> {
   return pollUntil(async () => isReached(await machines.observe()), {
     signal,
@@ -57,24 +57,24 @@ export function carryOut(step: Step, context: StepContext): Promise<void> {
  */
 export async function discardFirstAttempt(
   { kind, member }: Step,
-  { situation, machines }: StepContext,
+  { state, machines }: StepContext,
 ): Promise<void> {
-  const machine = situation.actual.find(({ name }) => name === member);
+  const machine = state.actual.find(({ name }) => name === member);
   if (kind !== "create" || machine?.data !== "kept") return;
-  if (machine.initialCluster !== initialCluster(situation.wanted)) await stopAndSetAside(member, machines);
+  if (machine.initialCluster !== initialCluster(state.wanted)) await stopAndSetAside(member, machines);
 }
 
 const create = (step: Step, { machines, timeoutMs }: StepContext): Promise<void> =>
   machines.start(step, { timeoutMs });
 
 async function start(step: Step, context: StepContext): Promise<void> {
-  const { situation, machines, withAllOthers = false, timeoutMs, signal, onLine } = context;
+  const { state, machines, withAllOthers = false, timeoutMs, signal, onLine } = context;
   try {
     await machines.start(step, { withAllOthers, timeoutMs });
   } catch (error) {
     if (!(error instanceof ExternalError) || signal.aborted) throw error;
     // A member that leaves is only started in case the others need it. A removed one joins again if they do not.
-    const isNeeded = isWanted(step.member, situation);
+    const isNeeded = isWanted(step.member, state);
     if (isNeeded && !(error instanceof RemovedMemberError)) throw error;
     onLine(error.message);
     if (isNeeded && !(await untilObserved(machines, context, (now) => now.hasQuorum))) throw noQuorum();
@@ -100,7 +100,7 @@ export async function setDamagedDataAside(
   const canElect = actual.filter(({ isRunning }) => isRunning).length >= needed;
   if (!canElect || !(await untilObserved(machines, context, ({ hasQuorum }) => hasQuorum))) throw error;
 
-  if (!areKnownToAgree(others, context.situation)) await requireSameData(name, machines);
+  if (!areKnownToAgree(others, context.state)) await requireSameData(name, machines);
   onLine(error.message);
   await machines.setDataAside(name);
 }
@@ -108,7 +108,7 @@ export async function setDamagedDataAside(
 /** Whether this run has compared these members. Different releases may have differed without a verdict. */
 const areKnownToAgree = (
   members: readonly ListedMember[],
-  { compared = [], statuses = [] }: Situation,
+  { compared = [], statuses = [] }: ClusterState,
 ): boolean =>
   members.every(({ name }) => compared.includes(name)) &&
   statuses.every(({ version }) => version === statuses[0]!.version);
@@ -125,9 +125,9 @@ async function requireSameData(name: string, machines: Machines): Promise<void> 
 }
 
 async function restart(step: Step, context: StepContext): Promise<void> {
-  const { situation, machines, withAllOthers = false, timeoutMs } = context;
+  const { state, machines, withAllOthers = false, timeoutMs } = context;
   const { member: name } = step;
-  if (situation.mustRestartTogether !== true) {
+  if (state.mustRestartTogether !== true) {
     await refuseUnstartedVoter(name, context);
     await untilOthersHealthy(name, context);
   }
@@ -136,14 +136,14 @@ async function restart(step: Step, context: StepContext): Promise<void> {
 }
 
 async function add(step: Step, context: StepContext): Promise<void> {
-  const { situation, machines, timeoutMs, onLine } = context;
+  const { state, machines, timeoutMs, onLine } = context;
   const { member: name } = step;
-  const [peerUrl, others] = [peerUrlOf(name, situation), othersThan(name, situation.listed)];
+  const [peerUrl, others] = [peerUrlOf(name, state), othersThan(name, state.listed)];
   if (machines.untilJoined !== undefined) await machines.untilJoined(step, timeoutMs);
-  else if (!situation.listed.some((one) => one.name === name)) {
+  else if (!state.listed.some((one) => one.name === name)) {
     await untilOthersHealthy(name, context);
     // A learner gets entries before it publishes its name. Without them, it would panic under the same ID.
-    const earlier = entryOf(peerUrl, situation);
+    const earlier = entryOf(peerUrl, state);
     if (earlier?.isLearner === true && earlier.name === "") await machines.etcd.remove(others, earlier);
     await stopAndSetAside(name, machines);
     await machines.start(step, {
@@ -154,33 +154,33 @@ async function add(step: Step, context: StepContext): Promise<void> {
   const own = (await machines.observe()).listed.find(({ peerUrls }) => peerUrls.includes(peerUrl));
   if (own?.isLearner !== true) return;
   await machines.etcd.promote(others, { ...own, name }, timeoutMs, async () => {
-    if (isAway(name, await machines.observe())) throw new SituationChangedError();
+    if (isUnavailable(name, await machines.observe())) throw new StateChangedError();
   });
   onLine(`${name}: promoted to a voting member`);
 }
 
 async function remove({ member: name }: Step, context: StepContext): Promise<void> {
-  const { situation, machines, onLine } = context;
-  const own = entryOf(name, situation);
+  const { state, machines, onLine } = context;
+  const own = entryOf(name, state);
   if (own !== undefined) {
     // While it still runs, its vote counts for its own removal.
-    if (isAway(name, situation)) await context.requireCompared();
+    if (isUnavailable(name, state)) await context.requireCompared();
     else await untilOthersHealthy(name, context);
     // If the run is killed, the next one must not count on its vote.
-    await machines.save(situation.listed.map((one) => (one === own ? { ...own, isLearner: true } : one)));
-    await machines.etcd.remove(othersThan(name, situation.listed), own);
+    await machines.save(state.listed.map((one) => (one === own ? { ...own, isLearner: true } : one)));
+    await machines.etcd.remove(othersThan(name, state.listed), own);
     onLine(`${name}: removed from the member list`);
     await machines.stop(name);
     // While the saved member list has it, a start without a quorum may need its data.
-    const isSaved = ({ hasQuorum, listed }: Situation): boolean =>
+    const isSaved = ({ hasQuorum, listed }: ClusterState): boolean =>
       hasQuorum && !listed.some(({ id }) => id === own.id);
     if (!(await untilObserved(machines, context, isSaved))) throw noQuorum();
   }
   await stopAndSetAside(name, machines);
 }
 
-async function disarm(_: Step, { situation, machines, onLine }: StepContext): Promise<void> {
-  await machines.etcd.disarm(situation.listed, situation.corruption?.alarms ?? []);
+async function disarm(_: Step, { state, machines, onLine }: StepContext): Promise<void> {
+  await machines.etcd.disarm(state.listed, state.corruption?.alarms ?? []);
   onLine("disarmed the alarm CORRUPT");
 }
 
@@ -190,10 +190,10 @@ async function stopAndSetAside(name: string, machines: Machines): Promise<void> 
 }
 
 /** A member that has never started has no name, so its steps have its peer URL. */
-const entryOf = (name: string, { listed }: Situation): ListedMember | undefined =>
+const entryOf = (name: string, { listed }: ClusterState): ListedMember | undefined =>
   listed.find((one) => one.name === name || one.peerUrls.includes(name));
 
-const peerUrlOf = (name: string, { wanted }: Situation): string =>
+const peerUrlOf = (name: string, { wanted }: ClusterState): string =>
   wanted.find((one) => one.name === name)?.peerUrl ?? "";
 
 const othersThan = (name: string, listed: readonly ListedMember[]): ListedMember[] =>
@@ -201,14 +201,14 @@ const othersThan = (name: string, listed: readonly ListedMember[]): ListedMember
 
 /** A voter counts for the quorum at once, but has no client URL to check until it has joined the others. */
 async function refuseUnstartedVoter(memberName: string, context: StepContext): Promise<void> {
-  const voters = votersOf(context.situation.listed);
+  const voters = votersOf(context.state.listed);
   const unstarted = othersThan(memberName, voters).filter(({ clientUrls }) => clientUrls.length === 0);
   const [first] = unstarted;
   if (first === undefined || unstarted.length < failureTolerance(voters.length)) return;
   // One that was added by hand has no name. This run may have just started any other.
-  const hasJoined = (now: Situation): boolean => entryOf(first.name, now)?.clientUrls[0] !== undefined;
+  const hasJoined = (now: ClusterState): boolean => entryOf(first.name, now)?.clientUrls[0] !== undefined;
   if (first.name !== "" && (await untilObserved(context.machines, context, hasJoined)))
-    throw new SituationChangedError();
+    throw new StateChangedError();
   throw new ExternalError(
     `${memberName} is not restarted, because the cluster would lose its quorum: the member at ${first.peerUrls.join()} has never joined`,
     {
@@ -217,23 +217,23 @@ async function refuseUnstartedVoter(memberName: string, context: StepContext): P
   );
 }
 
-/** So that two members are never away at once. */
+/** So that two members are never unavailable at once. */
 async function untilOthersHealthy(
   name: string,
-  { situation, machines, timeoutMs, requireCompared }: StepContext,
+  { state, machines, timeoutMs, requireCompared }: StepContext,
 ): Promise<void> {
-  const others = votersOf(othersThan(name, situation.listed)).filter(
-    (one) => one.clientUrls.length > 0 && !isCorrupt(one, situation) && !isUnreachable(one.name, situation),
+  const others = votersOf(othersThan(name, state.listed)).filter(
+    (one) => one.clientUrls.length > 0 && !isCorrupt(one, state) && !isUnreachable(one.name, state),
   );
   if (others.length === 0) return;
   await machines.etcd.untilHealthy(others, {
     timeoutMs,
     problem: `the other members are not healthy, so ${name} is not changed`,
-    isRepair: situation.corruption !== undefined,
+    isRepair: state.corruption !== undefined,
     onUnhealthy: async () => {
       const stopped = (await machines.observe()).actual.filter(({ isRunning }) => !isRunning);
-      if (situation.actual.some((one) => one.isRunning && stopped.some((now) => now.name === one.name)))
-        throw new SituationChangedError();
+      if (state.actual.some((one) => one.isRunning && stopped.some((now) => now.name === one.name)))
+        throw new StateChangedError();
     },
   });
   await requireCompared();

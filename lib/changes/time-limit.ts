@@ -1,6 +1,6 @@
 /** How long to wait for members, on every target. */
 import { parseSize } from "../cluster/units";
-import type { Situation } from "./cluster-state";
+import type { ClusterState } from "./cluster-state";
 
 export interface TimeLimit {
   /** How long to wait for a member: `--timeout`, or the default for an empty database. */
@@ -27,14 +27,14 @@ export function timeLimitMs({ timeoutMs, isTimeoutGiven = false }: TimeLimit, da
 }
 
 /** The largest database counts for every member, because one that is new or far behind receives a copy of it. */
-export function largestDatabaseBytes(situation: Situation): number {
-  const { actual, statuses = [] } = situation;
+export function largestDatabaseBytes(state: ClusterState): number {
+  const { actual, statuses = [] } = state;
   const files = actual.map(({ databaseBytes = 0 }) => databaseBytes);
   const sizes = [...files, ...statuses.map(({ dbSizeBytes }) => dbSizeBytes)].filter((bytes) => bytes > 0);
   if (sizes.length > 0) return Math.max(...sizes);
 
   // On AWS, the sizes are unknown while the members have no leader.
-  return actual.some(({ data }) => data === "kept") ? quotaIn(situation) : 0;
+  return actual.some(({ data }) => data === "kept") ? quotaIn(state) : 0;
 }
 
 export const QUOTA = "etcd.settings.quotaBackendBytes";
@@ -42,7 +42,7 @@ export const QUOTA = "etcd.settings.quotaBackendBytes";
 const DEFAULT_QUOTA_BYTES = 2 * 2 ** 30;
 
 /** The quota of the definition, in bytes. */
-export function quotaIn({ wanted }: Situation): number {
+export function quotaIn({ wanted }: ClusterState): number {
   const parsed = parseSize(wanted[0]?.settings[QUOTA] ?? "0");
   return (parsed.ok ? parsed.value : Infinity) || DEFAULT_QUOTA_BYTES;
 }

@@ -2,27 +2,27 @@
 import { minorVersion } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
 import { joinAnd } from "../common/messages";
-import { compare, describe, type Step } from "./compare";
+import { planSteps, describeStep, type Step } from "./compare";
 import { LostDataError } from "./machines";
 import { dataReleasesIn, wantedReleaseIn } from "./releases";
-import { isAway, type Situation, type UnreachableMember } from "./cluster-state";
+import { isUnavailable, type ClusterState, type UnreachableMember } from "./cluster-state";
 
-export const hasUnreachable = ({ unreachable = [] }: Situation): boolean => unreachable.length > 0;
+export const hasUnreachable = ({ unreachable = [] }: ClusterState): boolean => unreachable.length > 0;
 
 /** etcd refuses new members until it is connected to all others: `mayAddMember` in server/etcdserver/server.go. */
-export function mustWait({ kind, member }: Step, situation: Situation, allowDowntime: boolean): boolean {
-  if (!hasUnreachable(situation) || kind === "start") return false;
-  if (kind === "restart") return !allowDowntime || otherMinorRelease(situation) !== undefined;
-  return kind !== "remove" || !isAway(member, situation);
+export function mustWait({ kind, member }: Step, state: ClusterState, allowDowntime: boolean): boolean {
+  if (!hasUnreachable(state) || kind === "start") return false;
+  if (kind === "restart") return !allowDowntime || otherMinorRelease(state) !== undefined;
+  return kind !== "remove" || !isUnavailable(member, state);
 }
 
 /**
  * The release of the members' data, if the definition has a minor version that none of them has yet. The cluster keeps
- * its version while a member is away, so the next upgrade would skip one.
+ * its version while a member is unavailable, so the next upgrade would skip one.
  */
-export function otherMinorRelease(situation: Situation): string | undefined {
-  const wanted = minorVersion(wantedReleaseIn(situation) ?? "");
-  const releases = dataReleasesIn(situation);
+export function otherMinorRelease(state: ClusterState): string | undefined {
+  const wanted = minorVersion(wantedReleaseIn(state) ?? "");
+  const releases = dataReleasesIn(state);
   return releases.some((release) => minorVersion(release) === wanted) ? undefined : releases[0];
 }
 
@@ -39,7 +39,7 @@ const checksOf = (members: readonly UnreachableMember[]): string =>
  *
  * @returns a {@link LostDataError} only if none of them has a leader
  */
-export function unreachableMajorityError({ unreachable = [], statuses = [] }: Situation): ExternalError {
+export function unreachableMajorityError({ unreachable = [], statuses = [] }: ClusterState): ExternalError {
   const [causes, remedy] = [causesOf(unreachable), checksOf(unreachable)];
   return statuses.some(({ leaderId }) => leaderId !== undefined)
     ? new ExternalError(`${causes}\nthe cluster has a leader, but too few members can be reached`, { remedy })
@@ -47,12 +47,12 @@ export function unreachableMajorityError({ unreachable = [], statuses = [] }: Si
 }
 
 /** Fails a run that has done everything else, if a member's machine cannot be reached. */
-export function requireReachable(situation: Situation, allowDowntime: boolean): void {
-  const { unreachable = [] } = situation;
+export function requireReachable(state: ClusterState, allowDowntime: boolean): void {
+  const { unreachable = [] } = state;
   if (unreachable.length === 0) return;
-  const waiting = compare(situation).filter((step) => mustWait(step, situation, allowDowntime));
-  const canRestart = waiting.some((step) => !mustWait(step, situation, true));
-  const steps = waiting.map((step) => `\n    ${describe(step)}`).join("");
+  const waiting = planSteps(state).filter((step) => mustWait(step, state, allowDowntime));
+  const canRestart = waiting.some((step) => !mustWait(step, state, true));
+  const steps = waiting.map((step) => `\n    ${describeStep(step)}`).join("");
   throw new ExternalError(`${causesOf(unreachable)}${steps && `\nthese steps have to wait:${steps}`}`, {
     remedy: [
       checksOf(unreachable),

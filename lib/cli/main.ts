@@ -1,6 +1,6 @@
 import { CommanderError, type Command } from "commander";
 import { resolve } from "node:path";
-import { withSelection, type RunContext } from "../common/advice";
+import { withSelector, type RunContext } from "../common/advice";
 import { ExternalError, orUndefined } from "../common/errors";
 import { printNotice } from "../common/print";
 import { findOnPath } from "../common/run-program";
@@ -48,14 +48,11 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
     checkNode(process.versions.node);
     const { program } = await import("./program.js");
     const commands = await program(argv, async (body) => {
-      const code = await withSelection(
-        { ...command.optsWithGlobals(), program: programPath() },
-        (context) => {
-          running = context;
-          context.afterInterruption = howToContinue(command);
-          return body(signal);
-        },
-      );
+      const code = await withSelector({ ...command.optsWithGlobals(), program: programPath() }, (context) => {
+        running = context;
+        context.afterInterruption = howToContinue(command);
+        return body(signal);
+      });
       if (typeof code === "number") result = code;
     });
     commands.hook("preAction", (_, selected) => void (command = selected));

@@ -17,7 +17,7 @@ export function reportError(error: unknown): ExitCode {
     return EXIT.interrupted;
   }
   if (error instanceof DefinitionError) {
-    const count = `${counted(error.mistakes.length, "error")} in the definition`;
+    const count = `${counted(error.issues.length, "error")} in the definition`;
     printNotice(
       `${error.message}\n${[count, UNCHANGED[error.changed ?? "nothing"] ?? []].flat().join("; ")}`,
     );

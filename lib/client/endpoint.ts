@@ -43,15 +43,15 @@ export function parseEndpoints(cluster: {
     });
   }
 
-  const mistakes: string[] = [];
+  const issues: string[] = [];
   const endpoints: Endpoint[] = [];
   for (const { label, text } of asked) {
     const parsed = parseEndpoint(text);
-    if ("mistake" in parsed) {
-      mistakes.push(parsed.mistake);
+    if ("issue" in parsed) {
+      issues.push(parsed.issue);
     } else if (endpoints.some((endpoint) => endpoint.url === parsed.url)) {
       // Two members cannot share an endpoint, but lists that people put together may contain one twice.
-      if (label !== undefined) mistakes.push(`two members have the endpoint ${parsed.url}`);
+      if (label !== undefined) issues.push(`two members have the endpoint ${parsed.url}`);
     } else {
       const { url } = parsed;
       const own = addressOf(url);
@@ -65,8 +65,8 @@ export function parseEndpoints(cluster: {
       });
     }
   }
-  if (mistakes.length > 0) {
-    throw new UsageError(mistakes.join("; "), {
+  if (issues.length > 0) {
+    throw new UsageError(issues.join("; "), {
       remedy:
         "An endpoint is http://HOST:PORT or https://HOST:PORT, for example https://[::1]:2379. The default port is 2379.",
     });
@@ -75,26 +75,26 @@ export function parseEndpoints(cluster: {
 }
 
 /** @returns the endpoint with scheme, host and port, or what is wrong with it */
-function parseEndpoint(text: string): { readonly url: string } | { readonly mistake: string } {
+function parseEndpoint(text: string): { readonly url: string } | { readonly issue: string } {
   // Not shown, because it may contain a password.
-  if (text.includes("@")) return { mistake: "endpoints must not contain a user name or password" };
+  if (text.includes("@")) return { issue: "endpoints must not contain a user name or password" };
   const shown = JSON.stringify(text);
   const [, scheme = "http", authority = "", path = ""] =
     /^(?:([a-z][\w+.-]*):\/\/)?([^/?#]*)\/?(.*)$/is.exec(text.trim()) ?? [];
-  if (!/^https?$/i.test(scheme)) return { mistake: `${shown} does not start with http:// or https://` };
+  if (!/^https?$/i.test(scheme)) return { issue: `${shown} does not start with http:// or https://` };
   if (/^[\da-f]*:[\da-f]*:[\da-f:.]*(%|$)/i.test(authority))
-    return { mistake: `${shown} is an IPv6 address without brackets` };
+    return { issue: `${shown} is an IPv6 address without brackets` };
   const [, host = "", port = "2379"] = /^(\[[\da-f:.]+\]|[\w.-]+)(?::(.*))?$/i.exec(authority) ?? [];
   // A number is a port without a host, and `http` comes from a URL such as `http:/host`. The URL parser accepts both as
   // a host, but rejects invalid addresses, such as `256.1.1.1` and `[::::]`.
   if (/^(\d+|https?)$/i.test(host) || !URL.canParse(`http://${host}`))
-    return { mistake: `${shown} is not an endpoint` };
+    return { issue: `${shown} is not an endpoint` };
   if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > 65535)
-    return { mistake: `${shown} has an invalid port` };
+    return { issue: `${shown} has an invalid port` };
   // An IPv6 address has many spellings.
   const canonical = host.startsWith("[") ? new URL(`http://${host}`).hostname : host;
   const url = `${scheme}://${canonical}:${Number(port)}`.toLowerCase();
-  return path === "" ? { url } : { mistake: `${shown} has a path: use ${url}` };
+  return path === "" ? { url } : { issue: `${shown} has a path: use ${url}` };
 }
 
 /** Host and port of a client or peer URL. */

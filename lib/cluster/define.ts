@@ -1,11 +1,11 @@
-import { DefinitionError, type Mistake } from "../common/errors";
+import { DefinitionError, type ValidationIssue } from "../common/errors";
 import type { AwsCluster, Cluster } from "./cluster";
 import { definitionSchema, type ClusterDefinition } from "./definition";
 import { cloudInitKeys, type CloudInitDefinition } from "./definition-cloud-init";
 import { resolve, resolveCloudInit, type KnownMembers } from "./resolve";
 import { RULES } from "./rules";
-import { mistakeAt, type DefinedIn } from "./rules/rule";
-import { formatPath, schemaMistakes, valueAt, type PlacedMistake } from "./schema-issues";
+import { issueAt, type DefinedIn } from "./rules/rule";
+import { formatPath, schemaIssues, valueAt, type PlacedIssue } from "./schema-issues";
 import { readYaml } from "./yaml";
 
 /**
@@ -16,28 +16,27 @@ import { readYaml } from "./yaml";
 export function defineCluster(definition: ClusterDefinition & { readonly target: "aws" }): AwsCluster;
 export function defineCluster(definition: ClusterDefinition): Cluster;
 export function defineCluster(definition: ClusterDefinition): Cluster {
-  const { cluster, mistakes } = examine(definition, "typescript");
-  if (cluster === undefined) throw definitionError(mistakes);
+  const { cluster, issues } = examine(definition, "typescript");
+  if (cluster === undefined) throw definitionError(issues);
   return cluster;
 }
 
 /** The error for a definition that is not in a file. */
-export function definitionError(mistakes: readonly PlacedMistake[]): DefinitionError {
+export function definitionError(issues: readonly PlacedIssue[]): DefinitionError {
   return new DefinitionError(
-    mistakes.map(({ path, message, remedy }) => ({ path: formatPath(path), message, remedy })),
+    issues.map(({ path, message, remedy }) => ({ path: formatPath(path), message, remedy })),
   );
 }
 
 /**
  * A copy of the cluster with more additions to cloud-init.
  *
- * @throws {DefinitionError} with all mistakes in the additions
+ * @throws {DefinitionError} with all issues in the additions
  */
 export function withCloudInit(cluster: AwsCluster, cloudInit: CloudInitDefinition = {}): AwsCluster {
   const { name, target, aws } = cluster;
-  const mistakes = schemaMistakes(definitionSchema, { name, target, aws: { region: aws.region, cloudInit } });
-  if (mistakes.length > 0)
-    throw definitionError(mistakes.map((one) => ({ ...one, path: one.path.slice(2) })));
+  const issues = schemaIssues(definitionSchema, { name, target, aws: { region: aws.region, cloudInit } });
+  if (issues.length > 0) throw definitionError(issues.map((one) => ({ ...one, path: one.path.slice(2) })));
   return {
     ...cluster,
     aws: { ...aws, cloudInit: resolveCloudInit(aws.cloudInit, cloudInitKeys.parse(cloudInit)) },
@@ -47,7 +46,7 @@ export function withCloudInit(cluster: AwsCluster, cloudInit: CloudInitDefinitio
 /**
  * Validates the text of a `cluster.yaml`.
  *
- * @param file only named in the mistakes
+ * @param file only named in the issues
  * @param localMembers members of existing local clusters, which keep their ports. @default - there are none
  * @param readMembers reads the file that `ssh.membersFrom` names. @default - the key is ignored
  * @throws {DefinitionError} with all invalid values, or else all broken rules, each with its line
@@ -63,18 +62,18 @@ export function parseCluster(
   const isImported = typeof from === "string" && from !== "" && readMembers !== undefined;
   if (isImported && valueAt(source.value, ["members"]) !== undefined)
     throw new DefinitionError([
-      source.place(mistakeAt("members", "cannot be combined with ssh.membersFrom", "remove one of them")),
+      source.place(issueAt("members", "cannot be combined with ssh.membersFrom", "remove one of them")),
     ]);
-  const place = (mistake: PlacedMistake): Mistake =>
-    isImported && mistake.path[0] === "members"
-      ? { ...mistake, file: from, path: `etcd_${formatPath(mistake.path)}` }
-      : source.place(mistake);
-  const { cluster, mistakes } = examine(
+  const place = (issue: PlacedIssue): ValidationIssue =>
+    isImported && issue.path[0] === "members"
+      ? { ...issue, file: from, path: `etcd_${formatPath(issue.path)}` }
+      : source.place(issue);
+  const { cluster, issues } = examine(
     isImported ? { ...(source.value as object), members: readMembers(from) } : source.value,
     "yaml",
     localMembers,
   );
-  if (cluster === undefined) throw new DefinitionError(inFileOrder(mistakes.map(place)));
+  if (cluster === undefined) throw new DefinitionError(inFileOrder(issues.map(place)));
   return cluster;
 }
 
@@ -83,13 +82,13 @@ export function examine(
   input: unknown,
   definedIn: DefinedIn,
   localMembers?: KnownMembers,
-): { cluster: Cluster | undefined; mistakes: PlacedMistake[] } {
+): { cluster: Cluster | undefined; issues: PlacedIssue[] } {
   const { success, data } = definitionSchema.safeParse(input);
-  if (!success) return { cluster: undefined, mistakes: schemaMistakes(definitionSchema, input) };
-  const mistakes = RULES.flatMap((rule) => [...rule(data, definedIn)]);
-  return { cluster: mistakes.length === 0 ? resolve(data, localMembers) : undefined, mistakes };
+  if (!success) return { cluster: undefined, issues: schemaIssues(definitionSchema, input) };
+  const issues = RULES.flatMap((rule) => [...rule(data, definedIn)]);
+  return { cluster: issues.length === 0 ? resolve(data, localMembers) : undefined, issues };
 }
 
-function inFileOrder(mistakes: readonly Mistake[]): Mistake[] {
-  return mistakes.toSorted((a, b) => (a.line ?? 0) - (b.line ?? 0) || (a.column ?? 0) - (b.column ?? 0));
+function inFileOrder(issues: readonly ValidationIssue[]): ValidationIssue[] {
+  return issues.toSorted((a, b) => (a.line ?? 0) - (b.line ?? 0) || (a.column ?? 0) - (b.column ?? 0));
 }

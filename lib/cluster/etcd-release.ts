@@ -1,4 +1,4 @@
-import { type Advice } from "../common/errors";
+import { type Diagnostic } from "../common/errors";
 import table from "./etcd-releases.json";
 
 /** CPU architecture, as in the names of etcd's release tarballs. */
@@ -126,7 +126,7 @@ export function minorVersion(release: string): string {
  * @throws TypeError when either is not a release
  * @see https://etcd.io/docs/v3.7/upgrades/upgrading-etcd/
  */
-export function releaseChangeProblem(from: string, to: string): Advice | undefined {
+export function releaseChangeProblem(from: string, to: string): Diagnostic | undefined {
   if (compareReleases(minorVersion(to), minorVersion(from)) < 0) {
     return {
       message: `the cluster runs etcd ${from}; the older etcd ${to} cannot read its data`,

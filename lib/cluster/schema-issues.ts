@@ -6,39 +6,40 @@ import { etcdNames, SETTING_KEYS } from "./settings";
 import { comparable, DERIVED_FLAG, isDerivedFlag, UNSUPPORTED_FLAG } from "./settings/left-out";
 
 export type Path = readonly PropertyKey[];
-type Issue = z.core.$ZodIssue;
+type ZodIssue = z.core.$ZodIssue;
 
-/** A mistake with the path of its key. `yaml.ts` adds the line. */
-export interface PlacedMistake {
+/** An issue with the path of its key. `yaml.ts` adds the line. */
+export interface PlacedIssue {
   readonly path: Path;
-  /** The mistake is about the key itself (an unknown one), not about its value. */
+  /** The issue is about the key itself (an unknown one), not about its value. */
   readonly atKey: boolean;
   readonly message: string;
   readonly remedy?: string | undefined;
 }
 
 /** All schema errors in `input`. */
-export function schemaMistakes(schema: z.ZodType, input: unknown): PlacedMistake[] {
+export function schemaIssues(schema: z.ZodType, input: unknown): PlacedIssue[] {
   const issues = schema.safeParse(input).error?.issues ?? [];
-  return issues.flatMap((issue) => describe(issue, schema, input, []));
+  return issues.flatMap((zodIssue) => describe(zodIssue, schema, input, []));
 }
 
-function describe(issue: Issue, schema: z.ZodType, input: unknown, base: Path): PlacedMistake[] {
-  const path = [...base, ...issue.path];
+function describe(zodIssue: ZodIssue, schema: z.ZodType, input: unknown, base: Path): PlacedIssue[] {
+  const path = [...base, ...zodIssue.path];
   const value = valueAt(input, path);
-  if (issue.code === "unrecognized_keys")
-    return issue.keys.map((key) => ({
+  if (zodIssue.code === "unrecognized_keys")
+    return zodIssue.keys.map((key) => ({
       path: [...path, key],
       atKey: true,
       ...describeUnknownKey(key, placeOf(path)),
     }));
-  const causes = causesOf(issue);
+  const causes = causesOf(zodIssue);
   if (causes !== undefined) return causes.flatMap((cause) => describe(cause, schema, input, path));
 
-  const at = (message: string, remedy?: string): PlacedMistake[] => [{ path, atKey: false, message, remedy }];
-  if (issue.code === "custom") return at(issue.message, issue.params?.["remedy"] as string | undefined);
-  const expected = issue.code === "invalid_type" ? issue.expected : "";
-  const demand = COLLECTIONS[expected] ?? issue.message;
+  const at = (message: string, remedy?: string): PlacedIssue[] => [{ path, atKey: false, message, remedy }];
+  if (zodIssue.code === "custom")
+    return at(zodIssue.message, zodIssue.params?.["remedy"] as string | undefined);
+  const expected = zodIssue.code === "invalid_type" ? zodIssue.expected : "";
+  const demand = COLLECTIONS[expected] ?? zodIssue.message;
   if (value === undefined) return at(`is missing; it ${demand}`);
   const message = `${demand}, got ${quote(value)}`;
   if (value === null) return at(message, "set a value, or remove the key");
@@ -51,10 +52,10 @@ function describe(issue: Issue, schema: z.ZodType, input: unknown, base: Path): 
 }
 
 /** A union reports only the alternative that has the right type, but invalid keys. */
-function causesOf(issue: Issue): readonly Issue[] | undefined {
-  if (issue.code === "invalid_key") return issue.issues;
-  if (issue.code !== "invalid_union") return undefined;
-  return issue.errors.find((errors) =>
+function causesOf(zodIssue: ZodIssue): readonly ZodIssue[] | undefined {
+  if (zodIssue.code === "invalid_key") return zodIssue.issues;
+  if (zodIssue.code !== "invalid_union") return undefined;
+  return zodIssue.errors.find((errors) =>
     errors.every(({ path, code }) => path.length > 0 || code === "unrecognized_keys"),
   );
 }
@@ -65,8 +66,8 @@ function adviceForText(schema: z.ZodType, path: Path, text: string): string | un
     (inner, key) => (typeof key === "number" ? [inner] : { [key]: inner }),
     text,
   );
-  const mistake = schemaMistakes(schema, input).find((one) => placeOf(one.path) === placeOf(path));
-  return mistake === undefined ? `write it in quotes: "${text}"` : mistake.remedy;
+  const issue = schemaIssues(schema, input).find((one) => placeOf(one.path) === placeOf(path));
+  return issue === undefined ? `write it in quotes: "${text}"` : issue.remedy;
 }
 
 const COLLECTIONS: Readonly<Record<string, string>> = {
@@ -102,7 +103,7 @@ export function describeUnknownKey(
   key: string,
   place: string,
   valid = VALID_KEYS,
-): Pick<PlacedMistake, "message" | "remedy"> {
+): Pick<PlacedIssue, "message" | "remedy"> {
   if (place === "etcd.settings" && isDerivedFlag(key)) return DERIVED_FLAG;
   if (place === "etcd" && key === "version")
     return { message: "unknown key", remedy: 'did you mean "release"?' };

@@ -1,5 +1,5 @@
 /**
- * Schemas for the values of a definition. `schema-mistakes.ts` adds the value to the messages of zod's own checks.
+ * Schemas for the values of a definition. `schema-issues.ts` adds the value to the messages of zod's own checks.
  * Refinements and transforms write their whole message, and can have a remedy.
  */
 import * as z from "zod";

@@ -9,9 +9,9 @@ import {
   visit,
   type Document,
 } from "yaml";
-import { DefinitionError, type Mistake } from "../common/errors";
+import { DefinitionError, type ValidationIssue } from "../common/errors";
 import { escapeText } from "../common/messages";
-import { formatPath, type Path, type PlacedMistake } from "./schema-issues";
+import { formatPath, type Path, type PlacedIssue } from "./schema-issues";
 
 /** Upper limit that catches wrong files, which would cause thousands of YAML errors. */
 const MAX_CHARACTERS = 256 * 1024;
@@ -29,7 +29,7 @@ const MINIMAL_DEFINITION = "a minimal definition is: { name: my-cluster, target:
 export interface YamlSource {
   readonly value: unknown;
   /** Adds file, line and column. */
-  place(mistake: PlacedMistake): Mistake;
+  place(issue: PlacedIssue): ValidationIssue;
 }
 
 /** @throws {DefinitionError} with the first error of the parser, because later ones usually follow from it */

@@ -15,13 +15,18 @@ const ALL_OPTIONS = ["endpoints", ...CLUSTER_OPTIONS, "outputsFile", "via", ...L
 const CLIENT_COMMANDS = ["etcdctl", "defrag", "grant", "status", "verify"];
 
 /** The options that select a cluster, and how to connect to it. */
-export type Selection = { readonly [Name in (typeof ALL_OPTIONS)[number]]?: string | undefined };
+export type ClusterSelector = { readonly [Name in (typeof ALL_OPTIONS)[number]]?: string | undefined };
 
 /** For commands that must not log in as the user of this run. */
-export const AS_OPERATOR: Selection = { client: undefined, cert: undefined, key: undefined, user: undefined };
+export const AS_OPERATOR: ClusterSelector = {
+  client: undefined,
+  cert: undefined,
+  key: undefined,
+  user: undefined,
+};
 
 /** What advice needs to know about this run. */
-export interface RunContext extends Selection {
+export interface RunContext extends ClusterSelector {
   /** How the user's shell starts this CLI. @default "cdktf-etcd" */
   readonly program?: string | undefined;
   /** The cluster is known only from its outputs. The definition is missing, or is that of a different cluster. */
@@ -35,27 +40,27 @@ export interface RunContext extends Selection {
 /** For commands in Terraform's state, which must be the same for `up` and for `cdktf`, and in every shell. */
 export const IN_ANY_SHELL: RunContext = { ...AS_OPERATOR, program: undefined, isExplicit: true };
 
-const selections = new AsyncLocalStorage<RunContext>();
+const runContexts = new AsyncLocalStorage<RunContext>();
 
 /** Runs a command of the CLI, or a public operation. */
-export function withSelection<T>(options: RunContext, run: (context: RunContext) => T): T {
+export function withSelector<T>(options: RunContext, run: (context: RunContext) => T): T {
   const context = { ...options };
-  return selections.run(context, run, context);
+  return runContexts.run(context, run, context);
 }
 
 /** For a library that applications also call outside of a run. */
-export const withDefaultSelection = <T>(options: Selection, run: () => T): T =>
-  selections.run(selections.getStore() ?? options, run);
+export const withDefaultSelector = <T>(options: ClusterSelector, run: () => T): T =>
+  runContexts.run(runContexts.getStore() ?? options, run);
 
 /** False for a list of endpoints. Then, commands like `up` and `logs` would act on a different cluster. */
 export function hasDefinition(): boolean {
-  const selection = selections.getStore();
-  return selection !== undefined && selection.endpoints === undefined;
+  const selector = runContexts.getStore();
+  return selector !== undefined && selector.endpoints === undefined;
 }
 
 /** Records where this run has found its cluster, or how far it has got. */
-export function addToSelection(found: RunContext): void {
-  Object.assign(selections.getStore() ?? {}, found);
+export function addToRunContext(found: RunContext): void {
+  Object.assign(runContexts.getStore() ?? {}, found);
 }
 
 /**
@@ -65,34 +70,34 @@ export function addToSelection(found: RunContext): void {
  * @param instead replaces options of this run; an empty value omits one
  */
 export function commandFor(words: string, instead: RunContext = {}): string {
-  const selection = { ...selections.getStore(), ...instead };
+  const selector = { ...runContexts.getStore(), ...instead };
   const [name = "", ...rest] = words.split(" ");
-  const { stack } = selection;
+  const { stack } = selector;
   if (stack !== undefined && (name === "up" || name === "down")) {
     const cdktf = `npx cdktf ${rest.includes("--dry-run") ? "diff" : "deploy"} ${quoteForShell(basename(stack))}`;
     // `cdktf destroy` would also destroy the rest of the stack. A deploy can fail on what only `roll` repairs.
     return name === "down" ? cdktf : `${cdktf}; ${commandFor(["roll", ...rest].join(" "), instead)}`;
   }
-  const options = optionsOf(name, selection);
+  const options = optionsOf(name, selector);
   // A project with its own stack has the package in node_modules, which is not in PATH.
-  const program = stack === undefined ? quoteForShell(selection.program ?? "cdktf-etcd") : "npx cdktf-etcd";
+  const program = stack === undefined ? quoteForShell(selector.program ?? "cdktf-etcd") : "npx cdktf-etcd";
   // Everything after etcdctl's subcommand is passed to etcdctl.
   return [program, name, ...(name === "etcdctl" ? [...options, ...rest] : [...rest, ...options])].join(" ");
 }
 
 /** {@link commandFor} in backquotes, for use in a sentence. */
-export function quotedCommand(words: string, instead: Selection = {}): string {
-  const { stack } = { ...selections.getStore(), ...instead };
+export function quotedCommand(words: string, instead: ClusterSelector = {}): string {
+  const { stack } = { ...runContexts.getStore(), ...instead };
   const condition = stack !== undefined && words.startsWith("down") ? " without the EtcdCluster" : "";
   return `\`${commandFor(words, instead)}\`${condition}`;
 }
 
-function optionsOf(command: string, selection: RunContext): string[] {
-  const { client, user } = selection;
+function optionsOf(command: string, selector: RunContext): string[] {
+  const { client, user } = selector;
   const isClient = CLIENT_COMMANDS.includes(command);
-  const values: Selection = {
-    ...selection,
-    cluster: clusterOption(isClient, selection),
+  const values: ClusterSelector = {
+    ...selector,
+    cluster: clusterOption(isClient, selector),
     client: command === "etcdctl" ? client : undefined,
     // The password follows the colon.
     user: user?.split(":")[0],
@@ -104,8 +109,8 @@ function optionsOf(command: string, selection: RunContext): string[] {
 }
 
 /** The value of `--cluster`; undefined if the command finds the same cluster without it. */
-function clusterOption(isClient: boolean, selection: RunContext): string | undefined {
-  const { endpoints, cluster, stack, outputsFile, lacksDefinition, isExplicit } = selection;
+function clusterOption(isClient: boolean, selector: RunContext): string | undefined {
+  const { endpoints, cluster, stack, outputsFile, lacksDefinition, isExplicit } = selector;
   if ((endpoints ?? stack) !== undefined || (isClient && outputsFile !== undefined)) return cluster;
   if (lacksDefinition) return "FILE";
 

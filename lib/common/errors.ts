@@ -23,13 +23,13 @@ export abstract class CdktfEtcdError extends Error {
 }
 
 /** A problem, and how to fix it. */
-export interface Advice {
+export interface Diagnostic {
   readonly message: string;
   readonly remedy: string;
 }
 
 /** An error in a cluster definition. */
-export interface Mistake {
+export interface ValidationIssue {
   /** Path of the key, e.g. `etcd.settings.heartbeatInterval`; empty for the whole file. */
   readonly path: string;
   /** The problem, the value and what is allowed, without a final period. */
@@ -48,11 +48,11 @@ export interface Mistake {
 export class DefinitionError extends CdktfEtcdError {
   readonly code = "ERR_DEFINITION";
   /** At least one. */
-  readonly mistakes: readonly Mistake[];
+  readonly issues: readonly ValidationIssue[];
 
-  constructor(mistakes: readonly Mistake[]) {
-    super(formatMistakes(mistakes));
-    this.mistakes = mistakes;
+  constructor(issues: readonly ValidationIssue[]) {
+    super(formatIssues(issues));
+    this.issues = issues;
   }
 }
 
@@ -102,15 +102,13 @@ export function orUndefined<T>(read: () => T): T | undefined {
 }
 
 /** One line per error. It starts with `file:line:column`, so that editors and CI systems can link to it. */
-export function formatMistakes(mistakes: readonly Mistake[]): string {
-  return mistakes
-    .map((mistake) => {
-      const place = [mistake.file, mistake.line, mistake.column]
-        .filter((part) => part !== undefined)
-        .join(":");
-      const head = [place, mistake.path].filter((part) => part !== "").join(" ");
-      const remedy = mistake.remedy === undefined ? "" : `\n    ${mistake.remedy.replaceAll("\n", "\n    ")}`;
-      return `${head === "" ? "" : `${head}: `}${mistake.message}${remedy}`;
+export function formatIssues(issues: readonly ValidationIssue[]): string {
+  return issues
+    .map((issue) => {
+      const place = [issue.file, issue.line, issue.column].filter((part) => part !== undefined).join(":");
+      const head = [place, issue.path].filter((part) => part !== "").join(" ");
+      const remedy = issue.remedy === undefined ? "" : `\n    ${issue.remedy.replaceAll("\n", "\n    ")}`;
+      return `${head === "" ? "" : `${head}: `}${issue.message}${remedy}`;
     })
     .join("\n");
 }

@@ -1,4 +1,4 @@
-import { type Advice } from "../common/errors";
+import { type Diagnostic } from "../common/errors";
 import { commonNameOf, type TlsOptions } from "../client";
 import { OPERATOR } from "../cluster/pki-layout";
 import { AS_OPERATOR, commandFor } from "../common/advice";
@@ -15,7 +15,7 @@ interface Client {
  * After etcd denied a request: names the user, and the command that lists the user's permissions. If authentication was
  * enabled before the operator got the role `root`, nobody could run this command, so it explains how to grant the role.
  */
-export function explainDenied(options: EndpointOptions, { tls, user }: Client): Advice {
+export function explainDenied(options: EndpointOptions, { tls, user }: Client): Diagnostic {
   const name = user?.replace(/:.*/s, "") ?? commonNameOf(tls) ?? "";
   const isOwnCertificate = [options.user, options.client, options.cert, options.endpoints].every(
     (option) => option === undefined,

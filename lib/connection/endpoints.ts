@@ -1,7 +1,7 @@
 import { isIPv6 } from "node:net";
 import { TARGETS } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
-import { addToSelection } from "../common/advice";
+import { addToRunContext } from "../common/advice";
 import { UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { printNotice } from "../common/print";
@@ -150,7 +150,7 @@ function fromList(
   variables: EtcdctlVariables,
 ): ResolvedEndpoints {
   const { cacert = variables.cacert, cert = variables.cert, key = variables.key } = options;
-  addToSelection({ endpoints: endpoints.join(","), cacert, cert, key });
+  addToRunContext({ endpoints: endpoints.join(","), cacert, cert, key });
   const tls = readTlsFiles(options, {
     files: variables,
     originOf: (kind) => `ETCDCTL_${kind.toUpperCase()}`,

@@ -1,7 +1,7 @@
 import type { Construct } from "constructs";
 import { awsId, clientCidr } from "../cluster/aws-value-types";
 import { isWiderThanPrivate } from "../cluster/ipv4";
-import { isRecord, schemaMistakes } from "../cluster/schema-issues";
+import { isRecord, schemaIssues } from "../cluster/schema-issues";
 import { UsageError } from "../common/errors";
 import { quote } from "../common/messages";
 import { resolveTokens } from "./hcl-string";
@@ -62,9 +62,8 @@ export function peerOf(scope: Construct, peer: unknown, port: keyof typeof PORTS
       { remedy: "if it is one, pass { securityGroupId: … }, { prefixListId: … } or { cidr: … }" },
     );
   const input = isRecord(given) ? given[kind.key] : given;
-  const [mistake] = schemaMistakes(kind.type, input);
-  if (mistake !== undefined)
-    throw new UsageError(`${method}: ${mistake.message}`, { remedy: mistake.remedy });
+  const [issue] = schemaIssues(kind.type, input);
+  if (issue !== undefined) throw new UsageError(`${method}: ${issue.message}`, { remedy: issue.remedy });
   const value = kind.type.parse(input);
   if (isWiderThanPrivate(value))
     throw new UsageError(`${method}: opens the ${port} port to the internet, got "${value}"`, { remedy });

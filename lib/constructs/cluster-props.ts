@@ -15,14 +15,14 @@ import type {
   EtcdDefinition,
   MemberDefinition,
 } from "../cluster/definition";
-import { mistakeAt } from "../cluster/rules/rule";
+import { issueAt } from "../cluster/rules/rule";
 import {
   describeUnknownKey,
   isRecord,
   placeOf,
   VALID_KEYS,
   valueAt,
-  type PlacedMistake,
+  type PlacedIssue,
 } from "../cluster/schema-issues";
 import { DefinitionError } from "../common/errors";
 import { providerRegion } from "./provider";
@@ -86,63 +86,62 @@ export function clusterOf(scope: Construct, props: EtcdClusterProps | ValidatedC
   if (typeof props !== "object") throw new DefinitionError([{ path: "name", message: "is missing" }]);
   const { provider, dependsOn = [], ...definition } = props;
   const isDependable = (each: unknown): boolean => isRecord(each) && "fqn" in each;
-  const mistakes =
+  const issues =
     Array.isArray(dependsOn) && dependsOn.every(isDependable)
       ? []
-      : [mistakeAt("dependsOn", "must be a list of resources, data sources or modules")];
-  const cluster =
-    "cluster" in definition ? definition.cluster : define(scope, definition, provider, mistakes);
+      : [issueAt("dependsOn", "must be a list of resources, data sources or modules")];
+  const cluster = "cluster" in definition ? definition.cluster : define(scope, definition, provider, issues);
   for (const key of "cluster" in definition ? Object.keys(definition) : [])
-    if (key !== "cluster") mistakes.push(mistakeAt(key, "cannot be combined with cluster", "remove it"));
-  if (cluster !== undefined && mistakes.length === 0) return cluster;
-  throw definitionError(mistakes);
+    if (key !== "cluster") issues.push(issueAt(key, "cannot be combined with cluster", "remove it"));
+  if (cluster !== undefined && issues.length === 0) return cluster;
+  throw definitionError(issues);
 }
 
-/** Validates a definition with the provider's region, and adds its errors to `mistakes`. */
+/** Validates a definition with the provider's region, and adds its errors to `issues`. */
 function define(
   scope: Construct,
   { aws = {}, ...definition }: EtcdClusterProps,
   provider: TerraformProvider | undefined,
-  mistakes: PlacedMistake[],
+  issues: PlacedIssue[],
 ): AwsCluster | undefined {
   const region = valueAt(aws, ["region"]) ?? providerRegion(scope, provider);
   const input = { ...definition, aws: isRecord(aws) ? { ...aws, region } : aws };
-  const { cluster, mistakes: found } = examine({ ...input, target: "aws" }, "typescript");
+  const { cluster, issues: found } = examine({ ...input, target: "aws" }, "typescript");
   const indexes = Array.isArray(input.members) ? [...input.members.keys()] : [];
   const omitted = OMITTED_KEYS.flatMap((place) =>
     place.includes("[]") ? indexes.map((index) => place.replace("[]", `.${index}`)) : [place],
   )
     .map((place) =>
       place === "aws.state"
-        ? mistakeAt(place, "is not supported by the construct: the state belongs to the stack", ADD_BACKEND)
-        : mistakeAt(place, "has no effect on AWS", "remove it"),
+        ? issueAt(place, "is not supported by the construct: the state belongs to the stack", ADD_BACKEND)
+        : issueAt(place, "has no effect on AWS", "remove it"),
     )
     .filter(({ path }) => valueAt(input, path) !== undefined);
   const others = found.filter(({ path }) => !isOmitted(placeOf(path)));
-  mistakes.push(...omitted, ...others.map((each) => forProps(each, input)));
+  issues.push(...omitted, ...others.map((each) => forProps(each, input)));
   return cluster as AwsCluster | undefined;
 }
 
 const ADD_BACKEND = "add a backend to the stack: new S3Backend(this, { bucket, key, region, encrypt: true })";
 
 /** Rewrites the errors that would name keys that only `cluster.yaml` has. */
-function forProps(mistake: PlacedMistake, input: unknown): PlacedMistake {
-  const { path, atKey } = mistake;
+function forProps(issue: PlacedIssue, input: unknown): PlacedIssue {
+  const { path, atKey } = issue;
   const place = placeOf(path);
   if (place === "aws.region" && valueAt(input, path) === undefined)
-    return mistakeAt(
+    return issueAt(
       place,
       "is missing, and the stack has no AwsProvider yet whose region is known during synthesis",
       'create new AwsProvider(this, "aws", { region: "eu-central-1" }) before the cluster, or set aws.region',
     );
   if (place.startsWith("etcd.backup"))
-    return mistakeAt("etcd.backup", "must be false (no backups) or omitted (hourly backups)");
+    return issueAt("etcd.backup", "must be false (no backups) or omitted (hourly backups)");
   if (/^aws\.network.*cidr$/.test(place) && Token.isUnresolved(valueAt(input, path)))
     return {
-      ...mistake,
+      ...issue,
       remedy: "write the range itself: synthesis computes the members' addresses from it",
     };
-  if (!atKey) return mistake;
+  if (!atKey) return issue;
   const keys = new Map(VALID_KEYS).set("", [...VALID_KEYS.get("")!, "provider", "dependsOn"]);
   for (const [parent, all] of keys) {
     const own = all.filter((key) => !isOmitted(placeOf([parent, key])));

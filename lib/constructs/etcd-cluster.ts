@@ -178,7 +178,7 @@ export class EtcdCluster extends Construct {
    *
    * Commands must not reboot the machine or stop etcd. User data is in the plan and the state: do not add secrets.
    *
-   * @throws {DefinitionError} with all mistakes, such as a reserved path or a CDKTF token
+   * @throws {DefinitionError} with all issues, such as a reserved path or a CDKTF token
    */
   addCloudInit(additions: CloudInitDefinition): void {
     this.definition = withCloudInit(this.definition, additions);

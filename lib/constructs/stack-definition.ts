@@ -3,7 +3,7 @@ import type { Construct } from "constructs";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { AwsCluster } from "../cluster/cluster";
-import { pkiMistakes } from "../pki/validate";
+import { validatePki } from "../pki/validate";
 import { writeStackFile, type StackContent } from "../project/stack-file";
 import { renderUserData } from "../rendering/user-data";
 import { unescapedProjectFolder } from "./cli-command";
@@ -32,7 +32,7 @@ export function writeDefinition(
       .findAll()
       .filter((one) => TerraformResource.isTerraformResource(one))
       .map(({ terraformResourceType, friendlyUniqueId }) => `${terraformResourceType}.${friendlyUniqueId}`);
-    const certificateProblems = pkiMistakes(cluster).length;
+    const certificateProblems = validatePki(cluster).length;
     return { ...cluster, stack: { output, clients, resources, certificateProblems } };
   });
   if (definitions.length > 1) return;

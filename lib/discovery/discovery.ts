@@ -29,7 +29,7 @@ export interface DiscoveryEvents {
   problem: [EndpointProblem];
 }
 
-/** The current instances of a selection, and their changes. It continues when members fail. */
+/** The current instances of a query, and their changes. It continues when members fail. */
 export class Discovery extends EventEmitter<DiscoveryEvents> {
   private readonly loop = new Loop();
   private readonly feed: Feed;

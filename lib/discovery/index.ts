@@ -4,7 +4,7 @@ export { ServiceRegistry, type RegistryOptions } from "./registry";
 export type { RegisterOptions } from "./register-options";
 export type { Registration, RegistrationEvents, RegistrationState } from "./registration";
 export type { Discovery, DiscoveryEvents, Snapshot } from "./discovery";
-export type { Change, InvalidEntry, Listing, Selection, ServiceInstance } from "./instances";
+export type { Change, InvalidEntry, Listing, ServiceQuery, ServiceInstance } from "./instances";
 export type { ReadyOptions } from "./loop";
 export { goNamingLayout, microLayout, type Layout } from "./layouts";
 export { roundRobin, type Picker } from "./round-robin";

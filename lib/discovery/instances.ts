@@ -4,7 +4,7 @@ import { prefixRange, type KeyRange, type KeyValue, type WatchEvent } from "../c
 import { checkName, type Layout } from "./layouts";
 
 /** The name of one service, or all services. */
-export type Selection = string | { readonly all: true };
+export type ServiceQuery = string | { readonly all: true };
 
 /** One running copy of a service, as registered in etcd. */
 export interface ServiceInstance {
@@ -54,7 +54,7 @@ export interface Change {
 
 export type Finding = Change | InvalidEntry;
 
-/** The known entries of a selection. Each update returns what is new. */
+/** The known entries of a query. Each update returns what is new. */
 export class InstanceTable {
   readonly range: KeyRange;
   /** Revision of the last update; 0 before the first. */
@@ -66,9 +66,9 @@ export class InstanceTable {
 
   constructor(
     private readonly layout: Layout,
-    selection: Selection,
+    query: ServiceQuery,
   ) {
-    this.service = isDeepStrictEqual(selection, { all: true }) ? undefined : checkName("service", selection);
+    this.service = isDeepStrictEqual(query, { all: true }) ? undefined : checkName("service", query);
     this.range = prefixRange(this.service === undefined ? layout.prefix : `${layout.prefix}${this.service}/`);
   }
 

@@ -2,7 +2,7 @@ import { ClusterClient, keyValueOf, type ClusterClientOptions } from "../client"
 import { UsageError } from "../common/errors";
 import type { RegistryContext } from "./context";
 import { Discovery } from "./discovery";
-import { InstanceTable, type Listing, type Selection } from "./instances";
+import { InstanceTable, type Listing, type ServiceQuery } from "./instances";
 import { microLayout, type Layout } from "./layouts";
 import type { RegisterOptions } from "./register-options";
 import { Registration } from "./registration";
@@ -38,16 +38,16 @@ export class ServiceRegistry {
   }
 
   /** Follows one service, or all of them. @throws UsageError for an invalid name */
-  discover(selection: Selection): Discovery {
+  discover(query: ServiceQuery): Discovery {
     this.assertOpen();
-    return new Discovery(this.context, new InstanceTable(this.context.layout, selection));
+    return new Discovery(this.context, new InstanceTable(this.context.layout, query));
   }
 
   /** Reads the entries once. @throws UsageError for an invalid name; EndpointProblem if no member returns them */
-  async list(selection: Selection): Promise<Listing> {
+  async list(query: ServiceQuery): Promise<Listing> {
     this.assertOpen();
     const { client, layout } = this.context;
-    const table = new InstanceTable(layout, selection);
+    const table = new InstanceTable(layout, query);
     const { value } = await client.hedged((each) => each.call(({ kv }, call) => kv.range(table.range, call)));
     table.replace(value.kvs.map(keyValueOf), BigInt(value.header.revision));
     return table.listing;

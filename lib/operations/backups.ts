@@ -7,7 +7,7 @@ import { checksumState } from "../backups/checksum";
 import { drill } from "../backups/drill";
 import { rehearse, restore as restoreMembers, type RestoreRequest } from "../backups/restore";
 import type { RestoreContext } from "../backups/review";
-import { formatCount, oldestFirst, parseTime, selectBackup, type Selection } from "../backups/select";
+import { formatCount, oldestFirst, parseTime, selectBackup, type BackupQuery } from "../backups/select";
 import { DamagedSnapshotError, withTemporaryFolder } from "../backups/snapshot-file";
 import { fetchSnapshot, savedMessage, sourceMembers, takeBackup, type BackupContext } from "../backups/take";
 import { findLeader } from "../changes/stop-all";
@@ -124,7 +124,7 @@ function operatorOf({ tls }: Cluster, options: BackupOptions): Operator {
   };
 }
 
-function selectionOf({ name, at }: BackupOptions): Selection {
+function queryOf({ name, at }: BackupOptions): BackupQuery {
   if (name !== undefined && at !== undefined)
     throw new UsageError("--at cannot be combined with the name of a backup");
   return { name, at: at === undefined ? undefined : parseTime(at) };
@@ -196,9 +196,9 @@ async function takeFrom(
 /** @returns the path of the downloaded file */
 export async function getBackup(options: BackupOptions & { readonly to: string }, io: Io): Promise<string> {
   const [{ to }, { signal }] = [options, io];
-  const selection = selectionOf(options);
+  const query = queryOf(options);
   return withStore(await loadCluster(options), options, io, async (store) => {
-    const backup = await selectBackup(store, selection);
+    const backup = await selectBackup(store, query);
     const isFolder = to.endsWith("/") || (existsSync(to) && statSync(to).isDirectory());
     const file = isFolder ? join(to, backupName(backup)) : to;
     if (existsSync(file))
@@ -229,11 +229,11 @@ export async function drillBackup(
   options: DrillOptions,
   io: Io,
 ): Promise<{ time: string; revision: number; keys: number }> {
-  const selection = selectionOf(options);
+  const query = queryOf(options);
   const cluster = await loadCluster(options);
   return withStore(cluster, options, io, (store) =>
     withContext(cluster, store, options, io, async (context) => {
-      const selected = await selectBackup(store, selection);
+      const selected = await selectBackup(store, query);
       const age = humanizeDuration(Math.max(0, Date.now() - Date.parse(selected.time)));
       io.onLine(
         `restoring ${backupName(selected)} (${age} old) into a temporary etcd ${context.tools.release}`,
@@ -267,7 +267,7 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
     const checks = { ...connectionTo(options), skip: ["snapshot-age"], waitMs: DEFAULT_WAIT_MS };
     const verification = await verifyCluster(checks, io);
     const { results = [] } = verification.report.checks.find(({ id }) => id === "authentication") ?? {};
-    const denied = results.find(({ lasting }) => lasting);
+    const denied = results.find(({ permanent }) => permanent);
     if (denied === undefined) return { ...record, nextSteps, verification };
     io.onLine(`warning: cluster ${labelOf(cluster)} is not verified: ${denied.reason}`);
     return { ...record, nextSteps };
@@ -295,7 +295,7 @@ async function withRestore<T>(
 ): Promise<T> {
   const [first, ...others] = [from].flat();
   const request = {
-    ...(first === undefined ? selectionOf(options) : sourceOf([first, ...others])),
+    ...(first === undefined ? queryOf(options) : sourceOf([first, ...others])),
     startOver,
   };
   const dryRun = mode === "read";

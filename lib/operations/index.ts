@@ -3,7 +3,7 @@
  * The commands that change a cluster, as functions with typed results. They read the definition and the project's
  * files from the current folder, and load CDKTF only for AWS. See docs/commands.md for an example.
  */
-import { withSelection } from "../common/advice";
+import { withSelector } from "../common/advice";
 import * as backups from "./backups";
 import * as defragmenting from "./defrag";
 import * as stopping from "./down";
@@ -12,7 +12,7 @@ import * as deploying from "./up";
 
 /** Makes the advice of an operation select the same cluster as its options. */
 const operation = <Run extends (options: never, io: never) => unknown>(run: Run): Run =>
-  ((options, io) => withSelection(options, () => run(options, io))) as Run;
+  ((options, io) => withSelector(options, () => run(options, io))) as Run;
 
 export const up = operation(deploying.up);
 export const roll = operation(deploying.roll);

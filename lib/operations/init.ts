@@ -72,9 +72,8 @@ export function init(name: string, target: Target): NewProject {
 }
 
 function checkName(name: string): void {
-  const [mistake] = examine({ name, target: "local" }, "yaml").mistakes;
-  if (mistake !== undefined)
-    throw new UsageError(`the argument ${mistake.message}`, { remedy: mistake.remedy });
+  const [issue] = examine({ name, target: "local" }, "yaml").issues;
+  if (issue !== undefined) throw new UsageError(`the argument ${issue.message}`, { remedy: issue.remedy });
   if (TARGETS.some((target) => target === name))
     throw new UsageError(`${name} is a target, not a name`, { remedy: `use --target ${name}` });
 }

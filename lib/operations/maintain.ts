@@ -8,7 +8,7 @@ import { votersOf } from "../changes/cluster-state";
 import { failureTolerance, hasManagedPki, type Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
 import { commandFor, quotedCommand } from "../common/advice";
-import { CdktfEtcdError, type Advice } from "../common/errors";
+import { CdktfEtcdError, type Diagnostic } from "../common/errors";
 import { withHeartbeat } from "../common/heartbeat";
 import { counted, explainSystemError, humanizeBytes, joinAnd, oneLine } from "../common/messages";
 import { withMembers, type ConnectionOptions } from "../connection/connect";
@@ -43,9 +43,9 @@ export interface MaintenanceTask {
   /** One line. */
   readonly summary: string;
   /** What needs a person, and what to do. */
-  readonly problems: readonly Advice[];
+  readonly problems: readonly Diagnostic[];
   /** The first finding of each check that only warns. */
-  readonly warnings: readonly Advice[];
+  readonly warnings: readonly Diagnostic[];
 }
 
 export interface MaintainIo extends Io {
@@ -190,9 +190,9 @@ async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
  */
 async function verify(dueBy: Date | undefined, options: Options, io: Io): Promise<Result> {
   const { report, isHealthy } = await verifyCluster(options, io);
-  const [problems, warnings]: [Advice[], Advice[]] = [[], []];
+  const [problems, warnings]: [Diagnostic[], Diagnostic[]] = [[], []];
   for (const { id, title, outcome, results } of report.checks) {
-    const findings = (selected: typeof outcome): Advice[] =>
+    const findings = (selected: typeof outcome): Diagnostic[] =>
       groupResults(results.filter((result) => result.outcome === selected)).map(
         ({ subject, reason, remedy = "" }) => ({
           message: [title, subject ?? [], reason].flat().join(": "),

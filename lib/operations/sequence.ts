@@ -48,18 +48,18 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
   let plan = await planChange(context);
   showPlan(plan, options, io);
   if (options.dryRun) {
-    requireReachable(plan.survey.situation, options.allowDowntime);
+    requireReachable(plan.survey.clusterState, options.allowDowntime);
     return { ...plan.changes, nextSteps: [] };
   }
   if (needsConsent(plan, cluster)) await io.ask(applyQuestion(cluster));
   plan = await withComparedData(plan, context);
   // From here on, an error no longer ends with "nothing was changed".
   onChange("cluster");
-  const { situation, outcome } = await withRestoreAdvice(deployment, plan.survey, options, () =>
+  const { clusterState, outcome } = await withRestoreAdvice(deployment, plan.survey, options, () =>
     runPhases(plan),
   );
-  requireReachable(situation, options.allowDowntime);
-  const before = deployment.savedMembers ?? plan.survey.situation.listed;
+  requireReachable(clusterState, options.allowDowntime);
+  const before = deployment.savedMembers ?? plan.survey.clusterState.listed;
   const nextSteps =
     before.length === 0 ? afterFirstDeploy(cluster) : afterMove(cluster, before, outcome.outputs);
   return { ...plan.changes, ...outcome, nextSteps };
@@ -85,12 +85,12 @@ export async function planChange(context: ChangeContext, known?: DataFindings): 
  */
 async function withComparedData(plan: ChangePlan, context: ChangeContext): Promise<ChangePlan> {
   const { cluster, options, io } = context;
-  const { machines, situation, steps } = plan.survey;
-  if (machines === undefined || steps.length === 0 || situation.compared !== undefined) return plan;
+  const { machines, clusterState, steps } = plan.survey;
+  if (machines === undefined || steps.length === 0 || clusterState.compared !== undefined) return plan;
 
-  const findings = await inspectData(situation, machines.etcd, { evenIfLarge: true });
+  const findings = await inspectData(clusterState, machines.etcd, { evenIfLarge: true });
   if (findings.corruption === undefined) {
-    return { ...plan, survey: { ...plan.survey, situation: { ...situation, ...findings } } };
+    return { ...plan, survey: { ...plan.survey, clusterState: { ...clusterState, ...findings } } };
   }
 
   io.onLine("found corrupt data, so the plan has changed");
@@ -103,7 +103,7 @@ async function withComparedData(plan: ChangePlan, context: ChangeContext): Promi
 async function runPhases({ phases, survey, changes }: ChangePlan): Promise<RunState> {
   const state: RunState = {
     hasChanges: !isEmpty(changes),
-    situation: survey.situation,
+    clusterState: survey.clusterState,
     outcome: {},
   };
   for (const phase of phases) await phase.run(state);

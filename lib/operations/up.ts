@@ -107,11 +107,11 @@ export async function withCluster<T>(
   const target = await targetOf(cluster);
   return trackChanges((onChange) =>
     target.open(dryRun ? "read" : "change", open, io, (deployment) => {
-      const backUp: ChangeContext["backUp"] = async (kind, etcd, situation) => {
+      const backUp: ChangeContext["backUp"] = async (kind, etcd, clusterState) => {
         const context = { ...io, tools: await target.findTools(io.signal), store: deployment.backups() };
         const { backUpFirst } = await import("../backups/take.js");
         // The backup itself does not compare large databases.
-        const sound = votersOf(situation.listed).filter((voter) => !isCorrupt(voter, situation));
+        const sound = votersOf(clusterState.listed).filter((voter) => !isCorrupt(voter, clusterState));
         return etcd.withClient(sound, (client) => backUpFirst(client, kind, context));
       };
       return use({ cluster, deployment, options, io, onChange, backUp });

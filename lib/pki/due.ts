@@ -1,5 +1,5 @@
 /** What is due for renewal in `pki/`, for runs without a person. */
-import { type Advice } from "../common/errors";
+import { type Diagnostic } from "../common/errors";
 import { formatDay } from "../common/time";
 import { endsSoon, isSignedByAny, lifetimeOf, namesOf } from "../x509/facts";
 import { OPERATOR } from "../cluster/pki-layout";
@@ -25,7 +25,7 @@ export function dueLeaves(pki: Pki, members: readonly string[]): LeafPlan[] {
 }
 
 /** The CAs and the applications' certificates that expire soon or have expired. Others must get their new files. */
-export function dueForPerson(listed: readonly ListedCertificate[], { advice, now }: Pki): Advice[] {
+export function dueForPerson(listed: readonly ListedCertificate[], { advice, now }: Pki): Diagnostic[] {
   return listed.flatMap(({ certificate, certFile, purpose, owner, problems }) => {
     const isApplication = purpose === "client" && owner !== OPERATOR;
     const remedy = `${advice.renew(owner)}, and give ${owner} its new files; if ${owner} is no longer used, delete its files`;

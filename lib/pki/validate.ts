@@ -1,4 +1,4 @@
-import { type Advice } from "../common/errors";
+import { type Diagnostic } from "../common/errors";
 import { formatDay } from "../common/time";
 import { timeUntil } from "../x509/facts";
 import { isPemFile, readPemFile, type FileProblem } from "../x509/files";
@@ -13,7 +13,7 @@ import { rotationOf } from "./rotation-state";
  * Certificates and keys that are missing or cannot be used. Does not change anything. Empty if `cdktf-etcd pki` does
  * not manage the certificates of this cluster.
  */
-export function pkiMistakes(cluster: Cluster, options: PkiOptions = {}): FileProblem[] {
+export function validatePki(cluster: Cluster, options: PkiOptions = {}): FileProblem[] {
   if (!hasManagedPki(cluster)) return [];
   const pki = planPki(cluster, options);
   const authorities = authoritiesOf(pki);
@@ -76,7 +76,7 @@ export function leafProblems({ problems }: Leaf, { advice }: Pki): FileProblem[]
 }
 
 /** Valid certificates that expire soon: in the last third of their life, at most 30 days; CAs, 180 days. */
-export function pkiWarnings(cluster: Cluster, options: PkiOptions = {}): Advice[] {
+export function pkiWarnings(cluster: Cluster, options: PkiOptions = {}): Diagnostic[] {
   if (!hasManagedPki(cluster)) return [];
   return listCertificates(cluster, options).flatMap(({ certificate, certFile, purpose, owner }) => {
     if (certificate?.endsSoon !== true || certificate.daysLeft < 0) return [];

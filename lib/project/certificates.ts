@@ -33,8 +33,8 @@ export async function ensureCertificates(
       `warning: certificates expire after ${humanizeDuration(lifetimeMs)} (tls.lifetime), so a nightly \`maintain\` is not enough`,
     );
   const { ensurePki, previewPki } = await import("../pki/issue.js");
-  const { pkiMistakes } = await import("../pki/validate.js");
-  if (isWithoutCaKeys(cluster) && pkiMistakes(cluster).some(({ kind }) => kind === "missing")) return [];
+  const { validatePki } = await import("../pki/validate.js");
+  if (isWithoutCaKeys(cluster) && validatePki(cluster).some(({ kind }) => kind === "missing")) return [];
   const changes = dryRun ? previewPki(cluster) : await ensurePki(cluster, { signal });
   summarize(cluster, changes, dryRun).forEach(onLine);
   return changes.flatMap(({ kind, certFile }) =>

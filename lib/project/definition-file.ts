@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { stackId, type Cluster, type ClusterIdentity } from "../cluster/cluster";
 import { labelOf } from "../cluster/traits";
-import { addToSelection, DEFAULT_DEFINITION_FILE } from "../common/advice";
+import { addToRunContext, DEFAULT_DEFINITION_FILE } from "../common/advice";
 import { CdktfEtcdError, UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
 import { STACK_ID_VARIABLE } from "../terraform/deploy-variables";
@@ -70,7 +70,7 @@ export async function definitionOf(
   const cluster = await loadCluster(options).catch(ignoreOwnError);
   const isSame = cluster?.name === deployed.name && cluster.target === deployed.target;
   // Advice must not name a definition that does not count.
-  addToSelection({ lacksDefinition: !isSame });
+  addToRunContext({ lacksDefinition: !isSame });
   return isSame ? cluster : undefined;
 }
 

@@ -1,4 +1,4 @@
-import { DefinitionError, type Mistake } from "../common/errors";
+import { DefinitionError, type ValidationIssue } from "../common/errors";
 import { quote } from "../common/messages";
 
 /** Values without special characters need no quotes. */
@@ -17,17 +17,17 @@ const UNWRITABLE = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\uFEFF\uFFFE\uFFFF]/u;
  * @throws DefinitionError with all of them
  */
 export function refuseUnwritable(values: Iterable<readonly [name: string, value: string]>): void {
-  const mistakes: Mistake[] = [];
+  const issues: ValidationIssue[] = [];
   for (const [name, value] of values) {
     const found = UNWRITABLE.exec(value);
     if (found === null) continue;
-    mistakes.push({
+    issues.push({
       path: name,
       message: `must be one line of text without control characters, got ${quote(value)}`,
       remedy: `remove ${quote(found[0])} from the value`,
     });
   }
-  if (mistakes.length > 0) throw new DefinitionError(mistakes);
+  if (issues.length > 0) throw new DefinitionError(issues);
 }
 
 /**

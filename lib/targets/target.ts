@@ -2,11 +2,11 @@
 import type { App, TerraformStack } from "cdktf";
 import type { BackupStore, Restore, RestoreMachines } from "../backups/backup";
 import type { EtcdTools } from "../binaries/tools";
-import { type Advice } from "../common/errors";
+import { type Diagnostic } from "../common/errors";
 import type { Step } from "../changes/compare";
 import type { Machines } from "../changes/machines";
 import type { MemberUsers } from "../changes/member-users";
-import type { Situation, UnreachableMember } from "../changes/cluster-state";
+import type { ClusterState, UnreachableMember } from "../changes/cluster-state";
 import type { TimeLimit } from "../changes/time-limit";
 import type { UserCredentials } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
@@ -85,7 +85,7 @@ export interface Deployment {
   /** They are not a problem for {@link preflight}. */
   readonly unreachable: readonly UnreachableMember[];
   /** The saved member list when the cluster was opened; undefined if only Terraform changes the addresses. */
-  readonly savedMembers: Situation["listed"] | undefined;
+  readonly savedMembers: ClusterState["listed"] | undefined;
   /** @throws {ExternalError} if the backups are part of the cluster, and it is not deployed */
   backups(): BackupStore;
   /** The latest restore. */
@@ -117,7 +117,7 @@ export interface MemberCertificates {
   /** Names of the deployed members, which the definition may no longer have. */
   readonly members: readonly string[];
   /** Installs renewed certificates from `pki/` without a restart. It changes no names and no CAs. */
-  install(): Promise<{ readonly installed: readonly string[]; readonly problems: readonly Advice[] }>;
+  install(): Promise<{ readonly installed: readonly string[]; readonly problems: readonly Diagnostic[] }>;
 }
 
 export interface SurveyRequest {
@@ -143,7 +143,7 @@ type Scope =
 
 export type Survey = Scope & {
   /** If the members cannot be reached, it is what the target expects of them. */
-  readonly situation: Situation;
+  readonly clusterState: ClusterState;
   /** Names of the members that must leave etcd first, because the infrastructure's work destroys their machines. */
   readonly leaving: readonly string[];
   /** The users that members need if authentication is enabled; undefined if they need none. */
@@ -153,10 +153,13 @@ export type Survey = Scope & {
   /**
    * Plans what the target does besides these steps. Changes nothing.
    *
-   * @param situation with the corrupt members, and those to restart
+   * @param clusterState with the corrupt members, and those to restart
    * @throws {UsageError | ExternalError} if this target cannot carry out the steps safely
    */
-  readonly prepare: (steps: readonly Step[], situation: Situation) => Promise<Preparation> | Preparation;
+  readonly prepare: (
+    steps: readonly Step[],
+    clusterState: ClusterState,
+  ) => Promise<Preparation> | Preparation;
 };
 
 /** It is shown before the question, so that the plan and a dry run list everything that will happen. */
@@ -175,8 +178,8 @@ export const NO_WORK: Work<unknown> = { summary: [], notes: [], resources: [], r
 export interface Preparation {
   /** Comes before the steps. */
   readonly infrastructure: Work;
-  /** Comes after the steps, and gets the last situation. */
-  readonly cleanUp: Work<Situation>;
+  /** Comes after the steps, and gets the last cluster state. */
+  readonly cleanUp: Work<ClusterState>;
   /** The line of a step in the plan. */
   describe(step: Step): string;
   /** The cluster to verify at the end; undefined if a deploy has to follow first. */

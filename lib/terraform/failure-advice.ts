@@ -1,7 +1,7 @@
 /** Advice for errors of Terraform and AWS. */
 import { quotedCommand } from "../common/advice";
 
-interface Advice {
+interface KnownError {
   /** Matched against the error text, in which line breaks are replaced with spaces. */
   readonly pattern: RegExp;
   readonly remedy: string;
@@ -15,7 +15,7 @@ const WHO_AM_I = "`aws sts get-caller-identity` shows the active AWS identity";
  * Errors of RunInstances and exhausted quotas.
  * @see https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html
  */
-const CAPACITY_ADVICE: readonly Advice[] = [
+const CAPACITY_ADVICE: readonly KnownError[] = [
   {
     pattern: /not eligible for Free Tier/,
     remedy:
@@ -62,7 +62,7 @@ const CAPACITY_ADVICE: readonly Advice[] = [
 ];
 
 /** Names, addresses, IDs and keys that AWS does not accept. */
-const CONFLICT_ADVICE: readonly Advice[] = [
+const CONFLICT_ADVICE: readonly KnownError[] = [
   {
     pattern: /BucketAlreadyExists/,
     remedy: "another AWS account has a bucket with this name: set aws.bucket.name",
@@ -102,7 +102,7 @@ const CONFLICT_ADVICE: readonly Advice[] = [
 ];
 
 /** The first match applies, so specific patterns come first. */
-const allAdvice = (): readonly Advice[] => [
+const allAdvice = (): readonly KnownError[] => [
   {
     // prevent_destroy is only set on instances, or AWS rejected the request.
     // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/Using_ChangingDisableAPITermination.html

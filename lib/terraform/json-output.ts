@@ -14,7 +14,7 @@ export interface Message {
     readonly output?: string;
     readonly elapsed_seconds?: number;
   };
-  readonly diagnostic?: Diagnostic;
+  readonly diagnostic?: TerraformDiagnostic;
   readonly change?: {
     readonly action: string;
     readonly resource: { readonly addr: string; readonly resource_type: string };
@@ -62,7 +62,7 @@ export interface ResourceValues {
 /** Identifies the warning about a stopped instance, which our commands pass on. */
 export const NOT_RUNNING = "is not running";
 
-export interface Diagnostic {
+export interface TerraformDiagnostic {
   readonly severity: "error" | "warning";
   readonly summary: string;
   readonly detail?: string;

@@ -12,7 +12,7 @@ import {
   NOT_RUNNING,
   parseMessage,
   plannedChange,
-  type Diagnostic,
+  type TerraformDiagnostic,
   type Message,
   type PlanJson,
   type PlannedChange,
@@ -204,7 +204,7 @@ export class Terraform {
     };
     process.on("exit", cancel).prependListener("SIGTERM", cancel);
     signal.addEventListener("abort", interrupt, { once: true });
-    const errors: Diagnostic[] = [];
+    const errors: TerraformDiagnostic[] = [];
     const changes: PlannedChange[] = [];
     let plain: string[] = [];
     const accept = (line: string): void => {
@@ -279,7 +279,7 @@ export class Terraform {
     );
   }
 
-  private report({ severity, summary, detail, address }: Diagnostic): readonly string[] {
+  private report({ severity, summary, detail, address }: TerraformDiagnostic): readonly string[] {
     const place = address === undefined || address === "" ? "" : ` (${address})`;
     const text = `${severity === "error" ? "Error" : "Warning"}: ${summary}${place}`;
     const details = (detail ?? "").split("\n").map((line) => `  ${line}`.trimEnd());
@@ -321,7 +321,7 @@ export class Terraform {
 
 interface Result {
   readonly exitCode: number | null;
-  readonly errors: readonly Diagnostic[];
+  readonly errors: readonly TerraformDiagnostic[];
   readonly changes: readonly PlannedChange[];
   /** Lines that are not JSON. */
   readonly plain: readonly string[];
@@ -334,7 +334,7 @@ function countsOf(changes: readonly PlannedChange[]): [add: number, change: numb
   return [count("create", "replace"), count("update"), count("delete", "replace")];
 }
 
-function protectedResources(errors: readonly Diagnostic[]): string | undefined {
+function protectedResources(errors: readonly TerraformDiagnostic[]): string | undefined {
   const names = errors
     .filter(({ summary }) => summary === PROTECTED)
     .map(({ detail = "" }) => /^Resource (\S+)/.exec(detail)?.[1] ?? "a resource");

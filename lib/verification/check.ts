@@ -47,7 +47,7 @@ export interface Finding {
   /** What to do about it. */
   readonly remedy?: string | undefined;
   /** Waiting cannot fix it, so `waitUntilHealthy` gives up. */
-  readonly lasting?: boolean | undefined;
+  readonly permanent?: boolean | undefined;
 }
 
 export const passed = (reason: string, endpoint?: Endpoint): Finding => ({
@@ -82,7 +82,7 @@ export const failed = (reason: string, remedy?: string, endpoint?: Endpoint): Fi
 /** A failure that waiting cannot fix. */
 export const permanentFailure = (reason: string, remedy?: string, endpoint?: Endpoint): Finding => ({
   ...failed(reason, remedy, endpoint),
-  lasting: true,
+  permanent: true,
 });
 
 /** One endpoint during a verification. All checks share the requests, so each is sent once. No promise rejects. */

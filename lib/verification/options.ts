@@ -1,5 +1,5 @@
 import type { Address, ProblemKind, TlsOptions, UserCredentials } from "../client";
-import { UsageError, type Advice } from "../common/errors";
+import { UsageError, type Diagnostic } from "../common/errors";
 
 /** The cluster, as exactly one of `endpoints` and `expectation`. */
 export type ClusterEndpoints =
@@ -74,7 +74,7 @@ export interface BackupReport {
     readonly state: "whole" | "broken" | "no-checksum" | "unchecked";
   };
   /** They are warnings, unless `isFailure` is set. */
-  readonly problems: readonly (Advice & { readonly isFailure?: boolean })[];
+  readonly problems: readonly (Diagnostic & { readonly isFailure?: boolean })[];
 }
 
 /**

@@ -40,7 +40,7 @@ export interface CheckResult {
   readonly reason: string;
   readonly remedy: string | undefined;
   /** Whether waiting cannot fix it. */
-  readonly lasting: boolean;
+  readonly permanent: boolean;
 }
 
 export interface CheckReport {

@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
 import { MemberClient, parseEndpoints, restate, type Endpoint, type EndpointProblem } from "../client";
-import { withDefaultSelection } from "../common/advice";
+import { withDefaultSelector } from "../common/advice";
 import { haveSameAddress } from "./addresses";
 import { seeLogs } from "./check";
 import { callTimeoutOf, type ClusterConnection } from "./options";
@@ -59,7 +59,7 @@ export async function withSession<T>(
       },
     };
     const urls = members.map(({ endpoint }) => endpoint.url);
-    return await withDefaultSelection({ endpoints: urls.join(",") }, () => use(session));
+    return await withDefaultSelector({ endpoints: urls.join(",") }, () => use(session));
   } finally {
     for (const member of members) member.close();
   }

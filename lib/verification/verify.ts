@@ -186,14 +186,14 @@ async function runCheck(check: Check, context: CheckContext): Promise<Omit<Check
   return {
     id: check.id,
     title: check.title,
-    results: findings.map(({ outcome, kind, endpoint, reason, remedy, lasting }) => ({
+    results: findings.map(({ outcome, kind, endpoint, reason, remedy, permanent }) => ({
       outcome,
       kind,
       member: context.expectation === undefined ? undefined : endpoint?.label,
       endpoint: endpoint?.url,
       reason,
       remedy,
-      lasting: lasting ?? false,
+      permanent: permanent ?? false,
     })),
     tookMs: performance.now() - began,
   };

@@ -65,7 +65,7 @@ export async function waitUntilHealthy(options: WaitOptions): Promise<Verificati
       const attempt = { isLast: false };
       const verified = await verifyOnce(session, checks, options, (cheap) => {
         const deadline = cheap.verdict === "unreachable" ? deadlines.unreachableUntil : until;
-        attempt.isLast = cheap.verdict === "healthy" || performance.now() >= deadline || isLasting(cheap);
+        attempt.isLast = cheap.verdict === "healthy" || performance.now() >= deadline || isPermanent(cheap);
         return attempt.isLast;
       });
       if (attempt.isLast) return verified;
@@ -104,9 +104,9 @@ async function pollUntil(
   }
 }
 
-const isLasting = (report: VerificationReport): boolean =>
+const isPermanent = (report: VerificationReport): boolean =>
   report.checks.some(({ results }) =>
-    results.some(({ outcome, lasting }) => outcome === "failed" && lasting),
+    results.some(({ outcome, permanent }) => outcome === "failed" && permanent),
   );
 
 type Reporter = (endpoint: Endpoint, answer: StatusAnswer) => boolean;

@@ -3,7 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { basename, resolve } from "node:path";
-import { type Advice } from "../common/errors";
+import { type Diagnostic } from "../common/errors";
 import { quoteForShell, reasonOf } from "../common/messages";
 import { namesOf, subjectOf } from "./facts";
 import { faultsOf, type Fault, type Requirements } from "./faults";
@@ -17,7 +17,7 @@ export interface PemFile {
   readonly content: Buffer;
 }
 
-export interface FileProblem extends Advice {
+export interface FileProblem extends Diagnostic {
   readonly kind: "missing" | "unreadable" | "encrypted" | "unusable" | "wrong-key" | Fault["kind"];
   /** The file that is missing. */
   readonly path?: string;
@@ -31,7 +31,7 @@ export function problemOf(kind: FileProblem["kind"], title: string, fault: strin
 }
 
 /** The message and the remedy of an error for all problems. Consecutive problems can share a remedy. */
-export function summarize(problems: readonly Advice[]): Advice {
+export function summarize(problems: readonly Diagnostic[]): Diagnostic {
   const lines = problems.flatMap(({ message, remedy }, index) =>
     remedy === problems[index + 1]?.remedy ? [message] : [message, `  ${remedy.replaceAll("\n", "\n  ")}`],
   );

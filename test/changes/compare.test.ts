@@ -1,14 +1,14 @@
 /** Every edit and every failure as a row: which steps lead to the wanted members? */
 import { expect, test } from "vitest";
-import { compare, describe as describeStep } from "../../lib/changes/compare";
+import { planSteps, describeStep } from "../../lib/changes/compare";
 import { checkGuards } from "../../lib/changes/guards";
-import type { ActualMember, Situation } from "../../lib/changes/cluster-state";
+import type { ActualMember, ClusterState } from "../../lib/changes/cluster-state";
 import type { MemberStatus } from "../../lib/verification";
 
 const url = (port: number): string => `https://127.0.0.1:${port}`;
 const PORTS: Readonly<Record<string, number>> = { a: 1, b: 2, c: 3, d: 4, e: 5 };
 
-const wanted = (names: string, settings: Readonly<Record<string, string>> = {}): Situation["wanted"] =>
+const wanted = (names: string, settings: Readonly<Record<string, string>> = {}): ClusterState["wanted"] =>
   Array.from(names, (name) => ({ name, peerUrl: url(PORTS[name]!), settings }));
 
 const member = (name: string, changes: Partial<ActualMember> = {}): ActualMember => ({
@@ -19,7 +19,10 @@ const member = (name: string, changes: Partial<ActualMember> = {}): ActualMember
   ...changes,
 });
 
-const listed = (names: string, changes: Partial<Situation["listed"][number]> = {}): Situation["listed"] =>
+const listed = (
+  names: string,
+  changes: Partial<ClusterState["listed"][number]> = {},
+): ClusterState["listed"] =>
   Array.from(names, (name) => ({
     id: name,
     name,
@@ -38,7 +41,7 @@ const lost = { isRunning: false, data: "lost" } as const;
 const fresh = { isRunning: false, data: "none" } as const;
 
 /** Three healthy members, of which `a` is the leader. */
-const HEALTHY: Situation = {
+const HEALTHY: ClusterState = {
   wanted: wanted("abc"),
   actual: [member("a"), member("b"), member("c")],
   listed: listed("abc"),
@@ -47,7 +50,7 @@ const HEALTHY: Situation = {
   learners: [],
 };
 
-test.each<[title: string, changes: Partial<Situation>, steps: string[]]>([
+test.each<[title: string, changes: Partial<ClusterState>, steps: string[]]>([
   ["nothing has changed", {}, []],
   [
     "the leader is corrupt, and members are added",
@@ -268,12 +271,12 @@ test.each<[title: string, changes: Partial<Situation>, steps: string[]]>([
     ],
   ],
 ])("%s", (_title, changes, steps) => {
-  expect(compare({ ...HEALTHY, ...changes }).map(describeStep)).toEqual(steps);
+  expect(planSteps({ ...HEALTHY, ...changes }).map(describeStep)).toEqual(steps);
 });
 
 test("compare: names the new release of a stopped member", () => {
   const actual = [member("a", { ...stopped, settings: { "etcd.release": "3.5.36" } })];
-  const steps = compare({
+  const steps = planSteps({
     ...HEALTHY,
     wanted: wanted("a", { "etcd.release": "3.6.17" }),
     actual,
@@ -286,6 +289,6 @@ test.each([true, false])("guards: allow the undo of an unfinished upgrade (quoru
   const actual = ["3.6.17", "3.5.36", "3.5.36"].map((dataRelease, index) =>
     member("abc"[index]!, { dataRelease }),
   );
-  const situation = { ...HEALTHY, wanted: wanted("abc", { "etcd.release": "3.5.36" }), actual, hasQuorum };
-  expect(() => checkGuards({ situation, steps: compare(situation), allowDowntime: false })).not.toThrow();
+  const state = { ...HEALTHY, wanted: wanted("abc", { "etcd.release": "3.5.36" }), actual, hasQuorum };
+  expect(() => checkGuards({ state, steps: planSteps(state), allowDowntime: false })).not.toThrow();
 });

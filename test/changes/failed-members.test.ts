@@ -1,7 +1,7 @@
 /** What replacements on AWS, defragmentation and backups do while members of a real cluster have failed. */
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { backUpFirst } from "../../lib/backups/take";
-import { SituationChangedError } from "../../lib/changes/machines";
+import { StateChangedError } from "../../lib/changes/machines";
 import { ClusterClient } from "../../lib/client";
 import { AwsMachines } from "../../lib/targets/aws/machines";
 import { LocalBackupStore } from "../../lib/targets/local/backups";
@@ -82,11 +82,11 @@ test("AwsMachines: replaces an instance while the others are healthy, but never 
 });
 
 test("AwsMachines: replaces no instance while another member is down, even if it fails during the plan", async () => {
-  await expect(replaceFirst({ duringPlan: stopThird })).rejects.toThrow(SituationChangedError);
+  await expect(replaceFirst({ duringPlan: stopThird })).rejects.toThrow(StateChangedError);
   await stopThird();
-  await expect(replaceFirst()).rejects.toThrow(SituationChangedError);
+  await expect(replaceFirst()).rejects.toThrow(StateChangedError);
   await loseQuorum();
-  await expect(replaceFirst()).rejects.toThrow(SituationChangedError);
+  await expect(replaceFirst()).rejects.toThrow(StateChangedError);
 });
 
 test("defrag: pauses no member while another is down", async () => {

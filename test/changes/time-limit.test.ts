@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Situation } from "../../lib/changes/cluster-state";
+import type { ClusterState } from "../../lib/changes/cluster-state";
 import { largestDatabaseBytes, timeLimitMs } from "../../lib/changes/time-limit";
 import { timeoutOf } from "../../lib/operations/options";
 
@@ -19,5 +19,5 @@ test.each([
   ["is the quota if no size is known", { actual: [{ data: "kept" }] }, 8 * 2 ** 30],
 ])("largestDatabaseBytes: %s", (_, observed, bytes) => {
   const wanted = [{ settings: { "etcd.settings.quotaBackendBytes": "8GiB" } }];
-  expect(largestDatabaseBytes({ wanted, ...observed } as unknown as Situation)).toBe(bytes);
+  expect(largestDatabaseBytes({ wanted, ...observed } as unknown as ClusterState)).toBe(bytes);
 });

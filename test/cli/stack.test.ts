@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { EtcdCluster, type EtcdClusterProps } from "../../lib";
-import { quotedCommand, withSelection } from "../../lib/common/advice";
+import { quotedCommand, withSelector } from "../../lib/common/advice";
 import { down, up } from "../../lib/operations";
 import { OUTPUTS_VARIABLE } from "../../lib/terraform/deploy-variables";
 import { failureAdvice } from "../../lib/terraform/failure-advice";
@@ -140,7 +140,7 @@ test("--stack: is part of the commands that an error advises", async () => {
   copyStack();
   const { stderr } = await cli("restore", "--from", "nothing", ...STACK);
   expect(stderr).toContain(`\`npx cdktf-etcd backup --stack ${FOLDER}\` lists the names`);
-  const advice = withSelection({ stack: `shop=${FOLDER}` }, () => failureAdvice("BucketNotEmpty"));
+  const advice = withSelector({ stack: `shop=${FOLDER}` }, () => failureAdvice("BucketNotEmpty"));
   expect(advice).toContain(`\`npx cdktf deploy platform; npx cdktf-etcd roll --stack 'shop=${FOLDER}'\``);
   expect(advice).toContain("then `npx cdktf deploy platform` without the EtcdCluster");
   expect(quotedCommand("etcdctl alarm disarm", { stack: FOLDER })).toBe(

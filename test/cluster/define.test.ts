@@ -95,7 +95,7 @@ describe("defineCluster: props of the wrong type", () => {
     }
     expect(error).toMatchObject({
       code: "ERR_DEFINITION",
-      mistakes: [
+      issues: [
         {
           path: "name",
           message: expect.stringMatching(/^must be a name of at most 32 lowercase letters/) as string,

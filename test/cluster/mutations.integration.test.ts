@@ -19,22 +19,22 @@ test.each(TARGETS)(
       if (target === "ssh") delete definition["aws"];
       for (let changes = 1 + random(3); changes > 0; changes -= 1) mutate(definition, random);
       const text = stringify(definition, { aliasDuplicateObjects: false });
-      const ofProps = mistakesOf(() => defineCluster(definition as unknown as ClusterDefinition), text);
-      const ofFile = mistakesOf(() => parseCluster(text, "cluster.yaml"), text);
+      const ofProps = issuesOf(() => defineCluster(definition as unknown as ClusterDefinition), text);
+      const ofFile = issuesOf(() => parseCluster(text, "cluster.yaml"), text);
       const lines = ofFile.map(({ line = 0 }) => line);
       expect(lines, text).toEqual(lines.filter((line) => line > 0).toSorted((a, b) => a - b));
-      const messages = (mistakes: typeof ofFile) => mistakes.map(({ message }) => message).toSorted();
+      const messages = (issues: typeof ofFile) => issues.map(({ message }) => message).toSorted();
       expect(messages(ofFile), text).toEqual(messages(ofProps));
     }
   },
 );
 
-function mistakesOf(attempt: () => unknown, text: string): DefinitionError["mistakes"] {
+function issuesOf(attempt: () => unknown, text: string): DefinitionError["issues"] {
   try {
     attempt();
     return [];
   } catch (error) {
-    if (error instanceof DefinitionError && error.mistakes.length > 0) return error.mistakes;
+    if (error instanceof DefinitionError && error.issues.length > 0) return error.issues;
     throw new Error(`neither a cluster nor a DefinitionError:\n${text}`, { cause: error });
   }
 }

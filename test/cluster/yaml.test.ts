@@ -3,18 +3,18 @@ import { describe, expect, test } from "vitest";
 import { parseCluster } from "../../lib/cluster/define";
 import { DefinitionError } from "../../lib/common/errors";
 
-function mistakesOf(text: string): string {
+function issuesOf(text: string): string {
   try {
     parseCluster(text, "cluster.yaml");
   } catch (error) {
-    if (error instanceof DefinitionError && error.mistakes.length > 0) return error.message;
+    if (error instanceof DefinitionError && error.issues.length > 0) return error.message;
     throw error;
   }
   throw new Error("the definition is accepted");
 }
 
 test.each(["", "   \n\n", "\ufeff", "\t\n"])("parseCluster: rejects an empty file: %j", (text) => {
-  expect(mistakesOf(text)).toMatch(/^cluster\.yaml:1:1: the file is empty\n/);
+  expect(issuesOf(text)).toMatch(/^cluster\.yaml:1:1: the file is empty\n/);
 });
 
 test("parseCluster: accepts byte order marks, Windows line endings and document markers", () => {
@@ -32,7 +32,7 @@ test("parseCluster: reads YAML 1.1 as 1.2, where `no` is text", () => {
 
 describe("parseCluster: rejects a file that is not a definition", () => {
   test.each(["lorem ipsum ", "{{", "&a [*a, "])("too large: %j", (piece) => {
-    expect(mistakesOf(piece.repeat(2 ** 18))).toMatch(
+    expect(issuesOf(piece.repeat(2 ** 18))).toMatch(
       /^cluster\.yaml:1:1: the file is too large: \d+ characters, the limit is 262144\n {4}is this the right file\?$/,
     );
   });
@@ -42,7 +42,7 @@ describe("parseCluster: rejects a file that is not a definition", () => {
     "with a short message: many %j",
     (piece) => {
       for (const times of [1, 50, 2000]) {
-        const message = mistakesOf(piece.repeat(times));
+        const message = issuesOf(piece.repeat(times));
         expect(message).toMatch(/^cluster\.yaml:\d+:\d+/);
         expect(message).not.toMatch(/call stack|node_modules|\n {4}at |[\0-\x09\x0b-\x1f\x7f-\x9f]/);
         expect(message.length).toBeLessThan(4000);
@@ -51,20 +51,20 @@ describe("parseCluster: rejects a file that is not a definition", () => {
   );
 
   test("nested too deeply", () => {
-    expect(mistakesOf(`name: demo\netcd: ${"{ a: ".repeat(60)}1${" }".repeat(60)}\n`)).toBe(
+    expect(issuesOf(`name: demo\netcd: ${"{ a: ".repeat(60)}1${" }".repeat(60)}\n`)).toBe(
       "cluster.yaml:2:248: nested too deeply\n    is this the right file?",
     );
   });
 });
 
 test("parseCluster: shortens long values and lists in messages", () => {
-  expect(mistakesOf(`name: ${"a".repeat(5000)}\n`).length).toBeLessThan(400);
-  const message = mistakesOf(`name: demo\nmembers:\n${"  - name: a\n".repeat(2000)}`);
+  expect(issuesOf(`name: ${"a".repeat(5000)}\n`).length).toBeLessThan(400);
+  const message = issuesOf(`name: demo\nmembers:\n${"  - name: a\n".repeat(2000)}`);
   expect(message).toContain("must have 1 to 7 members, got 2000");
   expect(message.split("\n").length).toBeLessThan(500);
 });
 
 test.each(["*", "|", "!"])("parseCluster: escapes and shortens what the parser quotes after %s", (start) => {
-  const message = mistakesOf(`name: demo\nmembers: ${start}\x1b\x9b${"a".repeat(5000)}\n`);
+  const message = issuesOf(`name: demo\nmembers: ${start}\x1b\x9b${"a".repeat(5000)}\n`);
   expect(message).toMatch(/^cluster\.yaml:2:\d+: not valid YAML: [ -~]{1,200}$/);
 });

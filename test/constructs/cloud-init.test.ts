@@ -18,12 +18,12 @@ function create(cloudInit: CloudInitDefinition = {}) {
 
 const files = (...paths: string[]) => ({ write_files: paths.map((path) => ({ path, content: "" })) });
 
-function mistakesOf(attempt: () => unknown): DefinitionError["mistakes"] {
+function issuesOf(attempt: () => unknown): DefinitionError["issues"] {
   try {
     attempt();
     return [];
   } catch (error) {
-    if (error instanceof DefinitionError) return error.mistakes;
+    if (error instanceof DefinitionError) return error.issues;
     throw error;
   }
 }
@@ -57,11 +57,11 @@ describe("addCloudInit", () => {
     const synthesize = (bytes: number) => {
       const { stack, etcd } = create();
       etcd.addCloudInit({ write_files: [{ path: "/opt/large", content: "x".repeat(bytes) }] });
-      return mistakesOf(() => Synthesized.of(stack));
+      return issuesOf(() => Synthesized.of(stack));
     };
-    const [mistake] = synthesize(9000);
-    expect(mistake?.path).toBe("aws.cloudInit");
-    const excess = Number(/ is (\d+) bytes too large/.exec(mistake?.message ?? "")?.[1]);
+    const [issue] = synthesize(9000);
+    expect(issue?.path).toBe("aws.cloudInit");
+    const excess = Number(/ is (\d+) bytes too large/.exec(issue?.message ?? "")?.[1]);
     expect(synthesize(9000 - excess)).toEqual([]);
     expect(synthesize(9001 - excess)).toHaveLength(1);
   });
@@ -87,7 +87,7 @@ describe("addCloudInit", () => {
       ),
       "/usr/lib/systemd/system/etcd.service.d/a.conf",
     ];
-    const accepted = paths.filter((path) => mistakesOf(() => etcd.addCloudInit(files(path))).length === 0);
+    const accepted = paths.filter((path) => issuesOf(() => etcd.addCloudInit(files(path))).length === 0);
     expect(accepted).toEqual([]);
     etcd.addCloudInit(files("/etc/systemd/system/agent.service", "/opt/agent/etcd.yaml", "/root/.profile"));
   });
@@ -109,10 +109,10 @@ describe("aws.cloudInit", () => {
       "    runcmd: ['echo ${HOME}']",
       "    bootcmd: []",
     ];
-    const mistakes = mistakesOf(() => parseCluster(lines.join("\n"), "cluster.yaml"));
-    expect(mistakes.map(({ line }) => line)).toEqual([7, 8, 9, 11]);
+    const issues = issuesOf(() => parseCluster(lines.join("\n"), "cluster.yaml"));
+    expect(issues.map(({ line }) => line)).toEqual([7, 8, 9, 11]);
     const valid = [...lines.slice(0, 5), lines[9]].join("\n");
-    expect(mistakesOf(() => parseCluster(valid, "cluster.yaml"))).toEqual([]);
+    expect(issuesOf(() => parseCluster(valid, "cluster.yaml"))).toEqual([]);
   });
 
   test("writes files unchanged", () => {

@@ -317,19 +317,19 @@ describe("certificates", () => {
 });
 
 describe("invalid props", () => {
-  function mistakes(props: object): readonly string[] {
+  function issues(props: object): readonly string[] {
     try {
       new EtcdCluster(userStack(), "etcd", props as EtcdClusterProps);
     } catch (error) {
       if (error instanceof DefinitionError)
-        return error.mistakes.map(({ file, path, message }) => `${file ?? ""}${path}: ${message}`);
+        return error.issues.map(({ file, path, message }) => `${file ?? ""}${path}: ${message}`);
       throw error;
     }
     throw new Error("no error");
   }
 
   test("fail with all errors", () => {
-    const found = mistakes({
+    const found = issues({
       name: "Locks",
       members: 8,
       etcd: { release: "3.6", settings: { heartbeatInterval: "1s", electionTimeout: "2sec" } },
@@ -349,7 +349,7 @@ describe("invalid props", () => {
   });
 
   test("fail for aws.state, which must be configured in the stack", () => {
-    expect(mistakes({ ...MINIMAL, aws: { region: REGION, state: { bucket: "states" } } })).toEqual([
+    expect(issues({ ...MINIMAL, aws: { region: REGION, state: { bucket: "states" } } })).toEqual([
       "aws.state: is not supported by the construct: the state belongs to the stack",
     ]);
   });
@@ -359,7 +359,7 @@ describe("invalid props", () => {
       vpcId: "vpc-0123456789abcdef0",
       subnets: [{ ...SUBNET, cidr: Token.asString({ resolve: () => "" }) }],
     };
-    expect(mistakes({ ...MINIMAL, aws: { ...EXISTING_VPC.aws, network } })).toEqual([
+    expect(issues({ ...MINIMAL, aws: { ...EXISTING_VPC.aws, network } })).toEqual([
       expect.stringMatching(
         /^aws\.network\.subnets\[0\]\.cidr: must be an IPv4 range like .*, got a reference, whose value is only known during the deploy$/,
       ),

@@ -18,12 +18,12 @@ function userStack(): TerraformStack {
   return stack;
 }
 
-function mistakes(props: object, stack = userStack()): string[] {
+function issues(props: object, stack = userStack()): string[] {
   try {
     new EtcdCluster(stack, "etcd", { name: "shop", ...props });
   } catch (error) {
     if (!(error instanceof DefinitionError)) throw error;
-    return error.mistakes.map(({ path, message, remedy }) => `${path}: ${message}; ${remedy ?? ""}`);
+    return error.issues.map(({ path, message, remedy }) => `${path}: ${message}; ${remedy ?? ""}`);
   }
   return [];
 }
@@ -49,11 +49,11 @@ describe("region", () => {
   ])("is required with %s", (_, prepare) => {
     const [stack, advised] = [emptyStack(), emptyStack()];
     for (const each of [stack, advised]) prepare(each);
-    expect(mistakes({ members: 8 }, stack).toSorted()).toEqual([
+    expect(issues({ members: 8 }, stack).toSorted()).toEqual([
       expect.stringMatching(/^aws\.region: is missing, .*before the cluster, or set aws\.region$/),
       expect.stringMatching(/^members: /),
     ]);
-    expect(mistakes({ aws: { region: REGION } }, advised)).toEqual([]);
+    expect(issues({ aws: { region: REGION } }, advised)).toEqual([]);
   });
 });
 
@@ -67,7 +67,7 @@ describe("keys", () => {
       etcd: { backup: { folder: "/mnt/backups", maxDiskPercent: 0 } },
     };
     const paths = ["target", "local", "ssh", "etcd.backup.folder", "etcd.backup.maxDiskPercent"];
-    expect(mistakes(props)).toEqual(
+    expect(issues(props)).toEqual(
       [...paths, "members[1].sshHost", "members[2].hostKey"].map(
         (path) => `${path}: has no effect on AWS; remove it`,
       ),
@@ -93,8 +93,8 @@ describe("keys", () => {
     [{ etcd: { backup: true } }, "etcd.backup: must be false (no backups) or omitted (hourly backups); "],
     [{ dependsOn: ["aws_vpc.main"] }, "dependsOn: must be a list of resources, data sources or modules; "],
     [{ cluster: aws({}) }, "name: cannot be combined with cluster; remove it"],
-  ])("errors name only keys of the props: case %#", (props, mistake) => {
-    expect(mistakes(props)).toEqual([mistake]);
+  ])("errors name only keys of the props: case %#", (props, issue) => {
+    expect(issues(props)).toEqual([issue]);
   });
 });
 
@@ -120,11 +120,11 @@ describe("references", () => {
       clientAccess: { cidrs: [`${value}\${file("/etc/passwd")}`] },
       network: { cidr: value },
     };
-    expect(mistakes({ aws }, stack)).toEqual([
+    expect(issues({ aws }, stack)).toEqual([
       expect.stringMatching(/^aws\.network\.cidr: .*got a reference.*; write the range itself/),
       expect.stringMatching(/^aws\.tags\.owner: must consist of/),
     ]);
-    expect(mistakes({ aws: { ...aws, network: {}, tags: {} } })).toEqual([
+    expect(issues({ aws: { ...aws, network: {}, tags: {} } })).toEqual([
       expect.stringMatching(/^aws\.clientAccess\.cidrs\[0\]: must not contain "\$\{"/),
     ]);
   });

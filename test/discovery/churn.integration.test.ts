@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import type { Discovery, Selection } from "../../lib/discovery";
+import type { Discovery, ServiceQuery } from "../../lib/discovery";
 import { defaultEtcd } from "../support/etcd";
 import { checkChanges } from "./fault-matrix/check-changes";
 import { Recorder } from "./fault-matrix/support/recorder";
@@ -30,20 +30,20 @@ test("discovery: reports each change once and in order, even if entries change w
     services: readonly string[];
     firstRevision: number;
   }[] = [];
-  const find = async (selection: Selection, services: readonly string[]): Promise<void> => {
-    const discovery = registry.discover(selection);
+  const find = async (query: ServiceQuery, services: readonly string[]): Promise<void> => {
+    const discovery = registry.discover(query);
     const reported = recordReports(discovery);
     const { revision } = await discovery.ready({ timeoutMs: 20_000 });
     watched.push({ discovery, reported, services, firstRevision: Number(revision) });
   };
-  for (const [selection, services] of [
+  for (const [query, services] of [
     [first, [first]],
     [second, [second]],
     [{ all: true }, [first, second]],
   ] as const) {
     const before = recorder.history.length;
     await vi.waitFor(() => expect(recorder.history.length).toBeGreaterThan(before + 50), SOON);
-    await Promise.all([find(selection, services), find(second, [second])]);
+    await Promise.all([find(query, services), find(second, [second])]);
   }
   await stop();
   await fixture.writer.put(first, "last");

@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { goNamingLayout, microLayout, type Change, type Selection } from "../../lib/discovery";
+import { goNamingLayout, microLayout, type Change, type ServiceQuery } from "../../lib/discovery";
 import { defaultEtcd } from "../support/etcd";
 import { DiscoveryFixture, recordReports, names, SOON, words } from "./support/discovery-fixture";
 
@@ -15,8 +15,8 @@ test("discovery: does not include services whose names continue after a slash", 
   const [above, below] = ["shop", "shop/basket"];
   for (const service of [above, below, "shopping"]) await writer.put(service, "1");
   const registry = fixture.registry();
-  const of = async (selection: Selection): Promise<string[]> => {
-    const discovery = registry.discover(selection);
+  const of = async (query: ServiceQuery): Promise<string[]> => {
+    const discovery = registry.discover(query);
     await discovery.ready();
     return names(discovery);
   };

@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { UsageError, type Change, type Selection } from "../../lib/discovery";
+import { UsageError, type Change, type ServiceQuery } from "../../lib/discovery";
 import { defaultEtcd } from "../support/etcd";
 import { DiscoveryFixture, words } from "./support/discovery-fixture";
 
@@ -12,8 +12,8 @@ afterAll(() => fixture?.stop());
 
 test("registry: rejects invalid options and names", () => {
   const registry = fixture.registry();
-  for (const selection of ["", "/a", "a//b", "b\0", "\ud83c", ["a"], { all: false }, undefined])
-    expect(() => registry.discover(selection as Selection)).toThrow(UsageError);
+  for (const query of ["", "/a", "a//b", "b\0", "\ud83c", ["a"], { all: false }, undefined])
+    expect(() => registry.discover(query as ServiceQuery)).toThrow(UsageError);
   expect(() => fixture.registry({ endpoints: [] })).toThrow(/endpoint/);
   expect(() => fixture.registry({ callTimeoutMs: 0 })).toThrow(/callTimeoutMs .*got 0/);
   const tls = { cert: Buffer.from("none"), key: Buffer.from("none") };

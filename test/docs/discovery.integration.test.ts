@@ -36,10 +36,10 @@ test("docs/discovery.md: the code compiles", () => {
     },
   };
   const program = ts.createProgram([...files.keys()], options, host);
-  const mistakes = [...files.keys()].flatMap((file) =>
+  const issues = [...files.keys()].flatMap((file) =>
     ts
       .getPreEmitDiagnostics(program, program.getSourceFile(file))
       .map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, "\n")),
   );
-  expect(mistakes).toEqual([]);
+  expect(issues).toEqual([]);
 });

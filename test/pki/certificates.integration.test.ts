@@ -161,5 +161,5 @@ test.each([
   ]);
   expect(project.read(clientCa.certFile)).toBe(before);
   expect(await verify(project, clientCa, server("etcd-0"))).toBe(`${server("etcd-0").certFile}: OK`);
-  expect(project.mistakes(CLUSTER)).toEqual([]);
+  expect(project.issues(CLUSTER)).toEqual([]);
 });

@@ -15,7 +15,7 @@ const changes = (steps: readonly PkiStep[]) =>
 test("tls.extraNames: adds names and addresses only to server certificates", async () => {
   const project = await PkiProject.withCertificates(withNames());
   const cluster = withNames("etcd.example.com", "10.1.0.100", "FD00:0::0100", "::ffff:10.1.0.1", "localhost");
-  expect(project.mistakes(cluster)).toEqual([expect.stringContaining("not for etcd.example.com")]);
+  expect(project.issues(cluster)).toEqual([expect.stringContaining("not for etcd.example.com")]);
   expect(changes(await project.ensure(cluster))).toEqual([expect.stringContaining(SERVER)]);
   const extra = ["etcd.example.com", "10.1.0.100", "fd00::100", "::ffff:a01:1"];
   expect(namesIn(project, SERVER)).toEqual([...OWN_NAMES, ...extra]);

@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 import { UPDATE_PKI } from "../../lib/pki/advice";
 import type { ExternalError } from "../../lib/common/errors";
 import { issueCertificates } from "../../lib/pki/issue";
-import { pkiMistakes, pkiWarnings } from "../../lib/pki/validate";
+import { validatePki, pkiWarnings } from "../../lib/pki/validate";
 import { TestAuthority } from "../support/certificates";
 import { skipWithout } from "../support/skip";
 import { daysFromNow, onAws, PkiProject } from "../support/pki-project";
@@ -21,8 +21,8 @@ const CA_FILES = [`${CA}.crt`, `${CA}.key`, `${PEER_CA}.crt`, `${PEER_CA}.key`];
 
 /** `message -> remedy` of each mistake. */
 function told(project: PkiProject, options: { now?: Date } = {}): string[] {
-  const mistakes = pkiMistakes(CLUSTER, { projectDir: project.folder, ...options });
-  return mistakes.map(({ message, remedy }) => `${message} -> ${remedy ?? ""}`);
+  const issues = validatePki(CLUSTER, { projectDir: project.folder, ...options });
+  return issues.map(({ message, remedy }) => `${message} -> ${remedy ?? ""}`);
 }
 
 const copyPair = (project: PkiProject, from: string, to: string): void => {

@@ -61,7 +61,7 @@ describe("pki init: the first run", () => {
     const steps = told(await project.ensure());
     expect(steps.filter((step) => step.startsWith("kept"))).toHaveLength(6);
     expect(steps.filter((step) => step.startsWith("created"))).toHaveLength(6);
-    expect(project.mistakes()).toEqual([]);
+    expect(project.issues()).toEqual([]);
   });
 });
 
@@ -122,7 +122,7 @@ describe("pki init: the key of a CA", () => {
     mkdirSync(project.path("safe"));
     for (const name of ["client-ca.key", "peer-ca.key"])
       renameSync(project.path(`pki/demo.local/${name}`), project.path(`safe/${name}`));
-    expect(project.mistakes(onLocal(ONE))).toEqual([]);
+    expect(project.issues(onLocal(ONE))).toEqual([]);
     expect(kinds(await project.ensure(onLocal(ONE)))).toEqual(["kept"]);
 
     rmSync(project.path("pki/demo.local/members/etcd-0/peer.crt"));
@@ -151,10 +151,10 @@ describe("pki init: the key of a CA", () => {
     await project.ensure(onLocal(ONE));
     expect(project.certificate(server("etcd-0")).issuer).toBe("CN=test CA");
     expect(project.certificate(client("operator")).issuer).toContain("etcd client CA of demo");
-    expect(project.mistakes(onLocal(ONE))).toEqual([]);
+    expect(project.issues(onLocal(ONE))).toEqual([]);
 
     project.write(clientCa.certFile, next);
-    expect(project.mistakes(onLocal(ONE))).toEqual([
+    expect(project.issues(onLocal(ONE))).toEqual([
       'pki/demo.local/members/etcd-0/gateway.crt is signed by "etcd client CA of demo", not by the CA in pki/demo.local/client-ca.crt',
       'pki/demo.local/clients/operator.crt is signed by "etcd client CA of demo", not by the CA in pki/demo.local/client-ca.crt',
     ]);

@@ -13,7 +13,7 @@ async function expectRepaired(project: PkiProject): Promise<void> {
     Object.entries(project.contents()).filter(([name]) => /ca\.(crt|key)$/.test(name));
   const before = fs.existsSync(project.path("pki")) ? Object.fromEntries(authorities()) : {};
   await project.ensure(CLUSTER);
-  expect(project.mistakes(CLUSTER)).toEqual([]);
+  expect(project.issues(CLUSTER)).toEqual([]);
   expect(Object.fromEntries(authorities())).toMatchObject(before);
 }
 
@@ -35,7 +35,7 @@ test("pki renew: a run that was killed leaves a mismatched pair, which is report
     const project = await PkiProject.withCertificates(CLUSTER);
     const renew = () => renewCertificates(CLUSTER, { names: ["etcd-0"] }, { projectDir: project.folder });
     if (!(await killedBefore(file, renew))) break;
-    found.push(project.mistakes(CLUSTER));
+    found.push(project.issues(CLUSTER));
     await expectRepaired(project);
   }
   const [server, peer, gateway] = ["server", "peer", "gateway"].map(
@@ -73,5 +73,5 @@ test("pki init: concurrent runs create one CA and matching certificates", async 
       1,
     );
   }
-  expect(project.mistakes()).toEqual([]);
+  expect(project.issues()).toEqual([]);
 });

@@ -6,7 +6,7 @@ import { createServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { certificatesIn } from "../../lib/x509/pem";
 import { outputsOf } from "../../lib/cluster/outputs";
-import { withSelection } from "../../lib/common/advice";
+import { withSelector } from "../../lib/common/advice";
 import { UsageError } from "../../lib/common/errors";
 import { renewCertificates } from "../../lib/pki/issue";
 import { createLeaf } from "../../lib/pki/make-certificate";
@@ -52,7 +52,7 @@ async function withValidity(project: PkiProject, from: number, until: number): P
 
 function refusalOf({ folder }: PkiProject, deployed: readonly DeployedCertificate[]): string | undefined {
   try {
-    withSelection({ cluster: "demo.yaml" }, () =>
+    withSelector({ cluster: "demo.yaml" }, () =>
       refuseOutdatedFolder(CLUSTER, deployed, { projectDir: folder }),
     );
     return undefined;

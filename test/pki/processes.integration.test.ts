@@ -42,7 +42,7 @@ test("pki init: concurrent processes create one CA and matching certificates", a
   for (const { code, output } of results) expect(code, output).toBe(EXIT.ok);
   const makers = results.filter(({ stdout }) => stdout.includes("created pki/demo.local/client-ca.crt"));
   expect(makers).toHaveLength(1);
-  expect(project.mistakes(CLUSTER)).toEqual([]);
+  expect(project.issues(CLUSTER)).toEqual([]);
 });
 
 test.each(["finishes", "is killed"])("pki renew: waits until another run %s", async (end) => {
@@ -52,7 +52,7 @@ test.each(["finishes", "is killed"])("pki renew: waits until another run %s", as
   const env = { NODE_OPTIONS: `--require ${project.path("pauser.cjs")}` };
   const paused = pki(project, ["renew", "etcd-0"], env);
   await vi.waitUntil(() => existsSync(project.path("paused")), { timeout: 60_000 });
-  expect(project.mistakes(CLUSTER)).toHaveLength(1);
+  expect(project.issues(CLUSTER)).toHaveLength(1);
   const renew = (signal?: AbortSignal) =>
     renewCertificates(CLUSTER, { all: true }, { projectDir: project.folder, signal });
   const before = project.contents();
@@ -63,7 +63,7 @@ test.each(["finishes", "is killed"])("pki renew: waits until another run %s", as
   else process.kill(Number(project.read("paused")), "SIGKILL");
   const [{ code, output }] = await Promise.all([paused, waiting]);
   expect(code === EXIT.ok, output).toBe(end === "finishes");
-  expect(project.mistakes(CLUSTER)).toEqual([]);
+  expect(project.issues(CLUSTER)).toEqual([]);
 });
 
 /** Wraps a command, so that it runs in its own mount namespace after `mount`. */

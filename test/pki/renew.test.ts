@@ -36,7 +36,7 @@ test("pki renew: replaces certificates and keys that expire within 30 days, incl
     "demo.local/peer-ca.crt",
     "demo.local/peer-ca.key",
   ]);
-  expect(project.mistakes(CLUSTER, now)).toEqual([]);
+  expect(project.issues(CLUSTER, now)).toEqual([]);
   expect(await renew(project, {}, now)).toEqual([]);
   expect(await renew(project, {}, daysFromNow(800))).toHaveLength(6);
 });

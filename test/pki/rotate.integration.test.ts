@@ -55,10 +55,10 @@ test.each(STEPS)("rotateCas: completes step %i after it was killed before any wr
       expect(file).toBeGreaterThan(2);
       return;
     }
-    const isReported = project.mistakes(CLUSTER).join().includes("interrupted CA rotation");
+    const isReported = project.issues(CLUSTER).join().includes("interrupted CA rotation");
     expect(isReported).toBe(caFiles(project) !== caFiles(before));
     expect(await rotate(project)).toBe(step);
-    expect(project.mistakes(CLUSTER)).toEqual([]);
+    expect(project.issues(CLUSTER)).toEqual([]);
     expect(project.read(layout.previousCasFile)).toBe(caFiles(before));
     const keys = Object.entries(project.contents()).filter(([name]) => name.endsWith(".key"));
     for (const [, key] of caKeys) expect(keys.map(([, hash]) => hash)).toContain(key);
@@ -92,7 +92,7 @@ test("ensurePki: renews the old certificate of a member that returns after step 
   for (const [file, content] of old) project.write(file, content);
   await project.ensure(CLUSTER);
   await rotate(project, 3);
-  expect(project.mistakes(CLUSTER)).toEqual([]);
+  expect(project.issues(CLUSTER)).toEqual([]);
 });
 
 test("rotateCas: works without the old CA keys and the operator's certificate", async () => {
@@ -101,7 +101,7 @@ test("rotateCas: works without the old CA keys and the operator's certificate", 
     rmSync(project.path(file), { recursive: true });
   for (const step of STEPS) {
     await rotate(project, step);
-    expect(project.mistakes(CLUSTER)).toEqual([]);
+    expect(project.issues(CLUSTER)).toEqual([]);
   }
 });
 
@@ -113,7 +113,7 @@ test("rotateCas: stops if a new key is lost, and can start again", async () => {
   expect(project.contents()).toEqual(before);
   rmSync(project.path(layout.newCasFile));
   for (const step of STEPS) await rotate(project, step);
-  expect(project.mistakes(CLUSTER)).toEqual([]);
+  expect(project.issues(CLUSTER)).toEqual([]);
 });
 
 test("rotateCas: replaces expired CAs at once, even if it was killed before any write", async () => {
@@ -125,7 +125,7 @@ test("rotateCas: replaces expired CAs at once, even if it was killed before any 
     const replace = () => rotateCas(CLUSTER, { projectDir: project.folder, step: 3, now });
     isKilled = await killedBefore(file, replace);
     await replace();
-    expect(project.mistakes(CLUSTER, now)).toEqual([]);
+    expect(project.issues(CLUSTER, now)).toEqual([]);
     expect(isSignedBy(project.certificate(APP), project.certificate(clientCa))).toBe(true);
     // Plans for AWS accept instances that have these files.
     expect(project.read(layout.previousCasFile)).toBe(caFiles(before));

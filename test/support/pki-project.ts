@@ -22,7 +22,7 @@ import type { ClusterDefinition } from "../../lib/cluster/definition";
 import { pkiLayout, type KeyPairFiles } from "../../lib/cluster/pki-layout";
 import { ensurePki, type PkiStep, type PkiWriteOptions } from "../../lib/pki/issue";
 import { createLeaf, type Validity } from "../../lib/pki/make-certificate";
-import { pkiMistakes } from "../../lib/pki/validate";
+import { validatePki } from "../../lib/pki/validate";
 import type { LeafPlan, Pki } from "../../lib/pki/plan";
 
 export const MS_PER_DAY = 24 * 60 * 60 * 1000;
@@ -75,8 +75,8 @@ export class PkiProject {
   }
 
   /** The problems that a deploy reports, as `FILE problem`. */
-  mistakes(cluster: Cluster = onLocal(), now?: Date): string[] {
-    return pkiMistakes(cluster, { projectDir: this.folder, now }).map(({ message }) => message);
+  issues(cluster: Cluster = onLocal(), now?: Date): string[] {
+    return validatePki(cluster, { projectDir: this.folder, now }).map(({ message }) => message);
   }
 
   path(file: string): string {

@@ -85,7 +85,7 @@ function result(
   reason: string,
 ): VerificationReport["checks"][number]["results"][number] {
   const endpoint = { "etcd-1": "http://127.0.0.1:2379", "etcd-2": "http://127.0.0.1:2479" }[member ?? ""];
-  return { outcome, member, endpoint, reason, remedy: undefined, lasting: false };
+  return { outcome, member, endpoint, reason, remedy: undefined, permanent: false };
 }
 
 /** A text that would break each format without escaping. */
@@ -130,7 +130,7 @@ export function reportOfMany(count: number, of: (index: number) => Finding): Ver
         title: "replication lag",
         outcome: of(0).outcome,
         tookMs: 3,
-        results: rows.map((row, index) => ({ ...row, remedy: undefined, lasting: false, ...of(index) })),
+        results: rows.map((row, index) => ({ ...row, remedy: undefined, permanent: false, ...of(index) })),
       },
     ],
   };

@@ -84,7 +84,7 @@ export async function reportFailedRun(
     endpoint: undefined,
     reason: error instanceof Error && error.name === "AbortError" ? "interrupted" : reasonOf(error),
     remedy: error instanceof CdktfEtcdError ? error.remedy : undefined,
-    lasting: false,
+    permanent: false,
   } as const;
   const tookMs = Date.now() - startedAt.getTime();
   const report: VerificationReport = {

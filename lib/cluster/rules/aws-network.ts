@@ -1,7 +1,7 @@
 import type { ParsedDefinition } from "../definition";
 import { formatCidr, isPrivate, isWiderThanPrivate, overlap, parseIpv4, validRange } from "../ipv4";
 import { natSubnetCidr, newVpcCidr } from "../members";
-import { duplicatesAt, mistakeAt, repeated, type Rule } from "./rule";
+import { duplicatesAt, issueAt, repeated, type Rule } from "./rule";
 
 /** Has room for three /28 subnets and the NAT gateway's. */
 const SMALLEST_NEW_VPC = 24;
@@ -10,7 +10,7 @@ const SMALLEST_NEW_VPC = 24;
 export const awsNetworkRules: readonly Rule[] = [
   function* targetAwsNeedsAws({ aws, target }) {
     if (target === "aws" && aws === undefined)
-      yield mistakeAt(
+      yield issueAt(
         "aws",
         "is required for the target aws",
         "add at least aws: { region: eu-central-1 }, or set target: local",
@@ -20,7 +20,7 @@ export const awsNetworkRules: readonly Rule[] = [
     const { cidr, vpcId } = aws?.network ?? {};
     if (cidr === undefined) return;
     const at = (message: string, remedy?: string) =>
-      mistakeAt("aws.network.cidr", `${message}, got "${cidr}"`, remedy);
+      issueAt("aws.network.cidr", `${message}, got "${cidr}"`, remedy);
     if (vpcId !== undefined)
       yield at("must not be set together with vpcId", "remove it: the existing VPC has its own range");
     else if (validRange(cidr).prefixLength > SMALLEST_NEW_VPC)
@@ -40,7 +40,7 @@ export const awsNetworkRules: readonly Rule[] = [
     for (const [index, { cidr }] of subnets.entries()) {
       const range = validRange(cidr);
       const at = (message: string, remedy?: string) =>
-        mistakeAt(`aws.network.subnets.${index}.cidr`, `${message}, got "${cidr}"`, remedy);
+        issueAt(`aws.network.subnets.${index}.cidr`, `${message}, got "${cidr}"`, remedy);
       if (nat !== undefined && overlap(nat, range))
         yield at(
           `overlaps the NAT gateway's subnet ${formatCidr(nat)}`,
@@ -53,7 +53,7 @@ export const awsNetworkRules: readonly Rule[] = [
   function* subnetIdsNeedVpcId({ aws }) {
     const { vpcId, subnets } = aws?.network ?? {};
     if (vpcId !== undefined && subnets === undefined)
-      yield mistakeAt(
+      yield issueAt(
         "aws.network.subnets",
         "is required with vpcId",
         "list existing subnets with id, cidr and availabilityZone",
@@ -62,9 +62,9 @@ export const awsNetworkRules: readonly Rule[] = [
     for (const [index, id] of ids.entries()) {
       const place = `aws.network.subnets.${index}.id`;
       if (vpcId !== undefined && id === undefined)
-        yield mistakeAt(place, "is required with vpcId", "add the ID of the existing subnet");
+        yield issueAt(place, "is required with vpcId", "add the ID of the existing subnet");
       if (vpcId === undefined && id !== undefined)
-        yield mistakeAt(
+        yield issueAt(
           place,
           `requires vpcId, got "${id}"`,
           "set aws.network.vpcId, or remove the ID to create a new subnet",
@@ -72,7 +72,7 @@ export const awsNetworkRules: readonly Rule[] = [
     }
     for (const { index, item, first } of repeated(ids))
       if (item !== undefined)
-        yield mistakeAt(
+        yield issueAt(
           `aws.network.subnets.${index}.id`,
           `is already used by subnets[${first}], got "${item}"`,
           "list each subnet once",
@@ -81,7 +81,7 @@ export const awsNetworkRules: readonly Rule[] = [
   function* internetOnlyInNewVpc({ aws }) {
     const { vpcId, internet } = aws?.network ?? {};
     if (vpcId !== undefined && internet !== undefined)
-      yield mistakeAt(
+      yield issueAt(
         "aws.network.internet",
         `must not be set together with vpcId, got "${internet}"`,
         "remove it: existing subnets keep their route tables",
@@ -90,7 +90,7 @@ export const awsNetworkRules: readonly Rule[] = [
   function* routeTablesOnlyInExistingVpc({ aws }) {
     const { vpcId, routeTableIds = [] } = aws?.network ?? {};
     if (vpcId === undefined && routeTableIds.length > 0)
-      yield mistakeAt(
+      yield issueAt(
         "aws.network.routeTableIds",
         "applies only to an existing VPC",
         "remove routeTableIds, or set aws.network.vpcId",
@@ -100,14 +100,14 @@ export const awsNetworkRules: readonly Rule[] = [
   function* endpointsOnlyInNewVpc({ aws }) {
     const { vpcId, endpoints = [] } = aws?.network ?? {};
     if (vpcId !== undefined && endpoints.length > 0)
-      yield mistakeAt(
+      yield issueAt(
         "aws.network.endpoints",
         "applies only to a new VPC",
         "remove it, and add the endpoints to the existing VPC",
       );
     const s3 = endpoints.indexOf("s3");
     if (vpcId === undefined && s3 >= 0)
-      yield mistakeAt(
+      yield issueAt(
         `aws.network.endpoints.${s3}`,
         "is not needed: a new VPC has an endpoint for S3",
         "remove it",
@@ -118,7 +118,7 @@ export const awsNetworkRules: readonly Rule[] = [
     const { vpcId, internet = "none" } = aws?.network ?? {};
     if (target !== "aws" || aws === undefined || etcd.source !== "download") return;
     if (vpcId === undefined && internet === "none" && !isNear(etcd.downloadBaseUrl))
-      yield mistakeAt(
+      yield issueAt(
         "etcd.source",
         '"download" requires internet access',
         "use source: bucket, set aws.network.internet to nat or public, or set downloadBaseUrl to a mirror with a private IPv4 address",
@@ -129,7 +129,7 @@ export const awsNetworkRules: readonly Rule[] = [
     if (definedIn === "typescript") return;
     const { cidrs = [], securityGroupIds = [] } = aws?.clientAccess ?? {};
     if (aws?.network.vpcId !== undefined && cidrs.length + securityGroupIds.length === 0)
-      yield mistakeAt(
+      yield issueAt(
         "aws.clientAccess",
         "is required with vpcId",
         "list the clients' cidrs, securityGroupIds or both",
@@ -138,12 +138,12 @@ export const awsNetworkRules: readonly Rule[] = [
   function* metricsAccessNeedsPort({ aws, etcd }) {
     const { cidrs = [], securityGroupIds = [] } = aws?.metricsAccess ?? {};
     if (cidrs.length + securityGroupIds.length > 0 && etcd.metricsPort === undefined)
-      yield mistakeAt("aws.metricsAccess", "requires etcd.metricsPort", "set etcd.metricsPort, e.g. to 2381");
+      yield issueAt("aws.metricsAccess", "requires etcd.metricsPort", "set etcd.metricsPort, e.g. to 2381");
   },
   function* metricsNotOpenToEveryone({ aws }) {
     for (const [index, cidr] of (aws?.metricsAccess.cidrs ?? []).entries())
       if (isWiderThanPrivate(cidr))
-        yield mistakeAt(
+        yield issueAt(
           `aws.metricsAccess.cidrs.${index}`,
           `opens the metrics port to the internet, got "${cidr}"`,
           "list the scrapers' ranges: this port has no TLS and no authentication",
@@ -152,7 +152,7 @@ export const awsNetworkRules: readonly Rule[] = [
   function* openToEveryoneRequired(definition) {
     if (definition.aws?.clientAccess.openToEveryone === true) return;
     for (const { index, cidr } of openCidrs(definition))
-      yield mistakeAt(
+      yield issueAt(
         `aws.clientAccess.cidrs.${index}`,
         `opens the client port to the internet, got "${cidr}"`,
         "list the clients' ranges, or confirm with openToEveryone: true",
@@ -160,7 +160,7 @@ export const awsNetworkRules: readonly Rule[] = [
   },
   function* openToEveryoneUnused(definition) {
     if (definition.aws?.clientAccess.openToEveryone === true && openCidrs(definition).length === 0)
-      yield mistakeAt(
+      yield issueAt(
         "aws.clientAccess.openToEveryone",
         "has no effect without a range like 0.0.0.0/0 in cidrs",
         "remove it",
@@ -169,7 +169,7 @@ export const awsNetworkRules: readonly Rule[] = [
   function* openToEveryoneNeedsTls(definition) {
     const isOpen = definition.aws?.clientAccess.openToEveryone === true && openCidrs(definition).length > 0;
     if (isOpen && definition.tls === false)
-      yield mistakeAt(
+      yield issueAt(
         "aws.clientAccess.openToEveryone",
         "must not be true if tls is false, because anyone could read and write all keys",
         "remove tls: false, or list the clients' ranges in cidrs",

@@ -2,7 +2,7 @@ import { ACCOUNT_ID_LENGTH, ownBucketName } from "../bucket";
 import { ROOT_VOLUME_SIZE_BYTES } from "../definition-aws";
 import { namedMembers, usesSessionManager } from "../members";
 import { formatSize } from "../units";
-import { duplicatesAt, mistakeAt, type Rule } from "./rule";
+import { duplicatesAt, issueAt, type Rule } from "./rule";
 
 /** Valid in certificates and for all resolvers. https://www.rfc-editor.org/rfc/rfc1123#section-2.1 */
 const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -13,7 +13,7 @@ export const awsRules: readonly Rule[] = [
     if (definition.aws?.dns === undefined) return;
     for (const [index, { name }] of namedMembers(definition).entries())
       if (!LABEL.test(name))
-        yield mistakeAt(
+        yield issueAt(
           `members.${index}.name`,
           `must be a DNS label if aws.dns is set (lowercase letters, digits and hyphens), got "${name}"`,
           `use e.g. "${likeLabel(name)}", or remove aws.dns`,
@@ -25,13 +25,13 @@ export const awsRules: readonly Rule[] = [
     const remedy = "use a separate bucket for the state: the cluster's bucket is destroyed with the cluster";
     const ours = ownBucketName(name, `\\d{${ACCOUNT_ID_LENGTH}}`, region);
     if (bucket.name === state.bucket)
-      yield mistakeAt(
+      yield issueAt(
         "aws.bucket.name",
         `must not be the bucket of Terraform's state, got "${state.bucket}"`,
         remedy,
       );
     else if (bucket.name === undefined && new RegExp(`^${ours}$`).test(state.bucket))
-      yield mistakeAt(
+      yield issueAt(
         "aws.state.bucket",
         `must not be the cluster's own bucket, got "${state.bucket}"`,
         remedy,
@@ -42,7 +42,7 @@ export const awsRules: readonly Rule[] = [
   },
   function* imageOrAmi({ aws }) {
     if (aws?.image !== undefined && aws.amiId !== undefined)
-      yield mistakeAt(
+      yield issueAt(
         "aws.amiId",
         `must not be set together with image ("${aws.image}")`,
         "remove image to use this AMI, or remove amiId to use the latest AMI of the image",
@@ -51,7 +51,7 @@ export const awsRules: readonly Rule[] = [
   // https://docs.aws.amazon.com/systems-manager/latest/userguide/ami-preinstalled-agent.html
   function* sessionManagerAgentInImage({ aws }) {
     if (aws?.image?.startsWith("debian-") === true && aws.amiId === undefined && usesSessionManager(aws))
-      yield mistakeAt(
+      yield issueAt(
         "aws.sessionManager",
         `must be false with image "${aws.image}", which does not contain the SSM Agent`,
         "set sessionManager: false and deploy with a route to the members, or use an image of Amazon Linux or Ubuntu",
@@ -61,7 +61,7 @@ export const awsRules: readonly Rule[] = [
   function* rootVolumeHoldsImage({ aws }) {
     // The size of a custom AMI is unknown here.
     if (aws !== undefined && aws.amiId === undefined && aws.rootVolume.size < ROOT_VOLUME_SIZE_BYTES)
-      yield mistakeAt(
+      yield issueAt(
         "aws.rootVolume.size",
         `must be at least ${formatSize(ROOT_VOLUME_SIZE_BYTES)}, got ${formatSize(aws.rootVolume.size)}`,
         "the AMI needs this much; etcd's data is on the data volume",

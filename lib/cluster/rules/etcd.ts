@@ -11,7 +11,7 @@ import {
 import { defaultArchitecture } from "../instance-types";
 import { effectiveSettings, isKnownTo, releasesThatKnow, SETTING_KEYS } from "../settings";
 import { formatDuration } from "../units";
-import { mistakeAt, type Rule } from "./rule";
+import { issueAt, type Rule } from "./rule";
 import { TRAITS } from "../traits";
 
 const HEARTBEATS_PER_ELECTION = 5;
@@ -29,7 +29,7 @@ export const etcdRules: readonly Rule[] = [
   function* releaseSupported({ etcd }) {
     const release = etcd.release;
     if (release !== undefined && releaseLine(release) === undefined)
-      yield mistakeAt(
+      yield issueAt(
         "etcd.release",
         `must be ${OLDEST_SUPPORTED_RELEASE} or newer, got "${release}"`,
         `use a supported release, e.g. ${DEFAULT_RELEASE}`,
@@ -45,7 +45,7 @@ export const etcdRules: readonly Rule[] = [
       (candidate) => sha256?.[candidate] === undefined && pinnedSha256(release, candidate) === undefined,
     );
     if (missing.length > (definesArchitecture ? 0 : 1))
-      yield mistakeAt(
+      yield issueAt(
         "etcd.release",
         `has no known SHA-256 checksum for ${joinAnd(missing)}, got "${release}"`,
         pinningAdvice(release, missing, downloadBaseUrl),
@@ -59,7 +59,7 @@ export const etcdRules: readonly Rule[] = [
       const given = etcd.sha256?.[architecture];
       const pinned = pinnedSha256(release, architecture);
       if (given !== undefined && pinned !== undefined && given !== pinned)
-        yield mistakeAt(
+        yield issueAt(
           `etcd.sha256.${architecture}`,
           `must be ${pinned} for etcd ${release}, got "${given}"`,
           "remove it; for your own build, also set etcd.downloadBaseUrl",
@@ -72,7 +72,7 @@ export const etcdRules: readonly Rule[] = [
     if (release === undefined || releaseLine(release) === undefined) return;
     for (const key of SETTING_KEYS)
       if (etcd.settings[key] !== undefined && !isKnownTo(key, release))
-        yield mistakeAt(
+        yield issueAt(
           `etcd.settings.${key}`,
           `is not supported by etcd ${release}, only by ${releasesThatKnow(key)}`,
           "remove it, or use another release",
@@ -84,12 +84,12 @@ export const etcdRules: readonly Rule[] = [
     const least = HEARTBEATS_PER_ELECTION * heartbeatInterval;
     if (electionTimeout < least)
       yield given.electionTimeout === undefined
-        ? mistakeAt(
+        ? issueAt(
             "etcd.settings.heartbeatInterval",
             `must be at most a fifth of the election timeout (${formatMs(electionTimeout)}), got ${formatMs(heartbeatInterval)}`,
             `lower it, or set electionTimeout to ${formatMs(least)} or more`,
           )
-        : mistakeAt(
+        : issueAt(
             "etcd.settings.electionTimeout",
             `must be at least ${HEARTBEATS_PER_ELECTION} times the heartbeat interval (${formatMs(heartbeatInterval)}), got ${formatMs(electionTimeout)}`,
             `set it to ${formatMs(least)} or more`,
@@ -100,21 +100,21 @@ export const etcdRules: readonly Rule[] = [
     const place = "etcd.settings.autoCompactionRetention";
     if (retention === undefined) {
       if (mode === "revision")
-        yield mistakeAt(
+        yield issueAt(
           place,
           "is required with autoCompactionMode: revision",
           "set the number of revisions to keep, e.g. 1000",
         );
     } else if ("revisions" in retention) {
       if (mode === "periodic" && retention.revisions !== 0)
-        yield mistakeAt(
+        yield issueAt(
           place,
           `must be a duration with autoCompactionMode: periodic, got ${retention.revisions}`,
           // See `parseCompactionRetention` in etcd's server/embed/etcd.go.
           `etcd reads this number as hours: write "${retention.revisions}h"`,
         );
     } else if (mode === "revision" && retention.durationMs !== 0)
-      yield mistakeAt(
+      yield issueAt(
         place,
         `must be a number of revisions with autoCompactionMode: revision, got ${formatDuration(retention.durationMs)}`,
         "use e.g. 1000, or set autoCompactionMode: periodic",
@@ -123,7 +123,7 @@ export const etcdRules: readonly Rule[] = [
   function* tlsSettingsNeedTls({ etcd, tls }) {
     for (const key of ["cipherSuites", "tlsMinVersion", "tlsMaxVersion"] as const)
       if (tls === false && etcd.settings[key] !== undefined)
-        yield mistakeAt(
+        yield issueAt(
           `etcd.settings.${key}`,
           "has no effect with tls: false",
           "remove it, or remove tls: false",
@@ -133,13 +133,13 @@ export const etcdRules: readonly Rule[] = [
     const { tlsMinVersion, tlsMaxVersion, cipherSuites } = etcd.settings;
     if (tlsMinVersion !== "TLS1.3") return;
     if (tlsMaxVersion === "TLS1.2")
-      yield mistakeAt(
+      yield issueAt(
         "etcd.settings.tlsMaxVersion",
         'must not be older than tlsMinVersion "TLS1.3", got "TLS1.2"',
         "remove it",
       );
     else if (cipherSuites !== undefined)
-      yield mistakeAt(
+      yield issueAt(
         "etcd.settings.cipherSuites",
         "must not be set with tlsMinVersion: TLS1.3, whose cipher suites are fixed",
         "remove it, or set tlsMinVersion: TLS1.2",
@@ -154,7 +154,7 @@ export const etcdRules: readonly Rule[] = [
       tls?.client === undefined &&
       suites?.every((suite) => !suite.includes("_ECDSA_") || suite.includes("_CBC_"))
     )
-      yield mistakeAt(
+      yield issueAt(
         "etcd.settings.cipherSuites",
         `must contain a cipher suite for HTTP/2 and the ECDSA keys of the members, got only ${suites.join(", ")}`,
         "add TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
@@ -165,11 +165,11 @@ export const etcdRules: readonly Rule[] = [
     const missing = OWN_FILES.filter((key) => tls[key] === undefined);
     if (missing.length === OWN_FILES.length) return;
     for (const key of missing)
-      yield mistakeAt(`tls.${key}`, "is missing; it needs caFile, certFile and keyFile");
+      yield issueAt(`tls.${key}`, "is missing; it needs caFile, certFile and keyFile");
   },
   function* extraNamesNeedManagedCertificates({ tls }) {
     if (tls !== false && tls?.extraNames !== undefined && tls.client !== undefined)
-      yield mistakeAt(
+      yield issueAt(
         "tls.extraNames",
         "has no effect with your own certificates",
         "remove it, and add the names to the certificate in tls.client.certFile",
@@ -177,11 +177,11 @@ export const etcdRules: readonly Rule[] = [
   },
   function* lifetimeNeedsManagedCertificates({ tls }) {
     if (tls !== false && tls?.lifetime !== undefined && tls.client !== undefined)
-      yield mistakeAt("tls.lifetime", "has no effect with your own certificates", "remove it");
+      yield issueAt("tls.lifetime", "has no effect with your own certificates", "remove it");
   },
   function* authNeedsManagedCertificates({ auth, tls }) {
     if (auth === true && (tls === false || tls?.client !== undefined))
-      yield mistakeAt(
+      yield issueAt(
         "auth",
         `needs the certificates of \`cdktf-etcd pki\`: with ${tls === false ? "tls: false" : "your own certificates"}, no user could log in`,
         `remove it, then create the users and run ${quotedCommand("etcdctl auth enable")}: see "Enable it by hand" in docs/applications.md`,
@@ -192,7 +192,7 @@ export const etcdRules: readonly Rule[] = [
     for (const plane of ["client", "peer"] as const)
       for (const file of ["caFile", "certFile", "keyFile"] as const)
         if (tls[plane] !== undefined && HIDDEN_FROM_ETCD.test(tls[plane][file]))
-          yield mistakeAt(
+          yield issueAt(
             `tls.${plane}.${file}`,
             `must be readable by etcd, got "${tls[plane][file]}"`,
             "move it to e.g. /etc/etcd/tls: the systemd unit has no access to /home, /root and /tmp",
@@ -200,7 +200,7 @@ export const etcdRules: readonly Rule[] = [
   },
   function* leaseCheckpointPersistNeedsCheckpoint({ etcd: { settings } }) {
     if (settings.leaseCheckpointPersist === true && settings.leaseCheckpoint !== true)
-      yield mistakeAt(
+      yield issueAt(
         "etcd.settings.leaseCheckpointPersist",
         "requires leaseCheckpoint",
         "set leaseCheckpoint: true, or remove leaseCheckpointPersist",
@@ -209,7 +209,7 @@ export const etcdRules: readonly Rule[] = [
   function* metricsPortConflict({ etcd, aws, target }) {
     const { metricsPort: port, clientPort, peerPort } = etcd;
     if ((aws !== undefined || !TRAITS[target].isOnThisMachine) && (port === clientPort || port === peerPort))
-      yield mistakeAt(
+      yield issueAt(
         "etcd.metricsPort",
         `must not be the ${port === clientPort ? "client" : "peer"} port of the members, got ${port}`,
         "use e.g. 2381",

@@ -1,6 +1,6 @@
 import { quote } from "../../common/messages";
 import { CDKTF_TOKEN, withoutTokens } from "../aws-value-types";
-import { mistakeAt, type Rule } from "./rule";
+import { issueAt, type Rule } from "./rule";
 
 /** https://developer.hashicorp.com/terraform/language/expressions/strings#string-templates */
 const TEMPLATE = /[$%]\{/;
@@ -22,7 +22,7 @@ export const expressionRules: readonly Rule[] = [
       const hasTokens = definedIn === "typescript" && (CDKTF_TOKEN.test(text) || MIXED_TEXTS.test(place));
       const [found] = TEMPLATE.exec(hasTokens ? withoutTokens(text) : text) ?? [];
       if (found === undefined) continue;
-      yield mistakeAt(
+      yield issueAt(
         place,
         `must not contain "${found}", which starts an expression in Terraform, got ${quote(text)}`,
         "write the value itself: the definition cannot contain variables",

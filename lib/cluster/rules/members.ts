@@ -1,7 +1,7 @@
 import type { ParsedDefinition } from "../definition";
 import { contains, formatIpv4, isReservedByAws, parseIpv4, validRange } from "../ipv4";
 import { localPorts, namedMembers, placedMembers } from "../members";
-import { mistakeAt, repeated, type Rule } from "./rule";
+import { issueAt, repeated, type Rule } from "./rule";
 
 const LAST_PORT = 65_535;
 
@@ -9,7 +9,7 @@ const LAST_PORT = 65_535;
 export const memberRules: readonly Rule[] = [
   function* uniqueMemberNames(definition) {
     for (const { index, item, first } of repeated(namesOf(definition)))
-      yield mistakeAt(
+      yield issueAt(
         `members.${index}.name`,
         `is already used by members[${first}], got "${item}"`,
         "use a unique name for each member",
@@ -19,7 +19,7 @@ export const memberRules: readonly Rule[] = [
     const names = namesOf(definition);
     for (const [index, learner] of definition.learners.entries())
       if (names.includes(learner))
-        yield mistakeAt(
+        yield issueAt(
           `learners.${index}`,
           `must not be a voting member, got "${learner}"`,
           "use a name that is not in members",
@@ -28,7 +28,7 @@ export const memberRules: readonly Rule[] = [
   function* addressInSubnet(definition) {
     for (const { address, text, subnet, range, place } of givenAddresses(definition))
       if (!contains(range, address))
-        yield mistakeAt(
+        yield issueAt(
           place,
           `must be in one of the subnets, got "${text}"`,
           `use an address in ${subnet}, or remove it`,
@@ -37,7 +37,7 @@ export const memberRules: readonly Rule[] = [
   function* addressNotReserved(definition) {
     for (const { address, text, subnet, range, place } of givenAddresses(definition))
       if (isReservedByAws(range, address))
-        yield mistakeAt(
+        yield issueAt(
           place,
           `must not be an address that AWS reserves in ${subnet}, got "${text}"`,
           `use an address from ${formatIpv4(range.first + 4)} to ${formatIpv4(range.last - 1)}`,
@@ -56,12 +56,12 @@ export const memberRules: readonly Rule[] = [
       const [at, other] = given[index] === undefined ? [first, index] : [index, first];
       const otherName = members[other]?.name;
       yield given[other] === undefined
-        ? mistakeAt(
+        ? issueAt(
             `members.${at}.address`,
             `${item} is the default address of members[${other}] (${otherName})`,
             `use another address, or also set one for ${otherName}`,
           )
-        : mistakeAt(
+        : issueAt(
             `members.${at}.address`,
             `is already used by members[${other}], got "${item}"`,
             "use a unique address, or remove it",
@@ -71,7 +71,7 @@ export const memberRules: readonly Rule[] = [
   function* localAddressIsLoopback({ local }) {
     const address = parseIpv4(local.address);
     if (!address.ok || contains(validRange("127.0.0.0/8"), address.value)) return;
-    yield mistakeAt(
+    yield issueAt(
       "local.address",
       `must be a loopback address (127.0.0.0/8), got "${local.address}"`,
       "local members only accept connections from this machine",
@@ -92,14 +92,14 @@ export const memberRules: readonly Rule[] = [
     // One conflict usually causes many, so only the first one is reported.
     const tooHigh = uses.find(({ port }) => port > LAST_PORT);
     if (tooHigh !== undefined)
-      yield mistakeAt(
+      yield issueAt(
         tooHigh.place,
         `is too high: ${tooHigh.user} would be ${tooHigh.port}, and the highest port is ${LAST_PORT}`,
         "use a lower port, or a smaller local.portStep",
       );
     const [taken] = repeated(uses.map(({ port }) => port));
     if (taken !== undefined)
-      yield mistakeAt(
+      yield issueAt(
         uses[taken.index]?.place === "etcd.metricsPort" ? "etcd.metricsPort" : "local",
         `${uses[taken.first]?.user} and ${uses[taken.index]?.user} are both ${taken.item}`,
         "change clientPort, peerPort, portStep or etcd.metricsPort",

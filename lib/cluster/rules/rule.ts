@@ -1,27 +1,27 @@
 import type { ParsedDefinition } from "../definition";
-import type { PlacedMistake } from "../schema-issues";
+import type { PlacedIssue } from "../schema-issues";
 
 /** Only TypeScript can have tokens of CDKTF. */
 export type DefinedIn = "yaml" | "typescript";
 
 /** A condition between several keys, each of which is valid. It yields all violations. */
-export type Rule = (definition: ParsedDefinition, definedIn: DefinedIn) => Iterable<PlacedMistake>;
+export type Rule = (definition: ParsedDefinition, definedIn: DefinedIn) => Iterable<PlacedIssue>;
 
 /** @param place e.g. `members.1.name` */
-export function mistakeAt(place: string, message: string, remedy?: string): PlacedMistake {
+export function issueAt(place: string, message: string, remedy?: string): PlacedIssue {
   const path = place.split(".").map((key) => (/^\d+$/.test(key) ? Number(key) : key));
   return { path, atKey: false, message, remedy };
 }
 
-/** A mistake for each item of the list at `place` that repeats an earlier one. */
+/** An issue for each item of the list at `place` that repeats an earlier one. */
 export function duplicatesAt(
   place: string,
   items: readonly string[] | undefined,
   remedy: string,
-): PlacedMistake[] {
+): PlacedIssue[] {
   const key = place.split(".").at(-1);
   return repeated(items ?? []).map(({ index, item, first }) =>
-    mistakeAt(`${place}.${index}`, `is a duplicate of ${key}[${first}], got "${item}"`, remedy),
+    issueAt(`${place}.${index}`, `is a duplicate of ${key}[${first}], got "${item}"`, remedy),
   );
 }
 

@@ -2,7 +2,7 @@ import type { AwsCluster, EtcdConfig } from "../cluster";
 import { DEFAULT_RELEASE } from "../etcd-release";
 import { effectiveSettings } from "../settings";
 import { formatSize } from "../units";
-import { mistakeAt, type Rule } from "./rule";
+import { issueAt, type Rule } from "./rule";
 
 const GIB = 2 ** 30;
 
@@ -33,12 +33,12 @@ export const sizingRules: readonly Rule[] = [
     // Defragmenting a member, or sending it a snapshot, creates a second copy. On a full disk, etcd crashes.
     if (2 * quota <= size) return;
     yield etcd.settings.quotaBackendBytes !== undefined
-      ? mistakeAt(
+      ? issueAt(
           "etcd.settings.quotaBackendBytes",
           `must be at most half of the data volume (${formatSize(size)}), got ${formatSize(quota)}`,
           "lower it, or increase aws.dataVolume.size",
         )
-      : mistakeAt(
+      : issueAt(
           "aws.dataVolume.size",
           `must be at least twice the default quota of ${formatSize(quota)}, got ${formatSize(size)}`,
           "increase it, or lower etcd.settings.quotaBackendBytes",

@@ -1,6 +1,6 @@
 import { CLIENT_PORT, DEFAULT_DATA_DIR, PEER_PORT } from "../cluster";
 import { parseIpv4 } from "../ipv4";
-import { mistakeAt, type Rule } from "./rule";
+import { issueAt, type Rule } from "./rule";
 
 /** The keys of `etcd` that only the target `ssh` can change. */
 const SSH_DEFAULTS = {
@@ -15,7 +15,7 @@ export const sshRules: readonly Rule[] = [
   function* awsOrSsh({ name, aws, ssh, target }, definedIn) {
     // EtcdCluster has its own error for `ssh`.
     if (definedIn === "yaml" && aws !== undefined && (target === "ssh" || ssh !== undefined))
-      yield mistakeAt(
+      yield issueAt(
         "aws",
         `cannot be combined with ssh: the name ${name} and its certificates belong to one cluster`,
         "remove one of them, or move it to a definition with a different name",
@@ -24,7 +24,7 @@ export const sshRules: readonly Rule[] = [
   function* sshMembersNeedAddresses({ members, target }) {
     if (target !== "ssh") return;
     if (!Array.isArray(members)) {
-      yield mistakeAt(
+      yield issueAt(
         "members",
         "must be a list of machines for the target ssh",
         "list them like this: - { name: etcd01, address: 192.168.1.11 }",
@@ -33,7 +33,7 @@ export const sshRules: readonly Rule[] = [
     }
     for (const [index, { address }] of members.entries())
       if (address === undefined)
-        yield mistakeAt(
+        yield issueAt(
           `members.${index}.address`,
           "is required for the target ssh",
           "add the IP address or DNS name at which the other members reach this machine",
@@ -45,16 +45,15 @@ export const sshRules: readonly Rule[] = [
     for (const [key, value] of Object.entries(SSH_DEFAULTS)) {
       if (etcd[key as keyof typeof SSH_DEFAULTS] === value) continue;
       const remedy = target === "local" && key.endsWith("Port") ? `set local.${key} instead` : "remove it";
-      yield mistakeAt(`etcd.${key}`, message, remedy);
+      yield issueAt(`etcd.${key}`, message, remedy);
     }
     if (etcd.backup !== false && etcd.backup.copyCommand !== undefined)
-      yield mistakeAt("etcd.backup.copyCommand", message, "remove it");
+      yield issueAt("etcd.backup.copyCommand", message, "remove it");
     for (const [index, { address, clientAddress }] of (Array.isArray(members) ? members : []).entries()) {
-      if (clientAddress !== undefined)
-        yield mistakeAt(`members.${index}.clientAddress`, message, "remove it");
+      if (clientAddress !== undefined) yield issueAt(`members.${index}.clientAddress`, message, "remove it");
       const parsed = address === undefined ? undefined : parseIpv4(address);
       if (parsed?.ok === false)
-        yield mistakeAt(
+        yield issueAt(
           `members.${index}.address`,
           parsed.message,
           "only the target ssh supports DNS names and IPv6",
@@ -70,7 +69,7 @@ export const sshRules: readonly Rule[] = [
           (at < index && one.clientAddress === clientAddress),
       );
       if (clientAddress !== undefined && other >= 0)
-        yield mistakeAt(
+        yield issueAt(
           `members.${index}.clientAddress`,
           `is already used by members[${other}], got "${clientAddress}"`,
           "use an address of this machine; for a shared one, set etcd.listenOnAllInterfaces and tls.extraNames",
@@ -79,7 +78,7 @@ export const sshRules: readonly Rule[] = [
   },
   function* clientAndPeerPortDiffer({ etcd: { clientPort, peerPort } }) {
     if (clientPort === peerPort)
-      yield mistakeAt(
+      yield issueAt(
         peerPort === PEER_PORT ? "etcd.clientPort" : "etcd.peerPort",
         `the client port and the peer port are both ${peerPort}`,
         "use two different ports",
@@ -87,7 +86,7 @@ export const sshRules: readonly Rule[] = [
   },
   function* allInterfacesNeedTls({ etcd, tls }) {
     if (etcd.listenOnAllInterfaces && tls === false)
-      yield mistakeAt(
+      yield issueAt(
         "etcd.listenOnAllInterfaces",
         "requires TLS: everyone on any network of the machines could read and write all keys",
         "remove it, or remove tls: false",

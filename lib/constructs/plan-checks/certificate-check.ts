@@ -4,7 +4,7 @@ import type { Construct } from "constructs";
 import type { AwsCluster } from "../../cluster/cluster";
 import { MEMBER_CERTIFICATES, memberTlsFiles, pkiLayout, type TlsFile } from "../../cluster/pki-layout";
 import { pkiAdvice } from "../../pki/advice";
-import { pkiMistakes } from "../../pki/validate";
+import { validatePki } from "../../pki/validate";
 import { isKept, isPlanned, NOT_FOUND, plannedFiles, tlsObjectId } from "../resources/bucket-objects";
 import { projectFolder } from "../cli-command";
 import { addLocal, hclString, literal, named, namedList } from "../hcl-string";
@@ -72,9 +72,9 @@ export function addCertificateCheck(
   const otherCas = [
     `${present} == ${NO_DIGEST} || length(${unknown}) == 0 ? "" : "  ${clientCa.certFile}\\n  ${peerCa.certFile}"`,
   ];
-  // A real run would have fixed these mistakes.
-  const mistakes = plannedFiles(scope).length > 0 ? [] : pkiMistakes(cluster);
-  const unusable = mistakes.filter(({ kind }) => kind !== "missing");
+  // A real run would have fixed these issues.
+  const issues = plannedFiles(scope).length > 0 ? [] : validatePki(cluster);
+  const unusable = issues.filter(({ kind }) => kind !== "missing");
   const precondition = [
     ...expectNone(
       "missing_certificates",

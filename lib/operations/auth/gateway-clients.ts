@@ -64,10 +64,10 @@ async function unconfirmedMembers(cluster: Cluster, options: DefinitionOptions, 
   return (await targetOf(cluster)).open("read", settings, quiet, async (deployment) => {
     await deployment.preflight();
     const request = { command: "up", restart: [], dryRun: true, plannedCertificates: [] } as const;
-    const { situation, machines } = await deployment.survey(request);
-    const members = machines && situation.hasQuorum ? situation.listed : undefined;
+    const { clusterState, machines } = await deployment.survey(request);
+    const members = machines && clusterState.hasQuorum ? clusterState.listed : undefined;
     const isSafe = (name: string): boolean =>
-      situation.actual.some(
+      clusterState.actual.some(
         (one) => one.name === name && one.isRunning && GATEWAY_CERTIFICATE in one.settings,
       );
     return (

@@ -16,17 +16,17 @@ import { verifyCluster } from "../verify";
 import type { ChangeContext, Phase, PhaseWork, RunState } from "./phase";
 
 /** Applies the key `auth` of the definition. */
-export const authentication: Phase = async ({ scope, machines, situation }, context) => {
+export const authentication: Phase = async ({ scope, machines, clusterState }, context) => {
   const { cluster } = context;
   if (cluster.auth === undefined || scope === "removals") return NO_WORK;
-  if (situation.listed.length === 0) return cluster.auth ? enableInNewCluster(machines, context) : NO_WORK;
+  if (clusterState.listed.length === 0) return cluster.auth ? enableInNewCluster(machines, context) : NO_WORK;
   if (scope === "infrastructure")
     return { ...NO_WORK, run: ({ outcome }) => void (outcome.isAuthPending = true) };
   // Under `cdktf deploy`, there is no terminal for the question.
   if (isRunByTerraform()) return NO_WORK;
-  if (!situation.hasQuorum) return planLater(machines, context);
+  if (!clusterState.hasQuorum) return planLater(machines, context);
   const plan = await settle(
-    machines.etcd.withClient(votersOf(situation.listed), (client) => planWithUsers(client, context)),
+    machines.etcd.withClient(votersOf(clusterState.listed), (client) => planWithUsers(client, context)),
   );
   // Members that do not respond must not prevent the steps that repair them.
   if (!plan.ok) return planLater(machines, context);
@@ -112,7 +112,7 @@ async function applyAsShown(shown: string[], client: ClusterClient, context: Cha
 }
 
 function withQuorum({ etcd }: Machines, use: (client: ClusterClient) => Promise<void>): PhaseWork["run"] {
-  return async ({ situation: { hasQuorum, listed }, outcome }) => {
+  return async ({ clusterState: { hasQuorum, listed }, outcome }) => {
     outcome.isAuthPending = !hasQuorum;
     if (hasQuorum) await etcd.withClient(votersOf(listed), use);
   };

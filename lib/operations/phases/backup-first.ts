@@ -1,6 +1,6 @@
 import type { BackupKind } from "../../backups/backup";
 import { isUpgrade } from "../../changes/releases";
-import type { Situation } from "../../changes/cluster-state";
+import type { ClusterState } from "../../changes/cluster-state";
 import { hasUnreachable } from "../../changes/unreachable";
 import { NO_WORK } from "../../targets/target";
 import type { Phase, PhaseWork } from "./phase";
@@ -8,25 +8,25 @@ import { releaseChangeOf } from "./etcd-version";
 
 /** Takes a backup before changes that only a restore could undo. */
 export const backupFirst: Phase = (survey, { backUp }) => {
-  const { scope, machines, situation, steps } = survey;
+  const { scope, machines, clusterState, steps } = survey;
   if (scope === "infrastructure") return NO_WORK;
   const backUpNow = (kind: BackupKind): PhaseWork => ({
     ...NO_WORK,
     summary: ["take a backup"],
     async run({ outcome }) {
-      outcome.backup = await backUp(kind, machines.etcd, situation);
+      outcome.backup = await backUp(kind, machines.etcd, clusterState);
     },
   });
-  if (!situation.hasQuorum) {
-    const restarts = !hasUnreachable(situation) && steps.some(({ kind }) => kind === "restart");
-    return restarts && isUpgrade(situation) ? BACK_UP_LATER : NO_WORK;
+  if (!clusterState.hasQuorum) {
+    const restarts = !hasUnreachable(clusterState) && steps.some(({ kind }) => kind === "restart");
+    return restarts && isUpgrade(clusterState) ? BACK_UP_LATER : NO_WORK;
   }
   if (releaseChangeOf(survey)?.needsBackup === true) return backUpNow("before-upgrade");
   // Members that run with deleted files may have the only copy of the data.
-  return hasDeletedFiles(situation) ? backUpNow("regular") : NO_WORK;
+  return hasDeletedFiles(clusterState) ? backUpNow("regular") : NO_WORK;
 };
 
-function hasDeletedFiles({ actual, listed }: Situation): boolean {
+function hasDeletedFiles({ actual, listed }: ClusterState): boolean {
   // After a killed first run, only etcd may know that a member has had data: it has published its client URLs.
   const started = listed.filter(({ clientUrls }) => clientUrls.length > 0).map(({ name }) => name);
   return actual.some(

@@ -15,5 +15,5 @@ export const etcdVersion: Phase = (survey, { options: { timeoutMs }, io }) => {
 };
 
 /** Only a run that can restart all members changes the minor version. */
-export const releaseChangeOf = ({ scope, situation }: Survey): ReleaseChange | undefined =>
-  scope === "all" && !hasUnreachable(situation) ? planReleaseChange(situation) : undefined;
+export const releaseChangeOf = ({ scope, clusterState }: Survey): ReleaseChange | undefined =>
+  scope === "all" && !hasUnreachable(clusterState) ? planReleaseChange(clusterState) : undefined;

@@ -1,5 +1,5 @@
 import { applyChanges } from "../../changes/apply";
-import { votersOf, type Situation } from "../../changes/cluster-state";
+import { votersOf, type ClusterState } from "../../changes/cluster-state";
 import { quorum } from "../../cluster/cluster";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
@@ -12,7 +12,7 @@ import type { Phase, RunState } from "./phase";
  */
 export const leavingMembers: Phase = ({ scope, machines, leaving, users }, { options, io }) => {
   if (scope === "infrastructure" || leaving.length === 0) return NO_WORK;
-  const run = async ({ situation: { compared } }: RunState): Promise<void> => {
+  const run = async ({ clusterState: { compared } }: RunState): Promise<void> => {
     requireRemainingQuorum(await machines.observe(), leaving);
     const removals = { ...options, allowDowntime: false, onlyRemovals: true, planned: { compared } };
     const { listed } = await applyChanges(machines, removals, io);
@@ -22,7 +22,10 @@ export const leavingMembers: Phase = ({ scope, machines, leaving, users }, { opt
   return { ...NO_WORK, run };
 };
 
-function requireRemainingQuorum({ hasQuorum, listed, wanted }: Situation, leaving: readonly string[]): void {
+function requireRemainingQuorum(
+  { hasQuorum, listed, wanted }: ClusterState,
+  leaving: readonly string[],
+): void {
   if (!hasQuorum)
     throw new ExternalError("the members have no quorum, so none of them can be removed", {
       remedy: "put the removed members back in the definition, and repair the cluster first",

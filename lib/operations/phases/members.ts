@@ -1,5 +1,5 @@
 import { applyChanges } from "../../changes/apply";
-import type { Situation } from "../../changes/cluster-state";
+import type { ClusterState } from "../../changes/cluster-state";
 import { largestDatabaseBytes } from "../../changes/time-limit";
 import { TRAITS } from "../../cluster/traits";
 import { NO_WORK } from "../../targets/target";
@@ -13,22 +13,30 @@ export const members: Phase = (survey, { cluster, options, io, backUp }) => {
     asks && steps.some(({ kind }) => !startsWithoutAsking || (kind !== "create" && kind !== "start"));
   if (scope === "infrastructure") return { ...NO_WORK, needsConsent };
 
-  const updateUsers = async ({ hasQuorum, listed }: Situation, former: readonly string[]): Promise<void> => {
+  const updateUsers = async (
+    { hasQuorum, listed }: ClusterState,
+    former: readonly string[],
+  ): Promise<void> => {
     if (users !== undefined && hasQuorum && scope === "all")
       await machines.etcd.updateUsers(listed, { wanted: users.wanted, former });
   };
   const run = async (state: RunState): Promise<void> => {
-    const beforeSteps = async (now: Situation): Promise<void> => {
+    const beforeSteps = async (now: ClusterState): Promise<void> => {
       if (state.isBackupDue && now.hasQuorum)
         state.outcome.backup ??= await backUp("before-upgrade", machines.etcd, now);
     };
-    const apply = { ...options, onlyRemovals: scope === "removals", planned: state.situation, beforeSteps };
+    const apply = {
+      ...options,
+      onlyRemovals: scope === "removals",
+      planned: state.clusterState,
+      beforeSteps,
+    };
     // Members may need their users to join, and lose them only after they have left.
-    if (steps.length > 0) await updateUsers(state.situation, []);
-    if (state.hasChanges) state.situation = await applyChanges(machines, apply, io);
-    await updateUsers(state.situation, users?.former ?? []);
+    if (steps.length > 0) await updateUsers(state.clusterState, []);
+    if (state.hasChanges) state.clusterState = await applyChanges(machines, apply, io);
+    await updateUsers(state.clusterState, users?.former ?? []);
     state.outcome.hasChangedMembers = steps.some(({ kind }) => kind !== "create");
-    if (steps.length > 0) state.outcome.databaseBytes = largestDatabaseBytes(state.situation);
+    if (steps.length > 0) state.outcome.databaseBytes = largestDatabaseBytes(state.clusterState);
   };
   return { ...NO_WORK, needsConsent, run };
 };

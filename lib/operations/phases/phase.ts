@@ -2,7 +2,7 @@
 import type { Backup, BackupKind } from "../../backups/backup";
 import type { Step } from "../../changes/compare";
 import type { EtcdApi } from "../../changes/etcd-api";
-import type { Situation } from "../../changes/cluster-state";
+import type { ClusterState } from "../../changes/cluster-state";
 import type { TimeLimit } from "../../changes/time-limit";
 import type { Cluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";
@@ -29,7 +29,7 @@ export interface ChangeContext {
   readonly io: Io;
   readonly onChange: OnChange;
   /** Takes a checked backup of the running members. */
-  readonly backUp: (kind: BackupKind, etcd: EtcdApi, situation: Situation) => Promise<Backup>;
+  readonly backUp: (kind: BackupKind, etcd: EtcdApi, clusterState: ClusterState) => Promise<Backup>;
 }
 
 export interface ChangeOptions
@@ -43,7 +43,7 @@ export interface RunState {
   /** Whether the plan has changes, in any phase. */
   readonly hasChanges: boolean;
   /** That of the survey, and after the steps the last one. */
-  situation: Situation;
+  clusterState: ClusterState;
   /** Whether the backup before an upgrade is waiting for a quorum. */
   isBackupDue?: true;
   readonly outcome: Outcome;

@@ -33,7 +33,8 @@ export function showPlan({ survey, phases, changes }: ChangePlan, { dryRun }: Ch
   // For a new cluster, the lines about the start say enough.
   if (dryRun || steps.some(({ kind }) => kind !== "create"))
     steps.forEach((step) => io.onLine(survey.preparation.describe(step)));
-  const hasNews = notes.length > 0 || hasUnreachable(survey.situation) || (dryRun && certificates.length > 0);
+  const hasNews =
+    notes.length > 0 || hasUnreachable(survey.clusterState) || (dryRun && certificates.length > 0);
   if (isEmpty(changes) && !hasNews) io.onLine("no changes");
 }
 

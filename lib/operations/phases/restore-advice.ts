@@ -34,7 +34,7 @@ export async function withRestoreAdvice<T>(
         ? [`to start an empty cluster instead, run \`${commandFor("down")} --delete-data\` first`]
         : []),
     ];
-    const { actual, hasQuorum } = survey.situation;
+    const { actual, hasQuorum } = survey.clusterState;
     const newer =
       !hasQuorum && actual.some(({ isRunning, data }) => isRunning && data === "kept")
         ? `a member that still runs may have the newest data: first save it with \`${commandFor("backup take")} --without-quorum\`, which prints how to restore it`

@@ -23,15 +23,15 @@ export async function surveyCluster(
     plannedCertificates: options.dryRun ? certificates : [],
   });
   const { scope, machines } = survey;
-  const restart = new Set(selectMembers({ members: survey.situation.wanted }, options.restart));
+  const restart = new Set(selectMembers({ members: survey.clusterState.wanted }, options.restart));
   const findings =
-    known ?? (machines && (await inspectData({ ...survey.situation, restart }, machines.etcd)));
-  const situation = { ...survey.situation, restart, ...findings };
-  const steps = possibleSteps(situation, { ...options, onlyRemovals: scope === "removals" });
+    known ?? (machines && (await inspectData({ ...survey.clusterState, restart }, machines.etcd)));
+  const clusterState = { ...survey.clusterState, restart, ...findings };
+  const steps = possibleSteps(clusterState, { ...options, onlyRemovals: scope === "removals" });
   // A dry run shows the outage, and members that cannot be reached are not restarted.
   const allowDowntime = options.allowDowntime || options.dryRun || scope === "infrastructure";
   await withRestoreAdvice(deployment, survey, options, () =>
-    checkGuards({ situation, steps, allowDowntime }),
+    checkGuards({ state: clusterState, steps, allowDowntime }),
   );
-  return { ...survey, situation, steps, preparation: await survey.prepare(steps, situation) };
+  return { ...survey, clusterState, steps, preparation: await survey.prepare(steps, clusterState) };
 }

@@ -1,7 +1,7 @@
 /** Terraform's part of a change of a deployed cluster, and what it refuses. */
-import { compare, describe, type Step } from "../../changes/compare";
+import { planSteps, describeStep, type Step } from "../../changes/compare";
 import { downtimeError } from "../../changes/guards";
-import type { Situation } from "../../changes/cluster-state";
+import type { ClusterState } from "../../changes/cluster-state";
 import { failureTolerance } from "../../cluster/cluster";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
@@ -38,9 +38,13 @@ export const accessAdvice = ({ outputs }: AwsAccess): string =>
   `run ${quotedCommand("roll")} on a machine that can reach them${outputs.aws?.sessionManager === true ? "" : ", or set aws.sessionManager: true"}`;
 
 /** @throws {UsageError} if `roll` would have to change the infrastructure */
-export function prepareChange(change: AwsChange, steps: readonly Step[], situation: Situation): Preparation {
+export function prepareChange(
+  change: AwsChange,
+  steps: readonly Step[],
+  clusterState: ClusterState,
+): Preparation {
   const { kind, terraform, plan, machines, access, onLine } = change;
-  if (kind === "removal") return prepareRemoval(change, compare(situation).length > steps.length);
+  if (kind === "removal") return prepareRemoval(change, planSteps(clusterState).length > steps.length);
   if (kind === "roll") refuseInfrastructure(plan);
   const notes = plan.resources.length > 0 || (steps.length === 0 && kind !== "roll") ? [plan.summary] : [];
   const apply = async (): Promise<void> => {
@@ -74,7 +78,7 @@ function prepareRemoval(change: AwsChange, hasOtherSteps: boolean): Preparation 
   return {
     infrastructure: { ...NO_WORK, summary, run: () => stopRemoved(change) },
     cleanUp: { ...NO_WORK, run: () => change.onLine(next) },
-    describe,
+    describe: describeStep,
     outputs: () => undefined,
   };
 }

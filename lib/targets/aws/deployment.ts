@@ -92,8 +92,8 @@ export class AwsDeployment implements Deployment {
     const survey = await surveyStack(this.cluster, stack, request, this.session);
     return {
       ...survey,
-      prepare: async (steps, situation) => {
-        const preparation = await survey.prepare(steps, situation);
+      prepare: async (steps, clusterState) => {
+        const preparation = await survey.prepare(steps, clusterState);
         const { infrastructure } = preparation;
         if (!dryRun) await this.fetchUploads(infrastructure.resources);
         const run = async (): Promise<void> => {

@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
-import { compare, describe, isCorrupt, type Step } from "../../changes/compare";
+import { planSteps, describeStep, isCorrupt, type Step } from "../../changes/compare";
 import { etcdApi, type EtcdApi } from "../../changes/etcd-api";
-import { LostDataError, SituationChangedError } from "../../changes/machines";
+import { LostDataError, StateChangedError } from "../../changes/machines";
 import type { Machines, StartOptions } from "../../changes/machines";
 import { askMembers, needsRoot } from "../../changes/membership";
-import { membershipOf, unaskedMember, type Situation } from "../../changes/cluster-state";
+import { membershipOf, unaskedMember, type ClusterState } from "../../changes/cluster-state";
 import { WAIT_LONGER } from "../../changes/time-limit";
 import { isAboutUser, pause } from "../../client";
 import type { ClusterOutputs } from "../../cluster/outputs";
@@ -77,21 +77,21 @@ export class AwsMachines implements Machines {
     // The next instance of a removed member does this when it boots.
   }
 
-  async observe(): Promise<Situation> {
+  async observe(): Promise<ClusterState> {
     const rows = (this.rows = await status(this.options.access.connection));
     const denied = rows.find(({ problem }) => isAboutUser(problem?.kind))?.problem;
     if (denied !== undefined && rows.every((row) => row.status === undefined))
       throw new ExternalError(denied.message, { remedy: needsRoot() });
     const endpoints = rows.flatMap((row) => (row.status === undefined ? [] : row.endpoint));
     const answer = await askMembers(endpoints, this.options.access.connection);
-    const situation = this.assume((name) => this.responds(name));
-    const membership = membershipOf(situation.actual, answer, this.listed);
+    const clusterState = this.assume((name) => this.responds(name));
+    const membership = membershipOf(clusterState.actual, answer, this.listed);
     this.listed = membership.listed;
-    return { ...situation, ...membership };
+    return { ...clusterState, ...membership };
   }
 
-  /** The situation without asking the members. */
-  assume(isRunning: (name: string) => boolean = () => true): Situation {
+  /** The cluster state without asking the members. */
+  assume(isRunning: (name: string) => boolean = () => true): ClusterState {
     const { wanted, leaving, learners } = this.planned;
     const deployed = (name: string) => this.deployed.find((one) => one.name === name);
     const machines = [
@@ -123,8 +123,8 @@ export class AwsMachines implements Machines {
   }
 
   /** Corrupt members need a new instance, which moves the data of a removed member aside. */
-  noteCorruption(situation: Situation): void {
-    this.corrupt = situation.listed.flatMap((one) => (isCorrupt(one, situation) ? one.name : []));
+  noteCorruption(clusterState: ClusterState): void {
+    this.corrupt = clusterState.listed.flatMap((one) => (isCorrupt(one, clusterState) ? one.name : []));
   }
 
   /** The members that still need a new instance. */
@@ -142,14 +142,14 @@ export class AwsMachines implements Machines {
   describe(step: Step): string {
     if (this.outdated.some(({ name }) => name === step.member))
       return `${step.member}: replace its instance, ${step.reason}`;
-    return step.kind === "start" ? `${step.member}: wait for it, ${step.reason}` : describe(step);
+    return step.kind === "start" ? `${step.member}: wait for it, ${step.reason}` : describeStep(step);
   }
 
   async start(step: Step, { timeoutMs }: StartOptions): Promise<void> {
     const { member: name } = step;
     const began = performance.now();
     const isReplaced = await this.replaceIfOutdated(step);
-    if (step.kind === "restart" && !isReplaced) throw new SituationChangedError();
+    if (step.kind === "restart" && !isReplaced) throw new StateChangedError();
     let healthySince = Infinity;
     await this.waitFor(name, "is healthy", timeoutMs, () => {
       if (this.rowOf(name)?.problem?.kind === "learner") return true;
@@ -166,10 +166,10 @@ export class AwsMachines implements Machines {
       this.listed.some((one) => one.name === name) && this.responds(name);
     if (hasStarted(step.member)) return;
     await this.replaceIfOutdated(step);
-    await this.waitFor(step.member, "has joined the cluster", timeoutMs, (situation) => {
+    await this.waitFor(step.member, "has joined the cluster", timeoutMs, (clusterState) => {
       if (hasStarted(step.member)) return true;
       // etcd allows one learner at a time, and another new member may be first.
-      if (compare(situation)[0]?.member !== step.member) throw new SituationChangedError();
+      if (planSteps(clusterState)[0]?.member !== step.member) throw new StateChangedError();
       return false;
     });
   }
@@ -187,10 +187,10 @@ export class AwsMachines implements Machines {
     const { terraform, access } = this.options;
     const { onLine } = this.io;
     const isSafe = async (): Promise<boolean> => {
-      const situation = await this.observe();
-      if (this.canSpare(step, situation)) return true;
+      const clusterState = await this.observe();
+      if (this.canSpare(step, clusterState)) return true;
       onLine(
-        situation.hasQuorum
+        clusterState.hasQuorum
           ? `${name}: not replaced yet, because the health of the members has changed`
           : `${name}: not replaced, because no quorum responds; if the cluster is down anyway, use --allow-downtime`,
       );
@@ -213,7 +213,7 @@ export class AwsMachines implements Machines {
   }
 
   /** Whether stopping the member's instance takes nothing away that the quorum needs. */
-  private canSpare({ member, kind }: Step, { hasQuorum, listed, actual }: Situation): boolean {
+  private canSpare({ member, kind }: Step, { hasQuorum, listed, actual }: ClusterState): boolean {
     const others = listed.filter(({ name, isLearner }) => name !== member && !isLearner);
     if (others.length === 0 || this.isStopped(member)) return true;
     // From here, a firewall that rejects connections looks like members that are down.
@@ -228,12 +228,16 @@ export class AwsMachines implements Machines {
     name: string,
     goal: string,
     timeoutMs: number,
-    isReached: (situation: Situation) => boolean,
+    isReached: (clusterState: ClusterState) => boolean,
   ): Promise<void> {
     const { signal, onLine } = this.io;
     const until = performance.now() + timeoutMs;
     let reported: string | undefined;
-    for (let situation = await this.observe(); !isReached(situation); situation = await this.observe()) {
+    for (
+      let clusterState = await this.observe();
+      !isReached(clusterState);
+      clusterState = await this.observe()
+    ) {
       const row = this.rowOf(name);
       const problem =
         row?.problem?.message ?? (row?.status?.leaderId === undefined ? "no leader" : undefined);
@@ -242,7 +246,7 @@ export class AwsMachines implements Machines {
       reported = state;
       if (performance.now() > until + (problem === undefined ? 2 * STABLE_MS : 0)) {
         const message = `timed out after ${humanizeDuration(timeoutMs)} waiting until ${name} ${goal}: ${state}`;
-        throw this.timeoutError(name, message, situation);
+        throw this.timeoutError(name, message, clusterState);
       }
       await pause(POLL_MS, signal);
       signal.throwIfAborted();
@@ -250,8 +254,8 @@ export class AwsMachines implements Machines {
   }
 
   /** The members' disks cannot be read from here, so without a quorum, lost data is one of the possible causes. */
-  private timeoutError(name: string, message: string, situation: Situation): ExternalError {
-    const { hasQuorum, listed, wanted } = situation;
+  private timeoutError(name: string, message: string, clusterState: ClusterState): ExternalError {
+    const { hasQuorum, listed, wanted } = clusterState;
     const remedy = [
       `to see why, run: ${consoleCommand(this.options.access.outputs, name)}`,
       WAIT_LONGER,

@@ -101,8 +101,8 @@ async function initOwnStack(cluster: AwsCluster, { options, io, defer }: AwsSess
   const { verbose = false } = options;
   const { signal, onLine } = io;
   const folder = folderOf(cluster);
-  const { pkiMistakes } = await import("../../pki/validate.js");
-  if (pkiMistakes(cluster).length < cluster.stack!.certificateProblems)
+  const { validatePki } = await import("../../pki/validate.js");
+  if (validatePki(cluster).length < cluster.stack!.certificateProblems)
     throw new UsageError(`${folder} was synthesized with missing or invalid certificates`, {
       remedy: "run `npx cdktf synth`, then the same command again",
     });

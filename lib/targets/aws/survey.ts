@@ -1,5 +1,5 @@
 /** What Terraform's plan and the members say about a cluster, in the stack of `cluster.yaml` or in the user's own. */
-import { describe } from "../../changes/compare";
+import { describeStep } from "../../changes/compare";
 import { memberUsers } from "../../changes/member-users";
 import type { AwsCluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";
@@ -77,15 +77,15 @@ export async function surveyStack(
   const users = memberUsers(deployed, deployed.tls, planned.wanted);
   return {
     ...(kind === "deploy"
-      ? { scope: "infrastructure", machines: undefined, situation: machines.assume() }
-      : { scope: kind === "removal" ? "removals" : "all", machines, situation: await machines.observe() }),
+      ? { scope: "infrastructure", machines: undefined, clusterState: machines.assume() }
+      : { scope: kind === "removal" ? "removals" : "all", machines, clusterState: await machines.observe() }),
     leaving: access.isReachable ? planned.leaving.map(({ name }) => name) : [],
     users: users && { wanted: users, former: [] },
     databases: () => [],
-    prepare(steps, situation) {
-      machines.noteCorruption(situation);
+    prepare(steps, clusterState) {
+      machines.noteCorruption(clusterState);
       refuseExchange(planned);
-      const preparation = prepareChange(change, steps, situation);
+      const preparation = prepareChange(change, steps, clusterState);
       if (!dryRun) checkFeasible(change, options.allowDowntime === true);
       return preparation;
     },
@@ -110,10 +110,15 @@ function surveyFirstDeploy(stack: Stack, { hasChanges, resources, summary }: Pla
   return {
     scope: "infrastructure",
     machines: undefined,
-    situation: { wanted: [], actual: [], listed: [], learners: [], hasQuorum: false },
+    clusterState: { wanted: [], actual: [], listed: [], learners: [], hasQuorum: false },
     leaving: [],
     users: undefined,
     databases: () => [],
-    prepare: () => ({ infrastructure, cleanUp: NO_WORK, describe, outputs: () => readOutputs(stack) }),
+    prepare: () => ({
+      infrastructure,
+      cleanUp: NO_WORK,
+      describe: describeStep,
+      outputs: () => readOutputs(stack),
+    }),
   };
 }

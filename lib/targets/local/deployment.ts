@@ -2,8 +2,8 @@ import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { relative } from "node:path";
 import type { BackupStore, Restore, RestoreMachines } from "../../backups/backup";
 import { readPemFile, tlsProblems } from "../../x509/files";
-import { describe, isWanted, type Step } from "../../changes/compare";
-import type { Situation } from "../../changes/cluster-state";
+import { describeStep, isWanted, type Step } from "../../changes/compare";
+import type { ClusterState } from "../../changes/cluster-state";
 import { tlsFilesOf, type LocalCluster } from "../../cluster/cluster";
 import { evenCountWarning } from "../../cluster/members";
 import { outputsOf } from "../../cluster/outputs";
@@ -37,7 +37,7 @@ import { LocalRestoreMachines } from "./restore-machines";
 /** A cluster whose members are processes on this machine. */
 export class LocalDeployment implements Deployment {
   readonly unreachable = [];
-  readonly savedMembers: Situation["listed"];
+  readonly savedMembers: ClusterState["listed"];
   readonly cancelRestore = () => NO_WORK;
   private readonly stateDir: string;
 
@@ -86,37 +86,37 @@ export class LocalDeployment implements Deployment {
     const etcd = await findEtcd(cluster, { current, signal, onProgress: onLine });
     onLine(etcd.detail);
     const machines = new LocalMachines(cluster, { ...this.options, etcd }, this.io);
-    const situation = await machines.look();
+    const clusterState = await machines.look();
     return {
       scope: "all",
-      situation,
+      clusterState,
       machines,
       leaving: [],
       users: undefined,
       databases: () =>
-        situation.actual
+        clusterState.actual
           .flatMap(({ name }) => databasesOf(memberFolder(stateDir, name)))
           .sort((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs)
           .map((file) => relative("", file)),
-      prepare: (steps) => this.prepare(machines, steps, situation),
+      prepare: (steps) => this.prepare(machines, steps, clusterState),
     };
   }
 
   private async prepare(
     machines: LocalMachines,
     steps: readonly Step[],
-    situation: Situation,
+    clusterState: ClusterState,
   ): Promise<Preparation> {
     const { cluster, stateDir } = this;
     if (steps.length > 0) await checkPorts(stateDir, cluster.members, "one at a time");
     const begin = (): void => {
       discardPrepared(stateDir);
-      machines.save(situation.listed);
+      machines.save(clusterState.listed);
     };
-    const summary = leftovers(situation).map(
+    const summary = leftovers(clusterState).map(
       (name) => `${name}: stop, and move its data aside; it is not a member`,
     );
-    const finish = async (last: Situation): Promise<void> => {
+    const finish = async (last: ClusterState): Promise<void> => {
       for (const name of leftovers(last)) {
         await machines.stop(name);
         machines.setDataAside(name);
@@ -129,8 +129,8 @@ export class LocalDeployment implements Deployment {
       cleanUp: { ...NO_WORK, summary, run: finish },
       describe: (step) => {
         const member = cluster.members.find(({ name }) => name === step.member);
-        if (member === undefined || step.kind !== "add") return describe(step);
-        return `${describe(step)}, with its own ports ${new URL(member.clientUrl).port} and ${new URL(member.peerUrl).port}`;
+        if (member === undefined || step.kind !== "add") return describeStep(step);
+        return `${describeStep(step)}, with its own ports ${new URL(member.clientUrl).port} and ${new URL(member.peerUrl).port}`;
       },
       outputs: () => outputsOf(cluster),
     };
@@ -183,10 +183,10 @@ function checkOwnFiles({ tls, members }: LocalCluster): void {
 }
 
 /** Former members that an interrupted run has not cleaned up. */
-function leftovers(situation: Situation): string[] {
-  const { actual, listed, hasQuorum } = situation;
+function leftovers(clusterState: ClusterState): string[] {
+  const { actual, listed, hasQuorum } = clusterState;
   return actual
     .filter(({ isRunning, data }) => hasQuorum && (isRunning || data === "kept"))
     .map(({ name }) => name)
-    .filter((name) => !isWanted(name, situation) && !listed.some((one) => one.name === name));
+    .filter((name) => !isWanted(name, clusterState) && !listed.some((one) => one.name === name));
 }

@@ -5,7 +5,12 @@ import type { Step } from "../../changes/compare";
 import { etcdApi, type Credentials, type EtcdApi } from "../../changes/etcd-api";
 import type { Machines, StartOptions } from "../../changes/machines";
 import { askMembers } from "../../changes/membership";
-import { membershipOf, unaskedMember, type ActualMember, type Situation } from "../../changes/cluster-state";
+import {
+  membershipOf,
+  unaskedMember,
+  type ActualMember,
+  type ClusterState,
+} from "../../changes/cluster-state";
 import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
 import { addressOf } from "../../client";
 import type { LocalCluster, Member } from "../../cluster/cluster";
@@ -62,14 +67,14 @@ export class LocalMachines implements Machines {
     this.etcd = etcdApi(() => this.credentials, io);
   }
 
-  async observe(): Promise<Situation> {
-    const situation = await this.look();
-    if (situation.hasQuorum) this.save(situation.listed);
-    return situation;
+  async observe(): Promise<ClusterState> {
+    const clusterState = await this.look();
+    if (clusterState.hasQuorum) this.save(clusterState.listed);
+    return clusterState;
   }
 
   /** Like {@link observe}, but saves nothing. */
-  async look(): Promise<Situation> {
+  async look(): Promise<ClusterState> {
     const { cluster, stateDir } = this;
     const running = runningMembers(stateDir);
     if (running.length > 0) checkOperatorKey(this.cluster);

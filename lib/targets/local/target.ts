@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import type { BackupStore } from "../../backups/backup";
 import type { EtcdTools } from "../../binaries/tools";
-import { compare } from "../../changes/compare";
+import { planSteps } from "../../changes/compare";
 import { stateFileName, type LocalCluster } from "../../cluster/cluster";
 import { DEFAULT_RELEASE } from "../../cluster/etcd-release";
 import { CdktfEtcdError } from "../../common/errors";
@@ -93,7 +93,7 @@ export class LocalTarget implements DeploymentTarget {
     try {
       const etcd = await findEtcd(cluster, { current: currentEtcd(cluster, stateDir), offline: true });
       const machines = new LocalMachines(cluster, { etcd }, { signal, onLine: () => undefined });
-      return compare(await machines.look()).length > 0;
+      return planSteps(await machines.look()).length > 0;
     } catch (error) {
       // `up` reports it.
       if (error instanceof CdktfEtcdError) return true;

@@ -7,7 +7,7 @@ import { isPemFile, readPemFile, tlsProblems } from "../../x509/files";
 import { certificatesIn } from "../../x509/pem";
 import { MACHINE_TLS_FOLDER, MEMBER_CERTIFICATES, pkiLayout } from "../../cluster/pki-layout";
 import { quotedCommand } from "../../common/advice";
-import { ExternalError, UsageError, type Advice } from "../../common/errors";
+import { ExternalError, UsageError, type Diagnostic } from "../../common/errors";
 import type { Progress } from "../../common/print";
 import { UPDATE_PKI } from "../../pki/advice";
 import { PLANES } from "../../pki/plan";
@@ -109,7 +109,7 @@ export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progr
   return {
     members: members.map(({ name }) => name),
     async install() {
-      const [installed, problems]: [string[], Advice[]] = [[], []];
+      const [installed, problems]: [string[], Diagnostic[]] = [[], []];
       for (const { name, host } of members) {
         try {
           const pairs = renewedPairs(fleet, host, name);

@@ -1,6 +1,6 @@
 import type { Restore, RestoreMachines } from "../../backups/backup";
-import { compare, describe, type Step } from "../../changes/compare";
-import type { Situation, UnreachableMember } from "../../changes/cluster-state";
+import { planSteps, describeStep, type Step } from "../../changes/compare";
+import type { ClusterState, UnreachableMember } from "../../changes/cluster-state";
 import { urlHost } from "../../cluster/addresses";
 import { outputsOf } from "../../cluster/outputs";
 import { evenCountWarning } from "../../cluster/members";
@@ -32,7 +32,7 @@ import { SshRestore } from "./restore-machines";
 /** A cluster on the user's machines, to which this run is connected. */
 export class SshDeployment implements Deployment {
   readonly cancelRestore = () => NO_WORK;
-  readonly savedMembers: Situation["listed"];
+  readonly savedMembers: ClusterState["listed"];
   /** It can install etcd only after {@link preflight}, which finds the architectures. */
   private machines: SshMachines;
 
@@ -73,12 +73,12 @@ export class SshDeployment implements Deployment {
     await fleet.inspect();
     refuseOtherAddress(fleet);
     refuseMovedClients(fleet);
-    const situation = await machines.situation();
-    refuseMovedPeers(fleet, situation);
-    refuseUnconfirmedMembers(fleet, situation);
+    const clusterState = await machines.clusterState();
+    refuseMovedPeers(fleet, clusterState);
+    refuseUnconfirmedMembers(fleet, clusterState);
     return {
       scope: "all",
-      situation,
+      clusterState,
       machines,
       leaving: [],
       databases: () => [],
@@ -87,9 +87,15 @@ export class SshDeployment implements Deployment {
     };
   }
 
-  private prepare(steps: readonly Step[], situation: Situation, planned: readonly string[]): Preparation {
+  private prepare(
+    steps: readonly Step[],
+    clusterState: ClusterState,
+    planned: readonly string[],
+  ): Preparation {
     const { fleet, machines } = this;
-    const waiting = compare(situation).filter(({ member }) => !steps.some((one) => one.member === member));
+    const waiting = planSteps(clusterState).filter(
+      ({ member }) => !steps.some((one) => one.member === member),
+    );
     const updates = [...machines.installations].flatMap(([host, installation]) => {
       const installed = fleet.installedOn(host);
       const kind = steps.find(({ member }) => member === host.label)?.kind;
@@ -118,13 +124,14 @@ export class SshDeployment implements Deployment {
     const run = async (): Promise<void> => {
       await machines.renewCertificates();
       await machines.stageEtcd();
-      await machines.save(situation.listed);
+      await machines.save(clusterState.listed);
     };
-    const finish = (last: Situation) => machines.finish(fleet.unreachable.length > 0 ? compare(last) : []);
+    const finish = (last: ClusterState) =>
+      machines.finish(fleet.unreachable.length > 0 ? planSteps(last) : []);
     return {
       infrastructure: { ...NO_WORK, notes, run },
       cleanUp: { ...NO_WORK, summary: [...updates, ...cleanUps], run: finish },
-      describe,
+      describe: describeStep,
       outputs: () => outputsOf(fleet.cluster),
     };
   }
@@ -185,7 +192,7 @@ export class SshDeployment implements Deployment {
 }
 
 /** `up` would take them for members that were added by hand, and forget their machines. */
-function refuseUnconfirmedMembers({ unconfirmed }: Fleet, { listed }: Situation): void {
+function refuseUnconfirmedMembers({ unconfirmed }: Fleet, { listed }: ClusterState): void {
   const names = unconfirmed
     .filter(({ address }) => listed.some(({ peerUrls }) => peerUrls[0]?.includes(`//${urlHost(address)}:`)))
     .map(({ name, address }) => `${name} (${address})`);

@@ -6,7 +6,7 @@ import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { DEFAULT_DATA_DIR, type SshMachine } from "../../cluster/cluster";
-import { ExternalError, type Advice } from "../../common/errors";
+import { ExternalError, type Diagnostic } from "../../common/errors";
 import { singleQuoted } from "../../common/messages";
 import { dataPaths } from "../../rendering/machine-layout";
 import { renderTemplate } from "../../rendering/template";
@@ -265,7 +265,7 @@ const lastLine = (output: string): string =>
     .findLast((line) => line !== "" && line !== IS_ROOT && !line.startsWith("tar: Exiting")) ?? "";
 
 /** What a preflight check has found in the facts of a machine. */
-export interface Problem extends Advice {
+export interface Problem extends Diagnostic {
   /** etcd can run despite it. @default false */
   readonly isWarning?: boolean;
   /** It reports an etcd that `up` has not installed. @default false */

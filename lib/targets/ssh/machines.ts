@@ -10,7 +10,7 @@ import {
 } from "../../changes/machines";
 import { memberUsers, type MemberUsers } from "../../changes/member-users";
 import { askMembers } from "../../changes/membership";
-import { membershipOf, type Situation } from "../../changes/cluster-state";
+import { membershipOf, type ClusterState } from "../../changes/cluster-state";
 import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
 import { WAIT_LONGER } from "../../changes/time-limit";
 import { addressOf, pause } from "../../client";
@@ -92,11 +92,11 @@ export class SshMachines implements Machines {
     return wanted && { wanted, former: previousNames.filter((name) => !wanted.includes(name)) };
   }
 
-  async observe(): Promise<Situation> {
+  async observe(): Promise<ClusterState> {
     await this.fleet.inspect();
-    const situation = await this.situation();
-    if (situation.hasQuorum) await this.save(situation.listed);
-    return situation;
+    const clusterState = await this.clusterState();
+    if (clusterState.hasQuorum) await this.save(clusterState.listed);
+    return clusterState;
   }
 
   save(members: readonly ListedMember[]): Promise<void> {
@@ -112,7 +112,7 @@ export class SshMachines implements Machines {
   }
 
   /** Asks the members that were running when the machines were last inspected. Changes nothing. */
-  async situation(): Promise<Situation> {
+  async clusterState(): Promise<ClusterState> {
     const { fleet } = this;
     const { running } = fleet;
     await Promise.all(running.map((host) => this.findWay(host)));
@@ -133,11 +133,14 @@ export class SshMachines implements Machines {
     this.hasQuorum = membership.hasQuorum;
     const trust = wantedTrust(fleet.cluster);
     const { unreachable } = fleet;
-    const away = fleet.cluster.members.filter(({ name }) => unreachable.some((one) => one.name === name));
+    const unavailable = fleet.cluster.members.filter(({ name }) =>
+      unreachable.some((one) => one.name === name),
+    );
     return {
-      wanted: [...this.installations.values(), ...away.map((member) => ({ member, settings: {} }))].map(
-        ({ member: { name, peerUrl }, settings }) => ({ name, peerUrl, settings }),
-      ),
+      wanted: [
+        ...this.installations.values(),
+        ...unavailable.map((member) => ({ member, settings: {} })),
+      ].map(({ member: { name, peerUrl }, settings }) => ({ name, peerUrl, settings })),
       unreachable,
       actual,
       ...membership,

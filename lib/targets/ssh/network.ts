@@ -1,7 +1,7 @@
 /** Checks the addresses and ports of the machines. */
 import { isIP } from "node:net";
 import { movedPeerError } from "../../changes/guards";
-import { votersOf, type Situation } from "../../changes/cluster-state";
+import { votersOf, type ClusterState } from "../../changes/cluster-state";
 import { addressOf } from "../../client";
 import { memberAddress, urlHost, urlOf } from "../../cluster/addresses";
 import { quorum, type SshCluster } from "../../cluster/cluster";
@@ -148,7 +148,7 @@ export function refuseMovedClients(fleet: Fleet): void {
 }
 
 /** The members would not be recognized in the member list, so the guards could miss this. */
-export function refuseMovedPeers(fleet: Fleet, { listed }: Situation): void {
+export function refuseMovedPeers(fleet: Fleet, { listed }: ClusterState): void {
   const old = fleet.own
     .flatMap((host) => installedUrl(fleet, host, PEER_URL) ?? [])
     .filter((url) => listed.some(({ peerUrls }) => peerUrls.includes(url)))

@@ -127,7 +127,7 @@ export const noAlarms: Check = {
         outcome: "failed",
         kind: ALARM_KINDS.get(type),
         // It stays until it is disarmed, even after `up` has raised the quota.
-        lasting: isNoSpace({ type }),
+        permanent: isNoSpace({ type }),
         endpoint,
         reason: endpoint === undefined ? `${subject} ${reason}` : reason,
         remedy: isNoSpace({ type }) ? noSpaceRemedy : corruptionRemedy(isOnlyMember ? false : undefined),

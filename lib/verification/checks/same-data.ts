@@ -105,7 +105,7 @@ function checkComparable(revision: bigint, hashed: readonly Hashed[], isCostly: 
   const hasMajority = labels.length * 2 > hashed.length;
   const toRoll = isCostly ? second[1][0] : undefined;
   const severity = severityOf(hashed, corruptionRemedy(hasMajority, toRoll));
-  const difference = { ...severity, kind: "different-data", lasting: true } as const;
+  const difference = { ...severity, kind: "different-data", permanent: true } as const;
   if (!hasMajority) {
     const reason = `the members have different data at revision ${revision} (${describeGroups(groups)})`;
     return [{ ...difference, reason }];

@@ -41,7 +41,7 @@ function reportJson(report: VerificationReport) {
         endpoint: result.endpoint ?? null,
         reason: result.reason,
         remedy: result.remedy ?? null,
-        lasting: result.lasting,
+        permanent: result.permanent,
       })),
     })),
   };

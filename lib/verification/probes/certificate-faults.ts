@@ -1,4 +1,4 @@
-import { type Advice } from "../../common/errors";
+import { type Diagnostic } from "../../common/errors";
 import { isSignedByAny, issuerOf, subjectOf } from "../../x509/facts";
 import { faultsOf, type Fault, type Requirements } from "../../x509/faults";
 import { certificatesIn } from "../../x509/pem";
@@ -6,7 +6,7 @@ import { trustOf, type ProblemKind, type TlsOptions } from "../../client";
 import type { CertificateRemedies } from "../options";
 import type { TlsHandshake } from "./tls-handshake";
 
-export interface CertificateFault extends Advice {
+export interface CertificateFault extends Diagnostic {
   readonly kind: ProblemKind;
 }
 

@@ -25,7 +25,7 @@ import {
   startLoad,
   STEP_MS,
   succeeds,
-  testDrills,
+  testFaults,
   useDeployPolicy,
   WAIT,
 } from "./support/shared-lab";
@@ -55,7 +55,7 @@ describe("faults on AWS", IN_LAB, () => {
     await expectBooted(lab);
   }, STEP_MS);
 
-  testDrills(() => lab, FAULTS);
+  testFaults(() => lab, FAULTS);
 
   test("etcd-backup: stores nothing if the member is cut off or S3 is down, and etcd keeps serving", async () => {
     const load = await startLoad(lab);
@@ -220,5 +220,5 @@ describe("faults on AWS", IN_LAB, () => {
   });
 
   // This is last, because members that rejoin afterwards would replay the whole log, and get a full database.
-  testDrills(() => lab, [quotaExceeded]);
+  testFaults(() => lab, [quotaExceeded]);
 });

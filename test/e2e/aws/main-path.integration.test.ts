@@ -21,7 +21,7 @@ import {
 import { existingResources } from "../../support/aws/aws-state";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { replacedWithAnEmptyDisk } from "./faults/disks";
-import { runDrills } from "./faults/fault-runner";
+import { runFaults } from "./faults/fault-runner";
 import { powerCut } from "./faults/power";
 import { HANG_MS } from "../../support/lab/hypervisor/machine";
 import { labProblem } from "../../support/lab/image/requirements";
@@ -116,7 +116,7 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
   });
 
   test("cdktf deploy: replaces no instance for a changed setting, and prints the roll that does", () =>
-    runDrills(lab, {
+    runFaults(lab, {
       title: "a setting is changed",
       isChange: true,
       async run() {
@@ -136,7 +136,7 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
     }));
 
   test("cluster: keeps all acknowledged writes after a power cut and a lost disk", () =>
-    runDrills(lab, powerCut, replacedWithAnEmptyDisk));
+    runFaults(lab, powerCut, replacedWithAnEmptyDisk));
 
   test("aws.cloudInit: does not run commands again after a reboot", async () => {
     for (const machine of lab.machines)

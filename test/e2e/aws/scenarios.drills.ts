@@ -22,7 +22,7 @@ import {
   startLoad,
   STEP_MS,
   succeeds,
-  testDrills,
+  testFaults,
   useDeployPolicy,
   WAIT,
 } from "./support/shared-lab";
@@ -75,7 +75,7 @@ describe("scenarios on AWS", IN_LAB, () => {
   }, STEP_MS);
   beforeEach(() => bed.edit(DEFINITION));
 
-  testDrills(() => lab, [grownAndShrunk]);
+  testFaults(() => lab, [grownAndShrunk]);
 
   test("auth: only the present members have users, and the gateway has no permissions", async () => {
     expect((await etcdctl(lab, "user list")).split("\n")).toEqual([...NAMES, "operator", "root"]);

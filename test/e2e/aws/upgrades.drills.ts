@@ -7,9 +7,9 @@ import { planOf } from "../../support/aws/plan";
 import { OLDEST_PROVIDER_VERSION, PROVIDER_VERSION } from "../../support/aws-provider";
 import { etcdBinaries, type TestEtcd } from "../../support/etcd";
 import { replacedWithAnEmptyDisk } from "./faults/disks";
-import { runDrills } from "./faults/fault-runner";
+import { runFaults } from "./faults/fault-runner";
 import { powerCut } from "./faults/power";
-import { recordDrills } from "./faults/table";
+import { recordFaults } from "./faults/table";
 import { expectBooted, Lab } from "../../support/lab/lab";
 import { oneReplaced, upgradeKilled, upgradeWithSecondFailure } from "./faults/changes";
 import {
@@ -19,7 +19,7 @@ import {
   shareLab,
   STEP_MS,
   succeeds,
-  testDrills,
+  testFaults,
   useDeployPolicy,
 } from "./support/shared-lab";
 
@@ -66,17 +66,17 @@ describe("upgrades on AWS", IN_LAB, () => {
       ComparisonOperator: "GreaterThanOrEqualToThreshold",
       Threshold: 1,
     });
-    recordDrills(await runDrills(lab, oneReplaced));
+    recordFaults(await runFaults(lab, oneReplaced));
     await expectAlarms(lab);
   });
 
-  test("etcd 3.5: a member without data rejoins", () => runDrills(lab, replacedWithAnEmptyDisk));
+  test("etcd 3.5: a member without data rejoins", () => runFaults(lab, replacedWithAnEmptyDisk));
 
   test("up: continues the upgrade to etcd 3.6 after it was killed", () =>
-    runDrills(lab, upgradeKilled(releases[1]!)));
+    runFaults(lab, upgradeKilled(releases[1]!)));
 
   test("roll: upgrades to etcd 3.7 although a second machine fails", () =>
-    runDrills(lab, upgradeWithSecondFailure(releases[2]!)));
+    runFaults(lab, upgradeWithSecondFailure(releases[2]!)));
 
-  testDrills(() => lab, [powerCut, replacedWithAnEmptyDisk]);
+  testFaults(() => lab, [powerCut, replacedWithAnEmptyDisk]);
 });

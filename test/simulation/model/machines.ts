@@ -7,7 +7,7 @@ import {
   type Machines,
   type StartOptions,
 } from "../../../lib/changes/machines";
-import { membershipOf, type ActualMember, type Situation } from "../../../lib/changes/cluster-state";
+import { membershipOf, type ActualMember, type ClusterState } from "../../../lib/changes/cluster-state";
 import { ExternalError } from "../../../lib/common/errors";
 import type { ListedMember } from "../../../lib/client/member-status";
 import {
@@ -71,11 +71,11 @@ export class ModelMachines implements Machines {
     this.network = project.network;
   }
 
-  observe(): Promise<Situation> {
+  observe(): Promise<ClusterState> {
     return this.run.read("observe", () => {
-      const situation = this.look();
-      if (situation.hasQuorum) this.project.savedMembers = situation.listed;
-      return situation;
+      const clusterState = this.look();
+      if (clusterState.hasQuorum) this.project.savedMembers = clusterState.listed;
+      return clusterState;
     });
   }
 
@@ -84,7 +84,7 @@ export class ModelMachines implements Machines {
   }
 
   /** Like {@link observe}, but saves nothing. */
-  look(): Situation {
+  look(): ClusterState {
     const { project, network, run } = this;
     run.hasUnseenFault = run.hasUnobservedFault = false;
     const { members, settings } = project.definition;

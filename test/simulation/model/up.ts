@@ -1,7 +1,7 @@
 /** Runs the real sequence of `up` against the model. */
 import type { Backup, BackupKind, BackupStore } from "../../../lib/backups/backup";
 import { backupTime } from "../../../lib/backups/take";
-import { describe, type Step } from "../../../lib/changes/compare";
+import { describeStep, type Step } from "../../../lib/changes/compare";
 import { defineCluster } from "../../../lib/cluster/define";
 import { ExternalError } from "../../../lib/common/errors";
 import { change } from "../../../lib/operations/sequence";
@@ -46,7 +46,7 @@ function deploymentOf(project: Project, run: Run): Deployment {
     readRestore: () => Promise.resolve(project.restore),
     preflight: () => Promise.resolve(),
     survey: async () => ({
-      situation: await run.read("look", () => machines.look()),
+      clusterState: await run.read("look", () => machines.look()),
       machines,
       scope: "all",
       leaving: [],
@@ -62,7 +62,7 @@ function deploymentOf(project: Project, run: Run): Deployment {
               if (last.hasQuorum && !last.listed.some((one) => one.name === name)) await machines.stop(name);
           },
         },
-        describe,
+        describe: describeStep,
         outputs: () => undefined,
       }),
     }),

@@ -2,7 +2,7 @@
 import { expect, vi } from "vitest";
 import type { CliResult } from "../../../support/cli";
 import type { TestEtcd } from "../../../support/etcd";
-import type { Drill } from "./fault";
+import type { Fault } from "./fault";
 import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 import { lockHolder } from "../../../support/lab/bucket-objects";
 import type { Lab } from "../../../support/lab/lab";
@@ -28,7 +28,7 @@ async function expectRelease(lab: Lab, { release }: TestEtcd): Promise<void> {
   for (const machine of lab.machines) expect(await machine.run(["etcd", "--version"])).toContain(release);
 }
 
-export const oneReplaced: Drill = {
+export const oneReplaced: Fault = {
   title: "`roll` replaces the leader's instance; `up` is started meanwhile",
   isChange: true,
   async run({ lab, leader, causeFault, note }) {
@@ -47,7 +47,7 @@ export const oneReplaced: Drill = {
   },
 };
 
-export const upgradeKilled = (etcd: TestEtcd): Drill => ({
+export const upgradeKilled = (etcd: TestEtcd): Fault => ({
   title: "etcd is upgraded; `up` is killed during the first replacement, and run again",
   isChange: true,
   async run({ lab, causeFault }) {
@@ -70,7 +70,7 @@ export const upgradeKilled = (etcd: TestEtcd): Drill => ({
   },
 });
 
-export const upgradeWithSecondFailure = (etcd: TestEtcd): Drill => ({
+export const upgradeWithSecondFailure = (etcd: TestEtcd): Fault => ({
   title: "`cdktf deploy` changes the release; during `roll --stack`, the leader's machine fails",
   isChange: true,
   async run({ lab, health, leader, causeFault, note }) {
@@ -89,7 +89,7 @@ export const upgradeWithSecondFailure = (etcd: TestEtcd): Drill => ({
   },
 });
 
-export const grownAndShrunk: Drill = {
+export const grownAndShrunk: Fault = {
   title: "`up` changes 3 → 5 → 3 members; at first, a new machine cannot reach its peers",
   isChange: true,
   async run({ lab, causeFault, note }) {

@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import type { Lab } from "../../../support/lab/lab";
 import { QUOTA_MIB } from "../../../support/lab/lab-definition";
-import type { Drill } from "./fault";
+import type { Fault } from "./fault";
 import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 
 const OFF = /connection refused|no connection within/;
@@ -27,7 +27,7 @@ do sleep 1; done`;
 /** Lists the files on the root disk below the mount point. */
 const BELOW_THE_VOLUME = "mount --bind / /mnt; ls -A /mnt/var/lib/etcd";
 
-export const quotaExceeded: Drill = {
+export const quotaExceeded: Fault = {
   title: "the database reaches its quota (alarm NOSPACE); compacted, defragmented, disarmed",
   async run({ lab, causeFault, waitForReport, repair }) {
     const [first] = lab.machines;
@@ -48,7 +48,7 @@ export const quotaExceeded: Drill = {
   },
 };
 
-export const replacedWithAnEmptyDisk: Drill = {
+export const replacedWithAnEmptyDisk: Fault = {
   title: "an instance is replaced and its data volume lost; it rejoins without help",
   async run({ lab, leader, causeFault, waitForReport, note }) {
     const name = await leader();
@@ -60,7 +60,7 @@ export const replacedWithAnEmptyDisk: Drill = {
   },
 };
 
-export const volumeMissing: Drill = {
+export const volumeMissing: Fault = {
   title: "the data volume is missing at boot, then attached",
   async run({ lab, health, followers, causeFault, waitForReport, repair, note }) {
     const [name = ""] = await followers();

@@ -3,12 +3,12 @@ import { HealthWatch } from "../../../support/lab/health-watch";
 import type { Lab, Verification } from "../../../support/lab/lab";
 import { leaderOf } from "../../../support/lab/leader";
 import { WriteLoad } from "../../../support/load/write-load";
-import type { Drill, DrillContext, DrillRecord } from "./fault";
-import { drillLine } from "./table";
+import type { Fault, FaultContext, FaultRecord } from "./fault";
+import { faultLine } from "./table";
 import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 
 /** Runs drills in a cluster, one after another, under a recorded write load. */
-export class DrillRunner {
+export class FaultRunner {
   private constructor(
     private readonly lab: Lab,
     private readonly load: WriteLoad,
@@ -19,10 +19,10 @@ export class DrillRunner {
    * The lab's cluster must be deployed.
    * @throws Error with the health of each member if not all are healthy
    */
-  static async prepare(lab: Lab): Promise<DrillRunner> {
+  static async prepare(lab: Lab): Promise<FaultRunner> {
     const { endpoints, tls, project } = lab;
     const load = new WriteLoad({ endpoints, tls, wrap: (words) => project.namespace.command(words, "/") });
-    const runner = new DrillRunner(lab, load, new HealthWatch(project.namespace, { endpoints, tls }));
+    const runner = new FaultRunner(lab, load, new HealthWatch(project.namespace, { endpoints, tls }));
     try {
       await runner.health.healthy(lab.endpoints);
       await load.acknowledgedAfter(0, 10);
@@ -39,7 +39,7 @@ export class DrillRunner {
    *
    * @throws Error with the conditions that are not met
    */
-  async run(drill: Drill): Promise<DrillRecord> {
+  async run(drill: Fault): Promise<FaultRecord> {
     try {
       return await this.perform(drill);
     } catch (error) {
@@ -56,7 +56,7 @@ export class DrillRunner {
     await this.health.stop();
   }
 
-  private async perform(drill: Drill): Promise<DrillRecord> {
+  private async perform(drill: Fault): Promise<FaultRecord> {
     const { lab, load, health } = this;
     await health.healthy(lab.endpoints);
     const seen: string[] = [];
@@ -105,13 +105,13 @@ export class DrillRunner {
 }
 
 /** Runs drills with a write load of their own, and prints the results. */
-export async function runDrills(lab: Lab, ...drills: readonly Drill[]): Promise<DrillRecord[]> {
-  const runner = await DrillRunner.prepare(lab);
+export async function runFaults(lab: Lab, ...drills: readonly Fault[]): Promise<FaultRecord[]> {
+  const runner = await FaultRunner.prepare(lab);
   try {
-    const records: DrillRecord[] = [];
+    const records: FaultRecord[] = [];
     for (const drill of drills) {
       const record = await runner.run(drill);
-      console.log(drillLine(record));
+      console.log(faultLine(record));
       records.push(record);
     }
     return records;
@@ -123,7 +123,7 @@ export async function runDrills(lab: Lab, ...drills: readonly Drill[]): Promise<
 /** The first failure with this reason, for the table. */
 async function waitForReport(
   lab: Lab,
-  ...[blamed, reason, options]: Parameters<DrillContext["waitForReport"]>
+  ...[blamed, reason, options]: Parameters<FaultContext["waitForReport"]>
 ): Promise<string> {
   const members = [blamed].flat();
   const { broken = members, checks } = options ?? {};

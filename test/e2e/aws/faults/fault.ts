@@ -2,13 +2,13 @@ import type { HealthWatch } from "../../../support/lab/health-watch";
 import type { Lab } from "../../../support/lab/lab";
 
 /** A fault in a running cluster, and its repair. */
-export interface Drill {
+export interface Fault {
   /** Description in the table. */
   readonly title: string;
   /** Whether it is a command that changes the cluster, and lasts until that has ended. @default false */
   readonly isChange?: boolean;
   /** Causes the fault and repairs it. `drill-runner.ts` has the checks after each drill. */
-  readonly run: (drill: DrillContext) => Promise<void>;
+  readonly run: (drill: FaultContext) => Promise<void>;
 }
 
 export interface ReportOptions {
@@ -18,7 +18,7 @@ export interface ReportOptions {
   readonly checks?: string;
 }
 
-export interface DrillContext {
+export interface FaultContext {
   readonly lab: Lab;
   readonly health: HealthWatch;
   /** Name of the leader. */
@@ -44,7 +44,7 @@ export interface DrillContext {
 }
 
 /** Result of a drill. */
-export interface DrillRecord {
+export interface FaultRecord {
   readonly title: string;
   /** Messages of `verify` or of the machine during the fault. */
   readonly seen: readonly string[];

@@ -5,12 +5,12 @@ import { expect } from "vitest";
 import { memberPrefix, tarballKey } from "../../../../lib/cluster/bucket";
 import { overwriteObjects } from "../../../support/lab/bucket-objects";
 import type { Lab } from "../../../support/lab/lab";
-import type { Drill } from "./fault";
+import type { Fault } from "./fault";
 import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 
 const REFUSED = /connection refused/;
 
-export const bucketUnreachable: Drill = {
+export const bucketUnreachable: Fault = {
   title: "the bucket is unreachable at the first boot of a new instance, then reachable",
   async run(drill) {
     const { lab, followers, causeFault, waitForReport, repair } = drill;
@@ -25,7 +25,7 @@ export const bucketUnreachable: Drill = {
   },
 };
 
-export const wrongTarball: Drill = {
+export const wrongTarball: Fault = {
   title: "the tarball in the bucket is wrong, then replaced",
   async run(drill) {
     const { lab, followers, causeFault, waitForReport, repair } = drill;
@@ -41,7 +41,7 @@ export const wrongTarball: Drill = {
   },
 };
 
-export const foreignCertificates: Drill = {
+export const foreignCertificates: Fault = {
   title: "an instance gets another cluster's certificates; replaced with its own",
   async run({ lab, leader, followers, causeFault, waitForReport, repair, note }) {
     const [name = ""] = await followers();
@@ -71,7 +71,7 @@ export const foreignCertificates: Drill = {
 
 /** Waits for a line on the machine's console, and records it for the table. */
 async function noteConsoleLine(
-  { lab, note }: Pick<Parameters<Drill["run"]>[0], "lab" | "note">,
+  { lab, note }: Pick<Parameters<Fault["run"]>[0], "lab" | "note">,
   name: string,
   line: RegExp,
 ): Promise<void> {

@@ -1,7 +1,7 @@
 /** Network failures. */
-import type { Drill } from "./fault";
+import type { Fault } from "./fault";
 
-export const leaderCutOff: Drill = {
+export const leaderCutOff: Fault = {
   title: "the leader is cut off from the other members, not from its clients",
   async run({ lab, leader, causeFault, waitForReport, repair }) {
     const name = await leader();
@@ -11,7 +11,7 @@ export const leaderCutOff: Drill = {
   },
 };
 
-export const cablePulled: Drill = {
+export const cablePulled: Fault = {
   title: "one machine's network cable is pulled, then plugged in again",
   async run({ lab, followers, causeFault, waitForReport, repair }) {
     const [name = ""] = await followers();

@@ -1,11 +1,11 @@
 /** Power failures and reboots. */
 import { expect } from "vitest";
-import type { Drill } from "./fault";
+import type { Fault } from "./fault";
 import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 
 const OFF = /no connection within/;
 
-export const rebooted: Drill = {
+export const rebooted: Fault = {
   title: "the leader's machine reboots (systemctl reboot)",
   async run({ lab, leader, causeFault, note }) {
     const machine = lab.machine(await leader());
@@ -18,7 +18,7 @@ export const rebooted: Drill = {
   },
 };
 
-export const powerCut: Drill = {
+export const powerCut: Fault = {
   title: "one machine loses power, then boots again",
   async run({ lab, followers, causeFault, waitForReport, repair }) {
     const [name = ""] = await followers();
@@ -28,7 +28,7 @@ export const powerCut: Drill = {
   },
 };
 
-export const twoOfThreeLost: Drill = {
+export const twoOfThreeLost: Fault = {
   title: "two of three machines lose power, then boot again",
   async run({ lab, leader, followers, causeFault, waitForReport, repair }) {
     const remaining = await leader();
@@ -40,7 +40,7 @@ export const twoOfThreeLost: Drill = {
   },
 };
 
-export const allOff: Drill = {
+export const allOff: Fault = {
   title: "all machines are shut down, then started again",
   async run({ lab, causeFault, waitForReport, repair }) {
     await causeFault(() => Promise.all(lab.machines.map((machine) => machine.powerOff())));

@@ -1,9 +1,9 @@
 /** Processes and machines that are killed or hang. */
 import { expect } from "vitest";
-import type { Drill } from "./fault";
+import type { Fault } from "./fault";
 import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 
-export const etcdKilled: Drill = {
+export const etcdKilled: Fault = {
   title: "the leader's etcd process is killed (kill -9)",
   async run({ lab, leader, causeFault, note }) {
     const machine = lab.machine(await leader());
@@ -17,7 +17,7 @@ export const etcdKilled: Drill = {
   },
 };
 
-export const leaderFrozen: Drill = {
+export const leaderFrozen: Fault = {
   title: "the leader's machine freezes, then resumes",
   async run({ lab, leader, causeFault, waitForReport, repair }) {
     const name = await leader();

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { packageRoot } from "../../../../lib/common/package-root";
-import type { DrillRecord } from "./fault";
+import type { FaultRecord } from "./fault";
 
 const PAGE = join(packageRoot(), "test/e2e/aws/faults/README.md");
 
@@ -9,7 +9,7 @@ const PAGE = join(packageRoot(), "test/e2e/aws/faults/README.md");
  * Updates the rows of these drills in README.md.
  * @throws Error if the table has no row with the title of a drill
  */
-export function recordDrills(records: readonly DrillRecord[]): void {
+export function recordFaults(records: readonly FaultRecord[]): void {
   const lines = readFileSync(PAGE, "utf8").split("\n");
   for (const { title, seen, recoveredMs, longestWriteGapMs, acknowledged } of records) {
     const index = lines.findIndex((line) => line.startsWith(`| ${title} |`));
@@ -22,7 +22,7 @@ export function recordDrills(records: readonly DrillRecord[]): void {
 }
 
 /** One line of progress output. */
-export function drillLine({ title, recoveredMs, longestWriteGapMs, seen }: DrillRecord): string {
+export function faultLine({ title, recoveredMs, longestWriteGapMs, seen }: FaultRecord): string {
   const times = `healthy after ${seconds(recoveredMs)}, longest time without a write ${seconds(longestWriteGapMs)}`;
   return [`${title}: ${times}`, ...seen].join("\n  ");
 }

@@ -6,9 +6,9 @@ import { parseDocument } from "yaml";
 import { expectedAlarms, watchedInstances } from "../../../support/aws/alarms";
 import { boundaryArn, enforceDeployPolicy } from "../../../support/aws/deploy-policy";
 import type { CliResult } from "../../../support/cli";
-import type { Drill } from "../faults/fault";
-import { runDrills } from "../faults/fault-runner";
-import { recordDrills } from "../faults/table";
+import type { Fault } from "../faults/fault";
+import { runFaults } from "../faults/fault-runner";
+import { recordFaults } from "../faults/table";
 import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 import { labProblem } from "../../../support/lab/image/requirements";
 import type { Lab } from "../../../support/lab/lab";
@@ -47,8 +47,8 @@ export function shareLab(getLab: () => Lab): void {
 }
 
 /** Declares a test for each drill, which updates its row in test/e2e/aws/faults/README.md. */
-export function testDrills(getLab: () => Lab, drills: readonly Drill[]): void {
-  for (const drill of drills) test(drill.title, async () => recordDrills(await runDrills(getLab(), drill)));
+export function testFaults(getLab: () => Lab, drills: readonly Fault[]): void {
+  for (const drill of drills) test(drill.title, async () => recordFaults(await runFaults(getLab(), drill)));
 }
 
 /** @returns the output */
