@@ -39,7 +39,7 @@ function runWithCodeCache(bundle) {
   const source = `(function (require, __filename, __dirname) {${fs.readFileSync(bundle, "utf8")}\n})`;
   const script = new Script(source, { filename: bundle, cachedData });
   // At the end, the code includes all functions that have run.
-  if (cachedData === undefined || script.cachedDataRejected)
+  if (cachedData === undefined || script.cachedDataRejected) {
     process.once("exit", () => {
       try {
         writeAtomically(file, script.createCachedData());
@@ -47,6 +47,7 @@ function runWithCodeCache(bundle) {
         // A checkout that is read-only works without the cache.
       }
     });
+  }
   script.runInThisContext()(require, bundle, cache);
 }
 
@@ -143,13 +144,15 @@ function writeAtomically(file, contents) {
 function removeUnused() {
   const files = fs.readdirSync(cache).map((name) => path.join(cache, name));
   const records = files.filter((file) => file.endsWith(".json")).flatMap(readRecord);
-  for (const unused of records.filter(({ program }) => !fs.existsSync(program)))
+  for (const unused of records.filter(({ program }) => !fs.existsSync(program))) {
     fs.rmSync(unused.record, { force: true });
+  }
   const used = new Set(records.map(({ bundle: file }) => file));
   for (const file of files.filter((name) => name.endsWith(".js"))) {
     const stat = fs.statSync(file, { throwIfNoEntry: false });
-    if (stat !== undefined && Date.now() - stat.mtimeMs > MAX_UNUSED_AGE_MS && !used.has(file))
+    if (stat !== undefined && Date.now() - stat.mtimeMs > MAX_UNUSED_AGE_MS && !used.has(file)) {
       for (const each of [file, `${file}.v8`]) fs.rmSync(each, { force: true });
+    }
   }
 }
 

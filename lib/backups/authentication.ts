@@ -49,8 +49,9 @@ export async function readAuthentication(file: string): Promise<Authentication> 
 /** `User` in https://github.com/etcd-io/etcd/blob/release-3.6/api/authpb/auth.proto. All its fields have a length. */
 function decodeUser(value: Buffer): User {
   const fields: (readonly [number, string])[] = [];
-  for (const reader = Reader.create(value); reader.pos < reader.len;)
+  for (const reader = Reader.create(value); reader.pos < reader.len;) {
     fields.push([reader.uint32() >>> 3, reader.string()]);
+  }
   const field = (wanted: number): string[] => fields.flatMap(([id, text]) => (id === wanted ? text : []));
   return { passwordHash: field(2).join(), roles: field(3) };
 }
@@ -96,11 +97,12 @@ export function describeChanges(
 ): string[] {
   const users = [...new Set([...restored.users.keys(), ...managed])];
   const state = restored.isEnabled ? "on" : `off: ${OPEN}`;
-  if (present === undefined)
+  if (present === undefined) {
     return [
       `authentication will be ${state}`,
       ...(users.length === 0 ? [] : [`the users will be ${listOf(users)}`]),
     ];
+  }
   const differing = (part: (user: User) => string): string[] =>
     [...restored.users].flatMap(([name, user]) =>
       part(present.users.get(name) ?? user) === part(user) ? [] : name,

@@ -49,13 +49,14 @@ export async function drill(
 ): Promise<{ revision: number; keys: number }> {
   const { label, file, version = "3.4.0" } = snapshot;
   const { release } = workspace.tools;
-  if (isNewerThanTools(version, workspace.tools))
+  if (isNewerThanTools(version, workspace.tools)) {
     throw new ExternalError(
       `${label} is from etcd ${minorVersion(version)}, which is newer than the cluster's ${release}`,
       {
         remedy: `set etcd.release to a ${minorVersion(version)} release`,
       },
     );
+  }
   workspace.onStep?.(`loading ${label} into a temporary etcd`);
   const metrics = await withTemporaryFolder(async (folder) => {
     await createDataDir(label, [file, `--data-dir=${join(folder, "data")}`, ...MEMBER_FLAGS], workspace);
@@ -78,10 +79,11 @@ export async function drill(
 async function metricsAfterStart(label: string, { tools, folder, signal }: Workspace): Promise<string> {
   const socket = join(folder, SOCKETS.metrics);
   const isTooLong = Buffer.byteLength(socket) > MAX_SOCKET_PATH_BYTES;
-  if (isTooLong && process.platform !== "linux")
+  if (isTooLong && process.platform !== "linux") {
     throw new ExternalError(`the path ${socket} is too long for a socket`, {
       remedy: "set TMPDIR to a shorter path",
     });
+  }
   const etcd = spawn(tools.etcd, [...MEMBER_FLAGS, ...SERVER_FLAGS], {
     cwd: folder,
     // ETCD_* variables of the shell would change the settings.
@@ -111,8 +113,9 @@ async function metricsAfterStart(label: string, { tools, folder, signal }: Works
     await log;
   }
   signal.throwIfAborted();
-  if (stop.aborted)
+  if (stop.aborted) {
     throw new ExternalError(`cannot load ${label}: timed out after ${TOOL_TIMEOUT_MS / 1000} s`);
+  }
   const reason = errorIn(await log) ?? (await log).trim().slice(0, 300);
   throw new ExternalError(`etcd ${tools.release} does not start with ${label}: ${reason}`, {
     remedy: "set etcd.release to the release that saved it, or use a different backup",

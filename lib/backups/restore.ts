@@ -130,13 +130,14 @@ async function openSource(
   context: Context,
 ): Promise<Source> {
   const { release } = context.tools;
-  if (compareReleases(release, OLDEST_RELEASE) < 0)
+  if (compareReleases(release, OLDEST_RELEASE) < 0) {
     throw new UsageError(
       `etcd ${release} cannot raise the revision in a restore, so clients would miss changes`,
       {
         remedy: `set etcd.release to ${OLDEST_RELEASE} or newer`,
       },
     );
+  }
   if (files === undefined) {
     const facts =
       last !== undefined && hasMixedData(last) && (name ?? at) === undefined
@@ -198,8 +199,9 @@ async function prepare(
     firstUndo: hasMixedData(last) ? (last?.firstUndo ?? last?.undo) : undefined,
   };
   // Preparing deletes the data that the unfinished restore needs, so that one must not be continued any more.
-  if (last?.phase === "switching")
+  if (last?.phase === "switching") {
     await machines.write({ ...last, phase: "stopping", replacesUnfinished: true });
+  }
 
   context.onStep?.("preparing the restored data");
   await machines.prepare(record, snapshot);
@@ -332,17 +334,19 @@ async function untilServing(
         // The backup may have different users. A member checks them only after it has joined a quorum.
         return read.ok ? read.value >= revision : isAboutUser(read.problem.kind);
       };
-      if (!(await pollUntil(serves, { signal, timeoutMs, intervalMs: POLL_MS })))
+      if (!(await pollUntil(serves, { signal, timeoutMs, intervalMs: POLL_MS }))) {
         throw new ExternalError(`${member.endpoint.label}: ${problem}`, { remedy: WAIT_LONGER });
+      }
     }
     // The members have skipped their initial corruption check.
     const { checks } = await verify({ ...connection, checks: ["same-data"], evenIfLarge: false });
     const { results = [] } = checks.find(({ id }) => id === "same-data") ?? {};
     const differing = results.find(({ outcome }) => outcome === "failed");
-    if (differing !== undefined)
+    if (differing !== undefined) {
       throw new ExternalError(`${differing.endpoint ?? "the restored members"}: ${differing.reason}`, {
         remedy: "to restore the data again, add --start-over",
       });
+    }
   });
 }
 

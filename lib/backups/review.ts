@@ -74,13 +74,15 @@ export async function review(
     joinAnd(members.map(({ name }) => name).toSorted()),
   );
   onLine(`this stops cluster ${labelOf(cluster)}, and replaces the data of ${restored}`);
-  if (defined !== restored)
+  if (defined !== restored) {
     onLine(`to change the members to ${defined}, run ${quotedCommand("up")} afterwards`);
+  }
   onLine(`will be lost: ${describeLoss({ ...facts, revision: snapshot.revision }, member, last)}`);
-  if (member?.hasQuorum === false && member.revision > snapshot.revision)
+  if (member?.hasQuorum === false && member.revision > snapshot.revision) {
     onLine(
       `${member.name} has newer data; to keep it, first run \`${commandFor("backup take")} --without-quorum\``,
     );
+  }
   for (const type of await alarmsIn(snapshot)) {
     const risk = type === "CORRUPT" ? "its data may be wrong" : "writes were rejected at that time";
     onLine(`warning: this backup was taken during the alarm ${type}, so ${risk}`);

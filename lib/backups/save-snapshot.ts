@@ -32,8 +32,9 @@ export function saveSnapshotOf(
       for await (const { blob, remaining_bytes } of chunks) {
         idle.refresh();
         totalBytes ||= blob.length + Number(remaining_bytes);
-        if (bytes === 0 && totalBytes >= ANNOUNCED_BYTES)
+        if (bytes === 0 && totalBytes >= ANNOUNCED_BYTES) {
           onLine(`receiving a snapshot of ${humanizeBytes(totalBytes)} from ${member.endpoint.label}`);
+        }
         bytes += blob.length;
         yield blob;
       }

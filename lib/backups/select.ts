@@ -75,9 +75,10 @@ export function parseTime(text: string, now = new Date()): Date {
   const day = date ?? now.toISOString().slice(0, 10);
   const ms = Date.parse(`${day}T${time}${zone}`);
   // JavaScript accepts February 30.
-  if (time === undefined || Number.isNaN(ms) || !new Date(day).toISOString().startsWith(day))
+  if (time === undefined || Number.isNaN(ms) || !new Date(day).toISOString().startsWith(day)) {
     throw new UsageError(`--at must be a time like 14:05 or 2026-12-25T14:05, got ${quote(text)}`, {
       remedy: "times are in UTC unless they have an offset, as in 14:05+01:00",
     });
+  }
   return new Date(date === undefined ? ms + Math.floor((now.getTime() - ms) / DAY_MS) * DAY_MS : ms);
 }

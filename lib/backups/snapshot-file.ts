@@ -85,8 +85,9 @@ export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>
 /** Like {@link explainSystemError}, and names the temporary folder if a disk is full. */
 export function explainFileError(what: string, error: unknown): unknown {
   const hasAdvice = error instanceof ExternalError && error.remedy !== undefined;
-  if (hasAdvice || !reasonOf(error).includes("no space left on device"))
+  if (hasAdvice || !reasonOf(error).includes("no space left on device")) {
     return explainSystemError(what, error);
+  }
 
   return new ExternalError(reasonOf(error), {
     remedy: `free some disk space; ${tmpdir()} (TMPDIR) needs room for two copies of the database, plus ${humanizeBytes(OVERHEAD_BYTES)}\non a member's disk, you can ${DELETE_OLD_DATA}`,
@@ -164,8 +165,9 @@ export async function checkSnapshot(file: string, label: string, workspace: Work
   }
   const state = await checksumState(file, signal);
   if (state === "broken") throw new DamagedSnapshotError(label, "wrong checksum");
-  if (state === "no-checksum" && (await stat(file)).size < usedBytes(start))
+  if (state === "no-checksum" && (await stat(file)).size < usedBytes(start)) {
     throw new DamagedSnapshotError(label, "unexpected end of file");
+  }
   const snapshot = await readStatus(file, label, workspace);
   if (state === "no-checksum") {
     const hash = createHash("sha256");

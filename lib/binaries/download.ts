@@ -56,8 +56,9 @@ export async function download(options: DownloadOptions): Promise<void> {
     await target.close();
   }
   const got = hash.digest("hex");
-  if (got !== sha256.toLowerCase())
+  if (got !== sha256.toLowerCase()) {
     throw new ExternalError(`${url} has a wrong checksum: sha256 is ${got}, expected ${sha256}`);
+  }
 }
 
 /** The body of the response. Failures are `ExternalError`s. */
@@ -114,8 +115,9 @@ async function* get(options: RequestOptions): AsyncGenerator<Buffer> {
 
 /** Chooses the route for each server, because a redirect can lead to a host in NO_PROXY. */
 function dispatcherFor(server: URL, requested: URL): Undici.Dispatcher {
-  if (requested.protocol === "https:" && server.protocol !== "https:")
+  if (requested.protocol === "https:" && server.protocol !== "https:") {
     throw new Error(`${requested.origin} redirects to ${server.origin}, which is not encrypted`);
+  }
   const { Pool, ProxyAgent } = lazyRequire("undici") as typeof Undici;
   const proxy = proxyFor(server);
   // After its own socket error, undici 6 asks for a new tunnel at once, without end. Other errors count as attempts.

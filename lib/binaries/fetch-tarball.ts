@@ -9,10 +9,11 @@ import { cachedTarball, sha256OfFile, tarballPath, type CachedTarball } from "./
 /** Downloads the tarball that Terraform is about to upload. Does nothing if `up` has already done it. */
 export async function fetchRequestedTarball(options: Progress): Promise<void> {
   const text = process.env[TARBALL_VARIABLE];
-  if (text === undefined)
+  if (text === undefined) {
     throw new UsageError("this command is a step of a deploy on AWS, and is run by Terraform", {
       remedy: `run ${quotedCommand("up")}`,
     });
+  }
   const request = JSON.parse(text) as TarballRequest;
   await fetchTarball({ ...request, sha256: request.sha256.toLowerCase() }, options);
 }

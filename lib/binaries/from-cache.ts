@@ -57,11 +57,12 @@ export async function fromCache(search: EtcdSearch): Promise<SourceAnswer> {
     if (!existsSync(join(folder, search.program))) continue;
     const problem =
       releaseMismatch(release, search.release) ?? (await deleteIfDamaged(etcd, release, search));
-    if (problem === undefined)
+    if (problem === undefined) {
       return {
         found: foundEtcd(etcd, release, "cache", `the cache (${CACHED_ORIGINS[origin]})`),
         misses: [],
       };
+    }
     misses.push(`cache: ${etcd} ${problem}`);
   }
   return { misses: misses.length > 0 ? misses : [`cache: ${cacheDir} is empty`], isQuiet: true };
@@ -84,8 +85,9 @@ async function entriesOf(cacheDir: string): Promise<{ origin: CachedOrigin; rele
   const entries = [];
   for (const origin of Object.keys(CACHED_ORIGINS) as CachedOrigin[]) {
     protectFolder(join(cacheDir, origin));
-    for (const release of await readdir(join(cacheDir, origin)).catch(() => []))
+    for (const release of await readdir(join(cacheDir, origin)).catch(() => [])) {
       if (parseRelease(release) !== undefined) entries.push({ origin, release });
+    }
   }
   return entries.sort((a, b) => compareReleases(b.release, a.release));
 }

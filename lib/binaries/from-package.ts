@@ -22,8 +22,9 @@ import { cacheEntry } from "./from-cache";
  */
 export async function fromPackage(search: EtcdSearch): Promise<SourceAnswer> {
   const hasApt = ["apt-get", "dpkg-deb"].every((program) => findOnPath(program).length > 0);
-  if (search.architecture === undefined || !hasApt)
+  if (search.architecture === undefined || !hasApt) {
     return { misses: ["package: apt not found (only Debian and Ubuntu are supported)"] };
+  }
   const suites = await distributionSuites();
   if (suites.length === 0) return { misses: ["package: apt has no sources for this distribution"] };
   const misses: string[] = [];
@@ -38,8 +39,9 @@ export async function fromPackage(search: EtcdSearch): Promise<SourceAnswer> {
       search.release !== undefined &&
       answer.offered !== undefined &&
       compareReleases(answer.offered, search.release) < 0
-    )
+    ) {
       break;
+    }
   }
   return { misses };
 }

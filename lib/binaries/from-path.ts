@@ -25,8 +25,9 @@ export async function fromPath(search: EtcdSearch): Promise<SourceAnswer> {
 export async function fromMembers(search: EtcdSearch): Promise<SourceAnswer> {
   const { etcd, knownRelease } = search.members ?? {};
   if (etcd === undefined) return { misses: [] };
-  if (hasDifferentChecksum(etcd, search))
+  if (hasDifferentChecksum(etcd, search)) {
     return { misses: [`members: ${etcd} is from a tarball with a different checksum`] };
+  }
   const { release, problem } = await matchingRelease(etcd, search, knownRelease);
   if (release === undefined) return { misses: [`members: ${etcd} ${problem}`] };
   const detail = `etcd ${release}, already used by the members: ${etcd}`;

@@ -21,8 +21,9 @@ interface Archive {
 /** Downloads etcd's release for this machine, and verifies the checksum before unpacking it. */
 export async function fromRelease(search: EtcdSearch): Promise<SourceAnswer> {
   const archive = archiveFor(search);
-  if (archive === undefined)
+  if (archive === undefined) {
     return { misses: [`release: not available for ${process.platform} on ${process.arch}`] };
+  }
   try {
     const sha256 = await checksumOf(archive, search);
     if (sha256 === undefined) return { misses: [`release: no checksum for ${archive.name}`] };
@@ -65,8 +66,9 @@ async function fetchRelease(search: EtcdSearch, archive: Archive, sha256: string
     await mkdir(unpacked);
     await (url.endsWith(".zip") ? unpackZip(file, archive, unpacked) : unpackTarball(file, unpacked));
     const programs = await readdir(unpacked);
-    for (const program of ["etcd", "etcdctl"])
+    for (const program of ["etcd", "etcdctl"]) {
       if (!programs.includes(program)) throw new ExternalError(`${url} has no ${program}`);
+    }
     for (const program of programs) await chmod(join(unpacked, program), 0o755);
     const answer = await readRelease(join(unpacked, "etcd"), signal);
     if (answer.release !== release) {

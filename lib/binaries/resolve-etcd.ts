@@ -117,8 +117,9 @@ export async function resolveProgram(
   );
   for (const file of [...besideEtcd.filter(existsSync), ...findOnPath(program)]) {
     const { release } = await readRelease(file, signal, program);
-    if (release !== undefined && releaseMismatch(release, wanted && minorVersion(wanted)) === undefined)
+    if (release !== undefined && releaseMismatch(release, wanted && minorVersion(wanted)) === undefined) {
       return { file, release };
+    }
   }
   const { etcd, release } = await resolveEtcd(options, program);
   return { file: join(dirname(etcd), program), release };
@@ -147,20 +148,23 @@ async function searchSources(search: EtcdSearch, options: ResolveEtcdOptions): P
 
 function remedyFor(search: EtcdSearch, options: ResolveEtcdOptions): string {
   const { release, members, offline, isForBackups = false } = options;
-  if (offline)
+  if (offline) {
     return `run ${quotedCommand("up")}, which downloads it before it stops a member, or install it in PATH`;
+  }
   const programs = isForBackups ? "etcd and etcdutl" : search.program;
   const install = `install ${[programs, search.release].filter(Boolean).join(" ")} in PATH`;
   if (options.hasDefinition === false) return install;
   const isForMembers = search.program === "etcd" && !isForBackups;
   const ways = [install, ...(isForMembers ? ["set local.etcdPath"] : [])];
-  if (["linux", "darwin"].includes(process.platform))
+  if (["linux", "darwin"].includes(process.platform)) {
     ways.push("set etcd.downloadBaseUrl to a reachable mirror");
+  }
   // Backups and other programs must not be a reason to change the release of a cluster.
   if (search.program !== "etcd") return joinOr(ways);
   if (isForMembers && members !== undefined) ways.push("set etcd.release to upgrade all members");
-  else if (isForMembers && release !== undefined)
+  else if (isForMembers && release !== undefined) {
     ways.push("remove etcd.release to use any supported release");
+  }
   const advice = release === undefined ? "" : adviceToPin(search, release);
   return `${joinOr(ways)}${advice}`;
 }

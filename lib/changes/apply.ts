@@ -113,10 +113,11 @@ class Rollout {
     await machines.checkLock();
     await options.beforeSteps?.(state);
     const repeated = steps.find((step) => done.has(describeStep(step)));
-    if (repeated !== undefined)
+    if (repeated !== undefined) {
       throw new ExternalError(`${describeStep(repeated)}: this has been done, but is needed again`, {
         remedy: `see ${quotedCommand("logs")}`,
       });
+    }
     try {
       const requireCompared = (): Promise<void> => this.compareLateMembers(steps[0]!, state);
       await carryOutAll(steps, { ...this.wait, state, machines, requireCompared });
@@ -202,10 +203,11 @@ function refuseOutage(steps: readonly Step[], state: ClusterState): void {
   if (step === undefined) return;
   if (restartCostsQuorum(state)) throw downtimeError(describeStep(step));
   // From here, a firewall looks like members that are down.
-  if (!state.hasQuorum)
+  if (!state.hasQuorum) {
     throw new ExternalError(`${step.member} is not restarted, because no quorum responds`, {
       remedy: `see ${quotedCommand("verify")}; if the cluster is down anyway, use --allow-downtime`,
     });
+  }
 }
 
 /** Without a quorum, there is no service to interrupt, and members can only become healthy together. */
@@ -232,9 +234,9 @@ async function carryOutAll(steps: readonly Step[], options: StepContext): Promis
     if (result.status === "fulfilled") continue;
     const { kind, member } = steps[index]!;
     // Only now is it known whether the others have started.
-    if (kind === "start" && result.reason instanceof DamagedDataError)
+    if (kind === "start" && result.reason instanceof DamagedDataError) {
       await setDamagedDataAside(member, result.reason, context).catch((error: unknown) => errors.push(error));
-    else errors.push(result.reason);
+    } else errors.push(result.reason);
   }
   const [first, ...others] = errors;
   if (first === undefined) return;

@@ -90,8 +90,9 @@ export function membershipOf(
   answer: MembersAnswer | undefined,
   recorded: readonly ListedMember[],
 ): Pick<ClusterState, "listed" | "hasQuorum" | "leaderId" | "statuses"> {
-  if (answer === undefined)
+  if (answer === undefined) {
     return { listed: recorded.length > 0 ? recorded : initialMembers(actual), hasQuorum: false };
+  }
   const { leaderId, listed, statuses } = answer;
   const voters = votersOf(listed);
   // After a leader has failed, the others name it until the next election. Members that were added by hand cannot be

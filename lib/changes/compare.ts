@@ -89,12 +89,14 @@ export function planSteps(state: ClusterState): Step[] {
   const rank = ({ kind, member }: Step): number => {
     // A learner has no vote, and keeps others from joining. While it runs, it only leaves if they are healthy.
     const isLearner = listed.some((one) => one.name === member && one.isLearner);
-    if ((isLearner || isUnavailable(member, state)) && (kind === "replace" || kind === "remove"))
+    if ((isLearner || isUnavailable(member, state)) && (kind === "replace" || kind === "remove")) {
       return ORDER.indexOf(isUnavailable(member, state) ? `${kind} unavailable` : "learner");
+    }
     if (listed.some((one) => one.name === member && isCorrupt(one, state))) return ORDER.indexOf("corrupt");
     // A member that runs with deleted files cannot start again, so the quorum must not come to depend on it.
-    if (kind === "remove" && actual.some(({ name, data }) => name === member && data === "lost"))
+    if (kind === "remove" && actual.some(({ name, data }) => name === member && data === "lost")) {
       return ORDER.indexOf("remove lost");
+    }
     const isListed = pairs.some((pair) => pair.member.name === member && pair.own !== undefined);
     return ORDER.indexOf(kind === "add" && isListed ? "add listed" : kind);
   };

@@ -55,8 +55,9 @@ export async function compareData(
     const revision = lowestRevision(connected.length > 0 ? connected : voters);
     const members = await hashRound(voters, revision, { previous, onNotice, callTimeoutMs: HASH_TIMEOUT_MS });
     const isSettled = largestGroup(members, ({ hash }) => hash).length === members.length;
-    if (isSettled || round >= ROUNDS[isLarge(voters) ? "large" : "small"])
+    if (isSettled || round >= ROUNDS[isLarge(voters) ? "large" : "small"]) {
       return judge(members, alarms, voterIds);
+    }
 
     previous = voters;
     await pause(ROUND_PAUSE_MS, undefined);

@@ -95,8 +95,9 @@ export async function defragment(
 
 /** etcd does not report its free disk space, and keeps a failed copy until it restarts. */
 function explainFullDisk(cause: unknown, name: string, status: MemberStatus): never {
-  if (!(cause instanceof EndpointProblem) || !/no space left|disk quota exceeded/.test(cause.detail))
+  if (!(cause instanceof EndpointProblem) || !/no space left|disk quota exceeded/.test(cause.detail)) {
     throw cause;
+  }
   const [, file = "member/snap/db.tmp.* in its data directory"] =
     /^write (.*\/db\.tmp\.\d+): /.exec(cause.message) ?? [];
   const needed = humanizeBytes((status.dbSizeInUseBytes ?? status.dbSizeBytes) + LOG_FILE_BYTES);

@@ -46,11 +46,12 @@ export async function prepareDowngrade(
           (isWanted(answer.value.downgradeTarget) && isWanted(answer.value.storageVersion))),
     );
   };
-  if (!(await pollUntil(isPrepared, { signal, timeoutMs, intervalMs: POLL_MS })))
+  if (!(await pollUntil(isPrepared, { signal, timeoutMs, intervalMs: POLL_MS }))) {
     throw new ExternalError(`not all members have prepared their data for etcd ${version}`, {
       remedy:
         "this needs all members: to start those that do not run, first set the previous etcd.release again",
     });
+  }
 }
 
 /**

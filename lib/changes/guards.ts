@@ -87,8 +87,9 @@ function joinDuringDowngrade({ state, steps }: GuardContext): UsageError | undef
   const isEnabled = state.statuses?.some(({ downgradeTarget }) => downgradeTarget) === true;
   const from = releases.at(isEnabled ? -1 : 0);
   const joining = steps.find(({ kind }) => kind === "add" || kind === "replace");
-  if (joining === undefined || from === undefined || to === undefined || !canDowngrade(from, to))
+  if (joining === undefined || from === undefined || to === undefined || !canDowngrade(from, to)) {
     return undefined;
+  }
   return new UsageError(`${joining.member} cannot join during a downgrade from etcd ${from} to ${to}`, {
     remedy: `set etcd.release to ${from}, run ${quotedCommand("up")}, and then change the release`,
   });
@@ -167,10 +168,11 @@ function copiedData({ state }: GuardContext): ExternalError | undefined {
     .sort((one, other) => Number(other.isRunning) - Number(one.isRunning));
   for (const { name, dataId, dataDir } of members) {
     const owner = members.find((one) => one.dataId === dataId)?.name;
-    if (owner !== name)
+    if (owner !== name) {
       return new ExternalError(`${owner} and ${name} have the same data: one is a copy of the other`, {
         remedy: `members cannot share data. If ${name} has the copy, move it away and run the same command again; ${name} then gets the data from the others:\n  mv ${dataDir} ${dataDir}-copy`,
       });
+    }
   }
   return undefined;
 }

@@ -25,8 +25,9 @@ export function memberUsers(
   tls: TlsFiles | undefined,
   members: readonly { readonly name: string }[],
 ): string[] | undefined {
-  if (!TRAITS[target].hasMemberUsers || tls?.caFile !== pkiLayout({ name, target }).clientCa.certFile)
+  if (!TRAITS[target].hasMemberUsers || tls?.caFile !== pkiLayout({ name, target }).clientCa.certFile) {
     return undefined;
+  }
   return [...new Set(members.map((member) => member.name))];
 }
 
@@ -66,8 +67,9 @@ export async function updateUsers(
     if (former.length > 0) await deleteMemberUsers(client, former, signal);
     return ensureMemberUsers(client, wanted, signal);
   });
-  for (const name of granted ?? [])
+  for (const name of granted ?? []) {
     onLine(`${name}: created its user with the role root, which it needs to join and to take backups`);
+  }
 }
 
 /**
@@ -90,10 +92,11 @@ async function ensureMemberUsers(
     const exists = users.includes(name);
     const roles = exists ? await rolesOf(member, name) : [];
     const [conflict] = conflictOf(name, roles, exists && (await hasPassword(member, name)));
-    if (conflict !== undefined)
+    if (conflict !== undefined) {
       throw new ExternalError(`an application may have created the user of a member: ${conflict}`, {
         remedy: `rename the member, or delete the user with ${quotedCommand(`etcdctl user delete ${name}`)}`,
       });
+    }
     if (roles.includes(ROOT)) continue;
     await grantRoot(member, name, !exists);
     granted.push(name);
@@ -112,9 +115,11 @@ async function deleteMemberUsers(
   signal: AbortSignal,
 ): Promise<void> {
   const { member, value: users = [] } = await client.hedged(listUsers, { signal });
-  for (const name of names.filter((one) => users.includes(one)))
-    if (!(await hasPassword(member, name)))
+  for (const name of names.filter((one) => users.includes(one))) {
+    if (!(await hasPassword(member, name))) {
       await member.call(({ auth }, call) => auth.userDelete({ name }, call));
+    }
+  }
 }
 
 async function listUsers(member: MemberClient): Promise<string[] | undefined> {

@@ -33,17 +33,19 @@ export function releaseRefusal(
   release: string,
   isRunning: boolean,
 ): UsageError | undefined {
-  if (canDowngrade(dataRelease, release))
+  if (canDowngrade(dataRelease, release)) {
     return isRunning
       ? undefined
       : new UsageError(`only a running cluster can return from etcd ${dataRelease} to ${release}`, {
           remedy: `set etcd.release to ${dataRelease}, run ${quotedCommand("up")}, and then change the release`,
         });
+  }
   const previous = PINNED_RELEASES.find((one) => canDowngrade(dataRelease, one));
-  if (previous !== undefined && canDowngrade(previous, release))
+  if (previous !== undefined && canDowngrade(previous, release)) {
     return new UsageError(`the cluster cannot return from etcd ${dataRelease} to ${release} directly`, {
       remedy: `return in steps: set etcd.release to ${previous}, run ${quotedCommand("up")}, and then set it to ${release}`,
     });
+  }
   const problem = releaseChangeProblem(dataRelease, release);
   return problem && new UsageError(problem.message, { remedy: problem.remedy });
 }
@@ -79,7 +81,7 @@ export function planReleaseChange(state: ClusterState): ReleaseChange | undefine
   const direction = compareReleases(version, minorVersion(from));
   // An interrupted downgrade may have stopped a member. etcd itself changes the format only while all members respond.
   const members = state.listed.filter(({ name }) => !isUnavailable(name, state));
-  if (direction < 0)
+  if (direction < 0) {
     return {
       summary: [`prepare the data for etcd ${version}`],
       needsBackup: true,
@@ -88,6 +90,7 @@ export function planReleaseChange(state: ClusterState): ReleaseChange | undefine
         return etcd.prepareDowngrade(members, version, timeoutMs);
       },
     };
+  }
   const abandoned = abandonedDowngradeIn(state);
   if (direction === 0 && abandoned === undefined) return undefined;
   return {

@@ -117,10 +117,11 @@ const areKnownToAgree = (
 async function requireSameData(name: string, machines: Machines): Promise<void> {
   const others = othersThan(name, (await machines.observe()).listed);
   const { differ, majority, members } = await machines.etcd.compareData(others, { evenIfLarge: true });
-  if (differ && majority.length === 0)
+  if (differ && majority.length === 0) {
     throw new ExternalError(`${name} cannot start, and the others have different data`, {
       remedy: noMajorityRemedy(isCostlyToHash(members)),
     });
+  }
   if (majority.length === 0) throw notComparedError(`the members other than ${name}`);
 }
 
@@ -207,8 +208,9 @@ async function refuseUnstartedVoter(memberName: string, context: StepContext): P
   if (first === undefined || unstarted.length < failureTolerance(voters.length)) return;
   // One that was added by hand has no name. This run may have just started any other.
   const hasJoined = (now: ClusterState): boolean => entryOf(first.name, now)?.clientUrls[0] !== undefined;
-  if (first.name !== "" && (await untilObserved(context.machines, context, hasJoined)))
+  if (first.name !== "" && (await untilObserved(context.machines, context, hasJoined))) {
     throw new StateChangedError();
+  }
   throw new ExternalError(
     `${memberName} is not restarted, because the cluster would lose its quorum: the member at ${first.peerUrls.join()} has never joined`,
     {
@@ -232,8 +234,9 @@ async function untilOthersHealthy(
     isRepair: state.corruption !== undefined,
     onUnhealthy: async () => {
       const stopped = (await machines.observe()).actual.filter(({ isRunning }) => !isRunning);
-      if (state.actual.some((one) => one.isRunning && stopped.some((now) => now.name === one.name)))
+      if (state.actual.some((one) => one.isRunning && stopped.some((now) => now.name === one.name))) {
         throw new StateChangedError();
+      }
     },
   });
   await requireCompared();

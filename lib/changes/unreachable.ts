@@ -69,8 +69,9 @@ export function requireReachable(state: ClusterState, allowDowntime: boolean): v
  * @throws {ExternalError} if a machine cannot be reached
  */
 export function requireAllMembers(otherwise: string, unreachable: readonly UnreachableMember[]): void {
-  if (unreachable.length > 0)
+  if (unreachable.length > 0) {
     throw new ExternalError(causesOf(unreachable), {
       remedy: `${checksOf(unreachable)}\nif a machine is gone, remove ${namesOf(unreachable)} from the definition, and ${otherwise}`,
     });
+  }
 }

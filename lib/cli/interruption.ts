@@ -8,10 +8,12 @@ export function howToContinue(command: Command): string | undefined {
   const name = command.name();
   const { all, yes } = command.opts<{ all?: true; yes?: true }>();
   const again = "to continue, run the same command again";
-  if (name === "roll" && (all || command.args.length > 1))
+  if (name === "roll" && (all || command.args.length > 1)) {
     return `${again}; to skip the members that are done, name only the others`;
+  }
   // If the step has just finished, --yes would start the next one before the applications are ready.
-  if (name === "rotate-ca" && yes)
+  if (name === "rotate-ca" && yes) {
     return `${again} without --yes, so that it asks before it starts a new step`;
+  }
   return REPEATABLE.some((one) => one === name || one === command.parent?.name()) ? again : undefined;
 }

@@ -78,10 +78,11 @@ function programPath(): string | undefined {
 /** Debian 12 and Ubuntu 24.04 have Node 18, with which the other modules cannot be loaded. */
 function checkNode(version: string): void {
   const [major = 0, minor = 0] = version.split(".").map(Number);
-  if (major < 20 || (major === 20 && minor < 9))
+  if (major < 20 || (major === 20 && minor < 9)) {
     throw new ExternalError(`Node ${version} is too old`, {
       remedy: "install Node 20.9 or newer (https://nodejs.org/en/download)",
     });
+  }
 }
 
 /**
@@ -98,7 +99,8 @@ function guardOutput(stream: NodeJS.WriteStream): () => Promise<void> {
   return async () => {
     // Not `once(stream, "drain")`, which is not emitted after an error. The callback is always called.
     await new Promise((resolve) => stream.write("", resolve));
-    if (lost !== undefined)
+    if (lost !== undefined) {
       throw new ExternalError(`cannot write the output: ${lost.message}`, { cause: lost });
+    }
   };
 }

@@ -89,8 +89,9 @@ Exit codes: ${EXIT.ok} success, ${EXIT.unhealthy} cluster unhealthy or nothing f
   const hint = HINTS.get(commandName ?? "");
   if (hint !== undefined) root.error(`error: unknown command '${commandName}'\n(Did you mean ${hint}?)`);
   const matching = [...COMMANDS, TERRAFORM_STEPS].filter(([name]) => name === commandName);
-  for (const [, load, group = ""] of matching.length > 0 ? matching : COMMANDS)
+  for (const [, load, group = ""] of matching.length > 0 ? matching : COMMANDS) {
     (await load()).declare(root.commandsGroup(group), run);
+  }
   return root;
 }
 

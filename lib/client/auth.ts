@@ -43,8 +43,9 @@ function logInWithoutPassword(member: MemberClient, name: string): Promise<Answe
  * @throws EndpointProblem, including if a user that should be new exists
  */
 export async function grantRoot(member: MemberClient, name: string, isNew: boolean): Promise<void> {
-  if (isNew)
+  if (isNew) {
     await member.call(({ auth }, call) => auth.userAdd({ name, options: { no_password: true } }, call));
+  }
   await member.call(({ auth }, call) => auth.userGrantRole({ user: name, role: ROOT }, call));
 }
 

@@ -34,8 +34,9 @@ export function defaultAuthorities(): readonly string[] {
 function systemAuthorities(): Buffer[] {
   // The keychain of macOS can only be read with Node 22.15 and later.
   const { getCACertificates } = tls as { getCACertificates?: (type: "system") => string[] };
-  if (process.platform === "darwin" && getCACertificates !== undefined)
+  if (process.platform === "darwin" && getCACertificates !== undefined) {
     return getCACertificates("system").map((pem) => Buffer.from(pem));
+  }
   const { SSL_CERT_FILE: file = "", SSL_CERT_DIR: folders = "" } = process.env;
   const bundles = (file === "" ? BUNDLES : [file]).flatMap(contentOf).slice(0, 1);
   return [...bundles, ...(folders === "" ? FOLDERS : folders.split(":")).flatMap(filesIn)];

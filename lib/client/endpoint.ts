@@ -82,15 +82,18 @@ function parseEndpoint(text: string): { readonly url: string } | { readonly issu
   const [, scheme = "http", authority = "", path = ""] =
     /^(?:([a-z][\w+.-]*):\/\/)?([^/?#]*)\/?(.*)$/is.exec(text.trim()) ?? [];
   if (!/^https?$/i.test(scheme)) return { issue: `${shown} does not start with http:// or https://` };
-  if (/^[\da-f]*:[\da-f]*:[\da-f:.]*(%|$)/i.test(authority))
+  if (/^[\da-f]*:[\da-f]*:[\da-f:.]*(%|$)/i.test(authority)) {
     return { issue: `${shown} is an IPv6 address without brackets` };
+  }
   const [, host = "", port = "2379"] = /^(\[[\da-f:.]+\]|[\w.-]+)(?::(.*))?$/i.exec(authority) ?? [];
   // A number is a port without a host, and `http` comes from a URL such as `http:/host`. The URL parser accepts both as
   // a host, but rejects invalid addresses, such as `256.1.1.1` and `[::::]`.
-  if (/^(\d+|https?)$/i.test(host) || !URL.canParse(`http://${host}`))
+  if (/^(\d+|https?)$/i.test(host) || !URL.canParse(`http://${host}`)) {
     return { issue: `${shown} is not an endpoint` };
-  if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > 65535)
+  }
+  if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > 65535) {
     return { issue: `${shown} has an invalid port` };
+  }
   // An IPv6 address has many spellings.
   const canonical = host.startsWith("[") ? new URL(`http://${host}`).hostname : host;
   const url = `${scheme}://${canonical}:${Number(port)}`.toLowerCase();

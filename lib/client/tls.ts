@@ -56,8 +56,9 @@ export function secureContextOf(tls: TlsOptions = NO_OPTIONS): SecureContext {
   const known = contexts.get(tls);
   if (known !== undefined) return known;
   const { ca, cert, key, peerCa } = tls;
-  if ((cert === undefined) !== (key === undefined))
+  if ((cert === undefined) !== (key === undefined)) {
     throw new UsageError("tls.cert and tls.key must be used together");
+  }
   const pemFile = (name: string, content: Buffer | undefined): PemFile | undefined =>
     content && { title: `tls.${name}`, path: `${name}.pem`, content };
   const problems = tlsProblems({

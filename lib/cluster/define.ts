@@ -60,10 +60,11 @@ export function parseCluster(
   const source = readYaml(text, file);
   const from = valueAt(source.value, ["ssh", "membersFrom"]);
   const isImported = typeof from === "string" && from !== "" && readMembers !== undefined;
-  if (isImported && valueAt(source.value, ["members"]) !== undefined)
+  if (isImported && valueAt(source.value, ["members"]) !== undefined) {
     throw new DefinitionError([
       source.place(issueAt("members", "cannot be combined with ssh.membersFrom", "remove one of them")),
     ]);
+  }
   const place = (issue: PlacedIssue): ValidationIssue =>
     isImported && issue.path[0] === "members"
       ? { ...issue, file: from, path: `etcd_${formatPath(issue.path)}` }

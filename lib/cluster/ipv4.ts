@@ -34,11 +34,13 @@ export function parseCidr(text: string): Parsed<Ipv4Range> {
     return refuse("must have a prefix length", text, remedy);
   }
   const prefixLength = Number(prefixText);
-  if (!/^\d{1,2}$/.test(prefixText) || prefixLength > 32)
+  if (!/^\d{1,2}$/.test(prefixText) || prefixLength > 32) {
     return refuse("must have a prefix length from 0 to 32", text);
+  }
   const first = networkOf(address.value, prefixLength);
-  if (first !== address.value)
+  if (first !== address.value) {
     return refuse("must have no host bits set", text, `did you mean "${formatIpv4(first)}/${prefixLength}"?`);
+  }
   return { ok: true, value: { first, last: first + sizeOf(prefixLength) - 1, prefixLength } };
 }
 

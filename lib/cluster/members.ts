@@ -69,8 +69,9 @@ export function natSubnetCidr(vpcCidr: string): string {
 /** The subnets from the definition, or one in each of three availability zones. */
 export function awsSubnets(aws: ParsedAws): AwsSubnet[] {
   const given = aws.network.subnets;
-  if (given !== undefined)
+  if (given !== undefined) {
     return given.map(({ id, cidr, availabilityZone }) => ({ id, cidr, availabilityZone }));
+  }
   const cidr = newVpcCidr(aws);
   if (cidr === undefined) return [];
   const vpc = validRange(cidr);

@@ -98,10 +98,11 @@ const CLIENT_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 /** @throws {UsageError} if a name is invalid */
 export function checkClientNames(names: readonly string[]): void {
   const wrong = names.filter((name) => !CLIENT_NAME.test(name));
-  if (wrong.length > 0)
+  if (wrong.length > 0) {
     throw new UsageError(
       `a client name must be at most 63 letters, digits, ".", "_" or "-", starting with a letter or digit, got ${wrong.map((name) => JSON.stringify(name)).join(", ")}`,
     );
+  }
 }
 
 /**
@@ -110,11 +111,12 @@ export function checkClientNames(names: readonly string[]): void {
  * @throws {UsageError} if there are any such names
  */
 export function rejectSharedNames([name]: readonly string[]): void {
-  if (name !== undefined)
+  if (name !== undefined) {
     throw new UsageError(
       `${name} is the name of both a member and a client: the client could get the member's role root`,
       {
         remedy: "use a different name for the new one",
       },
     );
+  }
 }

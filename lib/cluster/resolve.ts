@@ -76,8 +76,9 @@ export function resolve(definition: ParsedDefinition, localMembers: KnownMembers
     };
   }
   const aws = definition.aws;
-  if (aws === undefined)
+  if (aws === undefined) {
     throw new TypeError("the rule targetAwsNeedsAws should have rejected a definition without aws");
+  }
   const members = placedMembers(definition, aws).map((placed, index): AwsMember => ({
     ...member(index, placed.name, scheme, { ...ports, address: placed.resolvedAddress }),
     subnet: placed.subnet,

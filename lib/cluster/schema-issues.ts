@@ -26,28 +26,32 @@ export function schemaIssues(schema: z.ZodType, input: unknown): PlacedIssue[] {
 function describe(zodIssue: ZodIssue, schema: z.ZodType, input: unknown, base: Path): PlacedIssue[] {
   const path = [...base, ...zodIssue.path];
   const value = valueAt(input, path);
-  if (zodIssue.code === "unrecognized_keys")
+  if (zodIssue.code === "unrecognized_keys") {
     return zodIssue.keys.map((key) => ({
       path: [...path, key],
       atKey: true,
       ...describeUnknownKey(key, placeOf(path)),
     }));
+  }
   const causes = causesOf(zodIssue);
   if (causes !== undefined) return causes.flatMap((cause) => describe(cause, schema, input, path));
 
   const at = (message: string, remedy?: string): PlacedIssue[] => [{ path, atKey: false, message, remedy }];
-  if (zodIssue.code === "custom")
+  if (zodIssue.code === "custom") {
     return at(zodIssue.message, zodIssue.params?.["remedy"] as string | undefined);
+  }
   const expected = zodIssue.code === "invalid_type" ? zodIssue.expected : "";
   const demand = COLLECTIONS[expected] ?? zodIssue.message;
   if (value === undefined) return at(`is missing; it ${demand}`);
   const message = `${demand}, got ${quote(value)}`;
   if (value === null) return at(message, "set a value, or remove the key");
-  if (placeOf(path) === "members[]" && typeof value === "string")
+  if (placeOf(path) === "members[]" && typeof value === "string") {
     return at(message, "write { name: etcd01 }, or with an address: { name: etcd01, address: 10.0.0.11 }");
+  }
   // YAML parses 2020 as a number and true as a boolean.
-  if (expected === "string" && (typeof value === "number" || typeof value === "boolean"))
+  if (expected === "string" && (typeof value === "number" || typeof value === "boolean")) {
     return at(message, adviceForText(schema, path, String(value)));
+  }
   return at(message);
 }
 
@@ -105,14 +109,16 @@ export function describeUnknownKey(
   valid = VALID_KEYS,
 ): Pick<PlacedIssue, "message" | "remedy"> {
   if (place === "etcd.settings" && isDerivedFlag(key)) return DERIVED_FLAG;
-  if (place === "etcd" && key === "version")
+  if (place === "etcd" && key === "version") {
     return { message: "unknown key", remedy: 'did you mean "release"?' };
+  }
   const known = valid.get(place) ?? [];
   const similar = similarKey(key, known, valid);
   if (similar !== undefined) return { message: "unknown key", remedy: similar };
   if (place === "etcd.settings") return UNSUPPORTED_FLAG;
-  if (place === "tls")
+  if (place === "tls") {
     return { message: "unknown key", remedy: "for plain HTTP, write `tls: false`; for mutual TLS, omit tls" };
+  }
   return {
     message: "unknown key",
     remedy:
@@ -146,8 +152,9 @@ function similarKey(key: string, known: readonly string[], valid: typeof VALID_K
 function* keysByPlace(schema: JsonSchema, place = ""): Iterable<[place: string, keys: string[]]> {
   const { properties, items, anyOf = [] } = schema;
   if (properties !== undefined) yield [place, Object.keys(properties)];
-  for (const [key, inner] of Object.entries(properties ?? {}))
+  for (const [key, inner] of Object.entries(properties ?? {})) {
     yield* keysByPlace(inner, place === "" ? key : `${place}.${key}`);
+  }
   if (items !== undefined) yield* keysByPlace(items, `${place}[]`);
   for (const inner of anyOf) yield* keysByPlace(inner, place);
 }

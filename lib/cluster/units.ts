@@ -32,8 +32,9 @@ const ALMOST_A_SIZE_UNIT = /^([kmgt])i?b?$/i;
  * @returns bytes
  */
 export function parseSize(input: string | number): Parsed<number> {
-  if (typeof input === "number")
+  if (typeof input === "number") {
     return isCount(input) ? { ok: true, value: input } : mustBe(SIZE_FORM, input);
+  }
   const [, digits, unit] = SIZE.exec(input) ?? [];
   if (digits === undefined || unit === undefined) return mustBe(SIZE_FORM, input, SIZE_UNITS);
   if (!isSizeUnit(unit) && unit !== "") {

@@ -106,8 +106,9 @@ export function compactionRetention() {
     'a duration like "1h" (mode periodic), a number of revisions like 1000 (mode revision) or 0 (off)';
   const parse = (input: string | number): Parsed<CompactionRetention> => {
     const revisions = Number(input);
-    if (/^\d+$/.test(String(input)) && Number.isSafeInteger(revisions))
+    if (/^\d+$/.test(String(input)) && Number.isSafeInteger(revisions)) {
       return { ok: true, value: { revisions } };
+    }
     const parsed = parseDuration(input);
     return parsed.ok
       ? { ok: true, value: { durationMs: parsed.value } }
@@ -164,8 +165,9 @@ export const baseUrl = textAcceptedBy((text) => {
       "they would be visible in Terraform's plan; use a mirror without authentication",
     );
   }
-  if (url.search !== "" || url.hash !== "")
+  if (url.search !== "" || url.hash !== "") {
     return refused("must not have a query or fragment", "remove the part after the path");
+  }
   return { ok: true, value: text };
 }, "an http or https URL").meta({ format: "uri", pattern: "^https?://" });
 

@@ -63,8 +63,9 @@ export function readYaml(text: string, file: string): YamlSource {
   // The parser's message for this tells a programmer which function to call.
   if (first?.code === "MULTIPLE_DOCS") throw errorAt(first.pos[0], "only one YAML document is allowed");
   if (first !== undefined) throw errorAt(first.pos[0], printable(first.message, text));
-  if (!isMap(document.contents))
+  if (!isMap(document.contents)) {
     throw errorAt(0, "must be a mapping (key: value) at the top level", MINIMAL_DEFINITION);
+  }
   try {
     return {
       value: document.toJS({ maxAliasCount: 100 }),

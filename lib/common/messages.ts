@@ -77,11 +77,13 @@ const REFERENCE = /[$#]\{TfToken\[/;
 export function quote(value: unknown): string {
   if (value === undefined) return "nothing";
   if (value === null) return "nothing (the key has no value)";
-  if (Array.isArray(value))
+  if (Array.isArray(value)) {
     return value.length === 0 ? "an empty list" : `a list with ${counted(value.length, "item")}`;
+  }
   if (typeof value === "object") return "a mapping";
-  if (typeof value === "string" && REFERENCE.test(value))
+  if (typeof value === "string" && REFERENCE.test(value)) {
     return "a reference, whose value is only known during the deploy";
+  }
   // eslint-disable-next-line @typescript-eslint/no-base-to-string -- no object comes this far
   const shown = typeof value === "string" ? escapeText(JSON.stringify(value)) : String(value);
   return shown.length > MAX_QUOTE_LENGTH ? `${shown.slice(0, MAX_QUOTE_LENGTH - 1)}…` : shown;

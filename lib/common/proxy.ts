@@ -63,15 +63,17 @@ function matches(entry: string, host: string, port: string | undefined): boolean
 /** Error messages do not contain the value, because it can have a password. */
 function parseProxy(name: string, value: string): Proxy {
   const text = value.includes("://") ? value : `http://${value}`;
-  if (!URL.canParse(text))
+  if (!URL.canParse(text)) {
     throw new ExternalError(
       `the environment variable ${name} is not a valid URL; special characters in the password must be encoded, e.g. # as %23`,
     );
+  }
   const { protocol, host, username, password } = new URL(text);
-  if (protocol !== "http:" && protocol !== "https:")
+  if (protocol !== "http:" && protocol !== "https:") {
     throw new ExternalError(
       `the environment variable ${name} must be the URL of an HTTP proxy, got ${protocol}//${host}`,
     );
+  }
   const credentials = Buffer.from(unescape(`${username}:${password}`)).toString("base64");
   return {
     url: new URL(`${protocol}//${host}`),

@@ -32,11 +32,12 @@ export async function clientConfiguration({
   user,
   ...options
 }: EndpointOptions): Promise<ClientConfiguration> {
-  if (user === "" || user?.includes(":") === true)
+  if (user === "" || user?.includes(":") === true) {
     throw new UsageError(
       `--user must be a user name${user === "" ? "" : " without a password"}, got "${user.replace(/:.*/s, ":…")}"`,
       { remedy: "etcdctl reads the password from ETCDCTL_PASSWORD" },
     );
+  }
   const variables = etcdctlVariables(process.env);
   const isGiven = options.endpoints !== undefined;
   // Otherwise, the variables may be for another cluster: an earlier `connect` has set them.
@@ -45,11 +46,12 @@ export async function clientConfiguration({
   const clusterName = cluster.expectation?.clusterName;
   const configuration = { clusterName, endpoints, ...(user === undefined ? {} : { user }) };
   if (!endpoints.some((endpoint) => endpoint.startsWith("https:"))) return configuration;
-  if (tls?.caFile === undefined)
+  if (tls?.caFile === undefined) {
     throw new UsageError("--cacert is required for endpoints with https://", {
       remedy:
         "use the CA certificate of the members; for a public CA, use the file of the system, for example /etc/ssl/certs/ca-certificates.crt",
     });
+  }
   return {
     ...configuration,
     tls: {

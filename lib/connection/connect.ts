@@ -67,10 +67,11 @@ export async function tunnelsIfNeeded(
   signal: AbortSignal,
 ): Promise<Tunnels | undefined> {
   const owner = via === undefined ? undefined : TARGETS.find((target) => TRAITS[target].via === via);
-  if (owner !== undefined && owner !== outputs?.target)
+  if (owner !== undefined && owner !== outputs?.target) {
     throw new UsageError(`--via ${via} is only for clusters ${TRAITS[owner].location}`, {
       remedy: "omit --via",
     });
+  }
   if (outputs === undefined) return undefined;
   const { route } = await deployedOn(outputs.target);
   return route?.(outputs, { isForced: via !== undefined, connection, signal });
@@ -118,8 +119,9 @@ export async function explainFailure(
     const [tunnel] = clientUrls(connection).flatMap((url) => connection.tunnelFailure?.(url) ?? []);
     if (tunnel !== undefined) return explained(tunnel.kind ?? "unreachable", tunnel.message, tunnel.remedy);
   }
-  if (error.kind === "refused" && expectation?.startMembers !== undefined)
+  if (error.kind === "refused" && expectation?.startMembers !== undefined) {
     return explained(error.kind, error.message, expectation.startMembers);
+  }
   // Without `user`, the problem is that the certificate's user does not exist.
   if (error.kind === "permission-denied" || (error.kind === "wrong-password" && user === undefined)) {
     const { message, remedy } = explainDenied(options, { tls, user: user?.name });

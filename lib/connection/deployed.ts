@@ -25,11 +25,12 @@ export async function deployedOutputs(options: DeployedOptions): Promise<Cluster
   if (options.deployed !== undefined) return options.deployed;
   if (options.outputsFile !== undefined) return readOutputsFile(options.outputsFile);
   const passed = process.env[OUTPUTS_VARIABLE];
-  if (passed !== undefined && passed !== "")
+  if (passed !== undefined && passed !== "") {
     return outputsFrom(
       parseJson(passed, OUTPUTS_VARIABLE, "unset it; it is only for the steps of a deploy"),
       OUTPUTS_VARIABLE,
     );
+  }
 
   const cluster = await loadCluster(
     options,

@@ -29,10 +29,11 @@ export async function resolveEndpoints(
   if (endpoints !== undefined) return fromList(splitEndpoints(endpoints), options, variables);
   if (!selectsCluster(options)) {
     // etcdctl prefers this variable, so ignoring it could select a different cluster.
-    if (variables.discoverySrv !== undefined)
+    if (variables.discoverySrv !== undefined) {
       throw new UsageError("ETCDCTL_DISCOVERY_SRV is not supported", {
         remedy: "unset it, or use --endpoints",
       });
+    }
     if (variables.endpoints !== undefined) {
       const list = splitEndpoints(variables.endpoints);
       const listed = fromList(list, options, variables);
@@ -69,10 +70,11 @@ function userOf({ user }: EndpointOptions, variables: EtcdctlVariables): GivenUs
  * JSON and YAML, and `NAME=URL` as in etcd's `--initial-cluster`.
  */
 export function splitEndpoints(text: string): string[] {
-  if (text.includes("@"))
+  if (text.includes("@")) {
     throw new UsageError("endpoints must not contain a user name or password", {
       remedy: "use --user NAME, and ETCDCTL_PASSWORD for the password",
     });
+  }
   return text
     .split(/[\s,;"'“”‘’]+/)
     .map((item) =>
@@ -92,16 +94,19 @@ const VIA = TARGETS.flatMap((target) => TRAITS[target].via ?? []);
 function checkConflicts({ endpoints, outputsFile, via, client }: EndpointOptions): void {
   if (via !== undefined) oneOf("--via", via, VIA);
   if (endpoints === undefined) return;
-  if (outputsFile !== undefined)
+  if (outputsFile !== undefined) {
     throw new UsageError("--endpoints and --outputs-file cannot be combined", {
       remedy: "use only one of them",
     });
-  if (via !== undefined)
+  }
+  if (via !== undefined) {
     throw new UsageError("--via can only be used for the deployed cluster, not with --endpoints");
-  if (client !== undefined)
+  }
+  if (client !== undefined) {
     throw new UsageError("--client cannot be used with --endpoints", {
       remedy: "use --cert and --key instead",
     });
+  }
 }
 
 /** Whether our own options or variables select a cluster. They take precedence over etcdctl's variables. */

@@ -31,10 +31,12 @@ export function openSockets(endpoints: readonly string[], tunnels: Tunnels): Tun
     return problem === undefined ? [] : [{ endpoint, ...problem }];
   });
   const [first] = problems;
-  if (first !== undefined && problems.length === endpoints.length)
+  if (first !== undefined && problems.length === endpoints.length) {
     throw new ExternalError(`${first.endpoint}: ${first.message}`, { remedy: first.remedy });
-  for (const { endpoint, message, remedy } of problems)
+  }
+  for (const { endpoint, message, remedy } of problems) {
     printWarning({ message: `${endpoint}: ${message}`, remedy });
+  }
   const open = endpoints.filter((endpoint) => tunnels.tunnelFailure(endpoint) === undefined);
   const fileOf = (folder: string, endpoint: string): string =>
     join(folder, String(open.indexOf(endpoint)), addressOf(endpoint).host);
@@ -42,10 +44,11 @@ export function openSockets(endpoints: readonly string[], tunnels: Tunnels): Tun
   const tooLong = open
     .map((endpoint) => fileOf(join(tmpdir(), "etcd-XXXXXX"), endpoint))
     .find((file) => Buffer.byteLength(file) > MAX_SOCKET_PATH_BYTES);
-  if (tooLong !== undefined)
+  if (tooLong !== undefined) {
     throw new ExternalError(`the path of a socket is too long: ${tooLong}`, {
       remedy: "set TMPDIR to a shorter path",
     });
+  }
   const folder = mkdtempSync(join(tmpdir(), "etcd-"));
   const sockets = open.map((endpoint) => {
     const file = fileOf(folder, endpoint);

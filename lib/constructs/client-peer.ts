@@ -56,16 +56,18 @@ export function peerOf(scope: Construct, peer: unknown, port: keyof typeof PORTS
   const given = isRecord(peer) && "terraformResourceType" in peer ? peer["id"] : peer;
   const expression = typeof given === "string" ? resolveTokens(scope, given) : "";
   const kind = KINDS.find(({ key, pattern }) => (isRecord(given) ? key in given : pattern.test(expression)));
-  if (kind === undefined)
+  if (kind === undefined) {
     throw new UsageError(
       `${method}: must be a security group, a prefix list or an IPv4 range, got ${expression || quote(given)}`,
       { remedy: "if it is one, pass { securityGroupId: … }, { prefixListId: … } or { cidr: … }" },
     );
+  }
   const input = isRecord(given) ? given[kind.key] : given;
   const [issue] = schemaIssues(kind.type, input);
   if (issue !== undefined) throw new UsageError(`${method}: ${issue.message}`, { remedy: issue.remedy });
   const value = kind.type.parse(input);
-  if (isWiderThanPrivate(value))
+  if (isWiderThanPrivate(value)) {
     throw new UsageError(`${method}: opens the ${port} port to the internet, got "${value}"`, { remedy });
+  }
   return { [kind.attribute]: value } as Peer;
 }

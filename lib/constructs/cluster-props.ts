@@ -91,8 +91,9 @@ export function clusterOf(scope: Construct, props: EtcdClusterProps | ValidatedC
       ? []
       : [issueAt("dependsOn", "must be a list of resources, data sources or modules")];
   const cluster = "cluster" in definition ? definition.cluster : define(scope, definition, provider, issues);
-  for (const key of "cluster" in definition ? Object.keys(definition) : [])
+  for (const key of "cluster" in definition ? Object.keys(definition) : []) {
     if (key !== "cluster") issues.push(issueAt(key, "cannot be combined with cluster", "remove it"));
+  }
   if (cluster !== undefined && issues.length === 0) return cluster;
   throw definitionError(issues);
 }
@@ -128,19 +129,22 @@ const ADD_BACKEND = "add a backend to the stack: new S3Backend(this, { bucket, k
 function forProps(issue: PlacedIssue, input: unknown): PlacedIssue {
   const { path, atKey } = issue;
   const place = placeOf(path);
-  if (place === "aws.region" && valueAt(input, path) === undefined)
+  if (place === "aws.region" && valueAt(input, path) === undefined) {
     return issueAt(
       place,
       "is missing, and the stack has no AwsProvider yet whose region is known during synthesis",
       'create new AwsProvider(this, "aws", { region: "eu-central-1" }) before the cluster, or set aws.region',
     );
-  if (place.startsWith("etcd.backup"))
+  }
+  if (place.startsWith("etcd.backup")) {
     return issueAt("etcd.backup", "must be false (no backups) or omitted (hourly backups)");
-  if (/^aws\.network.*cidr$/.test(place) && Token.isUnresolved(valueAt(input, path)))
+  }
+  if (/^aws\.network.*cidr$/.test(place) && Token.isUnresolved(valueAt(input, path))) {
     return {
       ...issue,
       remedy: "write the range itself: synthesis computes the members' addresses from it",
     };
+  }
   if (!atKey) return issue;
   const keys = new Map(VALID_KEYS).set("", [...VALID_KEYS.get("")!, "provider", "dependsOn"]);
   for (const [parent, all] of keys) {
@@ -159,8 +163,9 @@ export function addDependencies(scope: Construct, dependsOn: DeployProps["depend
   const added = dependsOn.map(dependable);
   Aspects.of(scope).add({
     visit: (node) => {
-      if (TerraformResource.isTerraformResource(node))
+      if (TerraformResource.isTerraformResource(node)) {
         node.dependsOn = [...new Set([...(node.dependsOn ?? []), ...added])];
+      }
     },
   });
 }

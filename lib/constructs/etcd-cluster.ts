@@ -243,8 +243,9 @@ export class EtcdCluster extends Construct {
 
   private addWarnings(): void {
     const { cluster } = this;
-    for (const { message, remedy } of pkiWarnings(cluster))
+    for (const { message, remedy } of pkiWarnings(cluster)) {
       Annotations.of(this).addWarning(`${message}: ${remedy}`);
+    }
 
     for (const warningFor of [plainHttpWarning, evenCountWarning, zoneWarning, dataVolumeWarning]) {
       const warning = warningFor(cluster);

@@ -41,8 +41,9 @@ export abstract class EtcdStack extends TerraformStack {
   /** Omits CDKTF's six lines with the construct path of each block. In this stack, the block's name is its path. */
   override toTerraform(): unknown {
     const json = super.toTerraform() as Partial<Record<"resource" | "data", BlocksByType>>;
-    for (const blocks of [json.resource, json.data].flatMap((byType) => Object.values(byType ?? {})))
+    for (const blocks of [json.resource, json.data].flatMap((byType) => Object.values(byType ?? {}))) {
       for (const block of Object.values(blocks)) delete block["//"];
+    }
 
     // CDKTF also lists the names of all overrides, which tell a reviewer nothing.
     delete (json as { "//": { metadata: { overrides?: unknown } } })["//"].metadata.overrides;

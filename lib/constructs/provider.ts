@@ -22,8 +22,9 @@ export function useProvider(scope: Construct, region: string, provider: Terrafor
     checkProvider(provider, TerraformStack.of(scope));
     Aspects.of(scope).add({
       visit: (node) => {
-        if (TerraformResource.isTerraformResource(node) || TerraformDataSource.isTerraformDataSource(node))
+        if (TerraformResource.isTerraformResource(node) || TerraformDataSource.isTerraformDataSource(node)) {
           if (node.terraformResourceType.startsWith("aws_")) node.provider ??= provider;
+        }
       },
     });
   }

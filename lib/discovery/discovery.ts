@@ -71,8 +71,9 @@ export class Discovery extends EventEmitter<DiscoveryEvents> {
   /** Yields an `added` for each current instance, then every change until `close()`. Unread changes stay in memory. */
   changes(): AsyncIterableIterator<Change> {
     const reader = new Readable({ objectMode: true, read: () => undefined });
-    for (const instance of this.snapshot.instances.toSorted(byRevision))
+    for (const instance of this.snapshot.instances.toSorted(byRevision)) {
       reader.push({ type: "added", instance, revision: instance.modRevision, isFromList: false });
+    }
     if (this.loop.signal.aborted) reader.push(null);
     this.readers.add(reader.once("close", () => this.readers.delete(reader)));
     return reader[Symbol.asyncIterator]() as AsyncIterableIterator<Change>;

@@ -111,8 +111,9 @@ export class InstanceTable {
     this.sorted = undefined;
     const moment = { revision: this.revision, isFromList };
     const previous = known && "endpoint" in known.entry ? known.entry : undefined;
-    if (entry && "endpoint" in entry)
+    if (entry && "endpoint" in entry) {
       return [{ type: previous ? "changed" : "added", instance: entry, previous, ...moment }];
+    }
     const removed: Finding[] = previous ? [{ type: "removed", instance: previous, ...moment }] : [];
     return entry ? [...removed, entry] : removed;
   }
@@ -126,8 +127,9 @@ export class InstanceTable {
     const slash = hasNestedInstances && this.service ? this.service.length : path.lastIndexOf("/");
     const [service, instance] = [path.slice(0, slash), path.slice(slash + 1)];
     if (this.service !== undefined && service !== this.service) return undefined;
-    if (slash < 1 || instance === "" || !isUtf8(bytes) || /\p{Cc}/u.test(path))
+    if (slash < 1 || instance === "" || !isUtf8(bytes) || /\p{Cc}/u.test(path)) {
       return invalid(`the key is not ${prefix}SERVICE/INSTANCE`);
+    }
     let fields: Record<string, unknown> | null;
     try {
       fields = JSON.parse(value.toString()) as typeof fields;

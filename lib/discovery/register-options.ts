@@ -55,17 +55,20 @@ function checkEndpoint(endpoint: unknown): string {
   // Without brackets, the end of an IPv6 address looks like a port.
   const [, host = authority, port] = (isIPv6(authority) ? null : /^(.*):(\d+)$/.exec(authority)) ?? [];
   const url = `http://${isIPv6(host) ? `[${host}]` : host}`;
-  if (UNSPECIFIED_HOSTS.includes(URL.canParse(url) ? new URL(url).hostname : host))
+  if (UNSPECIFIED_HOSTS.includes(URL.canParse(url) ? new URL(url).hostname : host)) {
     throw invalid("is an address to listen on: use the address or name at which clients reach this machine");
-  if (Number(port) === 0 && !/^[^[].*:/.test(host))
+  }
+  if (Number(port) === 0 && !/^[^[].*:/.test(host)) {
     throw invalid("has the port 0: use the port that the server listens on");
+  }
   return endpoint;
 }
 
 /** Returns a copy, so that later changes of the application's object have no effect in etcd. */
 function copyMetadata(metadata: unknown): object {
-  if (typeof metadata !== "object" || Array.isArray(metadata))
+  if (typeof metadata !== "object" || Array.isArray(metadata)) {
     throw new UsageError(`metadata must be an object, got ${inspect(metadata)}`);
+  }
   try {
     return JSON.parse(JSON.stringify(metadata)) as object;
   } catch (cause) {

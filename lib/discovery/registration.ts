@@ -105,8 +105,9 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     }
     const modRevision = await this.write(entry, leaseId, found).catch((error: unknown) => {
       // An update that can never be written would keep a lost key from coming back.
-      if (error instanceof EndpointProblem && error.kind === "too-large" && this.wanted === entry)
+      if (error instanceof EndpointProblem && error.kind === "too-large" && this.wanted === entry) {
         this.wanted = this.written ?? entry;
+      }
       throw error;
     });
     this.loop.signal.throwIfAborted();

@@ -23,8 +23,9 @@ export class ServiceRegistry {
   /** Does not connect yet. @throws UsageError for invalid options */
   constructor({ layout = microLayout(), callTimeoutMs = 2000, ...options }: RegistryOptions) {
     // The upper bound keeps two timeouts within the limit of Node's timers.
-    if (!Number.isInteger(callTimeoutMs) || callTimeoutMs < 1 || callTimeoutMs > 1e9)
+    if (!Number.isInteger(callTimeoutMs) || callTimeoutMs < 1 || callTimeoutMs > 1e9) {
       throw new UsageError(`callTimeoutMs must be a whole number from 1 to 1000000000, got ${callTimeoutMs}`);
+    }
     const client = ClusterClient.open({ ...options, callTimeoutMs });
     // This checks the certificates, which are the same for all members.
     client.all.find(({ endpoint }) => endpoint.url.startsWith("https:"))?.prepare();

@@ -21,8 +21,9 @@ export function backupsToVerify(
   const { name, target } = deployed;
   const read: VerifyOptions["backups"] = async () => {
     const folder = (await deployedOn(target)).backupFolder?.(name);
-    if (folder !== undefined && !existsSync(folder))
+    if (folder !== undefined && !existsSync(folder)) {
       return { location: folder, isHourly: false, problems: [] };
+    }
     const { reportBackups } = await import("../backups/report.js");
     const cluster = await definitionOf(deployed, options);
     if (cluster?.etcd.backup === undefined) return undefined;

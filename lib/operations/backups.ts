@@ -66,8 +66,9 @@ export interface RestoreOptions extends BackupOptions, Pick<ClusterOptions, "loc
 }
 
 function backupOpenOptions({ target }: Cluster, options: BackupOptions, io: Io): OpenOptions {
-  if (options.machine !== undefined && !TRAITS[target].hasBackupsPerMachine)
+  if (options.machine !== undefined && !TRAITS[target].hasBackupsPerMachine) {
     throw new UsageError("--machine is only for the target ssh", { remedy: "omit --machine" });
+  }
   return openOptions(options, io, TRAITS[target].restoreTimeoutMs);
 }
 
@@ -125,8 +126,9 @@ function operatorOf({ tls }: Cluster, options: BackupOptions): Operator {
 }
 
 function queryOf({ name, at }: BackupOptions): BackupQuery {
-  if (name !== undefined && at !== undefined)
+  if (name !== undefined && at !== undefined) {
     throw new UsageError("--at cannot be combined with the name of a backup");
+  }
   return { name, at: at === undefined ? undefined : parseTime(at) };
 }
 
@@ -169,15 +171,17 @@ async function takeFrom(
   const members = await sourceMembers(client);
   const [member] = members;
   const { onLine } = context;
-  if (!member.hasQuorum && options.withoutQuorum !== true)
+  if (!member.hasQuorum && options.withoutQuorum !== true) {
     throw new ExternalError("no reachable member has a quorum, so the backup could be out of date", {
       remedy: `to save the data of ${member.name} anyway, add --without-quorum`,
     });
+  }
   const suspects = members.filter(({ isSuspect }) => isSuspect);
-  if (suspects.length > 0)
+  if (suspects.length > 0) {
     onLine(
       `warning: the data of ${joinAnd(suspects.map(({ name }) => name).toSorted())} may be corrupt${member.isSuspect ? ", so this is not a regular backup" : ""}; for the repair, run ${quotedCommand("verify")}`,
     );
+  }
   // Without a majority, only the user can decide which version of the data is correct.
   const versions = suspects.filter(
     (one) => one.hash === undefined || one === suspects.find(({ hash }) => hash === one.hash),
@@ -186,8 +190,9 @@ async function takeFrom(
   for (const source of member.isSuspect ? versions : [member]) {
     const saved = await takeBackup(source, source.hasQuorum ? "regular" : "no-quorum", context);
     onLine(savedMessage(saved, context.store));
-    if (saved.kind !== "regular")
+    if (saved.kind !== "regular") {
       onLine(`to restore it, run: ${commandFor("restore")} --from ${backupName(saved)}`);
+    }
     taken.push(saved);
   }
   return taken;
@@ -201,8 +206,9 @@ export async function getBackup(options: BackupOptions & { readonly to: string }
     const backup = await selectBackup(store, query);
     const isFolder = to.endsWith("/") || (existsSync(to) && statSync(to).isDirectory());
     const file = isFolder ? join(to, backupName(backup)) : to;
-    if (existsSync(file))
+    if (existsSync(file)) {
       throw new UsageError(`${file} already exists`, { remedy: "choose a different path with --to" });
+    }
     let folder: string | undefined;
     try {
       folder = mkdtempSync(join(dirname(file), ".backup-"));
@@ -210,8 +216,9 @@ export async function getBackup(options: BackupOptions & { readonly to: string }
       await withHeartbeat(io, async ({ onStep }) => {
         onStep?.(`downloading ${backupName(backup)}`);
         await store.download(backup, part);
-        if ((await checksumState(part, signal)) !== "whole")
+        if ((await checksumState(part, signal)) !== "whole") {
           throw new DamagedSnapshotError(backupName(backup), "wrong checksum");
+        }
         await flushLargeFile(part);
       });
       renameSync(part, file);
@@ -340,10 +347,11 @@ async function withRestore<T>(
 function sourceOf(files: readonly [string, ...string[]]): RestoreRequest {
   const from = files.find((file) => !existsSync(file) || !statSync(file).isFile());
   if (from === undefined) return { files };
-  if (files.length > 1)
+  if (files.length > 1) {
     throw new UsageError(`--from ${quoteForShell(from)} is not a file`, {
       remedy: "name either files or one backup",
     });
+  }
   if (parseBackupName(from) !== undefined) return { name: from };
   throw new UsageError(`--from ${quoteForShell(from)} is neither a file nor the name of a backup`, {
     remedy: `${quotedCommand("backup")} lists the names; in a data directory, the database is member/snap/db`,

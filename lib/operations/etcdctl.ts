@@ -172,16 +172,18 @@ function checkFlags(
     const [name = "", value = "true"] = flag.split("=");
     if (name === "--insecure-skip-tls-verify") requireTlsVerification(name, value);
     // It would replace the endpoints of the selected cluster.
-    if (/^(-d|--discovery-srv)/.test(name))
+    if (/^(-d|--discovery-srv)/.test(name)) {
       throw new UsageError(`${name} is not supported`, { remedy: "use --endpoints" });
+    }
   }
   const [subcommand, key] = words;
   if (allKeys && subcommand !== "del") throw new UsageError("--all-keys can only be used with `del`");
   const range = flags.find((flag) => /^--(prefix|from-key)(=(1|t|true))?$/i.test(flag));
-  if (subcommand === "del" && key === "" && range !== undefined && !allKeys)
+  if (subcommand === "del" && key === "" && range !== undefined && !allKeys) {
     throw new UsageError(`the key is empty: with ${range}, this deletes all keys`, {
       remedy: "if you want to delete all keys, add --all-keys directly after the word etcdctl",
     });
+  }
 }
 
 interface ResolvedMembers extends ResolvedEndpoints {
@@ -197,8 +199,9 @@ async function resolveMembers(options: EtcdctlOptions): Promise<ResolvedMembers>
     const own = await resolveEndpoints(ofCluster, etcdctlVariables({})).catch(() => undefined);
     const addresses = own?.tls && parseEndpoints(own.cluster).map(({ url }) => localAddress(url));
     const given = parseEndpoints({ endpoints: splitEndpoints(endpoints).map(overTls) }).map(({ url }) => url);
-    if (own !== undefined && given.every((endpoint) => addresses?.includes(localAddress(endpoint))))
+    if (own !== undefined && given.every((endpoint) => addresses?.includes(localAddress(endpoint)))) {
       return { ...own, selected: given };
+    }
   }
   return resolveEndpoints(options, variables);
 }

@@ -74,8 +74,9 @@ export function init(name: string, target: Target): NewProject {
 function checkName(name: string): void {
   const [issue] = examine({ name, target: "local" }, "yaml").issues;
   if (issue !== undefined) throw new UsageError(`the argument ${issue.message}`, { remedy: issue.remedy });
-  if (TARGETS.some((target) => target === name))
+  if (TARGETS.some((target) => target === name)) {
     throw new UsageError(`${name} is a target, not a name`, { remedy: `use --target ${name}` });
+  }
 }
 
 /** Unlike `existsSync`, this also finds a broken link. */
@@ -86,8 +87,9 @@ const textOf = (file: string): string =>
   orUndefined(() => (lstatSync(file).isFile() ? readFileSync(file, "utf8") : "")) ?? "";
 
 function refuseDifferent(file: string, isOurs: (text: string) => boolean): void {
-  if (exists(file) && !isOurs(textOf(file)))
+  if (exists(file) && !isOurs(textOf(file))) {
     throw new UsageError(`${file} already exists`, { remedy: "run this command in an empty folder" });
+  }
 }
 
 /** Searches the same folders as `npx`, which would ask the registry for a command that it does not find. */

@@ -108,8 +108,9 @@ function formatLine(raw: string): Line {
   } catch {
     // The line is not JSON, or its time is invalid.
   }
-  if (seconds !== undefined)
+  if (seconds !== undefined) {
     return { timeMs: journalMs, text: `${new Date(journalMs).toISOString()}  ${text}` };
+  }
   // With `logFormat: console`, a line starts with its time.
   return { timeMs: Date.parse(/^\d{4}-\S+(?=\t)/.exec(text)?.[0] ?? ""), text };
 }

@@ -148,16 +148,18 @@ function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
   return withMembers(options, io.signal, async (client, connection): Promise<Result> => {
     const skip = (summary: string): Result => ({ summary, isSkipped: true });
     const members = (await status(connection)).map((row) => row.status);
-    if (!members.every((member) => member?.leaderId !== undefined))
+    if (!members.every((member) => member?.leaderId !== undefined)) {
       return skip("not all members are healthy");
+    }
     const isWorthIt = (member: MemberStatus): boolean => checkFragmentation(member).outcome === "warned";
     if (!members.some((member) => member && isWorthIt(member))) return { summary: "not needed" };
     const listed = (await client.hedged(listMembers)).value;
     const voters = votersOf(listed);
     if (failureTolerance(voters.length) === 0) return skip("it needs three or more members");
     // After an edit of the definition, the endpoints may leave a member out.
-    if (!listed.every(({ id }) => members.some((member) => member?.memberId === id)))
+    if (!listed.every(({ id }) => members.some((member) => member?.memberId === id))) {
       return skip("not all members are in the definition");
+    }
     const results = await defragment(client, connection, {
       ...io,
       timeoutMs: HEALTH_TIMEOUT_MS,
@@ -204,12 +206,14 @@ async function verify(dueBy: Date | undefined, options: Options, io: Io): Promis
     if (id === "database-size") problems.push(...findings("warned"));
     else if (outcome === "warned") warnings.push(...findings("warned").slice(0, 1));
   }
-  for (const { purpose, owner, renewAt, expiresAt } of report.certificates ?? [])
-    if (dueBy !== undefined && renewAt < dueBy)
+  for (const { purpose, owner, renewAt, expiresAt } of report.certificates ?? []) {
+    if (dueBy !== undefined && renewAt < dueBy) {
       problems.push({
         message: `the ${purpose} certificate of ${oneLine(owner)} is valid only until ${formatDay(expiresAt)}`,
         remedy: purpose.endsWith("CA") ? "replace the CA before then" : seeVerify(),
       });
+    }
+  }
   if (!isHealthy && problems.length === 0) problems.push({ message: verdictOf(report), remedy: seeVerify() });
   return { summary: `${verdictOf(report)}: ${countsOf(report)}`, problems, warnings };
 }

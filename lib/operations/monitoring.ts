@@ -55,8 +55,9 @@ export async function writeMonitoring(options: MonitoringOptions): Promise<Monit
 function monitored(cluster: Cluster): MonitoredCluster {
   const { name, target, etcd } = cluster;
   const members = cluster.members.map((member) => {
-    if (member.metricsUrl !== undefined)
+    if (member.metricsUrl !== undefined) {
       return { name: member.name, address: member.metricsUrl.replace("http://", "") };
+    }
     throw new UsageError(`cluster ${name} has no port for metrics`, {
       remedy: `set etcd.metricsPort to 2381 in the definition, run ${quotedCommand("up")}, then this command again`,
     });

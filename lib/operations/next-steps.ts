@@ -40,19 +40,23 @@ export function afterMove(
   const hasLeft = before.some((listed) => !members.some((member) => isAt(listed, member)));
   if ((added.length === 0 && !hasLeft) || (isOnThisMachine && before.length === 0)) return [];
   const steps = [`give all clients the new endpoints, which ${quotedCommand("connect")} prints`];
-  if (cluster.members[0]?.metricsUrl !== undefined)
+  if (cluster.members[0]?.metricsUrl !== undefined) {
     steps.push(
       `run ${quotedCommand("monitoring")} with your usual options, and reload Prometheus with the new files`,
     );
-  if (etcd.backup?.copyCommand !== undefined && ssh !== undefined && added.length > 0)
+  }
+  if (etcd.backup?.copyCommand !== undefined && ssh !== undefined && added.length > 0) {
     steps.push(
       `install the program and the credentials for copyCommand on ${joinAnd(added.map(({ name }) => name))}`,
     );
-  for (const member of added)
-    if (ssh !== undefined && member.hostKey === undefined)
+  }
+  for (const member of added) {
+    if (ssh !== undefined && member.hostKey === undefined) {
       steps.push(
         `for other checkouts, set hostKey of ${member.name}: \`ssh ${sshDestination(member, ssh).join(" ")} cat /etc/ssh/ssh_host_ed25519_key.pub\``,
       );
+    }
+  }
   const keys = tls?.pkiFolder === undefined || added.length === 0 ? "" : ` and ${tls.pkiFolder}`;
   if (!isOnThisMachine) steps.push(`share the definition${keys} with other checkouts: see ${TEAMS}`);
   return ["the members' addresses have changed; still to do:", ...steps.map((step) => `  - ${step}`)];

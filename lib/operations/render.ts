@@ -18,8 +18,9 @@ export async function renderMember(name: string, options: RenderOptions): Promis
   const { file } = options;
   const cluster = await loadCluster(options);
   const names = cluster.members.map((member) => member.name);
-  if (!names.includes(name))
+  if (!names.includes(name)) {
     throw new UsageError(`member "${name}" not found; members are ${names.join(", ")}`);
+  }
   const files = (await targetOf(cluster)).memberFiles(name);
   const chosen = files.find(({ path }) => file === undefined || path === file || path.endsWith(`/${file}`));
   if (chosen !== undefined) {

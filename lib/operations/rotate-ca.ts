@@ -32,10 +32,11 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
   const pki = planPki(cluster);
   const isExpired = hasExpiredCa(pki);
   await requireDeployed(cluster, isExpired ? pki.layout.folder : undefined);
-  if (isExpired && options.allowDowntime !== true)
+  if (isExpired && options.allowDowntime !== true) {
     throw new UsageError("a CA has expired, so all members have to restart at once", {
       remedy: `to accept this, run ${quotedCommand(rotateCommand(true))}`,
     });
+  }
   const traits = TRAITS[cluster.target];
   let isQuiet = false;
   const quietIo = { ...io, onLine: (line: string) => isQuiet || io.onLine(line) };
@@ -43,10 +44,11 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
     const { deployment, onChange } = context;
     requireAllMembers("run this command again", deployment.unreachable);
     // The guard of the deploy would refuse only after the files are written.
-    if (traits.asks && options.allowDowntime !== true && failureTolerance(cluster.members.length) === 0)
+    if (traits.asks && options.allowDowntime !== true && failureTolerance(cluster.members.length) === 0) {
       throw downtimeError(
         "with fewer than three members, the cluster is down while one restarts with new CAs",
       );
+    }
     const dryRun = { ...context, options: { ...context.options, dryRun: true } };
     const hasPendingMembers = async (): Promise<boolean> => {
       isQuiet = true;
@@ -95,10 +97,11 @@ async function rotate(
   const verification = await deploy();
   if (verification?.isHealthy === false) return { step, verification };
   // On AWS, members that were unreachable at the start of the deploy have not been replaced.
-  if (await hasPendingMembers())
+  if (await hasPendingMembers()) {
     throw new ExternalError(`step ${step} of 3 has not reached all members`, {
       remedy: `${again} on a machine that can reach them`,
     });
+  }
   rmSync(doneFile, { force: true });
   if (step === 3) endRotation(pki);
   else writeFileSync(doneFile, `${step}\n`);

@@ -48,10 +48,11 @@ export type UpIo = Io & VerifyProgress;
  * @throws {ExternalError} if the cluster is locked or cannot be deployed, or the operator's key is missing
  */
 export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
-  if (options.stack !== undefined)
+  if (options.stack !== undefined) {
     throw new UsageError("`up` does not deploy your own stack", {
       remedy: `run ${quotedCommand(options.dryRun === true ? "up --dry-run" : "up")}`,
     });
+  }
   return deploy(await loadCluster(options), { command: "up", restart: [] }, options, io);
 }
 
@@ -63,8 +64,9 @@ export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
 export async function roll({ members = [], ...options }: RollOptions, io: UpIo): Promise<UpResult> {
   const cluster = await loadCluster(options);
   const finishesDeploy = TRAITS[cluster.target].rollFinishesDeploy || cluster.auth !== undefined;
-  if (selectMembers(cluster, members).length === 0 && !finishesDeploy)
+  if (selectMembers(cluster, members).length === 0 && !finishesDeploy) {
     throw new UsageError("name the members to restart, or use --all");
+  }
   return deploy(cluster, { command: "roll", restart: members }, options, io);
 }
 
@@ -83,8 +85,9 @@ async function deploy(
   const { dryRun = false } = options;
   const result = await withCluster(cluster, { ...options, ...request }, io, change);
   // Only the check waits for the last member of a roll, and compares the data of members that have started together.
-  if (cluster.postDeployCheck || dryRun || request.command === "roll" || result.hasChangedMembers === true)
+  if (cluster.postDeployCheck || dryRun || request.command === "roll" || result.hasChangedMembers === true) {
     return { ...result, verification: await verifyChanges(result, options, io) };
+  }
   io.onLine(uncheckedWarning(cluster));
   if (cluster.auth === undefined || result.isAuthPending !== true) return result;
   throw new ExternalError("the resources exist, but auth was not applied: cannot connect to a quorum", {

@@ -29,8 +29,9 @@ export function dueForPerson(listed: readonly ListedCertificate[], { advice, now
   return listed.flatMap(({ certificate, certFile, purpose, owner, problems }) => {
     const isApplication = purpose === "client" && owner !== OPERATOR;
     const remedy = `${advice.renew(owner)}, and give ${owner} its new files; if ${owner} is no longer used, delete its files`;
-    if (isApplication && certificate === undefined)
+    if (isApplication && certificate === undefined) {
       return { message: problems[0]?.message ?? certFile, remedy };
+    }
     if (certificate?.endsSoon !== true) return [];
     const { notAfter, endsWithCa } = certificate;
     const isExpired = notAfter < now;

@@ -49,12 +49,14 @@ export function examineAuthority(plan: AuthorityPlan, { projectDir, now }: Pki):
   const problems = tlsProblems({ ca });
   if (keyProblem?.kind === "unreadable" || keyProblem?.kind === "unusable") problems.push(keyProblem);
   if (isPemFile(ca) && certificate !== undefined) {
-    if (!certificate.ca || !certificate.checkIssued(certificate))
+    if (!certificate.ca || !certificate.checkIssued(certificate)) {
       problems.push(problemOf("unsuitable", certFile, "is not a self-signed CA certificate"));
+    }
     const faults = certificateProblems(ca, {}, now, [certificate]);
     problems.push(...faults.filter(({ kind }) => kind !== "unsuitable"));
-    if (key !== undefined && signing === undefined)
+    if (key !== undefined && signing === undefined) {
       problems.push(problemOf("wrong-key", keyFile, `does not belong to ${certFile}`));
+    }
   }
   return {
     plan,
@@ -79,8 +81,9 @@ export function examineLeaf(plan: LeafPlan, authority: Authority, { projectDir, 
   };
   const faults = certificateProblems(cert, requirements, now);
   const [certificate] = certificatesIn(cert.content);
-  if (!plan.hasCommonName && /^CN=/m.test(certificate?.subject ?? ""))
+  if (!plan.hasCommonName && /^CN=/m.test(certificate?.subject ?? "")) {
     faults.push(problemOf("unsuitable", plan.certFile, "had a common name"));
+  }
   return {
     plan,
     certificate,
@@ -111,8 +114,9 @@ export function withOtherLifetime(leaf: Leaf, authority: Authority, { lifetimeMs
   if (
     Math.abs(actualMs - lifetimeMs) < 1000 ||
     (actualMs < lifetimeMs && endsWithItsCa(certificate, authority))
-  )
+  ) {
     return leaf;
+  }
   const fault = `has a lifetime of ${formatDays(actualMs)}, not ${formatDays(lifetimeMs)}`;
   return { ...leaf, problems: [problemOf("unsuitable", plan.certFile, fault)] };
 }

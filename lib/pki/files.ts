@@ -46,14 +46,16 @@ export async function withPkiFolder<T>(
   // A read-only folder, e.g. a mounted secret, is enough while all certificates are valid.
   if (await access(folder, constants.W_OK).catch(() => true)) return work();
   const lockFile = join(folder, ".lock");
-  if (!(await pollUntil(() => explained(() => tryLock(lockFile)) === undefined, { ...LOCK_WAIT, signal })))
+  if (!(await pollUntil(() => explained(() => tryLock(lockFile)) === undefined, { ...LOCK_WAIT, signal }))) {
     throw new ExternalError(`${pki.layout.folder} is being changed by another run`, {
       remedy: "wait until that run has finished, then run the same command again",
     });
+  }
   try {
     const targetFile = join(pki.projectDir, pki.layout.targetFile);
-    if (pki.target !== "local" && !existsSync(targetFile))
+    if (pki.target !== "local" && !existsSync(targetFile)) {
       explained(() => replaceFile(targetFile, `${pki.target}\n`, CERTIFICATE_MODE));
+    }
     return await work();
   } finally {
     rmSync(lockFile, { force: true });
@@ -69,8 +71,9 @@ export function writeAuthority(files: KeyPairFiles, pem: PemPair): void {
 
 /** Gives the certificate of a new CA its final name, once its key is saved. */
 export function finishAuthority({ certFile, keyFile }: KeyPairFiles): void {
-  if (existsSync(`${certFile}.new`) && existsSync(keyFile) && !existsSync(certFile))
+  if (existsSync(`${certFile}.new`) && existsSync(keyFile) && !existsSync(certFile)) {
     explained(() => renameSync(`${certFile}.new`, certFile));
+  }
 }
 
 /**

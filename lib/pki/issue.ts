@@ -292,8 +292,9 @@ function missingSigner(
   leaves: readonly Leaf[],
 ): FileProblem[] {
   // Other problems of the CA are already reported.
-  if (signer !== undefined || keyProblem === undefined || problems.length > 0 || leaves.length === 0)
+  if (signer !== undefined || keyProblem === undefined || problems.length > 0 || leaves.length === 0) {
     return [];
+  }
   const files = leaves.map(({ plan: { certFile }, problems: found }) =>
     found.length === 0 ? certFile : `${certFile} (${reasons(certFile, found)})`,
   );

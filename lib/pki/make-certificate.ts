@@ -108,10 +108,11 @@ async function newKeys() {
 async function importSigningKey(key: KeyObject): Promise<webcrypto.CryptoKey> {
   const isRsa = key.asymmetricKeyType === "rsa";
   const namedCurve = CURVES[key.asymmetricKeyDetails?.namedCurve ?? ""];
-  if (!isRsa && namedCurve === undefined)
+  if (!isRsa && namedCurve === undefined) {
     throw new ExternalError("cannot create certificates with the key of the CA", {
       remedy: "use a CA with a key of type RSA or EC (P-256, P-384 or P-521)",
     });
+  }
   const algorithm = isRsa ? { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" } : { name: "ECDSA", namedCurve };
   const der = key.export({ type: "pkcs8", format: "der" });
   return webcrypto.subtle.importKey("pkcs8", der, algorithm, false, ["sign"]);

@@ -50,10 +50,11 @@ async function writeStep(pki: Pki, options: RotateOptions): Promise<RotationStep
   const isExpired = hasExpiredCa(pki);
   if (!isExpired && rotation?.isWritten === true && rotation.step === options.step) return rotation.step;
   const step = isExpired ? 3 : nextStep(rotation);
-  if (options.step !== undefined && options.step !== step)
+  if (options.step !== undefined && options.step !== step) {
     throw new UsageError(`cannot write step ${options.step} of the CA rotation: step ${step} is next`, {
       remedy: `write and deploy step ${step} first`,
     });
+  }
   const authorities = authoritiesOf(pki);
   refuse(
     PLANES.flatMap((plane) => authorityProblems(authorities[plane], true, pki)).filter(
@@ -104,8 +105,9 @@ export function nextStep(rotation: Rotation | undefined): RotationStep {
 
 /** Deletes the old keys and the record of the rotation. Call it when all members have step 3. */
 export function endRotation({ layout, projectDir }: Pki): void {
-  for (const file of [...PLANES.map(layout.oldCaKeyFile), layout.newCasFile])
+  for (const file of [...PLANES.map(layout.oldCaKeyFile), layout.newCasFile]) {
     rmSync(join(projectDir, file), { force: true });
+  }
 }
 
 async function createCas(pki: Pki): Promise<NewCas> {
@@ -146,8 +148,9 @@ async function issueWithNewCa(leaf: LeafPlan, signer: Signer, pki: Pki): Promise
 /** Lets the new CA sign all certificates from now on, and keeps a copy of the old key. */
 function installKey(plane: Plane, pem: Buffer, pki: Pki): void {
   const { keyFile } = pki.authorities[plane];
-  if (fileExists(keyFile, pki) && !read(keyFile, pki).equals(pem))
+  if (fileExists(keyFile, pki) && !read(keyFile, pki).equals(pem)) {
     write(pki.layout.oldCaKeyFile(plane), read(keyFile, pki), pki);
+  }
   write(keyFile, pem, pki);
   rmSync(join(pki.projectDir, pki.layout.newCaKeyFile(plane)), { force: true });
 }

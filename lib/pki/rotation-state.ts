@@ -45,8 +45,9 @@ export function rotationOf(pki: Pki): Rotation | undefined {
 /** A former member can return with a certificate that step 2 of a CA rotation has not replaced. */
 export function withOldCaProblem(leaf: Leaf, { signer }: Authority): Leaf {
   const { plan, certificate, problems } = leaf;
-  if (plan.purpose === "client" || !certificate || !signer || isSignedBy(certificate, signer.certificate))
+  if (plan.purpose === "client" || !certificate || !signer || isSignedBy(certificate, signer.certificate)) {
     return leaf;
+  }
   const problem = problemOf("unknown-ca", plan.certFile, "needs the old CA", "renew it");
   return { ...leaf, problems: [...problems, problem] };
 }

@@ -28,10 +28,11 @@ export async function ensureCertificates(
 ): Promise<readonly string[]> {
   if (cluster.tls?.pkiFolder === undefined) return [];
   const { lifetimeMs = Infinity } = cluster.tls;
-  if (lifetimeMs < MIN_NIGHTLY_LIFETIME_MS)
+  if (lifetimeMs < MIN_NIGHTLY_LIFETIME_MS) {
     onLine(
       `warning: certificates expire after ${humanizeDuration(lifetimeMs)} (tls.lifetime), so a nightly \`maintain\` is not enough`,
     );
+  }
   const { ensurePki, previewPki } = await import("../pki/issue.js");
   const { validatePki } = await import("../pki/validate.js");
   if (isWithoutCaKeys(cluster) && validatePki(cluster).some(({ kind }) => kind === "missing")) return [];

@@ -40,13 +40,15 @@ export interface GivenUser {
  */
 export function parseUser({ text, origin }: GivenUser, password: string | undefined): UserCredentials {
   const [, name = "", ownPassword] = /^([^:]*)(?::(.*))?$/s.exec(text)!;
-  if (name === "")
+  if (name === "") {
     throw new UsageError(`${origin} has no user name`, { remedy: "use NAME or NAME:PASSWORD" });
+  }
   const chosen = ownPassword ?? password;
-  if (chosen === undefined || chosen === "")
+  if (chosen === undefined || chosen === "") {
     throw new UsageError(`no password for the user ${name} (from ${origin})`, {
       remedy: "set ETCDCTL_PASSWORD, or use --user NAME:PASSWORD, which other users of this machine can see",
     });
+  }
   return { name, password: chosen };
 }
 
@@ -137,16 +139,19 @@ export function clientFiles(
   { name: clusterName, target, tls: operator }: ClusterOutputs,
 ): TlsFiles | undefined {
   if (client === undefined) return operator;
-  if (operator === undefined)
+  if (operator === undefined) {
     throw new UsageError(`--client ${client}: cluster ${clusterName} does not use TLS`);
-  if ([options.cacert, options.cert, options.key].some((file) => file !== undefined))
+  }
+  if ([options.cacert, options.cert, options.key].some((file) => file !== undefined)) {
     throw new UsageError("--client cannot be combined with --cacert, --cert and --key");
+  }
   const layout = pkiLayout({ name: clusterName, target });
-  if (operator.caFile !== layout.clientCa.certFile)
+  if (operator.caFile !== layout.clientCa.certFile) {
     throw new UsageError(
       `--client ${client}: the certificates of cluster ${clusterName} are not managed by cdktf-etcd`,
       { remedy: "use --cert and --key instead" },
     );
+  }
   const { certFile, keyFile } = layout.client(client);
   const missing = [operator.caFile, certFile, keyFile].filter((file) => !existsSync(file));
   if (missing.length === 0) return { caFile: operator.caFile, certFile, keyFile };
@@ -190,8 +195,9 @@ function withPkiRemedy(problem: FileProblem, named: readonly NamedFile[]) {
   const file = named.find(({ kind, path }) =>
     problem.kind === "missing" ? path === problem.path : problem.kind === "wrong-key" && kind === "key",
   );
-  if (file === undefined || file.origin !== undefined || !file.path.startsWith(`${PKI_ROOT}/`))
+  if (file === undefined || file.origin !== undefined || !file.path.startsWith(`${PKI_ROOT}/`)) {
     return problem;
+  }
   const remedy =
     file.kind === "cacert"
       ? `copy the cluster's folder in ${PKI_ROOT}/ from the machine that deployed it, or use other files with --cacert, --cert and --key`

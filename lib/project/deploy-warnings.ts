@@ -29,8 +29,9 @@ export const authReminder = (auth: boolean, rollCommand: string): string =>
 export function accessWarning(outputs: ClusterOutputs): string | undefined {
   if (isInClientRange(outputs)) return undefined;
   const { name, aws } = outputs;
-  if (aws?.sessionManager !== true)
+  if (aws?.sessionManager !== true) {
     return `a deploy from this machine cannot verify ${name}, unless it has a route to the members: this machine is not in an allowed range (/16 or smaller). Set aws.sessionManager: true, or deploy from the VPC`;
+  }
   const missing = ["aws", "session-manager-plugin"].filter((program) => findOnPath(program).length === 0);
   if (missing.length === 0) return undefined;
   return `${joinAnd(missing)} not found in PATH: without a route to the members, a deploy from this machine fails to verify ${name}. Install the AWS CLI and its Session Manager plugin: see docs/aws.md#your-machine of cdktf-etcd`;

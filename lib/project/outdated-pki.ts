@@ -86,8 +86,9 @@ function retiredCa(
   if (trusted.some(trusts) || issuedAt(certificate) > pki.now) return undefined;
 
   // A CA that was issued again with the same key has a different hash, but is still in use.
-  if (!trusted.some((ca) => beginOf(ca) <= beginOf(certificate) && !isSignedBy(certificate, ca)))
+  if (!trusted.some((ca) => beginOf(ca) <= beginOf(certificate) && !isSignedBy(certificate, ca))) {
     return undefined;
+  }
 
   const line = `${member} does not trust ${plan.certFile}, which is older than its ${purpose} certificate`;
   return { member, isSameCa: false, line };

@@ -18,19 +18,22 @@ export function readOutputsFile(option: string): ClusterOutputs {
   const json = parseOutputJson(readText(file), origin, "write it with `terraform output -json`");
   const clusters = withUniqueNames(clustersIn(json));
   const [first, ...others] = clusters;
-  if (first === undefined)
+  if (first === undefined) {
     throw new UsageError(`no output of an etcd cluster found in ${origin}`, {
       remedy:
         "write it with `terraform output -json` after the deploy, or with `cdktf deploy --outputs-file FILE --outputs-file-include-sensitive-outputs`",
     });
+  }
   const names = joinAnd([...clusters.keys()]);
-  if (name === undefined && others.length > 0)
+  if (name === undefined && others.length > 0) {
     throw new UsageError(`${origin} contains several clusters: ${names}`, {
       remedy: `select one, for example with --outputs-file ${first[0]}=${file}`,
     });
+  }
   const value = name === undefined ? first[1] : clusters.get(name);
-  if (value === undefined)
+  if (value === undefined) {
     throw new UsageError(`cluster ${name} not found in ${origin}, which contains ${names}`);
+  }
   return outputsFrom(value, origin);
 }
 
@@ -48,13 +51,15 @@ export function readMembers(file: string): unknown {
       key === MEMBERS_OUTPUT ? [(value as { value?: unknown } | null)?.value ?? value] : find(value),
     );
   const found = find(parseOutputJson(readText(file, "ssh.membersFrom", remedy), file, remedy));
-  if (found.length !== 1)
+  if (found.length !== 1) {
     throw new UsageError(
       `${file} has ${found.length === 0 ? "no output" : "several outputs named"} ${MEMBERS_OUTPUT}`,
       { remedy },
     );
-  if (!Array.isArray(found[0]))
+  }
+  if (!Array.isArray(found[0])) {
     throw new UsageError(`${MEMBERS_OUTPUT} in ${file} is not a list`, { remedy });
+  }
   // Terraform writes null for attributes that are not set.
   return JSON.parse(JSON.stringify(found[0]), (_, value: unknown) => value ?? undefined);
 }
@@ -86,8 +91,9 @@ interface FoundCluster {
 function clustersIn(json: unknown, path: readonly string[] = []): FoundCluster[] {
   if (typeof json !== "object" || json === null) return [];
   // `terraform output -json` also has the type of each output, with the same keys.
-  if ("schemaVersion" in json && typeof json.schemaVersion === "number" && "members" in json)
+  if ("schemaVersion" in json && typeof json.schemaVersion === "number" && "members" in json) {
     return [{ path, value: json }];
+  }
   return Object.entries(json).flatMap(([key, value]) => clustersIn(value, [...path, key]));
 }
 

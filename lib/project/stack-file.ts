@@ -34,10 +34,11 @@ export function readStackFile(option: string): AwsCluster {
   const { projectFolder, clusters } = readContent(folder);
   // Elsewhere, `pki init` would create CAs that Terraform does not find.
   const project = resolve(realpathSync(folder), projectFolder);
-  if (project !== process.cwd())
+  if (project !== process.cwd()) {
     throw new UsageError(`--stack: ${folder} belongs to the project in ${project}`, {
       remedy: "run the command in that folder",
     });
+  }
   // Clusters in different regions can have the same name.
   const keys = clusters.map((one) =>
     clusters.some((other) => other !== one && other.name === one.name) ? one.stack.output : one.name,

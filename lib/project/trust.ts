@@ -74,8 +74,9 @@ export function keepsTrust(old: string, now: string): boolean {
 export function operatorTls({ tls }: Pick<Cluster, "tls">): TlsOptions | undefined {
   if (tls === undefined) return undefined;
   const { caFile, certFile, keyFile } = tls.operator;
-  if (![caFile, certFile, keyFile].every((file) => existsSync(file) && statSync(file).isFile()))
+  if (![caFile, certFile, keyFile].every((file) => existsSync(file) && statSync(file).isFile())) {
     return undefined;
+  }
   return { ca: readFileSync(caFile), cert: readFileSync(certFile), key: readFileSync(keyFile) };
 }
 

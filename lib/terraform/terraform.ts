@@ -97,8 +97,9 @@ export class Terraform {
     const args = ["init", "-input=false", "-no-color"];
     let result = await this.run(args);
     // The lock file of an existing cluster can have a provider version that is not supported anymore.
-    if (/does not match configured version constraint/.test(result.plain.join(" ").replace(/\s+/g, " ")))
+    if (/does not match configured version constraint/.test(result.plain.join(" ").replace(/\s+/g, " "))) {
       result = await this.run([...args, "-upgrade"]);
+    }
     if (result.exitCode !== 0) throw this.failure("init", result);
   }
 
@@ -147,10 +148,11 @@ export class Terraform {
     const creations = destroyed > 0 ? [] : this.planned.filter(({ action }) => action === "create");
     const result = await this.run(["apply", "-json", "-input=false", this.planFile], creations);
     if (result.exitCode !== 0) throw this.failure("apply", result, readStepError(this.runFolder));
-    if (this.planned.length > 0)
+    if (this.planned.length > 0) {
       this.options.onLine(
         `Apply complete! Resources: ${added} added, ${changed} changed, ${destroyed} destroyed.`,
       );
+    }
   }
 
   private get env(): NodeJS.ProcessEnv {
@@ -166,8 +168,9 @@ export class Terraform {
       [command, "-json", "-no-color", ...args],
       { cwd, env: this.env, signal },
     );
-    if (failure !== undefined)
+    if (failure !== undefined) {
       throw this.failure(command, { errors: [], plain: (stderr || failure).split("\n") });
+    }
     return parseOutputJson(stdout, `the output of terraform ${command}`, "run the same command again");
   }
 
@@ -255,8 +258,9 @@ export class Terraform {
         return [`  ${text}`, ...this.reasonToWait(hook)];
       }
       case "diagnostic":
-        if (diagnostic?.detail?.includes(NOT_RUNNING) === true && diagnostic.severity === "warning")
+        if (diagnostic?.detail?.includes(NOT_RUNNING) === true && diagnostic.severity === "warning") {
           return this.once(`warning: ${diagnostic.detail.replaceAll("\n\n", "\n")}`);
+        }
         return diagnostic === undefined ||
           [...WITHOUT_REASON, ...HANDLED, PROTECTED].includes(diagnostic.summary)
           ? []
@@ -301,8 +305,9 @@ export class Terraform {
   ): ExternalError {
     const isReported = errors.length > 0;
     const begin = plain.findIndex((line) => line.startsWith("Error"));
-    if (!isReported && this.options.verbose !== true)
+    if (!isReported && this.options.verbose !== true) {
       plain.slice(Math.max(0, begin)).forEach(this.options.onLine);
+    }
     const text = isReported
       ? errors
           .filter(({ summary }) => !WITHOUT_REASON.includes(summary))
@@ -364,8 +369,9 @@ class LineReader {
 
   /** Passes on the lines that are complete. */
   read(): void {
-    for (let size = readSync(this.file, this.buffer); size > 0; size = readSync(this.file, this.buffer))
+    for (let size = readSync(this.file, this.buffer); size > 0; size = readSync(this.file, this.buffer)) {
       this.rest += this.decoder.write(this.buffer.subarray(0, size));
+    }
     const lines = this.rest.split("\n");
     this.rest = lines.pop() ?? "";
     lines.forEach(this.onLine);

@@ -112,8 +112,9 @@ const BROKEN_SIGNATURES = {
 
 function weaknessOf(certificate: X509Certificate): string | undefined {
   const { modulusLength = MIN_RSA_BITS, namedCurve = "" } = certificate.publicKey.asymmetricKeyDetails ?? {};
-  if (modulusLength < MIN_RSA_BITS || SHORT_CURVE.test(namedCurve))
+  if (modulusLength < MIN_RSA_BITS || SHORT_CURVE.test(namedCurve)) {
     return `has a key that is too short: ${keyOf(certificate)}`;
+  }
   const der = certificate.raw.toString("latin1");
   const hash = Object.entries(BROKEN_SIGNATURES).find(([oid]) => der.includes(oid))?.[1];
   return hash && `is signed with ${hash}`;
@@ -126,14 +127,16 @@ function issuerFault(
   now: Date,
 ): Fault | undefined {
   const isValid = (ca: X509Certificate): boolean => timeFault(ca, now) === undefined;
-  if (issuersOf(certificate, others.filter(isValid), authorities.filter(isValid)) !== undefined)
+  if (issuersOf(certificate, others.filter(isValid), authorities.filter(isValid)) !== undefined) {
     return undefined;
+  }
   const outdated = issuersOf(certificate, others, authorities)?.find((ca) => !isValid(ca));
-  if (outdated !== undefined)
+  if (outdated !== undefined) {
     return {
       kind: "outdated-ca",
       message: `is signed by "${subjectOf(outdated)}", which ${timeFault(outdated, now)?.message ?? ""}`,
     };
+  }
   const chain = [certificate, ...others];
   const last = chain.find(({ issuer }) => !chain.some(({ subject }) => subject === issuer)) ?? certificate;
   const name = `"${issuerOf(last)}"`;

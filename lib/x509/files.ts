@@ -59,8 +59,9 @@ export const isPemFile = (file: PemFile | FileProblem | undefined): file is PemF
   file !== undefined && "content" in file;
 
 function readingRemedy(path: string, code: string | undefined): string {
-  if (code === "EACCES")
+  if (code === "EACCES") {
     return `copy it for this user, and use the copy: sudo install -m 600 -o "$(id -un)" ${quoteForShell(path)} ${quoteForShell(newFile(basename(path)))}`;
+  }
   return path.startsWith("~")
     ? `the shell did not replace ~: use "$HOME${path.slice(1)}"`
     : "correct the path";

@@ -46,8 +46,9 @@ async function connect(
 ): Promise<void> {
   oneOf("--output", output, [...Object.keys(clientFormats), ...APPLICATION_FORMATS]);
   const format = APPLICATION_FORMATS.find((one) => one === output);
-  if (format !== "patroni" && passwordFile !== undefined)
+  if (format !== "patroni" && passwordFile !== undefined) {
     throw new UsageError("--password-file requires --output patroni");
+  }
   if (format === undefined) {
     const { clientConfiguration } = await import("../../connection/client-configuration.js");
     const configuration = await clientConfiguration(options);
@@ -57,17 +58,19 @@ async function connect(
       if (etcdctl !== undefined) printLine(`export PATH="$PATH":${singleQuoted(dirname(etcdctl))}`);
     }
     const isOperator = (options.client ?? options.cert ?? options.endpoints) === undefined;
-    if (output === "json" && isOperator && configuration.tls?.keyFile !== undefined)
+    if (output === "json" && isOperator && configuration.tls?.keyFile !== undefined) {
       printWarning({
         message: "this configuration uses the operator's key, which has full access to the cluster",
         remedy: "for an application, use --client NAME, or --cert and --key",
       });
+    }
     return;
   }
-  if (format !== "patroni" && options.user !== undefined)
+  if (format !== "patroni" && options.user !== undefined) {
     throw new UsageError(
       `--user cannot be combined with --output ${format}: Kubernetes logs in with its certificate`,
     );
+  }
   const password = passwordFile === undefined ? undefined : readPassword(passwordFile);
   const { applicationConfiguration } = await import("../../operations/auth/application-access.js");
   const { applicationFormats } = await import("../output/client-configuration/applications.js");
@@ -76,7 +79,8 @@ async function connect(
     options,
     signal,
   );
-  if (password !== undefined && configuration.user === undefined)
+  if (password !== undefined && configuration.user === undefined) {
     throw new UsageError("--password-file requires --user, or a client whose certificate has no common name");
+  }
   printLine(applicationFormats[format]({ ...configuration, password }));
 }

@@ -47,12 +47,14 @@ function refuseLateOptions(args: readonly string[], { options }: CliCommand): vo
   for (const [index, arg] of args.entries()) {
     if (arg === "--") return;
     // etcdctl has its own --cluster, which is not followed by a file: `endpoint --cluster health`.
-    if (/^--cluster(=true|=false)? (-.*|health|status|hashkv)?$/.test(`${arg} ${args[index + 1] ?? ""}`))
+    if (/^--cluster(=true|=false)? (-.*|health|status|hashkv)?$/.test(`${arg} ${args[index + 1] ?? ""}`)) {
       continue;
+    }
     const [name] = arg.split("=");
-    if (options.some(({ long, short }) => name === long || name === short))
+    if (options.some(({ long, short }) => name === long || name === short)) {
       throw new UsageError(`${name} must precede etcdctl's arguments`, {
         remedy: "move it directly after the word etcdctl",
       });
+    }
   }
 }

@@ -120,10 +120,11 @@ function parseGrantRequest(name: string | undefined, options: GrantOptions): Gra
     [revoke && passwordFile !== undefined, "--password-file cannot be combined with --revoke"],
   ];
   const messages = rules.flatMap(([isViolated, message]) => (isViolated ? [message] : []));
-  if (messages.length > 0)
+  if (messages.length > 0) {
     throw new UsageError(messages.join("; "), {
       remedy: `For example: ${commandFor("grant")} my-app --prefix /micro/user-srv/ --read --write`,
     });
+  }
   if (isList || name === undefined) return undefined;
   const access: Access =
     read || write ? { canRead: read, canWrite: write } : { canRead: true, canWrite: true };
@@ -142,18 +143,20 @@ function parseGrantRequest(name: string | undefined, options: GrantOptions): Gra
 function warnAboutRequest({ name, permissions, password }: GrantRequest, { steps }: GrantReport): void {
   for (const permission of permissions) {
     const prefix = prefixOf(permission)?.toString() ?? "";
-    if (prefix !== "" && !prefix.endsWith("/"))
+    if (prefix !== "" && !prefix.endsWith("/")) {
       printWarning({
         message: `the prefix ${prefix} matches ${prefix}/a, but also ${prefix}2/a`,
         remedy: `to match only ${prefix}/a, use --prefix ${prefix}/`,
       });
+    }
   }
-  if (password !== undefined && steps.some(({ kind, isNeeded }) => kind === "user" && !isNeeded))
+  if (password !== undefined && steps.some(({ kind, isNeeded }) => kind === "user" && !isNeeded)) {
     printWarning({
       message: `the user ${name} already exists; its password was not changed`,
       // `user passwd` invalidates the user's tokens at once, and Patroni then demotes its primary.
       remedy: `to change it without an outage, grant the same access to a second user, reload the application with that user, then delete ${name}; see docs/patroni.md`,
     });
+  }
 }
 
 function renderText({ steps, users, fullAccess }: GrantReport, name = ""): string {

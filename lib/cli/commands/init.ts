@@ -36,8 +36,9 @@ async function initialize(name: string, target: Target): Promise<void> {
     },
   };
   for (const [title, commands] of Object.entries(steps[target])) printStep(title, commands);
-  if (modules !== undefined)
+  if (modules !== undefined) {
     printStep("To run cdktf-etcd without npx, as the docs do:", [`export PATH="$PWD/${modules}/.bin:$PATH"`]);
+  }
 }
 
 function printStep(title: string, lines: readonly string[]): void {

@@ -116,10 +116,11 @@ interface IssueOptions extends DefinitionOptions {
 async function issue(members: readonly string[], options: IssueOptions, signal: AbortSignal): Promise<void> {
   const cluster = await loadForPki(options, printLine);
   const clients = options.client ?? [];
-  if (members.length === 0 && clients.length === 0)
+  if (members.length === 0 && clients.length === 0) {
     throw new UsageError("no members or clients given", {
       remedy: `add MEMBER or --client NAME; for all certificates of the cluster, run ${quotedCommand("pki init")}`,
     });
+  }
   requirePkiFolder(cluster);
   const selected = explicitDefinition(options);
   const io = { ...terminalIo({}, signal), onStep: printStep };
@@ -175,8 +176,9 @@ interface RenewOptions extends DefinitionOptions {
 
 async function renew(names: readonly string[], options: RenewOptions, signal: AbortSignal): Promise<void> {
   const { all = false, within } = options;
-  if (all && names.length > 0)
+  if (all && names.length > 0) {
     throw new UsageError(`--all cannot be combined with names (${names.join(", ")})`);
+  }
   const withinMs = within === undefined ? undefined : parseWithin(within);
   const cluster = await loadForPki(options, printLine);
   requirePkiFolder(cluster);
@@ -202,10 +204,11 @@ async function renew(names: readonly string[], options: RenewOptions, signal: Ab
         : `replace the CAs before then: run ${quotedCommand("pki rotate-ca")}`,
     });
   }
-  if (steps.length === 0)
+  if (steps.length === 0) {
     printLine(
       `nothing to renew: no certificate expires ${within === undefined ? "soon" : `within ${within}`}`,
     );
+  }
   pkiWarnings(cluster).forEach(printWarning);
 }
 

@@ -118,8 +118,9 @@ async function list(name: string | undefined, options: ListOptions, signal: Abor
   const { columns } = terminalOf(process.stdout);
   printLine(format === "json" ? renderInstancesJson(listing) : renderInstances(listing.instances, columns));
   for (const entry of listing.invalid) printNotice(`warning: ${renderInvalid(entry)}`);
-  for (const { key } of listing.instances.filter(({ leaseId }) => leaseId === "0"))
+  for (const { key } of listing.instances.filter(({ leaseId }) => leaseId === "0")) {
     printNotice(`warning: ${oneLine(key)} has no lease, so it stays listed after its process has ended`);
+  }
 }
 
 /** @returns exit code 1 if the last list was stale */
@@ -178,11 +179,12 @@ function parseMetadata(given: readonly string[]): object {
   for (const text of given) {
     const entries = parseEntries(text);
     if (typeof entries === "string") errors.push(entries);
-    else
+    else {
       for (const [key, value] of entries) {
         if (values.has(key)) errors.push(`duplicate key ${JSON.stringify(key)} in --metadata`);
         values.set(key, value);
       }
+    }
   }
   if (errors.length === 0) return Object.fromEntries(values);
   throw new UsageError(errors.join("\n"), {
@@ -208,12 +210,14 @@ function parseEntries(text: string): readonly (readonly [string, unknown])[] | s
 async function untilInterrupted(registration: Registration, signal: AbortSignal): Promise<ExitCode> {
   await registration.ready({ signal });
   // `once` only rejects when the signal is aborted.
-  while (!signal.aborted && registration.state !== "replaced")
+  while (!signal.aborted && registration.state !== "replaced") {
     await once(registration, "state", { signal }).catch(() => undefined);
-  if (registration.state === "replaced")
+  }
+  if (registration.state === "replaced") {
     throw new ExternalError(`another process has taken over ${registration.key}`, {
       remedy: "use a different --instance for each process",
     });
+  }
   const withdrawal = await registration.close();
   logWithdrawal(withdrawal);
   return withdrawal.isConfirmed ? EXIT.ok : EXIT.external;

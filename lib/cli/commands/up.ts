@@ -34,8 +34,9 @@ interface UpCommandOptions extends UpOptions, ConfirmOptions {
 
 async function up(options: UpCommandOptions, signal: AbortSignal): Promise<number> {
   const isJson = oneOf("--output", options.output, ["text", "json"]) === "json";
-  if (isJson && options.dryRun !== true)
+  if (isJson && options.dryRun !== true) {
     throw new UsageError("--output json can only be used with --dry-run");
+  }
   const operation = await import("../../operations/up.js");
   const { printOutcome, showWait } = await import("../output/verification.js");
   const io = {

@@ -36,10 +36,11 @@ async function ask(
 ): Promise<void> {
   if (yes) return;
   // Undefined if it is not a terminal, although the type does not include it.
-  if ((process.stdin.isTTY as boolean | undefined) !== true)
+  if ((process.stdin.isTTY as boolean | undefined) !== true) {
     throw new UsageError("cannot ask for confirmation: standard input is not a terminal", {
       remedy: "to continue without a question, run the same command with --yes",
     });
+  }
   process.stderr.write(expected === undefined ? `${question} [y/N] ` : `${question} `);
   // Without an output, the terminal stays as it is: it echoes the answer, and Ctrl-C is a signal.
   const lines = createInterface({ input: process.stdin, signal });
@@ -48,8 +49,9 @@ async function ask(
   signal.throwIfAborted();
   if (answer === undefined) process.stderr.write("\n");
   const typed = answer?.trim() ?? "";
-  if (expected === undefined ? !/^y(es)?$/i.test(typed) : typed !== expected)
+  if (expected === undefined ? !/^y(es)?$/i.test(typed) : typed !== expected) {
     throw new UsageError("not confirmed");
+  }
 }
 
 /** Actions in the order of the table: those that can interrupt members or delete data come first. */

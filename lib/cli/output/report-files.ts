@@ -23,10 +23,11 @@ export function parseReportFiles(texts: readonly string[], clusterName?: string)
   const files = texts.map((text): ReportFile => {
     const [, name = "", path = ""] = /^([^=]*)=(.*)$/s.exec(text) ?? [];
     const format = formats.find((known) => known === name);
-    if (format === undefined || path === "")
+    if (format === undefined || path === "") {
       throw new UsageError(`--report must be FORMAT=FILE, got "${text}"`, {
         remedy: `Formats: ${formats.join(", ")}`,
       });
+    }
     checkWritable(path);
     return { format, path, clusterName };
   });

@@ -111,9 +111,9 @@ export function logRegistration(registration: Registration): void {
       loggedProblems.clear();
       log(`registered ${hasBeenRegistered ? "again " : ""}as ${registration.key}`);
       hasBeenRegistered = true;
-    } else if (state === "recovering")
+    } else if (state === "recovering") {
       log(`registration interrupted: ${reason ?? "no member responds"}; retrying`);
-    else if (state === "replaced") log(`another process has taken over ${registration.key}`);
+    } else if (state === "replaced") log(`another process has taken over ${registration.key}`);
   });
   // Each member can fail for a different reason. Each reason is logged once.
   registration.on("problem", ({ kind, message, remedy }) => {

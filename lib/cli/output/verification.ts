@@ -35,13 +35,15 @@ export function printVerification(
   if (advice !== undefined && verdictFirst === true) printLine(`${advice}\n`);
   printStyled(printers[format](report, { color, columns, verbose, verdictFirst }));
   // One command per line, so that it can be copied.
-  if (format === "table" && consoleCommands.length > 0)
+  if (format === "table" && consoleCommands.length > 0) {
     printLine(["\nTo see why a member did not start, run:", ...consoleCommands].join("\n  "));
-  if (joining.length > 0)
+  }
+  if (joining.length > 0) {
     printLine(
       `\nstill joining, and not verified: ${joinAnd(joining.map(({ name }) => name))}\n` +
         `  To finish, run ${quotedCommand("roll")}.`,
     );
+  }
   if (advice !== undefined && verdictFirst !== true) printLine(`\n${advice}`);
   if (isHealthy) return EXIT.ok;
   return report.verdict === "unreachable" ? EXIT.unreachable : EXIT.unhealthy;

@@ -28,12 +28,13 @@ const HIDDEN_FROM_ETCD = /^\/(home|root|run\/user|tmp|var\/tmp)(\/|$)/;
 export const etcdRules: readonly Rule[] = [
   function* releaseSupported({ etcd }) {
     const release = etcd.release;
-    if (release !== undefined && releaseLine(release) === undefined)
+    if (release !== undefined && releaseLine(release) === undefined) {
       yield issueAt(
         "etcd.release",
         `must be ${OLDEST_SUPPORTED_RELEASE} or newer, got "${release}"`,
         `use a supported release, e.g. ${DEFAULT_RELEASE}`,
       );
+    }
   },
   function* sha256Required({ etcd, aws, target }) {
     const { release, sha256, downloadBaseUrl } = etcd;
@@ -44,12 +45,13 @@ export const etcdRules: readonly Rule[] = [
     const missing = (architecture === undefined ? (["amd64", "arm64"] as const) : [architecture]).filter(
       (candidate) => sha256?.[candidate] === undefined && pinnedSha256(release, candidate) === undefined,
     );
-    if (missing.length > (definesArchitecture ? 0 : 1))
+    if (missing.length > (definesArchitecture ? 0 : 1)) {
       yield issueAt(
         "etcd.release",
         `has no known SHA-256 checksum for ${joinAnd(missing)}, got "${release}"`,
         pinningAdvice(release, missing, downloadBaseUrl),
       );
+    }
   },
   function* sha256MatchesRelease({ etcd }) {
     // A custom mirror may have custom builds.
@@ -58,31 +60,34 @@ export const etcdRules: readonly Rule[] = [
     for (const architecture of ["amd64", "arm64"] as const) {
       const given = etcd.sha256?.[architecture];
       const pinned = pinnedSha256(release, architecture);
-      if (given !== undefined && pinned !== undefined && given !== pinned)
+      if (given !== undefined && pinned !== undefined && given !== pinned) {
         yield issueAt(
           `etcd.sha256.${architecture}`,
           `must be ${pinned} for etcd ${release}, got "${given}"`,
           "remove it; for your own build, also set etcd.downloadBaseUrl",
         );
+      }
     }
   },
   function* settingSupportedByRelease({ etcd, target }) {
     // Without a release, the local target uses the installed etcd, which is checked when a member starts.
     const release = etcd.release ?? (TRAITS[target].isOnThisMachine ? undefined : DEFAULT_RELEASE);
     if (release === undefined || releaseLine(release) === undefined) return;
-    for (const key of SETTING_KEYS)
-      if (etcd.settings[key] !== undefined && !isKnownTo(key, release))
+    for (const key of SETTING_KEYS) {
+      if (etcd.settings[key] !== undefined && !isKnownTo(key, release)) {
         yield issueAt(
           `etcd.settings.${key}`,
           `is not supported by etcd ${release}, only by ${releasesThatKnow(key)}`,
           "remove it, or use another release",
         );
+      }
+    }
   },
   function* electionTimeoutAndHeartbeats({ etcd }) {
     const given = etcd.settings;
     const { heartbeatInterval = 0, electionTimeout = 0 } = effectiveSettings(given, DEFAULT_RELEASE);
     const least = HEARTBEATS_PER_ELECTION * heartbeatInterval;
-    if (electionTimeout < least)
+    if (electionTimeout < least) {
       yield given.electionTimeout === undefined
         ? issueAt(
             "etcd.settings.heartbeatInterval",
@@ -94,56 +99,63 @@ export const etcdRules: readonly Rule[] = [
             `must be at least ${HEARTBEATS_PER_ELECTION} times the heartbeat interval (${formatMs(heartbeatInterval)}), got ${formatMs(electionTimeout)}`,
             `set it to ${formatMs(least)} or more`,
           );
+    }
   },
   function* compactionRetentionMatchesMode({ etcd }) {
     const { autoCompactionMode: mode = "periodic", autoCompactionRetention: retention } = etcd.settings;
     const place = "etcd.settings.autoCompactionRetention";
     if (retention === undefined) {
-      if (mode === "revision")
+      if (mode === "revision") {
         yield issueAt(
           place,
           "is required with autoCompactionMode: revision",
           "set the number of revisions to keep, e.g. 1000",
         );
+      }
     } else if ("revisions" in retention) {
-      if (mode === "periodic" && retention.revisions !== 0)
+      if (mode === "periodic" && retention.revisions !== 0) {
         yield issueAt(
           place,
           `must be a duration with autoCompactionMode: periodic, got ${retention.revisions}`,
           // See `parseCompactionRetention` in etcd's server/embed/etcd.go.
           `etcd reads this number as hours: write "${retention.revisions}h"`,
         );
-    } else if (mode === "revision" && retention.durationMs !== 0)
+      }
+    } else if (mode === "revision" && retention.durationMs !== 0) {
       yield issueAt(
         place,
         `must be a number of revisions with autoCompactionMode: revision, got ${formatDuration(retention.durationMs)}`,
         "use e.g. 1000, or set autoCompactionMode: periodic",
       );
+    }
   },
   function* tlsSettingsNeedTls({ etcd, tls }) {
-    for (const key of ["cipherSuites", "tlsMinVersion", "tlsMaxVersion"] as const)
-      if (tls === false && etcd.settings[key] !== undefined)
+    for (const key of ["cipherSuites", "tlsMinVersion", "tlsMaxVersion"] as const) {
+      if (tls === false && etcd.settings[key] !== undefined) {
         yield issueAt(
           `etcd.settings.${key}`,
           "has no effect with tls: false",
           "remove it, or remove tls: false",
         );
+      }
+    }
   },
   function* tlsVersionRange({ etcd }) {
     const { tlsMinVersion, tlsMaxVersion, cipherSuites } = etcd.settings;
     if (tlsMinVersion !== "TLS1.3") return;
-    if (tlsMaxVersion === "TLS1.2")
+    if (tlsMaxVersion === "TLS1.2") {
       yield issueAt(
         "etcd.settings.tlsMaxVersion",
         'must not be older than tlsMinVersion "TLS1.3", got "TLS1.2"',
         "remove it",
       );
-    else if (cipherSuites !== undefined)
+    } else if (cipherSuites !== undefined) {
       yield issueAt(
         "etcd.settings.cipherSuites",
         "must not be set with tlsMinVersion: TLS1.3, whose cipher suites are fixed",
         "remove it, or set tlsMinVersion: TLS1.2",
       );
+    }
   },
   // The keys of other certificates are not known here.
   function* cipherSuitesMatchCertificates({ etcd, tls }) {
@@ -153,67 +165,80 @@ export const etcdRules: readonly Rule[] = [
       tls !== false &&
       tls?.client === undefined &&
       suites?.every((suite) => !suite.includes("_ECDSA_") || suite.includes("_CBC_"))
-    )
+    ) {
       yield issueAt(
         "etcd.settings.cipherSuites",
         `must contain a cipher suite for HTTP/2 and the ECDSA keys of the members, got only ${suites.join(", ")}`,
         "add TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
       );
+    }
   },
   function* ownFilesComplete({ tls }) {
     if (tls === undefined || tls === false) return;
     const missing = OWN_FILES.filter((key) => tls[key] === undefined);
     if (missing.length === OWN_FILES.length) return;
-    for (const key of missing)
+    for (const key of missing) {
       yield issueAt(`tls.${key}`, "is missing; it needs caFile, certFile and keyFile");
+    }
   },
   function* extraNamesNeedManagedCertificates({ tls }) {
-    if (tls !== false && tls?.extraNames !== undefined && tls.client !== undefined)
+    if (tls !== false && tls?.extraNames !== undefined && tls.client !== undefined) {
       yield issueAt(
         "tls.extraNames",
         "has no effect with your own certificates",
         "remove it, and add the names to the certificate in tls.client.certFile",
       );
+    }
   },
   function* lifetimeNeedsManagedCertificates({ tls }) {
-    if (tls !== false && tls?.lifetime !== undefined && tls.client !== undefined)
+    if (tls !== false && tls?.lifetime !== undefined && tls.client !== undefined) {
       yield issueAt("tls.lifetime", "has no effect with your own certificates", "remove it");
+    }
   },
   function* authNeedsManagedCertificates({ auth, tls }) {
-    if (auth === true && (tls === false || tls?.client !== undefined))
+    if (auth === true && (tls === false || tls?.client !== undefined)) {
       yield issueAt(
         "auth",
         `needs the certificates of \`cdktf-etcd pki\`: with ${tls === false ? "tls: false" : "your own certificates"}, no user could log in`,
         `remove it, then create the users and run ${quotedCommand("etcdctl auth enable")}: see "Enable it by hand" in docs/applications.md`,
       );
+    }
   },
   function* tlsFilesVisibleToEtcd({ tls, target }) {
     if (tls === undefined || tls === false || TRAITS[target].isOnThisMachine) return;
-    for (const plane of ["client", "peer"] as const)
-      for (const file of ["caFile", "certFile", "keyFile"] as const)
-        if (tls[plane] !== undefined && HIDDEN_FROM_ETCD.test(tls[plane][file]))
+    for (const plane of ["client", "peer"] as const) {
+      for (const file of ["caFile", "certFile", "keyFile"] as const) {
+        if (tls[plane] !== undefined && HIDDEN_FROM_ETCD.test(tls[plane][file])) {
           yield issueAt(
             `tls.${plane}.${file}`,
             `must be readable by etcd, got "${tls[plane][file]}"`,
             "move it to e.g. /etc/etcd/tls: the systemd unit has no access to /home, /root and /tmp",
           );
+        }
+      }
+    }
   },
   function* leaseCheckpointPersistNeedsCheckpoint({ etcd: { settings } }) {
-    if (settings.leaseCheckpointPersist === true && settings.leaseCheckpoint !== true)
+    if (settings.leaseCheckpointPersist === true && settings.leaseCheckpoint !== true) {
       yield issueAt(
         "etcd.settings.leaseCheckpointPersist",
         "requires leaseCheckpoint",
         "set leaseCheckpoint: true, or remove leaseCheckpointPersist",
       );
+    }
   },
   function* metricsPortConflict({ etcd, aws, target }) {
     const { metricsPort: port, clientPort, peerPort } = etcd;
-    if ((aws !== undefined || !TRAITS[target].isOnThisMachine) && (port === clientPort || port === peerPort))
+    if (
+      (aws !== undefined || !TRAITS[target].isOnThisMachine) &&
+      (port === clientPort || port === peerPort)
+    ) {
       yield issueAt(
         "etcd.metricsPort",
         `must not be the ${port === clientPort ? "client" : "peer"} port of the members, got ${port}`,
         "use e.g. 2381",
       );
+    }
   },
 ];
 

@@ -34,6 +34,7 @@ export const expressionRules: readonly Rule[] = [
 /** All texts with their place, e.g. `members.1.name`. */
 function* textsIn(value: unknown, path: readonly string[] = []): Iterable<readonly [string, string]> {
   if (typeof value === "string") yield [path.join("."), value];
-  else if (typeof value === "object" && value !== null)
+  else if (typeof value === "object" && value !== null) {
     for (const [key, item] of Object.entries(value)) yield* textsIn(item, [...path, key]);
+  }
 }

@@ -8,40 +8,47 @@ const LAST_PORT = 65_535;
 /** Names, addresses and ports of the members. */
 export const memberRules: readonly Rule[] = [
   function* uniqueMemberNames(definition) {
-    for (const { index, item, first } of repeated(namesOf(definition)))
+    for (const { index, item, first } of repeated(namesOf(definition))) {
       yield issueAt(
         `members.${index}.name`,
         `is already used by members[${first}], got "${item}"`,
         "use a unique name for each member",
       );
+    }
   },
   function* learnersAreNotMembers(definition) {
     const names = namesOf(definition);
-    for (const [index, learner] of definition.learners.entries())
-      if (names.includes(learner))
+    for (const [index, learner] of definition.learners.entries()) {
+      if (names.includes(learner)) {
         yield issueAt(
           `learners.${index}`,
           `must not be a voting member, got "${learner}"`,
           "use a name that is not in members",
         );
+      }
+    }
   },
   function* addressInSubnet(definition) {
-    for (const { address, text, subnet, range, place } of givenAddresses(definition))
-      if (!contains(range, address))
+    for (const { address, text, subnet, range, place } of givenAddresses(definition)) {
+      if (!contains(range, address)) {
         yield issueAt(
           place,
           `must be in one of the subnets, got "${text}"`,
           `use an address in ${subnet}, or remove it`,
         );
+      }
+    }
   },
   function* addressNotReserved(definition) {
-    for (const { address, text, subnet, range, place } of givenAddresses(definition))
-      if (isReservedByAws(range, address))
+    for (const { address, text, subnet, range, place } of givenAddresses(definition)) {
+      if (isReservedByAws(range, address)) {
         yield issueAt(
           place,
           `must not be an address that AWS reserves in ${subnet}, got "${text}"`,
           `use an address from ${formatIpv4(range.first + 4)} to ${formatIpv4(range.last - 1)}`,
         );
+      }
+    }
   },
   function* uniqueAddresses(definition) {
     const members = namedMembers(definition);
@@ -91,19 +98,21 @@ export const memberRules: readonly Rule[] = [
     });
     // One conflict usually causes many, so only the first one is reported.
     const tooHigh = uses.find(({ port }) => port > LAST_PORT);
-    if (tooHigh !== undefined)
+    if (tooHigh !== undefined) {
       yield issueAt(
         tooHigh.place,
         `is too high: ${tooHigh.user} would be ${tooHigh.port}, and the highest port is ${LAST_PORT}`,
         "use a lower port, or a smaller local.portStep",
       );
+    }
     const [taken] = repeated(uses.map(({ port }) => port));
-    if (taken !== undefined)
+    if (taken !== undefined) {
       yield issueAt(
         uses[taken.index]?.place === "etcd.metricsPort" ? "etcd.metricsPort" : "local",
         `${uses[taken.first]?.user} and ${uses[taken.index]?.user} are both ${taken.item}`,
         "change clientPort, peerPort, portStep or etcd.metricsPort",
       );
+    }
   },
 ];
 

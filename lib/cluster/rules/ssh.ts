@@ -14,12 +14,13 @@ const SSH_DEFAULTS = {
 export const sshRules: readonly Rule[] = [
   function* awsOrSsh({ name, aws, ssh, target }, definedIn) {
     // EtcdCluster has its own error for `ssh`.
-    if (definedIn === "yaml" && aws !== undefined && (target === "ssh" || ssh !== undefined))
+    if (definedIn === "yaml" && aws !== undefined && (target === "ssh" || ssh !== undefined)) {
       yield issueAt(
         "aws",
         `cannot be combined with ssh: the name ${name} and its certificates belong to one cluster`,
         "remove one of them, or move it to a definition with a different name",
       );
+    }
   },
   function* sshMembersNeedAddresses({ members, target }) {
     if (target !== "ssh") return;
@@ -31,13 +32,15 @@ export const sshRules: readonly Rule[] = [
       );
       return;
     }
-    for (const [index, { address }] of members.entries())
-      if (address === undefined)
+    for (const [index, { address }] of members.entries()) {
+      if (address === undefined) {
         yield issueAt(
           `members.${index}.address`,
           "is required for the target ssh",
           "add the IP address or DNS name at which the other members reach this machine",
         );
+      }
+    }
   },
   function* keysOnlyForSsh({ members, etcd, target }) {
     if (target === "ssh") return;
@@ -47,17 +50,19 @@ export const sshRules: readonly Rule[] = [
       const remedy = target === "local" && key.endsWith("Port") ? `set local.${key} instead` : "remove it";
       yield issueAt(`etcd.${key}`, message, remedy);
     }
-    if (etcd.backup !== false && etcd.backup.copyCommand !== undefined)
+    if (etcd.backup !== false && etcd.backup.copyCommand !== undefined) {
       yield issueAt("etcd.backup.copyCommand", message, "remove it");
+    }
     for (const [index, { address, clientAddress }] of (Array.isArray(members) ? members : []).entries()) {
       if (clientAddress !== undefined) yield issueAt(`members.${index}.clientAddress`, message, "remove it");
       const parsed = address === undefined ? undefined : parseIpv4(address);
-      if (parsed?.ok === false)
+      if (parsed?.ok === false) {
         yield issueAt(
           `members.${index}.address`,
           parsed.message,
           "only the target ssh supports DNS names and IPv6",
         );
+      }
     }
   },
   function* uniqueClientAddresses({ members }) {
@@ -68,28 +73,31 @@ export const sshRules: readonly Rule[] = [
           (at !== index && one.address === clientAddress) ||
           (at < index && one.clientAddress === clientAddress),
       );
-      if (clientAddress !== undefined && other >= 0)
+      if (clientAddress !== undefined && other >= 0) {
         yield issueAt(
           `members.${index}.clientAddress`,
           `is already used by members[${other}], got "${clientAddress}"`,
           "use an address of this machine; for a shared one, set etcd.listenOnAllInterfaces and tls.extraNames",
         );
+      }
     }
   },
   function* clientAndPeerPortDiffer({ etcd: { clientPort, peerPort } }) {
-    if (clientPort === peerPort)
+    if (clientPort === peerPort) {
       yield issueAt(
         peerPort === PEER_PORT ? "etcd.clientPort" : "etcd.peerPort",
         `the client port and the peer port are both ${peerPort}`,
         "use two different ports",
       );
+    }
   },
   function* allInterfacesNeedTls({ etcd, tls }) {
-    if (etcd.listenOnAllInterfaces && tls === false)
+    if (etcd.listenOnAllInterfaces && tls === false) {
       yield issueAt(
         "etcd.listenOnAllInterfaces",
         "requires TLS: everyone on any network of the machines could read and write all keys",
         "remove it, or remove tls: false",
       );
+    }
   },
 ];

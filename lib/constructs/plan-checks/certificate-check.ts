@@ -143,7 +143,8 @@ function findings(scope: Construct, cluster: AwsCluster, members: ReadonlyMap<st
 
 function objectOf(member: Construct, id: string): S3Object {
   const object = member.node.findChild(id);
-  if (!(object instanceof S3Object))
+  if (!(object instanceof S3Object)) {
     throw new TypeError(`${object.node.path} is not an object in the bucket`);
+  }
   return object;
 }

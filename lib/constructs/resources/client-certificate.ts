@@ -36,19 +36,23 @@ export function clientCertificate(
   storage: Storage,
   { clientName, roleName }: { clientName: string; roleName: unknown },
 ): ClientFiles {
-  if (typeof clientName !== "string")
+  if (typeof clientName !== "string") {
     throw new UsageError("grantClient: pass the client's name, then its role");
+  }
   checkClientNames([clientName]);
-  if ([OPERATOR, "root", ...cluster.members.map(({ name }) => name)].includes(clientName))
+  if ([OPERATOR, "root", ...cluster.members.map(({ name }) => name)].includes(clientName)) {
     throw new UsageError(`the client name ${clientName} is reserved for an administrator or a member`);
-  if (typeof roleName !== "string" || !ROLE_NAME.test(resolveTokens(parent, roleName)))
+  }
+  if (typeof roleName !== "string" || !ROLE_NAME.test(resolveTokens(parent, roleName))) {
     throw new UsageError(`the name of an IAM role is required, got ${quote(roleName)}`, {
       remedy: "pass the role or its name, not its ARN",
     });
-  if (parent.node.tryFindChild(`client_${clientName}`))
+  }
+  if (parent.node.tryFindChild(`client_${clientName}`)) {
     throw new UsageError(`the client ${clientName} already has a role`, {
       remedy: "use one name for each role",
     });
+  }
   const { layout, advice } = planPki(cluster);
   const scope = new Construct(parent, `client_${clientName}`);
   const { certFile, keyFile } = layout.client(clientName);
@@ -58,7 +62,7 @@ export function clientCertificate(
     ["ca.crt", layout.clientCa.certFile],
     ["client.crt", certFile],
     ["client.key", keyFile],
-  ] as const)
+  ] as const) {
     tlsObject(scope, name.replace(".", "_"), storage, {
       key: `${prefix}${name}`,
       file,
@@ -70,6 +74,7 @@ export function clientCertificate(
         },
       ],
     });
+  }
   const objects = `${storage.bucketArn}/${prefix}*`;
   new IamRolePolicy(scope, "role_policy", {
     // Roles are global, so the region prevents conflicts between clusters with the same name.

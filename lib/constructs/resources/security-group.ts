@@ -74,13 +74,16 @@ export class SecurityGroup extends Construct {
     });
     // Names of AWS services can resolve to endpoints in this VPC or a connected one. Then the prefix list does not
     // contain them.
-    if (cluster.aws.network.vpcId !== undefined)
-      for (const cidrIpv4 of PRIVATE_RANGES)
+    if (cluster.aws.network.vpcId !== undefined) {
+      for (const cidrIpv4 of PRIVATE_RANGES) {
         this.allowOut(`to_${cidrIpv4.replace(/[./]/g, "-")}`, HTTPS_PORT, "VPC endpoints of AWS services", {
           cidrIpv4,
         });
-    for (const [port, description] of portsToAnywhere(cluster))
+      }
+    }
+    for (const [port, description] of portsToAnywhere(cluster)) {
       this.allowOut(`to_anywhere_${port}`, port, description, { cidrIpv4: "0.0.0.0/0" });
+    }
   }
 
   allowOut(id: string, port: number, description: string, to: Peer): void {
@@ -99,8 +102,9 @@ export class SecurityGroup extends Construct {
 
   /** @throws {UsageError} if the members have no metrics port */
   allowMetricsFrom(scraper: Peer): void {
-    if (this.metricsPort === undefined)
+    if (this.metricsPort === undefined) {
       throw new UsageError("allowMetricsFrom: requires etcd.metricsPort", { remedy: "set it, e.g. to 2381" });
+    }
     const id = this.allowOnce("metrics", this.metricsPort, scraper);
     // If the scraper's range is the whole VPC, its rule must stay when the first client is named.
     this.defaultRules = this.defaultRules?.filter((other) => other !== id);
@@ -108,8 +112,9 @@ export class SecurityGroup extends Construct {
 
   /** @returns the IDs of the rules */
   private allowClient(client: Peer): string[] {
-    if ("cidrIpv4" in client && !this.node.tryFindChild(`clients_${this.nameOf(client.cidrIpv4)}`))
+    if ("cidrIpv4" in client && !this.node.tryFindChild(`clients_${this.nameOf(client.cidrIpv4)}`)) {
       this.clientCidrs.push(client.cidrIpv4);
+    }
     const id = this.allowOnce("clients", CLIENT_PORT, client);
     return this.metricsPort === undefined ? [id] : [id, this.allowOnce("metrics", this.metricsPort, client)];
   }
@@ -120,8 +125,9 @@ export class SecurityGroup extends Construct {
     // EC2 rejects duplicate rules.
     if (this.node.tryFindChild(id)) return id;
     const rule = this.allowIn(id, port, `etcd ${use}`, from);
-    if ("cidrIpv4" in from && Token.isUnresolved(from.cidrIpv4))
+    if ("cidrIpv4" in from && Token.isUnresolved(from.cidrIpv4)) {
       rule.lifecycle = { precondition: [isNotTooWide(addLocal(rule, "range", from.cidrIpv4), use)] };
+    }
     return id;
   }
 

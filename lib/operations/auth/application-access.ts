@@ -40,27 +40,30 @@ export async function applicationConfiguration(
   const options = { ...given, deployed };
   const { tls } = deployed;
   const cluster = await definitionOf(deployed, given);
-  if (isPatroni && !(cluster?.etcd.settings.enableGrpcGateway ?? tls !== undefined))
+  if (isPatroni && !(cluster?.etcd.settings.enableGrpcGateway ?? tls !== undefined)) {
     printWarning({
       message: "Patroni needs etcd's HTTP gateway, which is off",
       remedy: `set etcd.settings.enableGrpcGateway: true, and run ${quotedCommand("up")}`,
     });
+  }
   if (tls === undefined || given.cert !== undefined) return clientConfiguration(options);
   const layout = pkiLayout(deployed);
   const { client = OPERATOR, user = client } = given;
   const isManaged = tls.caFile === layout.clientCa.certFile;
   const reserved = [OPERATOR, ROOT, ...deployed.members.map(({ name }) => name)];
-  if (reserved.includes(client) || reserved.includes(user) || !isManaged)
+  if (reserved.includes(client) || reserved.includes(user) || !isManaged) {
     throw new UsageError(`${application} needs its own certificate and user`, {
       remedy: isManaged ? `use --client ${application}` : "use --cert and --key",
     });
+  }
   checkClientNames([client]);
   const leaf = clientLeaf({ layout, projectDir: "." }, client);
-  if (!isPatroni && !leaf.hasCommonName)
+  if (!isPatroni && !leaf.hasCommonName) {
     throw new UsageError(`${leaf.certFile} has no common name, so ${application} cannot log in with it`, {
       remedy:
         "use a different --client; or if no application uses this certificate, delete it, and run this command again",
     });
+  }
 
   const found = await readUser(
     user,
@@ -73,11 +76,12 @@ export async function applicationConfiguration(
   const isIssued = existsSync(leaf.certFile) && existsSync(leaf.keyFile);
   const missing = found && (hasAuth || needsPassword) ? missingAccess(found, leaf, needsPassword) : [];
   const mustIssue = !isIssued || (needsPassword && leaf.hasCommonName);
-  if (mustIssue)
+  if (mustIssue) {
     missing.unshift({
       what: needsPassword ? "a certificate without a common name" : "a certificate",
       commands: [`${commandFor("pki issue")} --client ${client}${needsPassword ? " --no-common-name" : ""}`],
     });
+  }
   const message = `${client} needs ${joinAnd(missing.map(({ what }) => what))}`;
   const remedy = ["run:", ...missing.flatMap(({ commands }) => commands)].join(mustIssue ? "\n  " : "\n    ");
   if (mustIssue) throw new ExternalError(message, { remedy });
@@ -131,20 +135,23 @@ function missingAccess(
   needsPassword: boolean,
 ): { what: string; commands: string[] }[] {
   const grant = `${commandFor("grant", AS_OPERATOR)} ${quoteForShell(name)}`;
-  if (!needsPassword)
+  if (!needsPassword) {
     return isRoot ? [] : [{ what: "a user with the role root", commands: [`${grant} --root`] }];
+  }
   const access = `--prefix ${quoteForShell(prefixes[0] || "/service/SCOPE/")} --read --write`;
   const hasKeys = isRoot || prefixes.length > 0;
   const keys = hasKeys
     ? []
     : [{ what: "access to its keys (SCOPE is the scope in patroni.yml)", commands: [] }];
   const login = isAuthEnabled ? "" : ` --password-file ${passwordFileOf(leaf.keyFile)}`;
-  if (exists && !lacksPassword)
+  if (exists && !lacksPassword) {
     return keys.map(({ what }) => ({ what, commands: [`${grant} ${access}${login}`] }));
-  if (isRoot)
+  }
+  if (isRoot) {
     throw new UsageError(`${name} has the role root and no password, so it is not Patroni's user`, {
       remedy: "use a different name",
     });
+  }
   const commands = passwordCommands({ name, exists, access }, leaf.keyFile);
   return [{ what: "a user with a password", commands }, ...keys];
 }

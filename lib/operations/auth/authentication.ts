@@ -72,8 +72,9 @@ export async function planAuth(client: ClusterClient, cluster: Cluster, context:
       `  open watches keep their access until the members restart: \`${commandFor("roll")} --all\``,
     );
     const leaves = lockedOut(cluster, users, withPassword);
-    if (leaves.length > 0)
+    if (leaves.length > 0) {
       summary.push(`${lockoutWarning(leaves)}; first create their users with ${quotedCommand("grant")}`);
+    }
   }
   return { member, users, missing, switches, summary };
 }

@@ -30,16 +30,18 @@ export async function issueWithoutCommonName(
 ): Promise<void> {
   const pki = planPki(cluster);
   checkClientNames(names);
-  if (names.includes(OPERATOR) || names.includes(ROOT))
+  if (names.includes(OPERATOR) || names.includes(ROOT)) {
     throw new UsageError(`${OPERATOR} and ${ROOT} log in with the common name of their certificates`);
+  }
   const { state } = await targetOf(cluster);
   await requireOutput(cluster, state, "--no-common-name has to check the running members");
   const unsafe = await unconfirmedMembers(cluster, options, io);
-  if (unsafe.length > 0)
+  if (unsafe.length > 0) {
     throw new ExternalError(
       `gateway certificate not confirmed for ${joinAnd(unsafe)}; --no-common-name is safe only if each member's HTTP gateway has its own certificate`,
       { remedy: `run ${quotedCommand("up")} with etcd 3.5 or newer, then this command again` },
     );
+  }
   await issueLeaves(
     pki,
     [...new Set(names)].map((name) => clientPlan(pki.layout, name, false)),

@@ -75,15 +75,17 @@ export async function changePermissions(
 ): Promise<GrantReport> {
   const { name, kind, password } = request;
   const { member, value: before } = await client.hedged((each) => readUser(each, name), { signal });
-  if (kind === "revoke" && !before.isUser && !before.isRole)
+  if (kind === "revoke" && !before.isUser && !before.isRole) {
     throw new ExternalError(`user ${name} not found`, {
       remedy: `to list all users, run ${quotedCommand("grant")}`,
     });
+  }
   const isTls = member.endpoint.url.startsWith("https:");
-  if (kind === "grant" && !before.isUser && password === undefined && !isTls)
+  if (kind === "grant" && !before.isUser && password === undefined && !isTls) {
     throw new UsageError(`the cluster does not use TLS, so ${name} needs a password to log in`, {
       remedy: "use --password-file FILE, or - for standard input",
     });
+  }
   if (kind === "grant" && before.isRole && request.isRoot !== true) await refuseSharedRole(member, name);
   if (kind === "grant" && before.isUser) await checkPassword(member, before, request, signal);
   const steps = planSteps(before, request);
@@ -119,15 +121,17 @@ async function checkPassword(
   const { usersWithPassword } = await import("./authentication.js");
   const hasPassword = (await usersWithPassword(member, [name], signal)).length > 0;
   const remedy = `to replace the user, run \`${userCommand("delete", name)}\`, then this command again`;
-  if (!hasPassword && password !== undefined)
+  if (!hasPassword && password !== undefined) {
     throw new UsageError(`the user ${name} was created without a password, and etcd cannot add one`, {
       remedy,
     });
+  }
   const becomesRoot = isRoot === true && !roles.some((role) => role.name === ROOT);
-  if (hasPassword && (isAuthEnabled ? becomesRoot : password === undefined))
+  if (hasPassword && (isAuthEnabled ? becomesRoot : password === undefined)) {
     throw new UsageError(`the user ${name} already has a password, which an application may have set`, {
       remedy: isAuthEnabled ? remedy : `to set the password, add --password-file FILE\n${remedy}`,
     });
+  }
 }
 
 /** Names from etcd can contain any character, and can look like options. */
@@ -147,10 +151,11 @@ export async function listPermissions(
 ): Promise<GrantReport> {
   const read = async (member: MemberClient): Promise<GrantReport> => {
     const names = await readNames(member);
-    if (name !== undefined && !names.users.includes(name))
+    if (name !== undefined && !names.users.includes(name)) {
       throw new ExternalError(`user ${name} not found`, {
         remedy: `to create it, run: ${commandFor("grant")} ${quoteForShell(name)} --prefix PREFIX --read --write`,
       });
+    }
     return readReport(member, names, name);
   };
   return (await client.hedged(read, { signal })).value;
@@ -328,10 +333,11 @@ async function applyStep(member: MemberClient, name: string, step: GrantStep): P
       const { key, range_end = Buffer.alloc(0) } = step.requested;
       // etcd may add a permission with less access instead of replacing the old one: `RoleGrantPermission` in etcd's
       // auth/store.go.
-      if (step.kind === "revoke")
+      if (step.kind === "revoke") {
         await member.call(({ auth }, options) =>
           auth.roleRevokePermission({ role: name, key, range_end }, options),
         );
+      }
       if (!canRead && !canWrite) return undefined;
       const permType = canRead ? (canWrite ? "Readwrite" : "Read") : "Write";
       const perm = { permType, key, range_end } as const;

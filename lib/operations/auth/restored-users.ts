@@ -48,10 +48,11 @@ function reportChanges(
     ...users.map((name) => `user ${quoteForShell(name)}`),
     ...roles.map((name) => `role ${quoteForShell(name)}`),
   ];
-  if (changed.length > 0)
+  if (changed.length > 0) {
     onLine(
       `warning: a client changed ${joinAnd(changed)} before authentication was enabled; review them with ${quotedCommand("grant", AS_OPERATOR)}`,
     );
+  }
   const roots = users.filter((name) => isRootIn(now, name));
   if (roots.length === 0) return undefined;
   const commands = roots.map((name) => `\n  ${userCommand("revoke-role", name, ROOT)}`);
@@ -72,19 +73,21 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
       const conflicts = managedUsers(cluster).flatMap((name) =>
         conflictOf(name, users.get(name)?.roles ?? [], Boolean(users.get(name)?.passwordHash)),
       );
-      if (conflicts.length > 0)
+      if (conflicts.length > 0) {
         throw new UsageError(
           `auth: true does not accept users in this backup that an application may have created: ${joinAnd(conflicts)}`,
           { remedy: `remove auth: true for the restore; then set it again, and run ${quotedCommand("up")}` },
         );
+      }
       const applications = lockedOut(cluster, [], []).map(({ owner }) => owner);
       const known = [ROOT, OPERATOR, ...applications, ...cluster.members.map(({ name }) => name)];
       returningRoots = [...users.keys()].filter(
         (name) => isRootIn(inBackup, name) && !isRootIn(before, name) && !known.includes(name),
       );
       if (!isEnabled && cluster.auth !== true) return;
-      if (!isEnabled)
+      if (!isEnabled) {
         onLine("this backup has no authentication; it is enabled when the members have started");
+      }
       const withPassword = [...users].flatMap(([name, { passwordHash }]) => (passwordHash ? name : []));
       const leaves = lockedOut(cluster, [...users.keys()], withPassword);
       hasPasswords = leaves.some(({ hasCommonName }) => !hasCommonName);
@@ -127,10 +130,11 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
         (inBackup && now && reportChanges(inBackup, now, cluster, context)) ?? [],
         conflict ?? [],
       ].flat();
-      if (errors.length > 0)
+      if (errors.length > 0) {
         throw new ExternalError(errors.map(({ message }) => message).join("; "), {
           remedy: [FINISHED, ...errors.map(({ remedy }) => remedy)].join("\n"),
         });
+      }
     },
     advise() {
       for (const name of returningRoots) {

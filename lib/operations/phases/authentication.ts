@@ -20,8 +20,9 @@ export const authentication: Phase = async ({ scope, machines, clusterState }, c
   const { cluster } = context;
   if (cluster.auth === undefined || scope === "removals") return NO_WORK;
   if (clusterState.listed.length === 0) return cluster.auth ? enableInNewCluster(machines, context) : NO_WORK;
-  if (scope === "infrastructure")
+  if (scope === "infrastructure") {
     return { ...NO_WORK, run: ({ outcome }) => void (outcome.isAuthPending = true) };
+  }
   // Under `cdktf deploy`, there is no terminal for the question.
   if (isRunByTerraform()) return NO_WORK;
   if (!clusterState.hasQuorum) return planLater(machines, context);
@@ -93,8 +94,9 @@ async function otherUsers(client: ClusterClient, { cluster, io }: ChangeContext)
   const names = others.map(({ user }) => user);
   const { member } = await client.hedged((one) => one.call(({ auth }, call) => auth.userList(call)), io);
   const withPassword = await usersWithPassword(member, names, io.signal, io.onLine);
-  if (withPassword.length > 0)
+  if (withPassword.length > 0) {
     table.push(`  any client could have set the password of ${listOf(withPassword)}`);
+  }
   return ["these users keep their access; check them, because any client could have created them:", ...table];
 }
 

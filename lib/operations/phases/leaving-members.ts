@@ -26,14 +26,16 @@ function requireRemainingQuorum(
   { hasQuorum, listed, wanted }: ClusterState,
   leaving: readonly string[],
 ): void {
-  if (!hasQuorum)
+  if (!hasQuorum) {
     throw new ExternalError("the members have no quorum, so none of them can be removed", {
       remedy: "put the removed members back in the definition, and repair the cluster first",
     });
+  }
   const voters = votersOf(listed);
   const remaining = voters.filter(({ name }) => !leaving.includes(name));
-  if (remaining.length < quorum(Math.min(voters.length, wanted.length)))
+  if (remaining.length < quorum(Math.min(voters.length, wanted.length))) {
     throw new ExternalError("too few of the remaining members have joined the cluster", {
       remedy: `put the removed members back in the definition, and first run ${quotedCommand("roll")}`,
     });
+  }
 }

@@ -17,13 +17,15 @@ export const members: Phase = (survey, { cluster, options, io, backUp }) => {
     { hasQuorum, listed }: ClusterState,
     former: readonly string[],
   ): Promise<void> => {
-    if (users !== undefined && hasQuorum && scope === "all")
+    if (users !== undefined && hasQuorum && scope === "all") {
       await machines.etcd.updateUsers(listed, { wanted: users.wanted, former });
+    }
   };
   const run = async (state: RunState): Promise<void> => {
     const beforeSteps = async (now: ClusterState): Promise<void> => {
-      if (state.isBackupDue && now.hasQuorum)
+      if (state.isBackupDue && now.hasQuorum) {
         state.outcome.backup ??= await backUp("before-upgrade", machines.etcd, now);
+      }
     };
     const apply = {
       ...options,

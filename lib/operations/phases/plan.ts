@@ -31,8 +31,9 @@ export function showPlan({ survey, phases, changes }: ChangePlan, { dryRun }: Ch
   if (resources.length > 0) io.onResources?.(resources);
   work.forEach((line) => io.onLine(line));
   // For a new cluster, the lines about the start say enough.
-  if (dryRun || steps.some(({ kind }) => kind !== "create"))
+  if (dryRun || steps.some(({ kind }) => kind !== "create")) {
     steps.forEach((step) => io.onLine(survey.preparation.describe(step)));
+  }
   const hasNews =
     notes.length > 0 || hasUnreachable(survey.clusterState) || (dryRun && certificates.length > 0);
   if (isEmpty(changes) && !hasNews) io.onLine("no changes");

@@ -89,10 +89,11 @@ async function stopRemoved({ terraform, planned, machines }: AwsChange): Promise
   if (targets.length === 0) return;
   const { resources } = await terraform.plan([ALLOW_REMOVALS, ...targets.map((one) => `-target=${one}`)]);
   const others = resources.map(({ address }) => address).filter((address) => !targets.includes(address));
-  if (others.length > 0)
+  if (others.length > 0) {
     throw new ExternalError(`stopping the removed members would also change ${joinAnd(others)}`, {
       remedy: "undo the other changes until the members are removed",
     });
+  }
   await machines.checkLock();
   await terraform.apply();
 }
@@ -113,21 +114,24 @@ const replacedBy = ({ kind, machines }: AwsChange): string[] =>
 /** Refuses a change that a dry run can show, but that cannot be carried out safely now. */
 export function checkFeasible(change: AwsChange, allowDowntime: boolean): void {
   const { wanted, staying, leaving } = change.planned;
-  if (!change.access.isReachable && leaving.some(({ guard }) => guard !== undefined))
+  if (!change.access.isReachable && leaving.some(({ guard }) => guard !== undefined)) {
     throw new ExternalError(
       `cannot remove ${joinAnd(leaving.map(({ name }) => name))}: the members are not reachable`,
       {
         remedy: `first ${accessAdvice(change.access)}`,
       },
     );
+  }
   const names = replacedBy(change);
-  if (staying.some(({ member, isProtected }) => isProtected && names.includes(member)))
+  if (staying.some(({ member, isProtected }) => isProtected && names.includes(member))) {
     throw new UsageError(`termination protection prevents replacing the instance of ${joinAnd(names)}`, {
       remedy: "set aws.terminationProtection: false for this change, and turn it on again afterwards",
     });
+  }
   // The shared guard misses that the others leave first, and that a member that does not respond may be running.
-  if (names.length > 0 && failureTolerance(wanted.length) === 0 && !allowDowntime)
+  if (names.length > 0 && failureTolerance(wanted.length) === 0 && !allowDowntime) {
     throw downtimeError(
       `with fewer than three members, the cluster is down for minutes while the instance of ${joinAnd(names)} is replaced`,
     );
+  }
 }

@@ -75,8 +75,9 @@ export class AwsDeployment implements Deployment {
     terraformBinary();
     const { folder, clientCa, peerCa } = pkiLayout(this.cluster);
     const missing = [clientCa, peerCa].map(({ certFile }) => certFile).filter((file) => !existsSync(file));
-    if (tls?.pkiFolder === undefined || missing.length === 0 || this.session.output === undefined)
+    if (tls?.pkiFolder === undefined || missing.length === 0 || this.session.output === undefined) {
       return Promise.resolve();
+    }
     throw new ExternalError(
       `cluster ${name} is deployed (${stateOf(this.cluster).name}), but its certificates are missing: ${joinAnd(missing)}`,
       {
@@ -118,8 +119,9 @@ export class AwsDeployment implements Deployment {
   }
 
   async teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {
-    if (this.cluster.stack !== undefined)
+    if (this.cluster.stack !== undefined) {
       throw new UsageError("`down` does not destroy your own stack", { remedy: "use `npx cdktf destroy`" });
+    }
     if (deleteData) this.checkProtection();
     // Only Terraform can read a remote state. If it has no resources, `destroy` does nothing.
     const state = stateOf(this.cluster);
@@ -159,13 +161,14 @@ export class AwsDeployment implements Deployment {
     const [defined, deployed] = [this.cluster, outputs].map(({ members }) =>
       joinAnd(members.map(({ name }) => name).toSorted()),
     );
-    if (defined !== deployed)
+    if (defined !== deployed) {
       throw new UsageError(
         `the definition has the members ${defined}, but the deployed ones are ${deployed}`,
         {
           remedy: "undo this change in the definition until the cluster is restored",
         },
       );
+    }
     const stack = await initStack(this.cluster, this.session);
     const { resources } = await stack.terraform.plan();
     // A new instance and a new volume both need a new attachment.

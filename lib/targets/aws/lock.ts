@@ -50,10 +50,11 @@ export class BucketLock {
   /** @throws {ExternalError} if this run has lost the lock, e.g. while a laptop slept */
   async check(): Promise<void> {
     const { holder = "another run" } = await this.read();
-    if (holder !== this.name)
+    if (holder !== this.name) {
       throw new ExternalError(`this run has lost the cluster's lock to ${holder}`, {
         remedy: "wait until that run has finished, then run the same command again",
       });
+    }
   }
 
   async release(): Promise<void> {
@@ -66,8 +67,9 @@ export class BucketLock {
     if (holder !== undefined) {
       onLine(`the cluster is locked by ${holder}; checking whether that run has ended`);
       const isRenewed = async (): Promise<boolean> => (await this.read()).etag !== etag;
-      if (await pollUntil(isRenewed, { signal, timeoutMs: TTL_MS, intervalMs: POLL_MS }))
+      if (await pollUntil(isRenewed, { signal, timeoutMs: TTL_MS, intervalMs: POLL_MS })) {
         throw lockedBy(holder);
+      }
     }
     if (await this.write(this.name, etag)) return;
     // If a response is lost, the SDK repeats the request, whose condition then fails.

@@ -80,8 +80,9 @@ export class AwsMachines implements Machines {
   async observe(): Promise<ClusterState> {
     const rows = (this.rows = await status(this.options.access.connection));
     const denied = rows.find(({ problem }) => isAboutUser(problem?.kind))?.problem;
-    if (denied !== undefined && rows.every((row) => row.status === undefined))
+    if (denied !== undefined && rows.every((row) => row.status === undefined)) {
       throw new ExternalError(denied.message, { remedy: needsRoot() });
+    }
     const endpoints = rows.flatMap((row) => (row.status === undefined ? [] : row.endpoint));
     const answer = await askMembers(endpoints, this.options.access.connection);
     const clusterState = this.assume((name) => this.responds(name));
@@ -140,8 +141,9 @@ export class AwsMachines implements Machines {
   }
 
   describe(step: Step): string {
-    if (this.outdated.some(({ name }) => name === step.member))
+    if (this.outdated.some(({ name }) => name === step.member)) {
       return `${step.member}: replace its instance, ${step.reason}`;
+    }
     return step.kind === "start" ? `${step.member}: wait for it, ${step.reason}` : describeStep(step);
   }
 

@@ -69,11 +69,12 @@ export function plannedMembers(plan: PlanJson, output: PlannedOutput): PlannedMe
       ESSENTIAL.includes(type) || (type === "aws_instance" && reason === "replace_because_cannot_update")
     );
   });
-  if (lost.length > 0)
+  if (lost.length > 0) {
     throw new UsageError(
       `this change would destroy ${joinAnd(lost.map(({ address }) => address))}, which the running cluster needs`,
       { remedy: "undo the change in the definition" },
     );
+  }
 
   const instances = own
     .filter(({ type, change }) => type === "aws_instance" && !change.actions.includes("create"))
@@ -111,11 +112,12 @@ export function plannedMembers(plan: PlanJson, output: PlannedOutput): PlannedMe
 
 /** Members leave before the new ones exist, so the data would have fewer copies than either definition asks for. */
 export function refuseExchange({ wanted, staying, leaving, instanceCount }: PlannedMembers): void {
-  if (leaving.length > 0 && staying.length < quorum(Math.min(instanceCount, wanted.length)))
+  if (leaving.length > 0 && staying.length < quorum(Math.min(instanceCount, wanted.length))) {
     throw new UsageError(
       `cannot exchange ${joinAnd(leaving.map(({ name }) => name))} for new members at once: too few members would have the data`,
       { remedy: "first add the new members and deploy, then remove the old ones" },
     );
+  }
 }
 
 /** The changes of a plan that do more than finish an interrupted replacement, or clean up after an upgrade. */

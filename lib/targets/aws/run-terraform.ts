@@ -39,8 +39,9 @@ export function stateOf(cluster: AwsCluster): StateLocation {
 function outputIn(outputs: Outputs, { name, aws, stack }: AwsCluster): unknown {
   const own = outputs[stack!.output]?.value;
   const all = Object.values(outputs).map((one) => parseOutputs(one?.value));
-  if (own !== undefined || !all.some((one) => one?.name === name && one.aws?.region === aws.region))
+  if (own !== undefined || !all.some((one) => one?.name === name && one.aws?.region === aws.region)) {
     return own;
+  }
   throw new UsageError(`cluster ${name} is deployed with a different construct path`, {
     remedy:
       "if you have renamed or moved its construct, undo that and synthesize: a deploy would destroy the cluster",
@@ -66,21 +67,22 @@ export async function initStack(
     return { terraform: await initOwnStack(cluster, session), output, ownResources, warnings: [] };
   }
   const workspace = process.env["TF_WORKSPACE"] ?? "";
-  if (!["", "default"].includes(workspace))
+  if (!["", "default"].includes(workspace)) {
     throw new UsageError(`TF_WORKSPACE is ${workspace}, but cdktf-etcd only uses the workspace "default"`, {
       remedy: "unset TF_WORKSPACE. For another environment, use a definition with another name",
     });
+  }
   const { verbose = false } = options;
   const { signal, onLine } = io;
   const { synthesizeRun } = await import("./synthesize-run.js");
   const { folder, sharedFolder, warnings } = await synthesizeRun(cluster, plannedFiles);
   defer(() => {
     // Terraform writes it if it cannot save the state, which is then the only record of the resources.
-    if (existsSync(join(folder, "errored.tfstate")))
+    if (existsSync(join(folder, "errored.tfstate"))) {
       onLine(
         `Terraform could not save its state. When the cause is fixed, run: terraform -chdir=${quoteForShell(folder)} state push errored.tfstate`,
       );
-    else rmSync(folder, { recursive: true, force: true });
+    } else rmSync(folder, { recursive: true, force: true });
   });
   const env = { CDKTF_ETCD_CLUSTER: definitionFile(options), TF_WORKSPACE: "default" };
   const terraform = new Terraform({ folder, env: { ...env, ...pluginCache() }, verbose, signal, onLine });
@@ -102,10 +104,11 @@ async function initOwnStack(cluster: AwsCluster, { options, io, defer }: AwsSess
   const { signal, onLine } = io;
   const folder = folderOf(cluster);
   const { validatePki } = await import("../../pki/validate.js");
-  if (validatePki(cluster).length < cluster.stack!.certificateProblems)
+  if (validatePki(cluster).length < cluster.stack!.certificateProblems) {
     throw new UsageError(`${folder} was synthesized with missing or invalid certificates`, {
       remedy: "run `npx cdktf synth`, then the same command again",
     });
+  }
   // Another run must not overwrite the plan that the user has confirmed.
   const runFolder = mkdtempSync(join(tmpdir(), "cdktf-etcd-run-"));
   defer(() => rmSync(runFolder, { recursive: true, force: true }));

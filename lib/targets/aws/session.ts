@@ -36,8 +36,9 @@ export class AwsSession {
   async open(mode: "read" | "change", output: unknown): Promise<void> {
     this.output = output;
     this.bucket = parseOutputs(output)?.aws;
-    if (mode === "change" && this.options.lock !== false && this.bucket !== undefined)
+    if (mode === "change" && this.options.lock !== false && this.bucket !== undefined) {
       this.lock = await BucketLock.take(this.bucket, this.io);
+    }
   }
 
   /** Registers work for the end of the session. */

@@ -64,8 +64,9 @@ export async function surveyStack(
   const plan = await terraform.plan([...planOptions, ALLOW_REMOVALS]);
   const json = await terraform.planJson();
   const output = json.output_changes?.[stack.output]?.after as PlannedOutput | undefined;
-  if (output?.name !== deployed.name)
+  if (output?.name !== deployed.name) {
     throw new UsageError(`cluster ${deployed.name} is deployed, but is no longer in the stack`);
+  }
   const planned = plannedMembers(json, output);
   const requested = selectMembers(output, restart);
 
@@ -96,10 +97,11 @@ export async function surveyStack(
 function kindOf(command: "up" | "roll", access: AwsAccess, { leaving }: PlannedMembers): ChangeKind {
   if (command === "up") return access.isReachable ? "up" : "deploy";
   // The only member may be the broken one, and there are no others to check.
-  if (!access.isReachable && access.outputs.members.length > 1)
+  if (!access.isReachable && access.outputs.members.length > 1) {
     throw new ExternalError("the members are not reachable, so their health is unknown", {
       remedy: accessAdvice(access),
     });
+  }
   return leaving.length > 0 ? "removal" : "roll";
 }
 

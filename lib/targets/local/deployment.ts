@@ -61,8 +61,9 @@ export class LocalDeployment implements Deployment {
   preflight(): Promise<void> {
     const { cluster, stateDir, savedMembers } = this;
     const { onLine } = this.io;
-    for (const warning of [plainHttpWarning(cluster), evenCountWarning(cluster)])
+    for (const warning of [plainHttpWarning(cluster), evenCountWarning(cluster)]) {
       if (warning !== undefined) onLine(`warning: ${warning}`);
+    }
     checkOwnFiles(cluster);
 
     const { pkiFolder, client } = cluster.tls ?? {};
@@ -72,10 +73,11 @@ export class LocalDeployment implements Deployment {
       pkiFolder !== undefined &&
       !existsSync(client?.caFile ?? "") &&
       currentEtcd(cluster, stateDir) !== undefined
-    )
+    ) {
       onLine(
         `warning: cluster ${cluster.name} gets new CAs, so its clients need new certificates. To keep the old ones, replace ${pkiFolder} with your copy of the old folder, and run this command again.`,
       );
+    }
     return Promise.resolve();
   }
 
@@ -157,8 +159,9 @@ export class LocalDeployment implements Deployment {
       await stopMembers(cluster, (name, { message, data }) =>
         onLine(`${name}: ${message}${deleteData || data === undefined ? "" : `, ${data}`}`),
       );
-      for (const lost of memberProcesses(membersFolder(stateDir)))
+      for (const lost of memberProcesses(membersFolder(stateDir))) {
         onLine(`process ${lost.pid} ${await stopProcess(lost)}; its files were deleted`);
+      }
       rmSync(outputsFile(stateDir), { force: true });
       if (deleteData && readdirSync(stateDir).some((name) => name !== LOCK_FILE)) {
         rmSync(stateDir, { recursive: true });

@@ -22,8 +22,9 @@ export class LocalStack extends EtcdStack {
   constructor(scope: Construct, cluster: ResolvedCluster, trigger: string) {
     super(scope, cluster);
     this.requireTerraform(TERRAFORM_VERSIONS);
-    for (const warning of [plainHttpWarning(cluster), evenCountWarning(cluster)])
+    for (const warning of [plainHttpWarning(cluster), evenCountWarning(cluster)]) {
       if (warning !== undefined) Annotations.of(this).addWarning(warning);
+    }
 
     const inCluster = new Construct(this, CLUSTER_ID);
     // With the ID, the commands refuse a file that defines a different cluster by the time that Terraform runs them.

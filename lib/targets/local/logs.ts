@@ -15,10 +15,11 @@ export async function* readLog(
   file: string,
   { since, lastLines, follow, signal }: LogRequest,
 ): AsyncGenerator<Buffer> {
-  if (!existsSync(file))
+  if (!existsSync(file)) {
     throw new ExternalError(`${relative("", file)} not found`, {
       remedy: "the member has not run in this folder; for a different cluster, use --cluster FILE",
     });
+  }
   try {
     if (since !== undefined && existsSync(`${file}.1`)) yield* createReadStream(`${file}.1`);
     let { ino } = statSync(file);

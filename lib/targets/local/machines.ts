@@ -117,8 +117,9 @@ export class LocalMachines implements Machines {
     record: LocalRecord | undefined,
     actual: readonly ActualMember[],
   ): readonly ListedMember[] {
-    if (record !== undefined && (record.members.length > 0 || actual.every(({ data }) => data !== "lost")))
+    if (record !== undefined && (record.members.length > 0 || actual.every(({ data }) => data !== "lost"))) {
       return record.members;
+    }
     // Files were deleted. So each member that has started, and each peer that it knew, may have had a vote.
     const started = actual.filter(({ data }) => data !== "none");
     return actual.flatMap(({ name, peerUrl = this.memberNamed(name)?.peerUrl }) =>
@@ -180,8 +181,9 @@ export class LocalMachines implements Machines {
     const onProgress = (line: string): void => onLine(`${name}: ${line}`);
     const folder = memberFolder(stateDir, name);
     // It may have voted, so it must not start without its data under the same ID.
-    if (kind !== "create" && kind !== "add" && !hasLog(folder))
+    if (kind !== "create" && kind !== "add" && !hasLog(folder)) {
       throw new ExternalError(`${name} has just lost its data`, { remedy: "run the same command again" });
+    }
     const member = this.memberNamed(name);
     const common = { folder, signal, onProgress, timeoutMs, skipCorruptCheck };
     if (member === undefined) {

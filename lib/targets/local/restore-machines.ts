@@ -122,9 +122,11 @@ export class LocalRestoreMachines implements RestoreMachines {
       (name) => !existsSync(prepared(name)) && !hasLog(memberFolder(stateDir, name)),
     );
     if (missing.length > 0) throw new ExternalError(`the restored data of ${joinAnd(missing)} is missing`);
-    for (const [name, { kind }] of readRecords(stateDir))
-      if (!names.includes(name) && kind !== "running")
+    for (const [name, { kind }] of readRecords(stateDir)) {
+      if (!names.includes(name) && kind !== "running") {
         machines.setDataAside(name, this.oldDataDir(name, token));
+      }
+    }
     for (const name of names.filter((one) => existsSync(prepared(one)))) {
       const folder = memberFolder(stateDir, name);
       makePrivateFolder(folder.path);

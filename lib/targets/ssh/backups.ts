@@ -83,10 +83,11 @@ export class SshBackupStore implements BackupStore {
       .flatMap(({ host, backups }) =>
         backups.filter((one) => one.id === id).map((one) => ({ ...one, host })),
       );
-    if (copies.length === 0)
+    if (copies.length === 0) {
       throw new ExternalError(
         `${id} not found in ${machine === undefined ? this.location : `${this.folder} on ${machine}`}`,
       );
+    }
     const path = `${this.folder}/${id}`;
     // `verify` reads only the end of a large backup, and must not make the machines read all of it.
     if (copies.length === 1 || offsetBytes !== 0) {
@@ -112,8 +113,9 @@ export class SshBackupStore implements BackupStore {
     const hash = async (host: Host): Promise<Copy> => {
       const facts = await host.run([["hash_backup", `${this.folder}/${id}`]]).catch(ignoreOwnError);
       const sha256 = facts?.["sha256"]?.match(/^[0-9a-f]{64}/)?.[0];
-      if (sha256 === undefined)
+      if (sha256 === undefined) {
         printNotice(`warning: the copy of ${id} on ${host.label} is damaged or unreadable`);
+      }
       return { host, sha256 };
     };
     const valid = (await Promise.all(hosts.map(hash))).filter(({ sha256 }) => sha256 !== undefined);
@@ -137,7 +139,7 @@ export class SshBackupStore implements BackupStore {
     const hosts = this.hosts.filter((host) => wanted.includes(host) || own.includes(host));
     const errors: ExternalError[] = [];
     this.listings = undefined;
-    for (const host of hosts)
+    for (const host of hosts) {
       await host
         .run(
           [
@@ -150,8 +152,10 @@ export class SshBackupStore implements BackupStore {
           if (!(error instanceof ExternalError)) throw error;
           errors.push(error);
         });
-    if (errors.length === hosts.length)
+    }
+    if (errors.length === hosts.length) {
       throw errors[0] ?? new ExternalError("cannot use any machine of this cluster");
+    }
     for (const { message } of errors) this.io.onLine(`warning: no copy of the backup on ${message}`);
     return backup;
   }
@@ -159,12 +163,13 @@ export class SshBackupStore implements BackupStore {
   async problems(): Promise<BackupProblem[]> {
     const { cluster, wanted } = this.fleet;
     const listings = await this.read();
-    if (cluster.etcd.backup?.copyCommand !== undefined)
+    if (cluster.etcd.backup?.copyCommand !== undefined) {
       return copyProblems(
         listings.flatMap(({ host, backups, facts }) =>
           wanted.includes(host) ? { name: host.label, backups, facts } : [],
         ),
       );
+    }
     const names = listings.flatMap(({ host, isShare }) => (isShare ? [] : host.label));
     if (names.length === 0) return [];
     const message = `${this.folder} is on a local disk of ${joinAnd(names)}: losing the machines loses the backups`;

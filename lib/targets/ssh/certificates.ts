@@ -38,8 +38,9 @@ function checkCas(
   const installed = fleet.own.map((host) => fleet.installedOn(host));
   if (
     installed.every(({ trust, data }) => trust === undefined || data !== "kept" || keepsTrust(trust, wanted))
-  )
+  ) {
     return;
+  }
   const message = `${tls.pkiFolder} does not contain the CAs that the members use`;
   if (allowDowntime && wanted !== "") {
     onLine(`warning: ${message}; all clients will need new certificates`);

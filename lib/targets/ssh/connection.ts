@@ -81,8 +81,9 @@ export class SshConnection {
     login: SshLogin,
     signal: AbortSignal,
   ): Promise<SshConnection[]> {
-    if (findOnPath("ssh").length === 0)
+    if (findOnPath("ssh").length === 0) {
       throw new ExternalError("ssh not found in PATH", { remedy: "install the OpenSSH client" });
+    }
     const { all } = SshConnection;
     if (all.size === 0) process.once("exit", () => all.forEach((connection) => connection.close()));
     setMaxListeners(0, signal);
@@ -93,8 +94,9 @@ export class SshConnection {
     await Promise.all(connections.map((connection) => connection.open(false, signal)));
     for (const connection of connections) {
       const canAsk = /Permission denied|Host key verification failed/.test(connection.errors);
-      if (connection.failure !== undefined && canAsk && process.stdin.isTTY)
+      if (connection.failure !== undefined && canAsk && process.stdin.isTTY) {
         await connection.open(true, signal);
+      }
     }
     return machines.map(({ address }) => all.get(address)!);
   }
@@ -168,11 +170,12 @@ export class SshConnection {
   get tunnelFailure(): TunnelFailure | undefined {
     if (this.failure !== undefined) return this.failure;
     const reason = [...this.errors.matchAll(/open failed: (.*)/g)].at(-1)?.[1] ?? "";
-    if (reason.includes("prohibited"))
+    if (reason.includes("prohibited")) {
       return {
         message: `port ${this.clientPort} is not reachable from here, and sshd does not allow tunnels`,
         remedy: "open the port for this computer, or set AllowTcpForwarding local in sshd_config",
       };
+    }
     if (!reason.includes("refused")) return undefined;
     const remedy = `run ${quotedCommand("up")}, or check the member's log with ${quotedCommand("logs")}`;
     return { kind: "refused", message: "connection refused", remedy };
@@ -188,26 +191,29 @@ export class SshConnection {
     // Only the last line is certain to come from `ssh`. The others may be the machine's banner.
     const errors = /^.*: Permission denied \(.*\)\.\s*$(?![^])/m.exec(this.errors)?.[0] ?? this.errors;
     const accept = `run \`${command}\`, and compare the fingerprint`;
-    if (/Host key for member has changed|host key is known for member /.test(errors))
+    if (/Host key for member has changed|host key is known for member /.test(errors)) {
       return {
         message: "its host key differs from hostKey",
         remedy: "if the machine was replaced, update hostKey",
       };
+    }
     if (errors.includes("IDENTIFICATION HAS CHANGED")) {
       const host = /Host key for ([\w.:[\]-]+) has changed/.exec(errors)?.[1] ?? machine.address;
       const remedy = `if the machine was replaced, run \`ssh-keygen -R '${host}'\`; then ${accept}`;
       return { message: "its host key has changed", remedy };
     }
-    if (errors.includes("Host key verification failed"))
+    if (errors.includes("Host key verification failed")) {
       return { message: "its host key is unknown", remedy: accept };
+    }
     const lines = errors.split(/[\r\n]+/).filter((line) => line !== "");
     const reason =
       lines.findLast((line) => /^ssh:|denied|open failed/.test(line)) ?? lines.at(-1) ?? "no shell";
-    if (reason.includes("denied"))
+    if (reason.includes("denied")) {
       return {
         message: `login denied: ${reason}`,
         remedy: `check ssh.user and your key with \`${command}\``,
       };
+    }
     this.unreachableCause = reason.split(": ").at(-1);
     return {
       message: `not reachable: ${this.unreachableCause}`,

@@ -11,10 +11,11 @@ export function refuseOtherDataFolder(fleet: Fleet): void {
   for (const host of fleet.own) {
     const installed = fleet.installedOn(host).variables.get("ETCD_DATA_DIR");
     const folder = fleet.record.dataDir ?? (installed && posix.dirname(installed));
-    if (folder !== undefined && folder !== fleet.cluster.dataDir)
+    if (folder !== undefined && folder !== fleet.cluster.dataDir) {
       throw new UsageError(`etcd.dataDir cannot be changed: the members have their data in ${folder}`, {
         remedy: `set etcd.dataDir: ${folder}`,
       });
+    }
   }
 }
 
@@ -28,21 +29,24 @@ export function* dataFolderProblems(
   const { dataDir } = fleet.cluster;
   const backups = `${backupFolderOf(fleet.cluster).folder}/`;
   const foreign = dataEntries.split("\n").find((path) => path !== "" && !backups.startsWith(`${path}/`));
-  if (foreign !== undefined && !fleet.isOwn(host))
+  if (foreign !== undefined && !fleet.isOwn(host)) {
     yield {
       message: `${dataDir} is not an empty folder: found ${foreign}`,
       remedy: "move that away, or set etcd.dataDir to a new folder",
     };
-  if (openDataFolder !== undefined)
+  }
+  if (openDataFolder !== undefined) {
     yield {
       message: `${openDataFolder} must belong to root, and others must not be able to write to it`,
       remedy: `if nothing else uses it, run \`sudo chown root: ${quoteForShell(openDataFolder)} && sudo chmod go-w ${quoteForShell(openDataFolder)}\``,
       isWarning: !isNew,
     };
+  }
   // Even for a running member, this is not just a warning: it would not start again.
-  for (const folder of closedFolders.split("\n").filter(Boolean))
+  for (const folder of closedFolders.split("\n").filter(Boolean)) {
     yield {
       message: `the user etcd cannot enter ${folder}`,
       remedy: `check that no secret in it is world-readable, then run \`sudo chmod o+x ${quoteForShell(folder)}\``,
     };
+  }
 }

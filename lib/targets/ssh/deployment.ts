@@ -61,8 +61,9 @@ export class SshDeployment implements Deployment {
 
   async preflight(isRehearsal = false): Promise<void> {
     const { fleet, options, io } = this;
-    for (const warning of [plainHttpWarning(fleet.cluster), evenCountWarning(fleet.cluster)])
+    for (const warning of [plainHttpWarning(fleet.cluster), evenCountWarning(fleet.cluster)]) {
       if (warning !== undefined) io.onLine(`warning: ${warning}`);
+    }
     this.machines = new SshMachines(fleet, options, io, await preflight(fleet, io.onLine, isRehearsal));
     checkPki(fleet, options, io);
     if (isRehearsal) await this.machines.downloadEtcd();
@@ -99,20 +100,23 @@ export class SshDeployment implements Deployment {
     const updates = [...machines.installations].flatMap(([host, installation]) => {
       const installed = fleet.installedOn(host);
       const kind = steps.find(({ member }) => member === host.label)?.kind;
-      if (waiting.some(({ member }) => member === host.label))
+      if (waiting.some(({ member }) => member === host.label)) {
         return machines.renewals.some(([one]) => one === host) ||
           (installed.isRunning && installation.isPlanned(planned))
           ? `${host.label}: update its certificates without a restart`
           : [];
+      }
       // A new member gets all files with its step.
       if (kind !== undefined && kind !== "start" && kind !== "restart") return [];
       const outdated = installation.outdated(installed, planned);
       if (outdated === undefined || (kind !== undefined && outdated === "files")) return [];
       return `${host.label}: update its ${outdated}${kind === undefined ? " without a restart" : ""}`;
     });
-    for (const [host, installation] of machines.installations)
-      if (!waiting.some(({ member }) => member === host.label))
+    for (const [host, installation] of machines.installations) {
+      if (!waiting.some(({ member }) => member === host.label)) {
         updates.push(...installation.copyCommandChange(fleet.installedOn(host)));
+      }
+    }
     const cleanUps = fleet.former.map((host) =>
       fleet.isOwn(host)
         ? `${host.label}: uninstall etcd on ${host.machine.address}, and keep its data`
@@ -144,10 +148,11 @@ export class SshDeployment implements Deployment {
     const { fleet, machines, io } = this;
     const outside = fleet.unconfirmed.map(({ name }) => name);
     const labels = [...unusable(fleet.former).map(({ host }) => host.label), ...outside];
-    if (labels.length > 0)
+    if (labels.length > 0) {
       io.onLine(
         `warning: cannot stop ${joinAnd(labels)}; keep former machines off, or clients may use their old data`,
       );
+    }
     return new SshRestore(fleet, machines, io);
   }
 
@@ -161,22 +166,26 @@ export class SshDeployment implements Deployment {
     const action = deleteData ? "uninstall etcd, and DELETE its data" : "stop etcd, and keep its data";
     const run = async (): Promise<void> => {
       await machines.stopAll(({ label }) => {
-        if (!deleteData)
+        if (!deleteData) {
           onLine(`${label}: stopped, data kept in ${dataPaths(fleet.cluster.dataDir).dataDir}`);
+        }
       });
-      if (deleteData)
+      if (deleteData) {
         await Promise.all(
           own.map(async (host) => {
             await fleet.uninstall(host, "delete_data");
             onLine(`${host.label}: uninstalled etcd, and deleted its data`);
           }),
         );
+      }
       if (deleteBackups) await backups.deleteAll();
-      if (deleteBackups || own.length > 0)
+      if (deleteBackups || own.length > 0) {
         onLine(`${deleteBackups ? "deleted" : "kept"} the backups in ${backups.location}`);
+      }
       if (deleteData && unusable(fleet.wanted).length === 0) fleet.forget();
-      if (problems.length > 0)
+      if (problems.length > 0) {
         throw new ExternalError(`skipped ${counted(problems.length, "machine")}\n${problemTable(problems)}`);
+      }
     };
     return Promise.resolve({
       isDeployed: own.length > 0 || problems.length > 0,
@@ -196,11 +205,12 @@ function refuseUnconfirmedMembers({ unconfirmed }: Fleet, { listed }: ClusterSta
   const names = unconfirmed
     .filter(({ address }) => listed.some(({ peerUrls }) => peerUrls[0]?.includes(`//${urlHost(address)}:`)))
     .map(({ name, address }) => `${name} (${address})`);
-  if (names.length > 0)
+  if (names.length > 0) {
     throw new ExternalError(`cannot remove ${joinAnd(names)}, which only one machine names`, {
       remedy: [
         `if you know these machines, put them back in the definition and run ${quotedCommand("up")}; then remove them`,
         `if they are lost, run this on the computer that last ran ${quotedCommand("up")}, or run ${quotedCommand("restore")}`,
       ].join("\n"),
     });
+  }
 }

@@ -167,8 +167,9 @@ export class Fleet {
     replaceFile(file, text);
     await Promise.all(
       [...new Set([...this.wanted, ...this.own])].map(async (host) => {
-        if (host.connection.unreachableCause !== undefined || this.facts.get(host)?.["record"] === text)
+        if (host.connection.unreachableCause !== undefined || this.facts.get(host)?.["record"] === text) {
           return;
+        }
         await this.unlessBroken(host, host.change(["put", MACHINE.recordFile, "0644", text]));
         this.facts.set(host, { ...this.facts.get(host), record: text });
       }),
@@ -234,10 +235,11 @@ export class Fleet {
     } catch (error) {
       if (!(error instanceof HostLockedError)) throw error;
       const { holder } = error;
-      if (holder === RUN_NAME && waitSeconds > HOLD_SECONDS)
+      if (holder === RUN_NAME && waitSeconds > HOLD_SECONDS) {
         throw new ExternalError(`${host.label}: another address of the cluster leads to the same machine`, {
           remedy: `give each member a machine of its own\nto change an address, remove the member, run ${quotedCommand("up")}, and add it with the new one; the only member needs a second machine meanwhile`,
         });
+      }
       if (waitSeconds > HOLD_SECONDS) throw lockedBy(holder);
       if (holder !== RUN_NAME) this.options.onLine(`${error.message}; checking whether that run has ended`);
       await this.lock(host, HOLD_SECONDS + 5);

@@ -100,10 +100,11 @@ export class Host {
   async run(calls: readonly Call[], inputFile?: string): Promise<Facts> {
     const child = this.start(calls);
     if (inputFile === undefined) child.stdin.end();
-    else
+    else {
       createReadStream(inputFile)
         .on("error", () => child.kill())
         .pipe(child.stdin);
+    }
     const { code, stdout, stderr } = await this.result(child);
     if (code !== 0) throw this.error(code, stderr);
     const facts = [...stdout.matchAll(new RegExp(`${TAG} (\\w+) ([^\\0]*)\\0`, "g"))];
@@ -153,10 +154,11 @@ export class Host {
   async hold(call: Call): Promise<Held> {
     const child = this.start([call]);
     const stderr = text(child.stderr);
-    if ((await untilPrinted(child, new RegExp(`${TAG} ready`), this.signal)) === undefined)
+    if ((await untilPrinted(child, new RegExp(`${TAG} ready`), this.signal)) === undefined) {
       throw child.exitCode === LOCKED
         ? new HostLockedError(this.label, lastLine(await stderr))
         : this.error(child.exitCode, await stderr);
+    }
     const heartbeat = setInterval(() => child.stdin.write("\n"), HEARTBEAT_MS).unref();
     const ended = stderr.then(() => clearInterval(heartbeat));
     return {

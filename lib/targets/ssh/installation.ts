@@ -209,11 +209,12 @@ export class Installation {
   }
 
   private enable(): Call[] {
-    if (this.cluster.etcd.backup === undefined)
+    if (this.cluster.etcd.backup === undefined) {
       return [
         ["enable_units", "etcd.service"],
         ["stop_units", BACKUP_TIMER],
       ];
+    }
     return [
       ["enable_units", "etcd.service", BACKUP_TIMER],
       ["systemctl", "start", "--no-block", BACKUP_TIMER],

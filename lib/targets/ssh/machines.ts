@@ -120,8 +120,9 @@ export class SshMachines implements Machines {
     const answer = await askMembers(this.endpoints, this.connection);
     for (const { label, connection } of running.filter((host) => !this.direct.has(host))) {
       const { tunnelFailure } = connection;
-      if (tunnelFailure !== undefined && tunnelFailure.kind !== "refused")
+      if (tunnelFailure !== undefined && tunnelFailure.kind !== "refused") {
         throw new ExternalError(`${label}: ${tunnelFailure.message}`, tunnelFailure);
+      }
     }
     const known = (answer?.listed ?? fleet.record.members).map((member) => this.identify(member));
     const actual = fleet.hosts.map((host) => ({
@@ -166,8 +167,9 @@ export class SshMachines implements Machines {
   private identify(member: ListedMember): ListedMember {
     const [peerUrl = ""] = member.peerUrls;
     const host = this.hostAt(peerUrl);
-    if (host === undefined || (member.name === "" && this.fleet.installedOn(host).data !== "kept"))
+    if (host === undefined || (member.name === "" && this.fleet.installedOn(host).data !== "kept")) {
       return member;
+    }
     return { ...member, name: host.label, clientUrls: [clientUrlOf(this.fleet.cluster, host)] };
   }
 
@@ -325,10 +327,11 @@ export class SshMachines implements Machines {
       else onLine(`${host.label}: uninstalled etcd, and kept its data in ${fleet.cluster.dataDir}`);
     }
     const installed = lost.filter((host) => host.failure !== undefined || fleet.isOwn(host));
-    if (installed.length > 0)
+    if (installed.length > 0) {
       onLine(
         `warning: etcd, its data and its keys remain on ${joinAnd(installed.map(({ machine }) => machine.address))}: see docs/ssh.md#clean-up-a-former-machine`,
       );
+    }
     this.warnAboutKeys([...this.emptied, ...lost]);
     fleet.former = fleet.former.filter((host) => !gone.includes(host));
     await fleet.save();

@@ -57,44 +57,47 @@ export function* addressProblems(fleet: Fleet, host: Host, facts: Facts, isNew: 
     const key = address === peerAddress ? "address" : "clientAddress";
     const found = lookedUp(cluster, facts, address);
     const loopback = found.find(isLoopback);
-    if (loopback === address)
+    if (loopback === address) {
       yield {
         message: `${address} is a loopback address`,
         remedy: `set ${key} to one that the others can reach`,
       };
-    else if (loopback !== undefined)
+    } else if (loopback !== undefined) {
       yield {
         message: `${address} resolves to the loopback address ${loopback} on this machine`,
         remedy: `remove the name from that line of /etc/hosts, or set ${key} to an IP address`,
       };
-    else if (found.length === 0)
+    } else if (found.length === 0) {
       yield {
         message: `cannot resolve ${address}`,
         remedy: "add it to DNS, or to /etc/hosts on all machines",
       };
-    else if (own.length === 0)
+    } else if (own.length === 0) {
       yield {
         message: `${address}${found[0] === address ? "" : ` (${found[0]})`} is not an address of this machine`,
         remedy: `set ${key} to one that \`ip address\` shows there${key === "address" ? `, and sshHost to ${sshHost}` : ""}`,
       };
+    }
   }
   const own = [...host.resolved.values()].flat();
   for (const { name, address } of cluster.members.filter((member) => member.address !== peerAddress)) {
     const route = facts[`route${addressesOf(cluster).indexOf(address)}`] ?? "";
     const [source] = ipAddressesIn(words(/ src (\S+)/.exec(route)?.[1]));
-    if (lookedUp(cluster, facts, address).length === 0)
+    if (lookedUp(cluster, facts, address).length === 0) {
       yield {
         message: `cannot resolve ${address}, the address of ${name}`,
         remedy: "add it to DNS, or to /etc/hosts on all machines",
         isWarning: !isNew,
       };
+    }
     // See `checkCertSAN` in https://github.com/etcd-io/etcd/blob/release-3.6/client/pkg/transport/listener_tls.go.
-    else if (isNew && cluster.tls !== undefined && own.length > 0 && source && !own.includes(source))
+    else if (isNew && cluster.tls !== undefined && own.length > 0 && source && !own.includes(source)) {
       yield {
         message: `connects to ${name} from ${source}, which etcd rejects unless the peer certificate names it`,
         remedy: `set address to ${source}, or give the route to ${address} the source ${own[0]}`,
         isWarning: true,
       };
+    }
   }
 }
 
@@ -104,7 +107,7 @@ export function refuseOtherAddress(fleet: Fleet): void {
   for (const host of fleet.wanted.filter((one) => fleet.installedOn(one).data === "kept")) {
     const url = installedUrl(fleet, host, PEER_URL);
     if (url === undefined || addressOf(url).host === host.machine.address) continue;
-    if (members.length === 0 || members.some(({ peerUrls }) => peerUrls.includes(url)))
+    if (members.length === 0 || members.some(({ peerUrls }) => peerUrls.includes(url))) {
       throw new UsageError(
         `${host.label} has the data of the member at ${addressOf(url).host}, whose address cannot be changed`,
         {
@@ -114,6 +117,7 @@ export function refuseOtherAddress(fleet: Fleet): void {
           ].join("\n"),
         },
       );
+    }
   }
 }
 

@@ -27,12 +27,13 @@ export function oldPackageProblems(
   return [...purgeScripts.matchAll(/^\/var\/lib\/dpkg\/info\/(\w[\w.+:-]*)\.postrm$/gm)].map(
     ([script, name]) => {
       const message = `the package ${name} has a script that deletes ${mountPoint} when it is purged`;
-      if (hasOurData)
+      if (hasOurData) {
         return {
           message,
           remedy: `to keep the data, disable that script: \`sudo mv ${script} /root/\``,
           isWarning: isInstalled,
         };
+      }
       const aside = `${mountPoint}-old-${new Date().toISOString().replace(/\D/g, "").slice(0, 14)}`;
       const commands = [
         ...(paths.includes("/usr/bin/etcd") ? ["systemctl stop etcd"] : []),

@@ -96,12 +96,14 @@ export async function preflight(
     ...(await firewallProblems(surveys, isNew, cluster.ports.peer)),
   ].sort((a, b) => wanted.indexOf(a.host) - wanted.indexOf(b.host));
   const count = problems.filter(({ isWarning }) => isWarning !== true).length;
-  if (count > 0)
+  if (count > 0) {
     throw new ExternalError(`found ${counted(count, "problem")}\n${problemTable(problems)}`, {
       remedy: deadMachineAdvice(fleet),
     });
-  for (const { host, message, remedy, isOldEtcd = false } of problems)
+  }
+  for (const { host, message, remedy, isOldEtcd = false } of problems) {
     onLine(`warning: ${host.label}: ${message}; ${isOldEtcd ? "the takeover must remove it" : remedy}`);
+  }
   return new Map(
     surveys.map(({ host, facts: { architecture = "" } }) => [host, ARCHITECTURES[architecture]!]),
   );
@@ -110,8 +112,9 @@ export async function preflight(
 /** The usual advice for a dead machine would create an empty cluster, or remove the machine that has replaced it. */
 function deadMachineAdvice({ wanted, former, running }: Fleet): string | undefined {
   const dead = wanted.filter(({ connection }) => connection.unreachableCause !== undefined);
-  if (dead.length === wanted.length && running.length === 0)
+  if (dead.length === wanted.length && running.length === 0) {
     return "if a cluster has lost all machines, see docs/recovery.md#all-machines-are-lost";
+  }
   const others = former
     .filter(({ connection }) => connection.unreachableCause === undefined)
     .map(({ machine }) => machine.address);
@@ -155,41 +158,47 @@ function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterabl
   const { architecture: reported = "", systemd = "", missing, existing, selinux } = facts;
   const { release, sha256, downloadBaseUrl } = cluster.etcd;
   const architecture = ARCHITECTURES[reported];
-  if (architecture === undefined)
+  if (architecture === undefined) {
     yield {
       message: `architecture ${reported} is not supported`,
       remedy: "use 64-bit Linux on amd64 or arm64",
     };
-  else if (sha256[architecture] === undefined)
+  } else if (sha256[architecture] === undefined) {
     yield {
       message: `no checksum of etcd ${release} for the architecture ${architecture}`,
       remedy: `set etcd.sha256.${architecture} from ${checksumsUrl(release, downloadBaseUrl)}`,
     };
+  }
   const version = Number(/\d+/.exec(systemd)?.[0] ?? 0);
-  if (version < OLDEST_SYSTEMD)
+  if (version < OLDEST_SYSTEMD) {
     yield {
       message: version === 0 ? "systemd is not running" : `systemd ${version} is too old`,
       remedy: `use a distribution with systemd ${OLDEST_SYSTEMD} or later`,
     };
+  }
   for (const program of lines(missing)) yield { message: `${program} not found`, remedy: "install it" };
-  for (const file of givenCertificates(cluster, host))
-    if (!lines(existing).includes(file))
+  for (const file of givenCertificates(cluster, host)) {
+    if (!lines(existing).includes(file)) {
       yield {
         message: `${file} not found`,
         remedy: "copy it there, or remove tls to let cdktf-etcd create certificates",
       };
-  if (facts["userNamespaces"] === "0")
+    }
+  }
+  if (facts["userNamespaces"] === "0") {
     yield {
       message: "user namespaces are turned off",
       remedy: "if etcd does not start, set PrivateUsers=no with `sudo systemctl edit etcd`",
       isWarning: true,
     };
-  if (selinux === "Enforcing")
+  }
+  if (selinux === "Enforcing") {
     yield {
       message: "SELinux is enforcing",
       remedy: "if etcd does not start, see `sudo ausearch -m avc -ts recent`",
       isWarning: true,
     };
+  }
 }
 
 function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
@@ -217,36 +226,40 @@ function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
   );
   const packages = oldPackageProblems(facts, record !== undefined);
   yield* packages;
-  if (record === undefined && foreign.length > 0 && packages.length === 0)
+  if (record === undefined && foreign.length > 0 && packages.length === 0) {
     yield oldEtcdProblem(
       `another etcd is installed: ${foreign.join(", ")}`,
       "if it is unused, move its data away, then uninstall it",
     );
+  }
   const hasOwnTls = record !== undefined && tlsLink === "" && lines(existing).includes(MACHINE.tlsFolder);
-  if (hasOwnTls)
+  if (hasOwnTls) {
     yield {
       message: `${MACHINE.tlsFolder} has your own certificates`,
       remedy: `set tls again; to replace them, run ${quotedCommand("down")} and move that folder away`,
     };
+  }
   const { isRunning, variables, restoreToken } = fleet.installedOn(host);
   const { restore, serial } = fleet.record;
   // Such machines can have a quorum of their own, which `up` would take for the cluster.
-  if (isRunning && !fleet.isRecordedMember(host) && record?.restore?.token !== restore?.token)
+  if (isRunning && !fleet.isRecordedMember(host) && record?.restore?.token !== restore?.token) {
     yield {
       message: "runs etcd with the data from before the last restore",
       remedy: `run \`${host.connection.command} sudo systemctl disable --now etcd\``,
     };
+  }
   // Its record was outvoted, but the majority may be the machines that missed the restore.
   if (
     restoreToken !== undefined &&
     restoreToken !== restore?.token &&
     restoreToken === record?.restore?.token &&
     record.serial > serial
-  )
+  ) {
     yield {
       message: "has the data of a restore that the other machines do not know",
       remedy: `if they missed it, run ${quotedCommand("up")} without them in the definition, then add them again; otherwise, replace this machine`,
     };
+  }
   const urls = [...variables].flatMap(([name, value]) => (name.startsWith("ETCD_LISTEN") ? [value] : []));
   for (const port of portsOf(cluster)) {
     // The name of a process has up to 15 bytes of any kind.
@@ -267,18 +280,20 @@ function* backupFolderProblems(cluster: SshCluster, facts: Facts): Iterable<Prob
   const hasCopy = cluster.etcd.backup?.copyCommand !== undefined;
   const openFolder = facts[hasCopy ? "openCopyFolder" : "openFolder"];
   const risk = hasCopy ? "make etcd.backup.copyCommand copy any file" : "delete or replace backups";
-  if (facts["linkedFolder"] !== undefined)
+  if (facts["linkedFolder"] !== undefined) {
     yield {
       message: `${backupFolderOf(cluster).folder} is a link, so backups are not stored there`,
       remedy: "replace it with a folder",
       isWarning: true,
     };
-  if (openFolder !== undefined)
+  }
+  if (openFolder !== undefined) {
     yield {
       message: `users other than root can write to ${openFolder}, and so ${risk}`,
       remedy: `${hasCopy ? "remove copyCommand for now, or " : ""}set etcd.backup.folder to a folder that only root can change, including its parents`,
       isWarning: !hasCopy,
     };
+  }
 }
 
 function* capacityProblems(
@@ -296,36 +311,40 @@ function* capacityProblems(
     const freeMiB = Math.floor((Number(blocks) * Number(blockBytes)) / MIB);
     const neededMiB = { [dataDir]: MIN_FREE_MIB.data, [MACHINE.binFolder]: MIN_FREE_MIB.programs }[path] ?? 1;
     const message = `only ${freeMiB} MiB of disk space for ${path}`;
-    if (options.split(",").includes("ro"))
+    if (options.split(",").includes("ro")) {
       yield {
         message: `${path} is on a read-only disk`,
         remedy: "check `dmesg` for disk errors, and mount it read-write",
       };
-    else if (freeMiB < neededMiB)
+    } else if (freeMiB < neededMiB) {
       yield { message, remedy: `make room for ${neededMiB} MiB${cleanUp}`, isWarning: !isNew };
-    else if (hasNewQuota && path === dataDir && freeMiB < forQuotaMiB)
+    } else if (hasNewQuota && path === dataDir && freeMiB < forQuotaMiB) {
       yield {
         message,
         remedy: `make room for ${forQuotaMiB} MiB, or lower etcd.settings.quotaBackendBytes${cleanUp}`,
         isWarning: true,
       };
-    if (path === MACHINE.binFolder && options.split(",").includes("noexec"))
+    }
+    if (path === MACHINE.binFolder && options.split(",").includes("noexec")) {
       yield { message: `${path} is mounted with noexec`, remedy: "mount it without noexec" };
+    }
   }
   const memoryMiB = Math.round(Number(/\d+/.exec(memory)?.[0]) / 1024);
-  if (memoryMiB < MIN_MEMORY_MIB)
+  if (memoryMiB < MIN_MEMORY_MIB) {
     yield {
       message: `only ${memoryMiB} MiB of memory`,
       remedy: "give the machine at least 512 MiB",
       isWarning: !isNew,
     };
+  }
   const writeMs = (Number(/copied, ([\d.]+) s/.exec(dd)?.[1]) * 1000) / DISK_WRITES;
-  if (writeMs > SLOW_DISK_MS)
+  if (writeMs > SLOW_DISK_MS) {
     yield {
       message: `slow disk: a write takes ${Math.ceil(writeMs)} ms, and etcd needs less than ${SLOW_DISK_MS} ms`,
       remedy: `mount an SSD at ${dataDir}`,
       isWarning: true,
     };
+  }
 }
 
 interface HostSurvey {
@@ -348,8 +367,9 @@ function clockProblems(surveys: readonly HostSurvey[]): HostProblem[] {
         remedy,
       },
     ];
-    if (Math.max(aheadMs, behindMs) > MAX_CLOCK_DIFFERENCE_MS)
+    if (Math.max(aheadMs, behindMs) > MAX_CLOCK_DIFFERENCE_MS) {
       return off(maxAheadMs - best!.maxAheadMs, best!.host.label);
+    }
     return maxAheadMs < -MAX_CLOCK_BEHIND_MS ? off(maxAheadMs, "this computer") : [];
   });
 }

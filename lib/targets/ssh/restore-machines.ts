@@ -65,8 +65,9 @@ export class SshRestore implements RestoreMachines {
       io.onLine(`${member.name}: prepared the restored data`);
     });
     // The running members need the disk space.
-    if ((await Promise.allSettled(steps)).some(({ status }) => status === "rejected"))
+    if ((await Promise.allSettled(steps)).some(({ status }) => status === "rejected")) {
       await Promise.allSettled(fleet.wanted.map((host) => host.change(["discard_restore"])));
+    }
     await Promise.all(steps);
   }
 

@@ -47,8 +47,9 @@ export class SshTarget implements DeploymentTarget {
   withBackups<T>(options: OpenOptions, io: Io, use: (store: BackupStore) => Promise<T>): Promise<T> {
     return Fleet.with(this.cluster, { ...io, withoutLock: true }, (fleet) => {
       fleet.warnings.forEach((line) => printNotice(line));
-      for (const { host, message } of unusable(fleet.hosts))
+      for (const { host, message } of unusable(fleet.hosts)) {
         printNotice(`warning: cannot read the backups on ${host.label}: ${message}`);
+      }
       // Only `backup take` adds to this store. Restores and upgrades use that of the deployment.
       return use(new SshBackupStore(fleet, { ...options, leavesReserve: true }, io));
     });

@@ -68,8 +68,9 @@ export const authentication: Check = {
       ...(await differingRevisions(context, members)),
       ...knownIssues(members),
     ];
-    if (findings.length === 0)
+    if (findings.length === 0) {
       findings.push(passed(`${userLabel(context)} can read and write below ${verificationPrefix}`));
+    }
     return [...findings, ...skippedMembers];
   },
 };
@@ -84,8 +85,9 @@ export const authSetting: Check = {
       const { auth, isRollPending = false } = context.expectation ?? {};
       let isEnabled = await settle(readAuthEnabled(context, member));
       // The member may not have applied the change yet.
-      if (isEnabled.ok && isEnabled.value !== auth)
+      if (isEnabled.ok && isEnabled.value !== auth) {
         isEnabled = await settle(readAuthEnabled(context, member, { isLinearizable: true }));
+      }
       if (!isEnabled.ok) return unanswered(isEnabled.problem);
       const state = isEnabled.value ? "enabled" : "not enabled";
       if (isEnabled.value === auth) return passed(state);
@@ -171,12 +173,15 @@ function accessFailure(
   const user = userLabel(context);
   const refused = (reason: string, remedy?: string): Finding =>
     permanentFailure(reason, remedy, member.endpoint);
-  if (problem.kind === "user-required")
+  if (problem.kind === "user-required") {
     return refused(problem.message, `Pass a user who can read and write below ${verificationPrefix}.`);
-  if (problem.kind !== "permission-denied")
+  }
+  if (problem.kind !== "permission-denied") {
     return refused(`${user} was rejected: ${problem.message}`, problem.remedy);
-  if (allowed?.ok !== false)
+  }
+  if (allowed?.ok !== false) {
     return refused(`${user} cannot read the status of the members`, STATUS_NEEDS_ROOT);
+  }
   return refused(
     `${user} cannot read and write below ${verificationPrefix}`,
     status.ok ? grantRemedy(context) : STATUS_NEEDS_ROOT,
@@ -314,7 +319,8 @@ async function requireAccess(client: CheckedMember["client"], context: CheckCont
   const name = effectiveUser(context);
   // etcd also denies the permission if the common name of the client certificate is not a user. This request reports
   // it.
-  if (answer.problem.kind === "permission-denied" && name !== undefined)
+  if (answer.problem.kind === "permission-denied" && name !== undefined) {
     await client.call((etcd, options) => etcd.auth.userGet({ name }, options));
+  }
   throw answer.problem;
 }

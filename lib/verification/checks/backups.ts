@@ -53,13 +53,15 @@ async function checkBackups(context: CheckContext): Promise<Finding[]> {
 export function checkLatestBackup({ latest, location, isHourly }: BackupReport, uptimeMs: number): Finding {
   const take = `Run ${quotedCommand("backup take")}`;
   const stopped = `${take}. To see why backups stopped, run \`sudo journalctl -u etcd-backup\` on a member.`;
-  if (latest === undefined)
+  if (latest === undefined) {
     return isHourly && uptimeMs > WARN_AFTER_MS
       ? failed(`no backup found in ${location}`, stopped)
       : notApplicable("no backup yet");
+  }
   const { name, time, state } = latest;
-  if (state === "broken" || state === "no-checksum")
+  if (state === "broken" || state === "no-checksum") {
     return failed(`the latest backup is damaged or incomplete (${name})`, `${take}, and check ${location}.`);
+  }
   const ageMs = Date.now() - time.getTime();
   const reason = `the latest backup is ${humanizeDuration(Math.max(0, ageMs))} old (${name})`;
   if (isHourly && ageMs > WARN_AFTER_MS) return (ageMs > FAIL_AFTER_MS ? failed : warned)(reason, stopped);

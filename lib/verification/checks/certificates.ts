@@ -140,8 +140,9 @@ export function checkCertificate(
     return [skipped(`${subject}sent no certificate ${why}`)];
   }
   const faults = serverCertificateFaults(handshake, requirements, now);
-  if (faults.length > 0)
+  if (faults.length > 0) {
     return faults.map(({ message, remedy }) => permanentFailure(`${subject}${message}`, remedy));
+  }
   const details = `${leftOf(certificate, now)}, ${keyOf(certificate)}, issued by ${issuerOf(certificate)}`;
   const remedy =
     requirements.remedies?.expired ?? "Replace the certificate file. etcd reloads it without a restart.";

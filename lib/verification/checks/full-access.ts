@@ -27,19 +27,22 @@ export const fullAccess: Check = {
   run: checkTogether(async (responding, { members, userName, tls, expectation }) => {
     const voter = responding.find(({ status }) => !status.isLearner);
     const member = members.find(({ endpoint }) => endpoint === voter?.endpoint)?.client;
-    if (member === undefined)
+    if (member === undefined) {
       return [unfinished("only learners respond", "Add the endpoint of a voting member.")];
+    }
     const names = await settle(member.call((etcd, options) => etcd.auth.userList(options)));
-    if (names.ok && names.value.users.length > MAX_USERS)
+    if (names.ok && names.value.users.length > MAX_USERS) {
       return [
         unfinished(
           `more than ${MAX_USERS} users`,
           `Review them with ${quotedCommand("grant")}, and use ${SKIP}.`,
         ),
       ];
+    }
     const found = names.ok ? await settle(usersWithFullAccess(member, names.value.users.toSorted())) : names;
-    if (!found.ok && isAboutUser(found.problem.kind))
+    if (!found.ok && isAboutUser(found.problem.kind)) {
       return [unfinished("requires a user with the role root", `Use such a user, or ${SKIP}.`)];
+    }
     if (!found.ok) return [unfinished(found.problem.message)];
     const expected = [...new Set([ROOT, userName ?? ROOT, commonNameOf(tls) ?? ROOT])];
     const memberUsers = expectation?.memberUsers ?? [];

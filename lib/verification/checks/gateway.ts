@@ -51,12 +51,15 @@ async function checkGateway(context: CheckContext, member: CheckedMember, versio
   if (version.startsWith("3.4.")) return warned(`with etcd 3.4, ${RISK}`, turnOff);
   if (expectation?.hasManagedPki === false) return warned(`with your own certificates, ${RISK}`, turnOff);
   const client = { ...tls, ...expectation?.gatewayClient?.() };
-  if (commonNameOf(client) !== undefined)
+  if (commonNameOf(client) !== undefined) {
     return unfinished("requires a client certificate without a common name", `${turnOff} ${OR_SKIP}`);
+  }
   const hasUser = await gatewayHasUser(member.endpoint, { ...context, tls: client });
-  if (hasUser === undefined)
+  if (hasUser === undefined) {
     return unfinished("the gateway did not serve the request", `Check again. ${OR_SKIP}`);
-  if (!hasUser)
+  }
+  if (!hasUser) {
     return { ...passed("rejects requests without a password"), kind: "gateway-rejects-anonymous" };
+  }
   return failed(RISK, expectation?.hasManagedPki === true ? `Run ${quotedCommand("up")}.` : turnOff);
 }

@@ -113,18 +113,20 @@ function compareMember(
   member: ListedMember | undefined,
 ): Finding | undefined {
   const urls = peerUrls.join(",");
-  if (member === undefined)
+  if (member === undefined) {
     return failed(
       `${name} is not in the member list`,
       hasDefinition()
         ? `${UPDATE_DEFINITION} Otherwise, run ${quotedCommand("up")}, which adds it.`
         : `${UPDATE_DEFINITION} Otherwise, add it as a new member.`,
     );
-  if (member.name === "")
+  }
+  if (member.name === "") {
     return failed(
       `${name} is in the member list but has never started`,
       `Start it. If it does not join, check its log.${seeLogs()}`,
     );
+  }
   if (areSameUrls(member.peerUrls, peerUrls)) return undefined;
   return permanentFailure(
     `${name} has the peer URLs ${member.peerUrls.join(",")}, expected ${urls}`,

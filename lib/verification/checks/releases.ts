@@ -53,8 +53,9 @@ export const release: Check = {
 function adviceToInstall(pinned: string, version: string, oldest: string | undefined): string {
   const advice = `Install ${pinned} and restart the member, one member at a time. Or pin ${version}.`;
   if (oldest === undefined || parseRelease(pinned) === undefined) return advice;
-  if (compareReleases(minorVersion(pinned), minorVersion(oldest)) < 0)
+  if (compareReleases(minorVersion(pinned), minorVersion(oldest)) < 0) {
     return `Pin ${version}: the older etcd ${pinned} cannot read its data.`;
+  }
   return `${firstUpgrade(oldest, pinned)}${advice}`;
 }
 

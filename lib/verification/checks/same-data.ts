@@ -125,8 +125,9 @@ function checkComparable(revision: bigint, hashed: readonly Hashed[], isCostly: 
  */
 export function corruptionRemedy(hasMajority?: boolean, toRoll?: string): string {
   // Without a definition, `up` and `restore` would change a different cluster.
-  if (!hasDefinition())
+  if (!hasDefinition()) {
     return `If cdktf-etcd deployed this cluster, run \`verify\` with its definition. Otherwise, remove the member whose data differs (${quotedCommand("etcdctl endpoint hashkv")}), run ${quotedCommand("etcdctl alarm disarm")}, and add the member again with an empty data directory: ${docs}.`;
+  }
 
   if (hasMajority === false) return noMajorityRemedy(toRoll !== undefined);
 

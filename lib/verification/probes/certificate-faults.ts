@@ -47,8 +47,9 @@ export function serverCertificateFaults(
   now = new Date(),
 ): CertificateFault[] {
   const faults = faultsOf(chain, requirements, now);
-  if (faults.length === 0 && requirements.trust !== undefined && chainError !== undefined)
+  if (faults.length === 0 && requirements.trust !== undefined && chainError !== undefined) {
     return [{ ...ofServer.unsuitable, message: `is invalid: ${chainError}` }];
+  }
   const own: Readonly<Record<string, string | undefined>> = remedies ?? {};
   return faults.map(({ kind, message }) => ({
     ...ofServer[kind],
@@ -72,28 +73,31 @@ export function clientCertificateFault(
     "Use a client certificate that is signed by the member's client CA (--trusted-ca-file). If it is signed by an intermediate CA, append the certificate of that CA to the client certificate file.";
   const chain = certificatesIn(tls.cert);
   const [certificate] = chain;
-  if (certificate === undefined)
+  if (certificate === undefined) {
     return {
       kind: "client-certificate-missing",
       message: "the member requires a client certificate",
       remedy,
     };
+  }
   const file = tls.certFile === undefined ? "" : ` ${tls.certFile}`;
   const given = `the client certificate${file} ("${subjectOf(certificate)}")`;
   const [fault] = faultsOf(chain, { usages: ["clientAuth"] }, now);
-  if (fault?.kind === "expired" || fault?.kind === "not-yet-valid")
+  if (fault?.kind === "expired" || fault?.kind === "not-yet-valid") {
     return {
       kind: `client-certificate-${fault.kind}`,
       message: `${given} ${fault.message}`,
       remedy: fault.kind === "expired" ? "Renew it." : checkClocks,
     };
+  }
   const isOfServersCa = tls.ca !== undefined && isSignedByAny(chain, trustOf(tls).authorities);
-  if (alert?.endsWith("_UNKNOWN_CA") === true || (!isOfServersCa && fault === undefined))
+  if (alert?.endsWith("_UNKNOWN_CA") === true || (!isOfServersCa && fault === undefined)) {
     return {
       kind: "client-certificate-unknown-ca",
       message: `${given} is signed by a CA that the member does not trust: "${issuerOf(certificate)}"`,
       remedy,
     };
+  }
   return {
     kind: "client-certificate-refused",
     message: `the member rejected ${given}: ${fault === undefined ? (alert ?? "no reason given") : `it ${fault.message}`}`,

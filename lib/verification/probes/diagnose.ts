@@ -185,11 +185,13 @@ function diagnoseSilence({ problem, probe, tls, remedies, callTimeoutMs }: Evide
   // Peers may have a different CA from clients.
   const trust = tls?.peerCa && trustOf({ ca: tls.peerCa });
   const [fault] = serverCertificateFaults({ chain, chainError: undefined }, { trust, remedies });
-  if (fault === undefined || fault.kind === "server-certificate-invalid")
+  if (fault === undefined || fault.kind === "server-certificate-invalid") {
     return restate(problem, "timed-out", silent, { remedy: CHECK_SILENT_MEMBER + seeLogs() });
+  }
   const subject = `${silent}: its peer certificate`;
-  if (fault.kind !== "server-certificate-unknown-ca")
+  if (fault.kind !== "server-certificate-unknown-ca") {
     return restate(problem, "outdated-peer-certificate", `${subject} ${fault.message}`, fault);
+  }
   const message = `${subject} is signed by another CA, "${issuerOf(chain[0]!)}"`;
   return restate(problem, "foreign-peer-certificate", message, {
     remedy: "Install the peer certificate, key and CA of this cluster, and restart the member.",

@@ -46,8 +46,9 @@ export async function probeEndpoint(
 function whyUnreachable({ address, serverName }: Endpoint, peerUrl: string): string | undefined {
   if (address.host !== serverName) return "the peer port is not reachable through the tunnel";
   // etcd also accepts Unix sockets and addresses with a zone.
-  if (!/^https?:/.test(peerUrl) || !URL.canParse(peerUrl))
+  if (!/^https?:/.test(peerUrl) || !URL.canParse(peerUrl)) {
     return `${peerUrl} cannot be checked from this machine`;
+  }
   const { host } = addressOf(peerUrl);
   const isMemberOnly = isLoopback(host) || isUnspecified(host);
   return isMemberOnly && !isLoopback(serverName)

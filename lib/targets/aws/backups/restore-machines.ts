@@ -83,9 +83,9 @@ export class AwsRestoreMachines implements RestoreMachines {
     await this.ensureMachines(restore);
     await this.options.checkLock();
     // Members cannot read the backups, which contain keys that have been deleted since.
-    if (snapshot.isDefragmented === true)
+    if (snapshot.isDefragmented === true) {
       await withCompressed(snapshot, this.io.signal, (file) => this.bucket.upload(file, RESTORE_KEYS.backup));
-    else await this.bucket.copy(objectOf(restore.backup), RESTORE_KEYS.backup);
+    } else await this.bucket.copy(objectOf(restore.backup), RESTORE_KEYS.backup);
     try {
       await this.complete(await this.send("prepare", restore, { sizeBytes: statSync(snapshot.file).size }));
     } catch (error) {
@@ -219,8 +219,9 @@ export class AwsRestoreMachines implements RestoreMachines {
       for (const name of silent()) {
         const reply = (await this.bucket.readJson(replyKeys({ name }).reply))?.value as Reply | undefined;
         if (reply?.id !== id) continue;
-        if (reply.error !== undefined)
+        if (reply.error !== undefined) {
           throw new ExternalError(`${name}: step ${step} failed: ${reply.error}`);
+        }
         replies.set(name, reply);
         this.databaseBytes = Math.max(this.databaseBytes, Number(reply.databaseBytes) || 0);
         onLine(`${name}: ${STEPS[step]}`);

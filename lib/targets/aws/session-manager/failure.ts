@@ -115,7 +115,7 @@ export function failureIn(output: string): SsmFailure {
   const known = KNOWN.find(([pattern]) => pattern.test(output));
   if (known !== undefined) return known[1];
   // An instance that no longer exists has no tags, so a policy with a condition on tags denies access to it.
-  if (/\(AccessDenied\w*\)/.test(output))
+  if (/\(AccessDenied\w*\)/.test(output)) {
     return {
       message: "no permission to open a session, or the instance no longer exists",
       remedy:
@@ -123,6 +123,7 @@ export function failureIn(output: string): SsmFailure {
         "instances and the document AWS-StartPortForwardingSession, ssm:ResumeSession and ssm:TerminateSession",
       isDenied: true,
     };
+  }
   return unexplained("the tunnel was closed", output);
 }
 

@@ -53,8 +53,9 @@ export class SsmTunnel {
       // With `cli_auto_prompt = on` in the user's configuration, the CLI would wait for input.
       { ...process.env, AWS_CLI_AUTO_PROMPT: "off" },
     );
-    for (const stream of [this.child.stdout, this.child.stderr])
+    for (const stream of [this.child.stdout, this.child.stderr]) {
       stream?.setEncoding("utf8").on("data", (text: string) => this.read(text));
+    }
     this.child.once("error", ({ code }: NodeJS.ErrnoException) => this.fail(cannotStart(code)));
     // If the plugin kept running after the CLI, it would still use the port.
     this.child.once("exit", (exitCode) => {

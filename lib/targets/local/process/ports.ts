@@ -31,12 +31,14 @@ export async function checkPorts(
     for (const [key, url] of Object.entries(urls)) {
       if (url === undefined || freed.includes(new URL(url).host)) continue;
       const error = await listenError(new URL(url));
-      if (error?.code === "EADDRINUSE")
+      if (error?.code === "EADDRINUSE") {
         throw new ExternalError(`${name}: port ${new URL(url).port} is in use`, {
           remedy: inUseRemedy(stateDir, name, key),
         });
-      if (error !== undefined)
+      }
+      if (error !== undefined) {
         throw new ExternalError(`${name}: ${error.message}`, { remedy: `change local.address or ${key}` });
+      }
     }
   }
 }
@@ -64,8 +66,9 @@ export async function refuseTakenEndpoints(stateDir: string): Promise<void> {
 }
 
 function inUseRemedy(stateDir: string, name: string, key: string): string {
-  if (memberProcesses(membersFolder(stateDir)).length > runningMembers(stateDir).length)
+  if (memberProcesses(membersFolder(stateDir)).length > runningMembers(stateDir).length) {
     return `a member still runs with deleted files: run ${quotedCommand("down")}, then the same command again`;
+  }
   return key === "local.peerPort" && dataStateOf(memberFolder(stateDir, name), false) !== "none"
     ? `stop the program that uses it; ${key} of an existing cluster cannot be changed`
     : `stop the program that uses it, or change ${key}`;

@@ -32,10 +32,11 @@ export async function stopMember(folder: MemberFolder, timeoutMs?: number): Prom
   const state = readRecord(folder);
   // A run that was killed during the start has only recorded the process.
   if ("record" in state && hasLog(folder)) writeDataRelease(folder, state.record);
-  if (state.kind === "unknown")
+  if (state.kind === "unknown") {
     throw new ExternalError(`member "${folder.memberName}": ${state.problem}, so its process is unknown`, {
       remedy: `stop the etcd that uses ${folder.path} (see "ps -ef"), and delete ${folder.recordFile}`,
     });
+  }
   if (state.kind === "none") return { message: "not running", data: await dataOf(folder) };
   const outcome = state.kind === "stale" ? "was not running" : await stopProcess(state.record, timeoutMs);
   removeRecord(folder);
