@@ -7,7 +7,7 @@ import type { Fault, FaultContext, FaultRecord } from "./fault";
 import { faultLine } from "./table";
 import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 
-/** Runs drills in a cluster, one after another, under a recorded write load. */
+/** Runs faults in a cluster, one after another, under a recorded write load. */
 export class FaultRunner {
   private constructor(
     private readonly lab: Lab,
@@ -34,16 +34,16 @@ export class FaultRunner {
   }
 
   /**
-   * Runs one drill under load. Then all members must become healthy without help, `verify` must succeed, and all
+   * Runs one fault under load. Then all members must become healthy without help, `verify` must succeed, and all
    * acknowledged writes must exist.
    *
    * @throws Error with the conditions that are not met
    */
-  async run(drill: Fault): Promise<FaultRecord> {
+  async run(fault: Fault): Promise<FaultRecord> {
     try {
-      return await this.perform(drill);
+      return await this.perform(fault);
     } catch (error) {
-      // The next drill needs a healthy cluster, too.
+      // The next fault needs a healthy cluster, too.
       await this.lab.undoFaults();
       // An unsafe stop is the likely cause of other errors, and must not be hidden by them.
       if (this.lab.unsafeStops.length > 0) throw new Error(this.lab.unsafeStops.join("\n"), { cause: error });
@@ -56,14 +56,14 @@ export class FaultRunner {
     await this.health.stop();
   }
 
-  private async perform(drill: Fault): Promise<FaultRecord> {
+  private async perform(fault: Fault): Promise<FaultRecord> {
     const { lab, load, health } = this;
     await health.healthy(lab.endpoints);
     const seen: string[] = [];
     let faultAt = Date.now();
     let repairedAt: number | undefined;
     lab.unsafeStops.length = 0;
-    await drill.run({
+    await fault.run({
       lab,
       health,
       leader: () => leaderOf(lab),
@@ -88,14 +88,14 @@ export class FaultRunner {
     const endedAt = Date.now();
     const healthySince = await health.healthy(lab.endpoints);
     // During a change, the watched members may be healthy all the time.
-    const healthyAt = drill.isChange === true ? Math.max(healthySince, endedAt) : healthySince;
+    const healthyAt = fault.isChange === true ? Math.max(healthySince, endedAt) : healthySince;
     await expectVerified(lab);
     const recoveredAt = Math.max(healthyAt, await load.acknowledgedAfter(healthyAt));
     const { problems } = await load.check();
     if (problems.length > 0)
       throw new Error(`${problems.length} problems with written data:\n${problems.join("\n")}`);
     return {
-      title: drill.title,
+      title: fault.title,
       seen,
       recoveredMs: Math.max(0, healthyAt - (repairedAt ?? faultAt)),
       longestWriteGapMs: load.longestGapMs(faultAt, recoveredAt),
@@ -104,13 +104,13 @@ export class FaultRunner {
   }
 }
 
-/** Runs drills with a write load of their own, and prints the results. */
-export async function runFaults(lab: Lab, ...drills: readonly Fault[]): Promise<FaultRecord[]> {
+/** Runs faults with a write load of their own, and prints the results. */
+export async function runFaults(lab: Lab, ...faults: readonly Fault[]): Promise<FaultRecord[]> {
   const runner = await FaultRunner.prepare(lab);
   try {
     const records: FaultRecord[] = [];
-    for (const drill of drills) {
-      const record = await runner.run(drill);
+    for (const fault of faults) {
+      const record = await runner.run(fault);
       console.log(faultLine(record));
       records.push(record);
     }

@@ -7,8 +7,8 @@ export interface Fault {
   readonly title: string;
   /** Whether it is a command that changes the cluster, and lasts until that has ended. @default false */
   readonly isChange?: boolean;
-  /** Causes the fault and repairs it. `drill-runner.ts` has the checks after each drill. */
-  readonly run: (drill: FaultContext) => Promise<void>;
+  /** Causes the fault and repairs it. `fault-runner.ts` has the checks after each fault. */
+  readonly run: (context: FaultContext) => Promise<void>;
 }
 
 export interface ReportOptions {
@@ -43,7 +43,7 @@ export interface FaultContext {
   readonly note: (text: string) => void;
 }
 
-/** Result of a drill. */
+/** Result of a fault. */
 export interface FaultRecord {
   readonly title: string;
   /** Messages of `verify` or of the machine during the fault. */
@@ -52,6 +52,6 @@ export interface FaultRecord {
   readonly recoveredMs: number;
   /** Longest time without an acknowledged write, from the fault to the recovery. */
   readonly longestWriteGapMs: number;
-  /** Number of writes acknowledged during the drill. */
+  /** Number of writes acknowledged during the fault. */
   readonly acknowledged: number;
 }

@@ -12,23 +12,23 @@ const REFUSED = /connection refused/;
 
 export const bucketUnreachable: Fault = {
   title: "the bucket is unreachable at the first boot of a new instance, then reachable",
-  async run(drill) {
-    const { lab, followers, causeFault, waitForReport, repair } = drill;
+  async run(context) {
+    const { lab, followers, causeFault, waitForReport, repair } = context;
     const [name = ""] = await followers();
     await causeFault(async () => {
       await lab.services.setS3Connectivity("closed");
       await lab.replace(name, { disk: "kept" });
     });
     await waitForReport(name, REFUSED);
-    await noteConsoleLine(drill, name, /etcd-bucket: GET https:\S+: .*refused/);
+    await noteConsoleLine(context, name, /etcd-bucket: GET https:\S+: .*refused/);
     await repair(() => lab.services.setS3Connectivity("open"));
   },
 };
 
 export const wrongTarball: Fault = {
   title: "the tarball in the bucket is wrong, then replaced",
-  async run(drill) {
-    const { lab, followers, causeFault, waitForReport, repair } = drill;
+  async run(context) {
+    const { lab, followers, causeFault, waitForReport, repair } = context;
     const [name = ""] = await followers();
     const restore = await causeFault(async () => {
       const undo = await overwriteObjects(lab, { [tarballKey(lab.cluster)]: "not a release of etcd" });
@@ -36,7 +36,7 @@ export const wrongTarball: Fault = {
       return undo;
     });
     await waitForReport(name, REFUSED);
-    await noteConsoleLine(drill, name, /etcd-install: FAILED: the tarball has the sha256 \w{8}/);
+    await noteConsoleLine(context, name, /etcd-install: FAILED: the tarball has the sha256 \w{8}/);
     await repair(restore);
   },
 };

@@ -6,8 +6,8 @@ import type { FaultRecord } from "./fault";
 const PAGE = join(packageRoot(), "test/e2e/aws/faults/README.md");
 
 /**
- * Updates the rows of these drills in README.md.
- * @throws Error if the table has no row with the title of a drill
+ * Updates the rows of these faults in README.md.
+ * @throws Error if the table has no row with the title of a fault
  */
 export function recordFaults(records: readonly FaultRecord[]): void {
   const lines = readFileSync(PAGE, "utf8").split("\n");

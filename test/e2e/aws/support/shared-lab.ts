@@ -46,9 +46,9 @@ export function shareLab(getLab: () => Lab): void {
   afterAll(() => getLab()?.dispose(), STEP_MS);
 }
 
-/** Declares a test for each drill, which updates its row in test/e2e/aws/faults/README.md. */
-export function testFaults(getLab: () => Lab, drills: readonly Fault[]): void {
-  for (const drill of drills) test(drill.title, async () => recordFaults(await runFaults(getLab(), drill)));
+/** Declares a test for each fault, which updates its row in test/e2e/aws/faults/README.md. */
+export function testFaults(getLab: () => Lab, faults: readonly Fault[]): void {
+  for (const fault of faults) test(fault.title, async () => recordFaults(await runFaults(getLab(), fault)));
 }
 
 /** @returns the output */
