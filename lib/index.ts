@@ -4,14 +4,19 @@
  * `cdktf-etcd/verification`, and service discovery is in `cdktf-etcd/discovery`.
  */
 export { EtcdCluster } from "./constructs/etcd-cluster";
-export type { EtcdClusterProps, ValidatedClusterProps } from "./constructs/cluster-props";
+export type {
+  AwsProps,
+  EtcdClusterProps,
+  EtcdProps,
+  ValidatedClusterProps,
+} from "./constructs/cluster-props";
 export type { ClientFiles } from "./constructs/resources/client-certificate";
 export type { ClientPeer } from "./constructs/client-peer";
 export type { MemberInstance } from "./constructs/resources/member-instance";
 
-export { ensurePki, issueCertificates, renewCertificates } from "./pki/issue";
+export { ensurePki } from "./pki/issue";
 
-export { defineCluster, parseCluster } from "./cluster/define";
+export { defineCluster, parseCluster, type ParseOptions } from "./cluster/define";
 export type {
   AwsDataVolumeDefinition,
   AwsDefinition,
@@ -23,6 +28,7 @@ export type {
   EtcdDefinition,
   LocalDefinition,
   MemberDefinition,
+  TlsDefinition,
 } from "./cluster/definition";
 export type { CloudInitDefinition } from "./cluster/definition-cloud-init";
 export type { Architecture } from "./cluster/etcd-release";
@@ -33,13 +39,12 @@ export type {
   Cluster,
   LocalCluster,
   Member,
-  OwnStack,
   SshCluster,
   Target,
   Tls,
   TlsFiles,
 } from "./cluster/cluster";
-export { CLUSTER_OUTPUT, outputsOf, type ClusterOutputs, type MemberOutput } from "./cluster/outputs";
+export type { ClusterOutputs, MemberOutput } from "./cluster/outputs";
 
 export {
   CdktfEtcdError,

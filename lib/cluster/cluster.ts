@@ -85,9 +85,9 @@ export type EtcdSource = (typeof ETCD_SOURCES)[number];
 
 interface ClusterOf<M extends Member> {
   readonly name: string;
-  /** The value of `--stack` that selects the cluster. @default - it is not in a stack of the user */
+  /** @internal The value of `--stack` that selects the cluster, if it is in a stack of the user. */
   readonly stackOption?: string | undefined;
-  /** Set if it was read from a stack's folder. */
+  /** @internal Set if it was read from a stack's folder. */
   readonly stack?: OwnStack | undefined;
   readonly members: readonly M[];
   /** Learners that were added by hand, and that `verify` accepts. */

@@ -36,46 +36,50 @@ export function definitionError(issues: readonly PlacedIssue[]): DefinitionError
 export function withCloudInit(cluster: AwsCluster, cloudInit: CloudInitDefinition = {}): AwsCluster {
   const { name, target, aws } = cluster;
   const issues = schemaIssues(definitionSchema, { name, target, aws: { region: aws.region, cloudInit } });
-  if (issues.length > 0) throw definitionError(issues.map((one) => ({ ...one, path: one.path.slice(2) })));
+  if (issues.length > 0)
+    throw definitionError(issues.map((issue) => ({ ...issue, path: issue.path.slice(2) })));
   return {
     ...cluster,
     aws: { ...aws, cloudInit: resolveCloudInit(aws.cloudInit, cloudInitKeys.parse(cloudInit)) },
   };
 }
 
+/** Options of {@link parseCluster}. */
+export interface ParseOptions {
+  /** Name of the file in errors. The file is not read. @default "cluster.yaml" */
+  readonly file?: string | undefined;
+  /** Returns the list of members in the file that `ssh.membersFrom` names. @default - the key is ignored */
+  readonly readMembers?: ((file: string) => unknown) | undefined;
+  /** @internal The members of existing local clusters, which keep their ports. */
+  readonly localMembers?: KnownMembers | undefined;
+}
+
 /**
  * Validates the text of a `cluster.yaml`.
  *
- * @param file only named in the issues
- * @param localMembers members of existing local clusters, which keep their ports. @default - there are none
- * @param readMembers reads the file that `ssh.membersFrom` names. @default - the key is ignored
  * @throws {DefinitionError} with all invalid values, or else all broken rules, each with its line
  */
-export function parseCluster(
-  text: string,
-  file: string,
-  localMembers?: KnownMembers,
-  readMembers?: (file: string) => unknown,
-): Cluster {
+export function parseCluster(text: string, options: ParseOptions = {}): Cluster {
+  const { file = "cluster.yaml", readMembers, localMembers } = options;
   const source = readYaml(text, file);
+
   const from = valueAt(source.value, ["ssh", "membersFrom"]);
   const isImported = typeof from === "string" && from !== "" && readMembers !== undefined;
   if (isImported && valueAt(source.value, ["members"]) !== undefined) {
     throw new DefinitionError([
-      source.place(issueAt("members", "cannot be combined with ssh.membersFrom", "remove one of them")),
+      source.place(issueAt("members", "cannot be combined with ssh.membersFrom", "remove issue of them")),
     ]);
   }
+
+  const definition = isImported ? { ...(source.value as object), members: readMembers(from) } : source.value;
+  const { cluster, issues } = examine(definition, "yaml", localMembers);
+  if (cluster !== undefined) return cluster;
+
   const place = (issue: PlacedIssue): ValidationIssue =>
     isImported && issue.path[0] === "members"
       ? { ...issue, file: from, path: `etcd_${formatPath(issue.path)}` }
       : source.place(issue);
-  const { cluster, issues } = examine(
-    isImported ? { ...(source.value as object), members: readMembers(from) } : source.value,
-    "yaml",
-    localMembers,
-  );
-  if (cluster === undefined) throw new DefinitionError(inFileOrder(issues.map(place)));
-  return cluster;
+  throw new DefinitionError(inFileOrder(issues.map(place)));
 }
 
 /** Validates in two rounds: first all values, and if they are valid, all rules between them. */

@@ -53,7 +53,8 @@ export interface EtcdClusterProps
   readonly aws?: AwsProps | undefined;
 }
 
-interface EtcdProps extends Omit<
+/** The key `etcd` of `cluster.yaml`, without what has no effect on AWS. */
+export interface EtcdProps extends Omit<
   EtcdDefinition,
   "backup" | "clientPort" | "peerPort" | "listenOnAllInterfaces" | "dataDir"
 > {
@@ -61,7 +62,8 @@ interface EtcdProps extends Omit<
   readonly backup?: false | undefined;
 }
 
-interface AwsProps extends Omit<AwsDefinition, "region" | "state"> {
+/** The key `aws` of `cluster.yaml`. The state belongs to the stack, so it is omitted. */
+export interface AwsProps extends Omit<AwsDefinition, "region" | "state"> {
   /** AWS region, e.g. `eu-central-1`. It must be the provider's region. @default - the provider's region */
   readonly region?: string | undefined;
 }

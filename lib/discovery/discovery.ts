@@ -39,6 +39,7 @@ export class Discovery extends EventEmitter<DiscoveryEvents> {
   private freshUntil = 0;
   private staleTimer: NodeJS.Timeout | undefined;
 
+  /** @internal Applications use `ServiceRegistry`. */
   constructor(
     private readonly context: RegistryContext,
     private readonly table: InstanceTable,

@@ -42,6 +42,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   private expiry: NodeJS.Timeout | undefined;
   private revoking: Promise<boolean> | undefined;
 
+  /** @internal Applications use `ServiceRegistry`. */
   constructor(
     private readonly context: RegistryContext,
     options: RegisterOptions,

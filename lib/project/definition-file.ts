@@ -42,12 +42,11 @@ export async function loadCluster(options: DefinitionOptions, alternative?: stri
   const text = readDefinition(options, alternative);
   const { readMembers } = await import("./outputs-file.js");
   const { parseCluster } = await import("../cluster/define.js");
-  const cluster = parseCluster(
-    text,
+  const cluster = parseCluster(text, {
     file,
-    (name) => readLocalRecord(stateDirOf(name))?.indexes ?? [],
-    (path) => readMembers(besideDefinition(file, path)),
-  );
+    localMembers: (name) => readLocalRecord(stateDirOf(name))?.indexes ?? [],
+    readMembers: (path) => readMembers(besideDefinition(file, path)),
+  });
   requireSameStack(cluster, file);
   return cluster;
 }

@@ -20,3 +20,5 @@ export type { CheckReport, CheckResult, EndpointStatus, PrinterOptions, Verifica
 export { status } from "./status";
 export { verify, type VerifyOptions } from "./verify";
 export { waitUntilHealthy, type ProgressEvent, type WaitOptions } from "./wait-until-healthy";
+
+export { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";

@@ -39,7 +39,7 @@ export async function benchSynth(rounds: number): Promise<string[][]> {
   process.chdir(folder);
   try {
     writeFileSync("cluster.yaml", definition);
-    for (const text of [definition, MANY]) await ensurePki(parseCluster(text, "bench.yaml"));
+    for (const text of [definition, MANY]) await ensurePki(parseCluster(text));
     const times = medianTimes(
       [
         { label: "import", argv: [process.execPath, "-e", script] },
@@ -86,7 +86,7 @@ async function manyDefinitions(folder: string): Promise<string[][]> {
 async function synthesize(count: number, folder: string): Promise<number> {
   const began = performance.now();
   for (let index = 0; index < count; index += 1) {
-    const app = await buildApp(parseCluster(MANY, "bench.yaml"), {
+    const app = await buildApp(parseCluster(MANY), {
       outdir: join(folder, String(index)),
     });
     app.synth();

@@ -24,7 +24,7 @@ beforeEach(() => {
 
 describe("render", () => {
   test("prints the same user data as the synthesized stack", async () => {
-    const { userData } = await synthesize(parseCluster(DEFINITION, "cluster.yaml"));
+    const { userData } = await synthesize(parseCluster(DEFINITION));
     for (const [index, text] of userData.entries()) {
       const { code, stdout, stderr } = await cli("render", `etcd-${index}`);
       expect({ code, stderr }).toEqual({ code: EXIT.ok, stderr: "" });

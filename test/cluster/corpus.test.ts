@@ -45,7 +45,7 @@ test.each(["accepted", "rules", "several-mistakes", "unknown-keys", "yaml"])(
   async (topic) => {
     const answered = examplesOf(topic).map(({ title, text }) => {
       const said = answer(() => {
-        parseCluster(text, "cluster.yaml");
+        parseCluster(text);
         return "accepted";
       });
       return `${title}\n${text}${said.replaceAll(/^/gm, "> ")}\n`;

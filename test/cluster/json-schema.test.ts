@@ -67,7 +67,7 @@ test("cluster.schema.json: describes every key, and the default of every optiona
 describe("examples", () => {
   test.each(EXAMPLES)("%s is valid", (file) => {
     expect(validate(parse(read(file))), JSON.stringify(validate.errors)).toBe(true);
-    expect(parseCluster(read(file), file).members.length).toBeGreaterThan(0);
+    expect(parseCluster(read(file), { file }).members.length).toBeGreaterThan(0);
   });
 
   test.each(EXAMPLES)("%s names its schema for editors", (file) => {

@@ -20,7 +20,7 @@ test.each(TARGETS)(
       for (let changes = 1 + random(3); changes > 0; changes -= 1) mutate(definition, random);
       const text = stringify(definition, { aliasDuplicateObjects: false });
       const ofProps = issuesOf(() => defineCluster(definition as unknown as ClusterDefinition), text);
-      const ofFile = issuesOf(() => parseCluster(text, "cluster.yaml"), text);
+      const ofFile = issuesOf(() => parseCluster(text), text);
       const lines = ofFile.map(({ line = 0 }) => line);
       expect(lines, text).toEqual(lines.filter((line) => line > 0).toSorted((a, b) => a - b));
       const messages = (issues: typeof ofFile) => issues.map(({ message }) => message).toSorted();

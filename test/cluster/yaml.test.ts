@@ -5,7 +5,7 @@ import { DefinitionError } from "../../lib/common/errors";
 
 function issuesOf(text: string): string {
   try {
-    parseCluster(text, "cluster.yaml");
+    parseCluster(text);
   } catch (error) {
     if (error instanceof DefinitionError && error.issues.length > 0) return error.message;
     throw error;
@@ -19,13 +19,13 @@ test.each(["", "   \n\n", "\ufeff", "\t\n"])("parseCluster: rejects an empty fil
 
 test("parseCluster: accepts byte order marks, Windows line endings and document markers", () => {
   const text = "\ufeff%YAML 1.2\r\n---\r\nname: demo # comment\r\ntarget: local\r\nmembers: 1\r\n...\r\n";
-  expect(parseCluster(text, "cluster.yaml").members).toHaveLength(1);
+  expect(parseCluster(text).members).toHaveLength(1);
 });
 
 test("parseCluster: reads YAML 1.1 as 1.2, where `no` is text", () => {
   const text =
     "%YAML 1.1\n---\nname: demo\ntarget: aws\naws: { region: eu-central-1, tags: { a: no, b: 1:30 } }\n";
-  expect(parseCluster(text, "cluster.yaml")).toMatchObject({
+  expect(parseCluster(text)).toMatchObject({
     aws: { tags: { a: "no", b: "1:30" } },
   });
 });

@@ -109,10 +109,10 @@ describe("aws.cloudInit", () => {
       "    runcmd: ['echo ${HOME}']",
       "    bootcmd: []",
     ];
-    const issues = issuesOf(() => parseCluster(lines.join("\n"), "cluster.yaml"));
+    const issues = issuesOf(() => parseCluster(lines.join("\n")));
     expect(issues.map(({ line }) => line)).toEqual([7, 8, 9, 11]);
     const valid = [...lines.slice(0, 5), lines[9]].join("\n");
-    expect(issuesOf(() => parseCluster(valid, "cluster.yaml"))).toEqual([]);
+    expect(issuesOf(() => parseCluster(valid))).toEqual([]);
   });
 
   test("writes files unchanged", () => {

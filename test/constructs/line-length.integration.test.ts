@@ -16,7 +16,7 @@ const examples = readdirSync("examples")
   .filter((file) => file.endsWith(".yaml"))
   .map((file) => ({ file, text: readFileSync(`examples/${file}`, "utf8") }))
   .filter(({ text }) => /^aws:/m.test(text))
-  .map(({ file, text }): [string, AwsCluster] => [file, parseCluster(text, file) as AwsCluster]);
+  .map(({ file, text }): [string, AwsCluster] => [file, parseCluster(text, { file }) as AwsCluster]);
 
 /** Names of resources are longer here: they contain the construct's ID and a hash. */
 function ownStack(cluster: AwsCluster): Synthesized {

@@ -55,11 +55,12 @@ export class MemberInstance extends Construct {
   readonly networkInterface: NetworkInterface;
   /** The last resource that a member needs to start. */
   readonly attachment: VolumeAttachment;
-  /** IDs for the stack's outputs. */
+  /** @internal IDs for the stack's outputs. */
   readonly outputs: NonNullable<MemberOutput["aws"]>;
-  /** Terraform expression for a text that names the outdated settings of the instance; empty without any. */
+  /** @internal Terraform expression for a text that names the outdated settings of the instance; empty without any. */
   readonly pendingChanges: string;
 
+  /** @internal Only `EtcdCluster` creates members. */
   constructor(scope: Construct, id: string, props: MemberInstanceProps) {
     super(scope, id);
     const { cluster, member, network, storage, placementGroupName } = props;

@@ -206,7 +206,7 @@ describe("faults on AWS", IN_LAB, () => {
 
   test("maintain: tests the latest backup, renews nothing, and names the commands that do", async () => {
     const { folder } = lab.project;
-    const pki = planPki(parseCluster(await readFile(join(folder, "cluster.yaml"), "utf8"), ""));
+    const pki = planPki(parseCluster(await readFile(join(folder, "cluster.yaml"), "utf8")));
     await reissueFor({ notBefore: daysFromNow(-345), notAfter: daysFromNow(20) }, pki.leaves, pki, folder);
     await hourlyBackup(lab);
     const { code, output } = await lab.project.run(["maintain"]);

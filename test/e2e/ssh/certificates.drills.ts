@@ -28,7 +28,7 @@ describe("certificates", { timeout: STEP_MS, skip: labProblem() !== undefined },
   stopAfterFailure();
   let lab: SshLab;
   const read = (file: string): Promise<string> => readFile(join(lab.folder, file), "utf8");
-  const cluster = async () => parseCluster(await read("cluster.yaml"), "cluster.yaml");
+  const cluster = async () => parseCluster(await read("cluster.yaml"));
 
   async function shell(commands: string, ...args: readonly string[]): Promise<void> {
     const { code, output } = await lab.shell(commands, ...args);

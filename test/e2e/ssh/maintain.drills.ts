@@ -30,8 +30,7 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
   let lab: SshLab;
   const installed = async (machine: string, purpose = "server") =>
     new X509Certificate(await lab.on(machine, `cat /etc/etcd/tls/${purpose}.crt`));
-  const cluster = async () =>
-    parseCluster(await readFile(join(lab.folder, "cluster.yaml"), "utf8"), "cluster.yaml");
+  const cluster = async () => parseCluster(await readFile(join(lab.folder, "cluster.yaml"), "utf8"));
   const pids = () => Promise.all(THREE.map((name) => unitProperty(lab, name, "MainPID")));
 
   async function shell(commands: string): Promise<void> {

@@ -83,7 +83,7 @@ async function prepare(options: Options, signal: AbortSignal): Promise<Place> {
   const definition = stringify(
     ownDefinition(base, name, deployRole ? policyArn(account, name, "boundary") : undefined),
   );
-  const cluster = parseCluster(definition, "cluster.yaml") as AwsCluster;
+  const cluster = parseCluster(definition) as AwsCluster;
   // Not a temporary folder, because the state must survive a reboot.
   const results = resolve("acceptance-runs", name);
   printLine(
