@@ -37,6 +37,7 @@ function arePackagesCurrent() {
 
 function install() {
   console.error(`npm packages are missing or outdated: running \`${INSTALL_COMMAND}\``);
+
   // The user's settings and the options of `npm run` must not leave out packages or hide errors. --include overrides
   // the remaining `omit`.
   const env = {
@@ -46,15 +47,18 @@ function install() {
     npm_config_omit: "dev",
   };
   if (env.npm_config_loglevel === "silent") env.npm_config_loglevel = "error";
+
   const [program, ...args] = INSTALL_COMMAND.split(" ");
   // Standard input and output belong to the command that runs next.
   const npm = spawn(program, args, { cwd: root, env, stdio: ["ignore", process.stderr, process.stderr] });
+
   // After other signals, npm waits for its downloads. The next run starts over anyway.
   const stop = () => npm.kill("SIGKILL");
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, stop);
   // `npm run` passes signals only to the shell that started this program.
   const shell = process.ppid;
   setInterval(() => process.ppid !== shell && stop(), 100).unref();
+
   npm.on("error", (error) => console.error(error.message));
   npm.on("close", (code) => {
     if (npm.killed) process.exit(EXIT.interrupted);

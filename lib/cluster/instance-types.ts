@@ -10,3 +10,6 @@ export const DEFAULT_INSTANCE_TYPE = "m7g.large";
 export function defaultArchitecture(instanceType: string): Architecture {
   return /^(a1\.|[a-z]+\d+g)/.test(instanceType) ? "arm64" : "amd64";
 }
+
+/** The names that EC2 uses for the architectures. */
+export const EC2_ARCHITECTURES = { amd64: "x86_64", arm64: "arm64" } as const;

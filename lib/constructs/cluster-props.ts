@@ -76,9 +76,20 @@ export interface ValidatedClusterProps extends DeployProps {
 
 /** Keys of `cluster.yaml` that the props do not have. */
 export const OMITTED_KEYS = [
-  ...["target", "local", "ssh", "aws.state", "etcd.backup.folder", "etcd.backup.maxDiskPercent"],
-  ...["etcd.backup.copyCommand", "members[].sshHost", "members[].hostKey", "members[].clientAddress"],
-  ...["etcd.clientPort", "etcd.peerPort", "etcd.listenOnAllInterfaces", "etcd.dataDir"],
+  "target",
+  "local",
+  "ssh",
+  "aws.state",
+  "etcd.backup.folder",
+  "etcd.backup.maxDiskPercent",
+  "etcd.backup.copyCommand",
+  "members[].sshHost",
+  "members[].hostKey",
+  "members[].clientAddress",
+  "etcd.clientPort",
+  "etcd.peerPort",
+  "etcd.listenOnAllInterfaces",
+  "etcd.dataDir",
 ];
 
 const isOmitted = (place: string): boolean => OMITTED_KEYS.some((key) => `${place}.`.startsWith(`${key}.`));
@@ -87,15 +98,19 @@ const isOmitted = (place: string): boolean => OMITTED_KEYS.some((key) => `${plac
 export function clusterOf(scope: Construct, props: EtcdClusterProps | ValidatedClusterProps): AwsCluster {
   if (typeof props !== "object") throw new DefinitionError([{ path: "name", message: "is missing" }]);
   const { provider, dependsOn = [], ...definition } = props;
-  const isDependable = (each: unknown): boolean => isRecord(each) && "fqn" in each;
-  const issues =
-    Array.isArray(dependsOn) && dependsOn.every(isDependable)
-      ? []
-      : [issueAt("dependsOn", "must be a list of resources, data sources or modules")];
-  const cluster = "cluster" in definition ? definition.cluster : define(scope, definition, provider, issues);
-  for (const key of "cluster" in definition ? Object.keys(definition) : []) {
-    if (key !== "cluster") issues.push(issueAt(key, "cannot be combined with cluster", "remove it"));
+  const issues: PlacedIssue[] = [];
+
+  const isDependable = (value: unknown): boolean => isRecord(value) && "fqn" in value;
+  if (!Array.isArray(dependsOn) || !dependsOn.every(isDependable)) {
+    issues.push(issueAt("dependsOn", "must be a list of resources, data sources or modules"));
   }
+
+  const cluster = "cluster" in definition ? definition.cluster : define(scope, definition, provider, issues);
+  if ("cluster" in definition) {
+    const otherKeys = Object.keys(definition).filter((key) => key !== "cluster");
+    issues.push(...otherKeys.map((key) => issueAt(key, "cannot be combined with cluster", "remove it")));
+  }
+
   if (cluster !== undefined && issues.length === 0) return cluster;
   throw definitionError(issues);
 }
@@ -110,27 +125,30 @@ function define(
   const region = valueAt(aws, ["region"]) ?? providerRegion(scope, provider);
   const input = { ...definition, aws: isRecord(aws) ? { ...aws, region } : aws };
   const { cluster, issues: found } = examine({ ...input, target: "aws" }, "typescript");
+
   const indexes = Array.isArray(input.members) ? [...input.members.keys()] : [];
-  const omitted = OMITTED_KEYS.flatMap((place) =>
+  const places = OMITTED_KEYS.flatMap((place) =>
     place.includes("[]") ? indexes.map((index) => place.replace("[]", `.${index}`)) : [place],
-  )
-    .map((place) =>
-      place === "aws.state"
-        ? issueAt(place, "is not supported by the construct: the state belongs to the stack", ADD_BACKEND)
-        : issueAt(place, "has no effect on AWS", "remove it"),
-    )
-    .filter(({ path }) => valueAt(input, path) !== undefined);
+  );
+  const omitted = places.map(omittedKeyIssue).filter(({ path }) => valueAt(input, path) !== undefined);
+
   const others = found.filter(({ path }) => !isOmitted(placeOf(path)));
-  issues.push(...omitted, ...others.map((each) => forProps(each, input)));
+  issues.push(...omitted, ...others.map((issue) => forProps(issue, input)));
   return cluster as AwsCluster | undefined;
 }
 
-const ADD_BACKEND = "add a backend to the stack: new S3Backend(this, { bucket, key, region, encrypt: true })";
+function omittedKeyIssue(place: string): PlacedIssue {
+  if (place !== "aws.state") return issueAt(place, "has no effect on AWS", "remove it");
+
+  const remedy = "add a backend to the stack: new S3Backend(this, { bucket, key, region, encrypt: true })";
+  return issueAt(place, "is not supported by the construct: the state belongs to the stack", remedy);
+}
 
 /** Rewrites the errors that would name keys that only `cluster.yaml` has. */
 function forProps(issue: PlacedIssue, input: unknown): PlacedIssue {
   const { path, atKey } = issue;
   const place = placeOf(path);
+
   if (place === "aws.region" && valueAt(input, path) === undefined) {
     return issueAt(
       place,
@@ -142,16 +160,14 @@ function forProps(issue: PlacedIssue, input: unknown): PlacedIssue {
     return issueAt("etcd.backup", "must be false (no backups) or omitted (hourly backups)");
   }
   if (/^aws\.network.*cidr$/.test(place) && Token.isUnresolved(valueAt(input, path))) {
-    return {
-      ...issue,
-      remedy: "write the range itself: synthesis computes the members' addresses from it",
-    };
+    return { ...issue, remedy: "write the range itself: synthesis computes the members' addresses from it" };
   }
+
   if (!atKey) return issue;
   const keys = new Map(VALID_KEYS).set("", [...VALID_KEYS.get("")!, "provider", "dependsOn"]);
   for (const [parent, all] of keys) {
-    const own = all.filter((key) => !isOmitted(placeOf([parent, key])));
-    keys.set(parent, own);
+    const supported = all.filter((key) => !isOmitted(placeOf([parent, key])));
+    keys.set(parent, supported);
   }
   return { path, atKey, ...describeUnknownKey(String(path.at(-1)), placeOf(path.slice(0, -1)), keys) };
 }

@@ -90,78 +90,46 @@ export class EtcdCluster extends Construct {
     super(scope, id);
     const cluster = { ...clusterOf(this, props), stackOption: stackOption(this) };
     this.definition = cluster;
-    this.endpoints = cluster.members.map(({ clientUrl }) => clientUrl);
+    this.provider = props.provider;
+
     this.addWarnings();
     useProvider(this, cluster.aws.region, props.provider);
-    this.provider = props.provider;
     addDependencies(this, props.dependsOn);
     this.node.addValidation({ validate: () => this.nameConflicts() });
-
     requireProviderVersion(this);
+
+    // Each plan first reads what exists in the account, so that it can fail before it harms a running cluster.
     checkDefaultTags(this, "default_tags", cluster);
     const deployed = new DeployedMembers(this, "deployed", cluster);
     const account = new Account(this, "account", cluster.aws.region);
-    const storage = new Storage(this, "storage", cluster, account);
-    this.storage = storage;
-    const network = this.addNetwork(storage, account);
-    const securityGroup = new SecurityGroup(this, "security_group", cluster, network);
-    this.securityGroup = securityGroup;
+
+    // All members share one bucket, one network and one security group.
+    this.storage = new Storage(this, "storage", cluster, account);
+    const network = this.addNetwork(this.storage, account);
+    this.securityGroup = new SecurityGroup(this, "security_group", cluster, network);
+
+    this.instances = this.addMembers(account, network, deployed);
+    this.addMemberChecks(deployed);
+    addDnsRecords(this, cluster, network.vpcId);
+    addAlarms(this, cluster, { account, storage: this.storage, instances: this.instances });
+
+    this.endpoints = cluster.members.map(({ clientUrl }) => clientUrl);
     this.vpcId = network.vpcId;
     this.subnetIds = network.sharedSubnetIds;
     this.routeTableIds = network.routeTableIds;
-    this.securityGroupId = securityGroup.id;
-    this.bucketName = storage.bucketName;
-    this.bucketArn = storage.bucketArn;
-    this.bucketKeyArn = storage.kmsKeyArn;
+    this.securityGroupId = this.securityGroup.id;
+    this.bucketName = this.storage.bucketName;
+    this.bucketArn = this.storage.bucketArn;
+    this.bucketKeyArn = this.storage.kmsKeyArn;
 
-    const endpoints = interfaceEndpoints(this, cluster, network, securityGroup);
-    const placement = placementGroup(this, cluster);
-    const programs = programObjects(this, storage);
-    this.instances = this.addMembers({
-      deployed,
-      network,
-      restrictions: vpcRestrictions(new Construct(this, "vpc_restriction"), cluster, network, storage),
-      securityGroup,
-      storage,
-      trust: instancesOnly(this, "trust", account),
-      amiId: amiId(this, cluster),
-      latest: () => this.cluster,
-      placementGroupName: cluster.aws.placement === "spread" ? placement.name : undefined,
-      dependsOn: [
-        instanceTypeCheck(this, cluster),
-        programs,
-        ...caObjects(this, cluster, storage),
-        fixedSettings(this, cluster, [programs]),
-        tarballObjects(this, cluster, { storage, deployedKeys: deployed.tarballKeys() }),
-        // Without them, the agent of Session Manager would wait longer after each attempt.
-        ...endpoints,
-        ...securityGroup.outbound,
-      ],
-    });
-    const instances = [...this.instances.values()].map(({ instance }) => instance);
-    deployed.preventParallelReplacements(instances);
-    deployed.requireKnownTags(instances);
-    addCertificateCheck(this, cluster, { members: this.instances, deployedCas: deployed.casDigests() });
-    new InstanceChecks(this, "instances", cluster, this.instances, deployed);
-    addDnsRecords(this, cluster, network.vpcId);
-    addAlarms(this, cluster, { account, storage, instances: this.instances });
-
-    this.outputs = outputsOf(cluster, {
-      region: cluster.aws.region,
-      vpcId: network.vpcId,
-      subnetIds: cluster.aws.network.subnets.map((subnet) => network.subnet(subnet).id),
-      routeTableIds: this.routeTableIds,
-      securityGroupId: securityGroup.id,
-      bucket: storage.bucketName,
-      sessionManager: cluster.aws.sessionManager,
-      clientCidrs: securityGroup.clientCidrs,
-      members: new Map([...this.instances].map(([name, { outputs }]) => [name, outputs])),
-    });
+    // The check at the end of the deploy and the commands find the cluster through its outputs.
+    this.outputs = this.collectOutputs(network);
     if (cluster.postDeployCheck) addPostDeployCheck(this, cluster, this.outputs);
     const output = addOutputs(this, cluster, this.outputs);
     writeDefinition(this, output, this.clientNames);
 
-    // In a data source, tags are a filter: it would no longer find the subnets, or the members that it protects.
+    // A user's aspect may tag every block. In a data source, tags are a filter, so it would no longer find the subnets
+    // or the deployed members.
     for (const node of this.node.findAll()) {
       if (TerraformDataSource.isTerraformDataSource(node)) keepUntagged(node);
     }
@@ -261,17 +229,67 @@ export class EtcdCluster extends Construct {
     return new NewNetwork(this, "network", this.cluster, { storage, account, cidr, zoneChecks });
   }
 
-  private addMembers(
-    shared: Omit<MemberInstanceProps, "cluster" | "member">,
-  ): ReadonlyMap<string, MemberInstance> {
+  /** Creates the members, and everything that must exist before their first boot. */
+  private addMembers(account: Account, network: Network, deployed: DeployedMembers) {
+    const { cluster, storage, securityGroup } = this;
+    const vpcEndpoints = interfaceEndpoints(this, cluster, network, securityGroup);
+    const placement = placementGroup(this, cluster);
+    const programs = programObjects(this, storage);
+
+    const shared: Omit<MemberInstanceProps, "member"> = {
+      cluster,
+      deployed,
+      network,
+      restrictions: vpcRestrictions(new Construct(this, "vpc_restriction"), cluster, network, storage),
+      securityGroup,
+      storage,
+      trust: instancesOnly(this, "trust", account),
+      amiId: amiId(this, cluster),
+      finalCluster: () => this.cluster,
+      placementGroupName: cluster.aws.placement === "spread" ? placement.name : undefined,
+      dependsOn: [
+        instanceTypeCheck(this, cluster),
+        programs,
+        ...caObjects(this, cluster, storage),
+        fixedSettings(this, cluster, [programs]),
+        tarballObjects(this, cluster, { storage, deployedKeys: deployed.tarballKeys() }),
+        // Without them, the agent of Session Manager would wait longer after each attempt.
+        ...vpcEndpoints,
+        ...securityGroup.outbound,
+      ],
+    };
+
     // Members have their own scope, because their names could conflict with other constructs.
     const scope = new Construct(this, "members");
-    const { cluster } = this;
-    return new Map(
-      cluster.members.map((member) => [
-        member.name,
-        new MemberInstance(scope, member.name, { cluster, member, ...shared }),
-      ]),
-    );
+    const members = new Map<string, MemberInstance>();
+    for (const member of cluster.members) {
+      members.set(member.name, new MemberInstance(scope, member.name, { ...shared, member }));
+    }
+    return members;
+  }
+
+  /** Makes each plan compare the planned instances with the deployed ones. */
+  private addMemberChecks(deployed: DeployedMembers): void {
+    const instances = [...this.instances.values()].map(({ instance }) => instance);
+    deployed.preventParallelReplacements(instances);
+    deployed.requireKnownTags(instances);
+
+    addCertificateCheck(this, this.cluster, { members: this.instances, deployedCas: deployed.casDigests() });
+    new InstanceChecks(this, "instances", this.cluster, this.instances, deployed);
+  }
+
+  private collectOutputs(network: Network): ClusterOutputs {
+    const { aws } = this.cluster;
+    return outputsOf(this.cluster, {
+      region: aws.region,
+      vpcId: this.vpcId,
+      subnetIds: aws.network.subnets.map((subnet) => network.subnet(subnet).id),
+      routeTableIds: this.routeTableIds,
+      securityGroupId: this.securityGroupId,
+      bucket: this.bucketName,
+      sessionManager: aws.sessionManager,
+      clientCidrs: this.securityGroup.clientCidrs,
+      members: new Map([...this.instances].map(([name, { outputs }]) => [name, outputs])),
+    });
   }
 }

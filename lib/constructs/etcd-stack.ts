@@ -116,6 +116,7 @@ export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterO
   new TerraformOutput(scope, "etcd_verify", {
     value: Lazy.stringValue({ produce: () => command("verify") }),
   });
+
   if (cluster.postDeployCheck) return output;
   const { auth } = cluster;
   const produce = (): string =>
@@ -132,6 +133,7 @@ function stateBackend(stack: TerraformStack, cluster: Cluster): void {
     new LocalBackend(stack, { path: `${unescapedProjectFolder(stack)}/${stateFileName(cluster)}` });
     return;
   }
+
   const { bucket, key, region, kmsKeyId } = state;
   const backend = new S3Backend(stack, {
     bucket,

@@ -20,7 +20,7 @@ interface InstanceSettingsProps {
   /** Terraform expression for the user data of a new instance. */
   readonly userData: string;
   /** The cluster with all additions to cloud-init. */
-  readonly latest: () => AwsCluster;
+  readonly finalCluster: () => AwsCluster;
 }
 
 /** Attributes whose changes Terraform ignores, because it would stop or replace all members at the same time. */
@@ -48,13 +48,13 @@ export class InstanceSettings extends Construct {
   constructor(
     scope: Construct,
     id: string,
-    { cluster, member, instance, userData, latest }: InstanceSettingsProps,
+    { cluster, member, instance, userData, finalCluster }: InstanceSettingsProps,
   ) {
     super(scope, id);
     const { instanceType, amiId, image, placement } = cluster.aws;
     this.defined = addLocal(this, "in_definition", {
       ...settingsInUserData(cluster, member),
-      "aws.cloudInit": Lazy.stringValue({ produce: () => additionsDigest(latest()) }),
+      "aws.cloudInit": Lazy.stringValue({ produce: () => additionsDigest(finalCluster()) }),
       "aws.instanceType": instanceType,
       "aws.placement": placement,
       ...(amiId === undefined ? { "aws.image": image } : { "aws.amiId": amiId }),
@@ -72,18 +72,20 @@ export class InstanceSettings extends Construct {
       "at_launch_record",
       `jsondecode(terraform_data.${record.friendlyUniqueId}.input)`,
     );
-    const own = `aws_instance.${instance.friendlyUniqueId}`;
+
+    const address = `aws_instance.${instance.friendlyUniqueId}`;
     // After an interrupted deploy, the record can be newer than the instance. Version 5 of the provider stores the
     // SHA-1 of user data in the state, version 6 the text.
-    const matches = `contains([${own}.user_data, sha1(${own}.user_data)], ${recorded}.sha1)`;
+    const matches = `contains([${address}.user_data, sha1(${address}.user_data)], ${recorded}.sha1)`;
     // Before Terraform 1.7, `nonsensitive` fails for a value that is not marked, e.g. of an imported instance.
     const isOfInstance = named(this, "record_matches_instance", `nonsensitive(sensitive(${matches}))`);
     const observed = addLocal(this, "in_ec2", {
       [USER_DATA]: `\${${isOfInstance} ? ${recorded}.settings["${USER_DATA}"] : "unknown"}`,
-      "aws.instanceType": `\${${own}.instance_type}`,
-      ...(amiId === undefined ? {} : { "aws.amiId": `\${${own}.ami}` }),
-      "CA certificates": `\${lookup(${own}.tags, "${CAS_TAG}", "unknown")}`,
+      "aws.instanceType": `\${${address}.instance_type}`,
+      ...(amiId === undefined ? {} : { "aws.amiId": `\${${address}.ami}` }),
+      "CA certificates": `\${lookup(${address}.tags, "${CAS_TAG}", "unknown")}`,
     });
+
     // Pinning the AMI that the instance already has is not a change.
     const ignored = amiId === undefined ? "" : ` if key != "aws.image"`;
     this.actual = addLocal(
@@ -100,6 +102,7 @@ export class InstanceSettings extends Construct {
     const keys = named(this, "all_keys", `keys(merge(${actual}, ${defined}))`);
     const changed = named(this, "changed_keys", `[for key in ${keys} : key if ${before} != ${after}]`);
     const changes = named(this, "old_and_new", `{for key in ${changed} : key => [${before}, ${after}]}`);
+
     const texts = `[for key, values in ${changes} : format("%s %s → %s", trimprefix(key, "etcd.settings."), values...) if key != "${USER_DATA}"]`;
     const summary = `coalesce(join(", ", ${texts}), "the user data has changed")`;
     return named(

@@ -21,6 +21,7 @@ import { authTrigger, TerraformData } from "./terraform-data";
  */
 export function addPostDeployCheck(parent: Construct, cluster: AwsCluster, outputs: ClusterOutputs): void {
   const scope = new Construct(parent, "verify");
+
   // During synthesis, because `allowFrom` can add the network of this machine.
   Aspects.of(scope).add({
     visit: (node) => {
@@ -28,6 +29,7 @@ export function addPostDeployCheck(parent: Construct, cluster: AwsCluster, outpu
       if (warning !== undefined) Annotations.of(parent).addWarning(warning);
     },
   });
+
   // Our own `terraform_data` has no property `id`, so the check does not refer to itself.
   const addresses = (): string[] =>
     parent.node
@@ -37,16 +39,19 @@ export function addPostDeployCheck(parent: Construct, cluster: AwsCluster, outpu
       )
       .map(({ terraformResourceType, friendlyUniqueId }) => `${terraformResourceType}.${friendlyUniqueId}`)
       .toSorted();
+
   // This data source sends no request.
   const afterChanges = new DataAwsPartition(scope, "after_changes");
   afterChanges.dependsOn = Lazy.listValue({ produce: addresses });
   const digest = (): string => createHash("sha256").update(addresses().join()).digest("hex").slice(0, 12);
+
   // Only the IDs of the instances: Terraform reports outdated members itself.
   const members = outputs.members.map(({ aws, ...member }) => ({
     ...member,
     aws: { ...aws, settings: undefined, definedSettings: undefined, installedAt: undefined },
   }));
   const input = addLocal(scope, "input", Lazy.anyValue({ produce: () => ({ ...outputs, members }) }));
+
   // Otherwise, the check would advise commands for the cluster in `cluster.yaml`.
   const stack =
     cluster.stackOption === undefined ? [] : ["--stack", `${cluster.name}=${cluster.stackOption}`];

@@ -28,6 +28,7 @@ export function useProvider(scope: Construct, region: string, provider: Terrafor
       },
     });
   }
+
   // During synthesis, because the default provider can be created after the cluster.
   scope.node.addValidation({
     validate: () => {
@@ -43,15 +44,17 @@ export function useProvider(scope: Construct, region: string, provider: Terrafor
 }
 
 function checkProvider(provider: unknown, stack: TerraformStack): void {
-  const message =
-    !TerraformProvider.isTerraformProvider(provider) || !isAws(provider)
-      ? "must be an AwsProvider"
-      : TerraformStack.of(provider) !== stack
-        ? `belongs to the stack ${TerraformStack.of(provider).node.id}, but the cluster to ${stack.node.id}`
-        : undefined;
-  if (message === undefined) return;
   const remedy = 'create one in the stack: new AwsProvider(this, "west", { region, alias: "west" })';
-  throw new DefinitionError([{ path: "provider", message, remedy }]);
+  const invalid = (message: string) => new DefinitionError([{ path: "provider", message, remedy }]);
+
+  if (!TerraformProvider.isTerraformProvider(provider) || !isAws(provider)) {
+    throw invalid("must be an AwsProvider");
+  }
+
+  const owner = TerraformStack.of(provider);
+  if (owner !== stack) {
+    throw invalid(`belongs to the stack ${owner.node.id}, but the cluster to ${stack.node.id}`);
+  }
 }
 
 function isAws({ terraformResourceType }: TerraformProvider): boolean {
@@ -65,7 +68,7 @@ export function providerRegion(
 ): string | undefined {
   const stack = TerraformStack.of(scope);
   if (provider !== undefined) checkProvider(provider, stack);
-  const used = provider ?? stack.allProviders().find((each) => isAws(each) && each.alias === undefined);
+  const used = provider ?? stack.allProviders().find((other) => isAws(other) && other.alias === undefined);
   const { region } = (used ?? {}) as { region?: string };
   return Token.isUnresolved(region) ? undefined : region;
 }

@@ -26,15 +26,18 @@ export function writeDefinition(
   const stack = TerraformStack.of(scope);
   const definitions = definitionsOf.get(stack) ?? [];
   definitionsOf.set(stack, definitions);
+
   definitions.push(() => {
     const { cluster } = scope;
     const resources = scope.node
       .findAll()
-      .filter((one) => TerraformResource.isTerraformResource(one))
+      .filter((node) => TerraformResource.isTerraformResource(node))
       .map(({ terraformResourceType, friendlyUniqueId }) => `${terraformResourceType}.${friendlyUniqueId}`);
     const certificateProblems = validatePki(cluster).length;
     return { ...cluster, stack: { output, clients, resources, certificateProblems } };
   });
+
+  // The first cluster of a stack writes the files for all of them.
   if (definitions.length > 1) return;
   afterSynthesis(stack, (folder) => {
     const clusters = definitions.map((define) => define());

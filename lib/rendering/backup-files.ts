@@ -4,7 +4,7 @@ import { MAX_HASHED_BYTES } from "../cluster/etcd-release";
 import { singleQuoted } from "../common/messages";
 import { dataPaths, MACHINE, type MachineFile } from "./machine-layout";
 import { escapeUnitValue, quoteValue, refuseUnwritable } from "./quoting";
-import { programFile, renderTemplate, unitFile } from "./template";
+import { programFile, renderTemplate, textFile, unitFile } from "./template";
 
 /** Memory limit of a backup, including the page cache. */
 export const BACKUP_MEMORY_MIB = 160;
@@ -23,6 +23,7 @@ export function renderBackupFiles(
 ): MachineFile[] {
   const isFolder = store !== "bucket";
   if (isFolder) refuseUnwritable([["etcd.backup.folder", store.folder]]);
+
   const program = renderTemplate("scripts/etcd-backup.sh", {
     ...dataPaths(mountPoint),
     folder: isFolder && { path: quoteValue(store.folder), maxDiskPercent: store.maxDiskPercent },
@@ -31,6 +32,7 @@ export function renderBackupFiles(
     maxInspectedKeys: MAX_INSPECTED_KEYS,
     maxHashedBytes: MAX_HASHED_BYTES,
   });
+
   const context = {
     ...dataPaths(mountPoint),
     folder: isFolder && escapeUnitValue(quoteValue(store.folder)),
@@ -40,15 +42,14 @@ export function renderBackupFiles(
   const units = ["etcd-backup.service", "etcd-backup.timer"].map((name) => unitFile(name, context));
   const files = [programFile(MACHINE.backupProgram, program), ...units];
   if (!isFolder) return files;
+
   const command = store.copyCommand && singleQuoted(store.copyCommand);
-  const copy = { ...context, isCopy: true };
+  const copy = renderTemplate("scripts/etcd-backup-copy.bash", { command, folder: quoteValue(store.folder) });
+  const copyUnit = renderTemplate("etcd-backup.service", { ...context, isCopy: true });
   return [
     ...files,
-    programFile(
-      MACHINE.copyProgram,
-      renderTemplate("scripts/etcd-backup-copy.bash", { command, folder: quoteValue(store.folder) }),
-    ),
-    { ...unitFile("etcd-backup.service", copy), path: `${MACHINE.unitFolder}/etcd-backup-copy.service` },
+    programFile(MACHINE.copyProgram, copy),
+    textFile(`${MACHINE.unitFolder}/etcd-backup-copy.service`, copyUnit),
   ];
 }
 

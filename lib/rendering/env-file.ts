@@ -49,12 +49,9 @@ function memberValues(cluster: Cluster, member: Member, options: EnvFileOptions)
   const { dataDir, existingCluster, resolved } = options;
   const listenOn = (url: string): string => {
     const { protocol, hostname, port } = new URL(url);
-    return (
-      resolved
-        ?.get(hostname)
-        ?.map((address) => urlOf(protocol.slice(0, -1), address, port))
-        .join(",") ?? url
-    );
+    const addresses = resolved?.get(hostname);
+    if (addresses === undefined) return url;
+    return addresses.map((address) => urlOf(protocol.slice(0, -1), address, port)).join(",");
   };
 
   return {

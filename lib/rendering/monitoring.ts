@@ -36,6 +36,7 @@ export function monitoringFiles(
     /\[([^\]]+)\]\(([\w-]+\.md)[^)]*\)/g,
     "$1 (`docs/$2` of cdktf-etcd)",
   );
+
   return [
     {
       name: `${cluster.name}.prometheus.yml`,
@@ -64,29 +65,30 @@ function configuration({ name, members }: MonitoredCluster, nodeExporter: string
       labels: { cluster: name, member: member.name },
     })),
   };
+
   const ofVerify = {
     job_name: `verify-${name}`,
     params: { "collect[]": ["textfile"] },
     static_configs: [{ targets: [nodeExporter] }],
     metric_relabel_configs: [{ source_labels: ["cluster"], regex: name, action: "keep" }],
   };
+
   const header =
     "# Written by `cdktf-etcd monitoring`. Use it as it is, or add both lists to your prometheus.yml.";
+  const config = { rule_files: [rulesFile], scrape_configs: [ofMembers, ofVerify] };
   // Prometheus reads YAML 1.1, in which a name such as `no` needs quotes.
-  const text = stringify(
-    { rule_files: [rulesFile], scrape_configs: [ofMembers, ofVerify] },
-    { version: "1.1" },
-  );
-  return `${header}\n${text}`;
+  return `${header}\n${stringify(config, { version: "1.1" })}`;
 }
 
 function rules({ name, hasHourlyBackups, plannedOutageMs }: MonitoredCluster, runbookUrl: URL): string {
   const outage = `${Math.ceil(Math.max(NO_QUORUM_MS, plannedOutageMs) / 60_000)}m`;
   const text = read("templates/monitoring/rules.yml").replaceAll("$cluster", name).replace("$outage", outage);
   const document = parseDocument(text, { version: "1.1" });
+
   const alerts = document.getIn(["groups", 0, "rules"]) as YAMLSeq<YAMLMap<string, string>>;
   const nameOf = (alert: YAMLMap): string => String(alert.get("alert"));
   alerts.items = alerts.items.filter((alert) => hasHourlyBackups || !nameOf(alert).startsWith("EtcdBackup"));
+
   // Annotations are templates, in which braces are code.
   const page = runbookUrl.href.replace(/#.*/, "").replaceAll(/[{}]/g, encodeURIComponent);
   for (const alert of alerts.items) {

@@ -42,35 +42,32 @@ function renderPrograms(): Program[] {
   const cluster = { etcd: { initialClusterToken: "{TOKEN}" } };
   const joined = pythonText(joinedKey(cluster, member));
   const allJoinedKeys = pythonText(joinedKey(cluster, { name: "*" }));
+
+  // Downloads the member's files from the bucket, and records there that the member has joined.
+  const sync = renderTemplate("scripts/etcd-sync.py", {
+    tlsFiles: MEMBER_TLS_FILES,
+    python: { memberPrefix: pythonText(memberPrefix(member)), joinedKey: joined },
+  });
+  // Decides before each start whether etcd starts a new cluster or joins the existing one.
+  const join = renderTemplate("scripts/etcd-join.py", { python: { joinedKey: joined, allJoinedKeys } });
+  const restore = renderTemplate("scripts/etcd-restore.py", {
+    keys: RESTORE_KEYS,
+    replies: replyKeys(member),
+    pollSeconds: RESTORE_POLL_SECONDS,
+  });
+
   const files = [
-    // Downloads the member's files from the bucket, and records there that the member has joined.
-    programFile(
-      MACHINE.syncProgram,
-      renderTemplate("scripts/etcd-sync.py", {
-        tlsFiles: MEMBER_TLS_FILES,
-        python: { memberPrefix: pythonText(memberPrefix(member)), joinedKey: joined },
-      }),
-    ),
-    // Decides before each start whether etcd starts a new cluster or joins the existing one.
-    programFile(
-      MACHINE.joinProgram,
-      renderTemplate("scripts/etcd-join.py", { python: { joinedKey: joined, allJoinedKeys } }),
-    ),
+    programFile(MACHINE.syncProgram, sync),
+    programFile(MACHINE.joinProgram, join),
     programFile(MACHINE.installScript, renderTemplate("scripts/etcd-install.sh")),
     programFile(MACHINE.dataVolumeScript, renderDataVolumeScript()),
     unitFile("etcd-data-volume.service"),
     unitFile(MACHINE.mountUnit),
     ...renderBackupFiles("bucket"),
-    programFile(
-      MACHINE.restoreProgram,
-      renderTemplate("scripts/etcd-restore.py", {
-        keys: RESTORE_KEYS,
-        replies: replyKeys(member),
-        pollSeconds: RESTORE_POLL_SECONDS,
-      }),
-    ),
+    programFile(MACHINE.restoreProgram, restore),
     unitFile("etcd-restore.service"),
   ].map(asProgram);
+
   const checksums = files.map(({ sha256, name }) => `${sha256}  ${name}\n`).join("");
   return [...files, asProgram(textFile(MACHINE.checksumFile, checksums))];
 }

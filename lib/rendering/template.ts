@@ -34,13 +34,14 @@ function compile(name: string): CompiledTemplate {
   const Handlebars = lazyRequire("handlebars/dist/handlebars.js") as typeof HandlebarsModule;
   const read = (file: string): string =>
     readFileSync(join(packageRoot(), "templates", `${file}.hbs`), "utf8");
+
   const template = Handlebars.compile(read(name), {
     strict: true,
     noEscape: true,
     knownHelpersOnly: true,
     knownHelpers: { block: true },
   });
-  const partials = Object.fromEntries(PARTIALS.map((one) => [one, read(`scripts/${one}`).trimEnd()]));
+  const partials = Object.fromEntries(PARTIALS.map((file) => [file, read(`scripts/${file}`).trimEnd()]));
   return (context) => template(context, { helpers: { block }, partials });
 }
 
@@ -52,6 +53,9 @@ const BLOCK_INDENT = " ".repeat(3);
  * @see https://yaml.org/spec/1.2.2/#811-block-scalar-headers
  */
 function block(text: string): string {
-  const header = /^\S.*\S\n$/s.test(text) ? "|" : text.endsWith("\n") ? "|1+" : "|1-";
-  return `${header}\n${text.replace(/\n$/, "").replace(/^(?=.)/gm, BLOCK_INDENT)}`;
+  const body = text.replace(/\n$/, "").replace(/^(?=.)/gm, BLOCK_INDENT);
+  if (/^\S.*\S\n$/s.test(text)) return `|\n${body}`;
+
+  const chomping = text.endsWith("\n") ? "+" : "-";
+  return `|1${chomping}\n${body}`;
 }

@@ -7,7 +7,7 @@ import {
   type Member,
   type SshCluster,
 } from "../cluster/cluster";
-import { DefinitionError } from "../common/errors";
+import { DefinitionError, type ValidationIssue } from "../common/errors";
 import { backupFolderOf, renderBackupFiles } from "./backup-files";
 import { renderEnvFile, type EnvFileOptions } from "./env-file";
 import { dataPaths, MACHINE, type MachineFile } from "./machine-layout";
@@ -37,23 +37,27 @@ export function renderUserData(cluster: AwsCluster, member: Member): string {
       permissions: file.mode !== "0644" && file.mode,
     })),
   });
-  const sizeBytes = Buffer.byteLength(userData);
-  if (sizeBytes <= USER_DATA_LIMIT_BYTES) return userData;
-  const excess = `${sizeBytes - USER_DATA_LIMIT_BYTES} bytes too large (EC2 allows ${USER_DATA_LIMIT_BYTES})`;
-  throw new DefinitionError([
-    renderAdditions(cluster.aws.cloudInit).length > 0
-      ? {
-          path: "aws.cloudInit",
-          message: `does not fit: the user data of ${member.name} is ${excess}`,
-          remedy:
-            "shorten the additions: put large files into a package or an AMI, or download them in runcmd",
-        }
-      : {
-          path: `members.${member.name}`,
-          message: `user data is ${excess}`,
-          remedy: "use shorter member names, file paths and lists, e.g. of cipher suites",
-        },
-  ]);
+
+  const excessBytes = Buffer.byteLength(userData) - USER_DATA_LIMIT_BYTES;
+  if (excessBytes > 0) throw new DefinitionError([tooLarge(cluster, member, excessBytes)]);
+  return userData;
+}
+
+function tooLarge({ aws }: AwsCluster, member: Member, excessBytes: number): ValidationIssue {
+  const excess = `${excessBytes} bytes too large (EC2 allows ${USER_DATA_LIMIT_BYTES})`;
+  if (renderAdditions(aws.cloudInit).length > 0) {
+    return {
+      path: "aws.cloudInit",
+      message: `does not fit: the user data of ${member.name} is ${excess}`,
+      remedy: "shorten the additions: put large files into a package or an AMI, or download them in runcmd",
+    };
+  }
+
+  return {
+    path: `members.${member.name}`,
+    message: `user data is ${excess}`,
+    remedy: "use shorter member names, file paths and lists, e.g. of cipher suites",
+  };
 }
 
 /**
@@ -84,15 +88,11 @@ export function renderUserDataFiles(cluster: AwsCluster, member: Member): Machin
     ["aws.region", aws.region],
     ["aws.bucket.name", aws.bucket.name ?? ""],
   ]);
+
   const clientUrls = cluster.members.map(({ clientUrl }) => escapeUnitValue(clientUrl));
+  const envFile = renderEnvFile(cluster, member, { release: etcd.release, dataDir: MACHINE.dataDir });
   return [
-    textFile(
-      MACHINE.envFile,
-      renderEnvFile(cluster, member, {
-        release: etcd.release,
-        dataDir: MACHINE.dataDir,
-      }),
-    ),
+    textFile(MACHINE.envFile, envFile),
     unitFile("etcd.service", { clusterName: escapeUnitValue(name), isAws: true, clientUrls }),
     unitFile("etcd-sync.service", { fetchesKeys: hasManagedPki(cluster) }),
     unitFile("etcd-sync.timer"),
@@ -106,13 +106,14 @@ export function renderUserDataFiles(cluster: AwsCluster, member: Member): Machin
 
 /** The files for `aws.cloudInit`: a unit for packages and commands, and the user's own files. */
 export function renderAdditions({ write_files: files, packages, runcmd }: CloudInit): MachineFile[] {
-  const own = files.map(({ path, content, permissions }) => ({ path, content, mode: permissions }));
-  if (packages.length + runcmd.length === 0) return own;
+  const userFiles = files.map(({ path, content, permissions }) => ({ path, content, mode: permissions }));
+  if (packages.length + runcmd.length === 0) return userFiles;
+
   const script = renderTemplate("scripts/etcd-additions.sh", {
     packages: packages.join(" "),
     commands: runcmd,
   });
-  return [unitFile("etcd-additions.service"), programFile(MACHINE.additionsScript, script), ...own];
+  return [unitFile("etcd-additions.service"), programFile(MACHINE.additionsScript, script), ...userFiles];
 }
 
 /** The files that `up` copies to a machine over SSH, without etcd and the certificates. */
@@ -123,11 +124,10 @@ export function renderSshFiles(
 ): MachineFile[] {
   const { name, etcd } = cluster;
   const paths = dataPaths(cluster.dataDir);
+  const envOptions = { ...options, release: etcd.release, dataDir: paths.dataDir };
+
   return [
-    textFile(
-      MACHINE.envFile,
-      renderEnvFile(cluster, member, { ...options, release: etcd.release, dataDir: paths.dataDir }),
-    ),
+    textFile(MACHINE.envFile, renderEnvFile(cluster, member, envOptions)),
     programFile(MACHINE.checkDataScript, renderTemplate("scripts/etcd-check-data.sh", paths)),
     unitFile("etcd.service", { ...paths, clusterName: name, isAws: false }),
     ...renderBackupFiles(backupFolderOf(cluster), cluster.dataDir),
@@ -142,6 +142,7 @@ function renderEtcdctlProfile({ tls }: Pick<Cluster, "tls">, member: Member): Ma
     const { caFile, certFile, keyFile } = tlsFilesOf(tls.client, member.name);
     variables.push(["ETCDCTL_CACERT", caFile], ["ETCDCTL_CERT", certFile], ["ETCDCTL_KEY", keyFile]);
   }
+
   const profile = renderTemplate("etcdctl-profile.sh", {
     tls: tls !== undefined,
     variables: variables.map(([name, value = ""]) => ({ name, value: quoteValue(value) })),

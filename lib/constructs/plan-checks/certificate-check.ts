@@ -47,7 +47,7 @@ export function addCertificateCheck(
   const { name, tls } = cluster;
   const [first] = members.values();
   if (first === undefined || tls?.pkiFolder === undefined) return;
-  const restore = `copy ${tls.pkiFolder} from the machine that deployed ${name}, or from a backup`;
+
   /** Fails the plan if any of the Terraform expressions returns a string that is not empty. */
   const expectNone = (
     id: string,
@@ -59,22 +59,14 @@ export function addCertificateCheck(
     const paragraphs = addLocal(scope, `${id}_message`, message(`\${join("\\n", ${found})}`).split("\n\n"));
     return [{ condition: `\${length(${found}) == 0}`, errorMessage: `\${join("\\n\\n", ${paragraphs})}` }];
   };
+
   const { missing, missingKeys } = findings(scope, cluster, members);
-  const { clientCa, peerCa, previousCasFile } = pkiLayout(cluster);
-  // Each step of a rotation only works with members that have the step before it.
-  const present = named(scope, "ca_digest_in_project", casDigest(scope, cluster));
-  const previous = named(scope, "ca_digest_before_rotation", digestOf(scope, previousCasFile));
-  const unknown = named(
-    scope,
-    "ca_digests_only_on_instances",
-    `setsubtract(${deployedCas}, [${present}, ${previous}])`,
-  );
-  const otherCas = [
-    `${present} == ${NO_DIGEST} || length(${unknown}) == 0 ? "" : "  ${clientCa.certFile}\\n  ${peerCa.certFile}"`,
-  ];
+  const otherCas = [mismatchedCaFiles(scope, cluster, deployedCas)];
   // A real run would have fixed these issues.
   const issues = plannedFiles(scope).length > 0 ? [] : validatePki(cluster);
   const unusable = issues.filter(({ kind }) => kind !== "missing");
+
+  const restore = `copy ${tls.pkiFolder} from the machine that deployed ${name}, or from a backup`;
   const precondition = [
     ...expectNone(
       "missing_certificates",
@@ -101,15 +93,29 @@ export function addCertificateCheck(
         `${name} cannot run with these certificates:\n${texts}\n\nFix them, then run cdktf synth again.`,
     ),
   ];
+
   // An object that all deployed clusters have, so that their plan stays empty, and that the conditions do not refer to.
   // Preconditions of an output would also fail `destroy`.
   objectOf(first, "data_volume").lifecycle = { precondition };
+}
+
+/** Terraform expression that names the CA files if a deployed member has different ones, and is empty otherwise. */
+function mismatchedCaFiles(scope: Construct, cluster: AwsCluster, deployedCas: string): string {
+  const { clientCa, peerCa, previousCasFile } = pkiLayout(cluster);
+  // Each step of a rotation only works with members that have the step before it.
+  const present = named(scope, "ca_digest_in_project", casDigest(scope, cluster));
+  const previous = named(scope, "ca_digest_before_rotation", digestOf(scope, previousCasFile));
+
+  const difference = `setsubtract(${deployedCas}, [${present}, ${previous}])`;
+  const unknown = named(scope, "ca_digests_only_on_instances", difference);
+  return `${present} == ${NO_DIGEST} || length(${unknown}) == 0 ? "" : "  ${clientCa.certFile}\\n  ${peerCa.certFile}"`;
 }
 
 /** Terraform expressions that return the name of a file if it has a problem, and an empty string otherwise. */
 function findings(scope: Construct, cluster: AwsCluster, members: ReadonlyMap<string, Construct>) {
   const path = (file: string): string => hclString(`${projectFolder(scope)}/${file}`);
   const fileIf = (condition: string, file: string): string => `${condition} ? "  ${file}" : ""`;
+
   const missing: string[] = [];
   const missingKeys: string[] = [];
   for (const [memberName, member] of members) {
@@ -125,16 +131,15 @@ function findings(scope: Construct, cluster: AwsCluster, members: ReadonlyMap<st
     for (const { purpose, plane } of MEMBER_CERTIFICATES) {
       const [ca, certificate, key] = [`${plane}-ca.crt`, `${purpose}.crt`, `${purpose}.key`] as const;
       if (isPlanned(scope, files[certificate])) continue;
+
       const hasCertificate = `fileexists(${path(files[certificate])})`;
       missing.push(fileIf(`!fileexists(${path(files[ca])})`, files[ca]));
       missing.push(fileIf(`!${hasCertificate}`, files[certificate]));
+
       if (!isKept(scope, key, files)) continue;
       const isChanged = named(member, `${tlsObjectId(certificate)}_changed`, isDifferent(certificate));
-      const isNeeded = named(
-        member,
-        `${tlsObjectId(key)}_needed`,
-        `${plannedHash(key)} == "${NOT_FOUND}" || ${isChanged}`,
-      );
+      const isNotUploaded = `${plannedHash(key)} == "${NOT_FOUND}"`;
+      const isNeeded = named(member, `${tlsObjectId(key)}_needed`, `${isNotUploaded} || ${isChanged}`);
       missingKeys.push(fileIf(`${hasCertificate} && ${isNeeded}`, files[key]));
     }
   }

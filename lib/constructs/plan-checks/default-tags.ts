@@ -16,10 +16,11 @@ const MAX_TAGS_PER_RESOURCE = 50;
  * @see https://docs.aws.amazon.com/IAM/latest/UserGuide/id_tags.html
  */
 export function checkDefaultTags(scope: Construct, id: string, cluster: AwsCluster): void {
-  const own = [...Object.keys(tagsFor(cluster, "")), MEMBER_TAG, CAS_TAG, REPLACES_TAG];
-  const all = `setunion(keys(self.tags), ${addLocal(scope, "own_tag_keys", own)})`;
+  const ownKeys = [...Object.keys(tagsFor(cluster, "")), MEMBER_TAG, CAS_TAG, REPLACES_TAG];
+  const all = `setunion(keys(self.tags), ${addLocal(scope, "own_tag_keys", ownKeys)})`;
   const sameKeys = `flatten([for same in {for key in ${all} : lower(key) => key...} : same if length(same) > 1])`;
   const invalid = `[for key, value in self.tags : key if !can(regex(${JSON.stringify(ALLOWED_IN_TAGS.source)}, join("", [key, value])))]`;
+
   new DataAwsDefaultTags(scope, id, {
     lifecycle: {
       postcondition: [

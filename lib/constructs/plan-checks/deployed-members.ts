@@ -50,21 +50,23 @@ export class DeployedMembers extends Construct {
     this.disableProtection = `aws ec2 modify-instance-attribute --region ${cluster.aws.region} --no-disable-api-termination --instance-id`;
     const names = cluster.members.map(({ name }) => name);
     this.names = addLocal(this, "names_in_definition", names);
+
     // Terraform does not wrap lines that start with a space, so the command can be copied.
     const advice = [
       "To keep the member, add it to the definition again. To remove it, run this first:",
       `  ${rollCommand(this)}`,
     ];
     this.keepOrRemove = `\${join("\\n\\n", ${addLocal(this, "removal_advice", advice)})}`;
+
     const found = new DataAwsInstances(this, "instances", {
       instanceTags: { [CLUSTER_TAG]: cluster.name },
       filter: [{ name: "tag-key", values: [MEMBER_TAG] }],
       instanceStateNames: EXISTING,
     });
-    const each = TerraformIterator.fromList(found.ids);
+    const ids = TerraformIterator.fromList(found.ids);
     const instances = new DataAwsInstance(this, "instance", {
-      forEach: each,
-      instanceId: each.value as string,
+      forEach: ids,
+      instanceId: ids.value as string,
       fetchUserData: true,
       lifecycle: {
         postcondition: [
@@ -76,12 +78,14 @@ export class DeployedMembers extends Construct {
       },
     });
     this.instances = `data.aws_instance.${instances.friendlyUniqueId}`;
+
     // Conditions need a block. This one sends no request, and does not depend on resources whose plan may fail.
     new DataAwsPartition(this, "members", {
       lifecycle: {
         precondition: [this.keepsAddresses(), this.keepsMembersWithoutInstance(), this.canChangeRelease()],
       },
     });
+
     // An override, because all clusters of a stack share it.
     TerraformStack.of(this).addOverride(`variable.${REMOVES_MEMBERS_VARIABLE}`, {
       default: false,
@@ -135,10 +139,12 @@ export class DeployedMembers extends Construct {
       ];
       return `data.aws_network_interfaces.${new DataAwsNetworkInterfaces(this, id, { filter }).friendlyUniqueId}.ids`;
     };
+
     const all = find("interfaces", "tag-key", [MEMBER_TAG]);
     const names = this.cluster.members.map(({ name }) => name);
     const defined = find("defined_interfaces", `tag:${MEMBER_TAG}`, names);
     const interfaces = named(this, "count_of_interfaces_to_delete", `length(${all}) - length(${defined})`);
+
     const instances = named(
       this,
       "instances_to_delete",
@@ -163,16 +169,15 @@ export class DeployedMembers extends Construct {
     );
     const wanted = cluster.members.map(({ address }) => address);
     const defined = addLocal(this, "addresses_in_definition", wanted);
+
     const possible = cluster.members.map(
       ({ name, address, subnet }) =>
         `lookup(${used}, "${name}", contains(values(${used}), "${address}") ? "A FREE ADDRESS IN ${memberAddresses(cluster, subnet).range}" : "${address}")`,
     );
     const addresses = namedList(this, "addresses_to_keep", possible);
-    const lines = named(
-      this,
-      "address_advice",
-      `formatlist("    - { name: %s, address: %s }", ${this.names}, ${addresses})`,
-    );
+
+    const format = `formatlist("    - { name: %s, address: %s }", ${this.names}, ${addresses})`;
+    const lines = named(this, "address_advice", format);
     return {
       condition: `\${join(",", ${addresses}) == join(",", ${defined})}`,
       errorMessage: `Members cannot change their addresses, and a new or renamed member needs an unused one. If you changed the network, undo that. Otherwise, set the addresses in the definition:\n\n  members:\n\${join("\\n", ${lines})}`,
@@ -193,10 +198,13 @@ export class DeployedMembers extends Construct {
   private keepsTls(): Postcondition {
     const { tls, name } = this.cluster;
     const scheme = tls === undefined ? "http" : "https";
+    const before = tls === undefined ? "with TLS" : "without TLS";
+    const undo = tls === undefined ? "Remove tls: false" : "Set tls: false";
+
     const deployed = `regex("ETCD_INITIAL_ADVERTISE_PEER_URLS=(https?)://", base64decode(self.user_data_base64))[0]`;
     return {
       condition: `\${try(${deployed}, "${scheme}") == "${scheme}"}`,
-      errorMessage: `tls: member \${self.tags["${MEMBER_TAG}"]} was deployed ${tls === undefined ? "with" : "without"} TLS, which cannot be changed in a running cluster.\n\n${tls === undefined ? "Remove tls: false" : "Set tls: false"} to keep cluster ${name}, or deploy a cluster with another name, and copy the keys.`,
+      errorMessage: `tls: member \${self.tags["${MEMBER_TAG}"]} was deployed ${before}, which cannot be changed in a running cluster.\n\n${undo} to keep cluster ${name}, or deploy a cluster with another name, and copy the keys.`,
     };
   }
 
@@ -218,7 +226,7 @@ export class DeployedMembers extends Construct {
       "etcd_releases",
       `\${flatten([for instance in ${this.instances} : try(regex("etcd-v([0-9.]+)-linux-", base64decode(instance.user_data_base64)), []) if contains(${this.names}, instance.tags["${MEMBER_TAG}"])])}`,
     );
-    const next = this.cluster.etcd.release;
+
     const patch = `tonumber(split(".", release)[2])`;
     // Terraform knows the members' releases, this program does not: it checks one release of each kind.
     const kinds = RELEASE_LINES.flatMap((line) => {
@@ -231,12 +239,14 @@ export class DeployedMembers extends Construct {
         { release: leaveFrom, condition: `${isOfLine} && ${patch} >= ${first}` },
       ];
     });
+
     const texts = kinds.map(({ release }) => {
-      const problem = releaseChangeProblem(release, next);
+      const problem = releaseChangeProblem(release, this.cluster.etcd.release);
       const text = problem && `etcd.release: ${problem.message}.\n\nTo fix this, ${problem.remedy}.`;
       return [release, text?.replaceAll(release, "RELEASE") ?? ""];
     });
     const messages = addLocal(this, "upgrade_error_texts", Object.fromEntries(texts));
+
     const byKind = kinds.map(
       ({ release, condition }) =>
         `[for release in ${releases} : replace(${messages}["${release}"], "RELEASE", release) if ${condition}]`,
@@ -291,6 +301,7 @@ export class DeployedMembers extends Construct {
       "members_to_replace",
       `sort([for instance in ${this.instances} : instance.tags["${MEMBER_TAG}"] if instance.instance_state == "running" && length(instance.ebs_block_device) > 0 && contains(${ids}, instance.id)])`,
     );
+
     const precondition = {
       condition: `\${length(${names}) <= 1}`,
       errorMessage: `This deploy would replace the instances of \${join(", ", ${names})} at the same time. The network and the encryption of a running cluster cannot be changed. To replace instances one at a time, run:\n\n  ${rollCommand(this)} --all`,

@@ -27,6 +27,7 @@ export function fixedSettings(
       "the existing backups can only be read with the present key",
     ],
   ];
+
   const advice = addLocal(
     scope,
     "fixed_settings_advice",
@@ -38,14 +39,15 @@ export function fixedSettings(
       condition: `\${${condition}}`,
       errorMessage: `${key} cannot be changed in a deployed cluster: ${reason}. To keep the cluster, undo the change:\n\n  ${undo}\n\n\${${advice}}`,
     });
+    if (value === undefined) return [expect(`${deployed} == ""`)];
+
     // A reference to a new resource is unknown during the plan, but the first condition does not depend on its value.
-    return value === undefined
-      ? [expect(`${deployed} == ""`)]
-      : [
-          expect(`${deployed} != ""`, `remove ${key}`),
-          expect(`contains(["", ${hclString(value)}], ${deployed})`),
-        ];
+    return [
+      expect(`${deployed} != ""`, `remove ${key}`),
+      expect(`contains(["", ${hclString(value)}], ${deployed})`),
+    ];
   });
+
   const record = new TerraformData(scope, "fixed_settings", {
     triggersReplace: {},
     dependsOn: [...uploads],

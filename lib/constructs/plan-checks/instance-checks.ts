@@ -25,15 +25,17 @@ export class InstanceChecks extends TerraformElement {
     super(scope, id);
     // The attributes of a new instance are unknown during the plan, which Terraform would report as a warning.
     const isNew = (name: string): string => `${deployed.instanceIdOf({ name })} == "none"`;
+
     // Terraform does not wrap lines that start with a space, so the commands can be copied.
     const running = [...members].map(([name, { instance }]) => {
-      const own = `aws_instance.${instance.friendlyUniqueId}`;
-      const start = `aws ec2 start-instances --region ${aws.region} --instance-ids \${${own}.id}`;
+      const address = `aws_instance.${instance.friendlyUniqueId}`;
+      const start = `aws ec2 start-instances --region ${aws.region} --instance-ids \${${address}.id}`;
       return {
-        condition: `\${${isNew(name)} ? true : contains(["pending", "running"], ${own}.instance_state)}`,
+        condition: `\${${isNew(name)} ? true : contains(["pending", "running"], ${address}.instance_state)}`,
         error_message: `Member ${name} ${NOT_RUNNING}. To start its instance, run:\n\n  ${start}\n\nIf it does not start, replace it:\n\n  ${rollCommand(this)}`,
       };
     });
+
     // A warning for each member would push the verdict of a deploy off the screen.
     const changes = [...members].map(([name, member]) => [
       name,
@@ -47,6 +49,7 @@ export class InstanceChecks extends TerraformElement {
       condition: `\${length(${outdated}) == 0}`,
       error_message: `\${join("\\n", ${outdated})}\n  To replace them one at a time, run after this deploy: ${rollCommand(this)}`,
     };
+
     this.assertions = [upToDate, ...running];
   }
 

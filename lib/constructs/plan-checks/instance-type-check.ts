@@ -2,7 +2,7 @@ import { DataAwsEc2InstanceType } from "@cdktf/provider-aws/lib/data-aws-ec2-ins
 import type { ITerraformDependable } from "cdktf";
 import type { Construct } from "constructs";
 import type { AwsCluster } from "../../cluster/cluster";
-import { DEFAULT_INSTANCE_TYPE } from "../../cluster/instance-types";
+import { DEFAULT_INSTANCE_TYPE, EC2_ARCHITECTURES } from "../../cluster/instance-types";
 import { effectiveSettings } from "../../cluster/settings";
 import { formatSize } from "../../cluster/units";
 
@@ -13,6 +13,7 @@ import { formatSize } from "../../cluster/units";
 export function instanceTypeCheck(scope: Construct, { aws, etcd }: AwsCluster): ITerraformDependable {
   const { instanceType, architecture } = aws;
   const { quotaBackendBytes: quota = 0 } = effectiveSettings(etcd.settings, etcd.release);
+
   const postcondition = [
     {
       // etcd maps the whole database into memory. If it does not fit, reads wait for the disk.
@@ -26,7 +27,7 @@ export function instanceTypeCheck(scope: Construct, { aws, etcd }: AwsCluster): 
       errorMessage: `aws.instanceType: ${instanceType} is not Nitro-based, so etcd's data volume cannot be identified reliably. Use e.g. ${DEFAULT_INSTANCE_TYPE} or t3.medium.`,
     },
     {
-      condition: `\${contains(self.supported_architectures, "${architecture === "amd64" ? "x86_64" : architecture}")}`,
+      condition: `\${contains(self.supported_architectures, "${EC2_ARCHITECTURES[architecture]}")}`,
       errorMessage: `aws.instanceType: ${instanceType} does not support ${architecture}. Use a different type, or change aws.architecture.`,
     },
   ];

@@ -21,6 +21,7 @@ export class ZoneChecks extends Construct {
   ) {
     super(scope, id);
     const { region } = cluster.aws;
+
     const zones = new DataAwsAvailabilityZones(this, "zones", {
       filter: [{ name: "zone-type", values: ["availability-zone"] }],
       // Otherwise, the other checks would recommend the zones of the wrong region.
@@ -35,6 +36,7 @@ export class ZoneChecks extends Construct {
       },
     });
     this.zones = `data.aws_availability_zones.${zones.friendlyUniqueId}.names`;
+
     const offerings = new DataAwsEc2InstanceTypeOfferings(this, "instance_type", {
       locationType: "availability-zone",
       filter: [{ name: "instance-type", values: [cluster.aws.instanceType] }],

@@ -43,6 +43,7 @@ interface AlarmsProps {
 export function addAlarms(scope: Construct, cluster: AwsCluster, props: AlarmsProps): void {
   const { alarms, region } = cluster.aws;
   if (alarms === undefined) return;
+
   const notify = { alarmActions: [alarms.topicArn], okActions: [alarms.topicArn] };
   // CloudWatch overwrites an alarm with the same name. Names of clusters and members can contain "-", but not "/".
   const prefix = `etcd-${cluster.name}/`;
@@ -58,6 +59,7 @@ export function addAlarms(scope: Construct, cluster: AwsCluster, props: AlarmsPr
       comparisonOperator: "GreaterThanOrEqualToThreshold",
       threshold: 1,
     };
+
     new CloudwatchMetricAlarm(parent, "status_alarm", {
       alarmName: `${prefix}${member.name}/status`,
       alarmDescription: `The instance of ${member.name} is stopped, or fails its status checks. Run: ${verifyCommand(cluster)}`,
@@ -69,6 +71,7 @@ export function addAlarms(scope: Construct, cluster: AwsCluster, props: AlarmsPr
       ...notify,
       tags: memberTags(cluster, member, "-status"),
     });
+
     new CloudwatchMetricAlarm(parent, "reboot_alarm", {
       alarmName: `${prefix}${member.name}/reboot`,
       alarmDescription: `Reboots the instance of ${member.name} if its operating system does not respond.`,
@@ -102,6 +105,7 @@ function noUploads(scope: Construct, { bucketName }: Storage) {
     name: "hourly-backup",
     filter: { prefix: BACKUP_KEYS.hourly },
   });
+
   const sum = (id: string, metricName: string) => ({
     id,
     metric: {
@@ -112,6 +116,7 @@ function noUploads(scope: Construct, { bucketName }: Storage) {
       period: BACKUP_PERIOD_SECONDS,
     },
   });
+
   return {
     metricQuery: [
       { id: "uploads", expression: "FILL(puts, 0) - FILL(denied, 0) - FILL(failed, 0)", returnData: true },

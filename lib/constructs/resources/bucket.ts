@@ -66,6 +66,7 @@ export class Storage extends Construct {
     // same.
     const suffixes = new Set([account.dnsSuffix, account.principalSuffix]);
     this.serviceNames = [...suffixes].map((suffix) => `s3.${region}.${suffix}`);
+
     const key = new TerraformLocal(this, "key_arn", bucketKeyArn(this, cluster));
     const bucket = new S3Bucket(this, "bucket", {
       bucket: bucketName(cluster, account.id),
@@ -77,6 +78,7 @@ export class Storage extends Construct {
       // If a destroy fails at the bucket, its backups still need the key, even one from the user's own stack.
       dependsOn: [key],
     });
+
     this.bucketName = bucket.bucket;
     // Policy documents use local values, because a plan shows them as unknown if a resource that they refer to changes,
     // even for a tag. https://developer.hashicorp.com/terraform/language/data-sources#dependencies
@@ -96,6 +98,7 @@ export class Storage extends Construct {
       // Without versioning, there would be no noncurrent versions.
       dependsOn: [versioning],
     });
+
     const encryption = new S3BucketServerSideEncryptionConfigurationA(this, "encryption", {
       ...of,
       rule: [
@@ -110,6 +113,7 @@ export class Storage extends Construct {
         },
       ],
     });
+
     const ownership = new S3BucketOwnershipControls(this, "ownership", {
       ...of,
       rule: { objectOwnership: "BucketOwnerEnforced" },
@@ -121,6 +125,7 @@ export class Storage extends Construct {
       ignorePublicAcls: true,
       restrictPublicBuckets: true,
     });
+
     this.isSafe = new S3BucketPolicy(this, "policy", {
       ...of,
       policy: this.tlsOnly().json,

@@ -43,6 +43,7 @@ export function clientCertificate(
   if ([OPERATOR, "root", ...cluster.members.map(({ name }) => name)].includes(clientName)) {
     throw new UsageError(`the client name ${clientName} is reserved for an administrator or a member`);
   }
+
   if (typeof roleName !== "string" || !ROLE_NAME.test(resolveTokens(parent, roleName))) {
     throw new UsageError(`the name of an IAM role is required, got ${quote(roleName)}`, {
       remedy: "pass the role or its name, not its ARN",
@@ -53,16 +54,15 @@ export function clientCertificate(
       remedy: "use one name for each role",
     });
   }
+
   const { layout, advice } = planPki(cluster);
   const scope = new Construct(parent, `client_${clientName}`);
   const { certFile, keyFile } = layout.client(clientName);
   const prefix = clientPrefix(clientName);
+
   const isKept = !existsSync(keyFile);
-  for (const [name, file] of [
-    ["ca.crt", layout.clientCa.certFile],
-    ["client.crt", certFile],
-    ["client.key", keyFile],
-  ] as const) {
+  const files = { "ca.crt": layout.clientCa.certFile, "client.crt": certFile, "client.key": keyFile };
+  for (const [name, file] of Object.entries(files)) {
     tlsObject(scope, name.replace(".", "_"), storage, {
       key: `${prefix}${name}`,
       file,
@@ -75,6 +75,7 @@ export function clientCertificate(
       ],
     });
   }
+
   const objects = `${storage.bucketArn}/${prefix}*`;
   new IamRolePolicy(scope, "role_policy", {
     // Roles are global, so the region prevents conflicts between clusters with the same name.
@@ -87,6 +88,7 @@ export function clientCertificate(
       ],
     }).json,
   });
+
   const folder = `s3://${storage.bucketName}/${prefix}`;
   return { caUrl: `${folder}ca.crt`, certUrl: `${folder}client.crt`, keyUrl: `${folder}client.key` };
 }

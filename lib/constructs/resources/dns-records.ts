@@ -15,9 +15,11 @@ const TTL_SECONDS = 300;
 export function addDnsRecords(parent: Construct, cluster: AwsCluster, vpcId: string): void {
   const { dns } = cluster.aws;
   if (dns === undefined) return;
+
   const scope = new Construct(parent, "dns");
   const zoneId = dns.zoneId ?? addZone(scope, cluster, dns.domain, vpcId);
   const record = { zoneId, ttl: TTL_SECONDS };
+
   for (const { name, address } of cluster.members) {
     new Route53Record(scope, `member_${name}`, {
       ...record,
@@ -26,6 +28,7 @@ export function addDnsRecords(parent: Construct, cluster: AwsCluster, vpcId: str
       records: [address],
     });
   }
+
   const suffix = cluster.tls === undefined ? "" : "-ssl";
   const services = [
     { id: "clients", service: `_etcd-client${suffix}`, port: CLIENT_PORT },

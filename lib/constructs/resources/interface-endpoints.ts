@@ -17,6 +17,7 @@ export function interfaceEndpoints(
 ): VpcEndpoint[] {
   const services = cluster.aws.network.endpoints;
   if (!(network instanceof NewNetwork) || services.length === 0) return [];
+
   const scope = new Construct(parent, "endpoints");
   const name = `etcd-${cluster.name}-endpoints`;
   const group = new AwsSecurityGroup(scope, "group", {
@@ -25,6 +26,7 @@ export function interfaceEndpoints(
     vpcId: network.vpcId,
     tags: tagsFor(cluster, name),
   });
+
   const incoming = new VpcSecurityGroupIngressRule(scope, "from_members", {
     ...tcpRule(cluster, "endpoints_from_members", HTTPS_PORT, "etcd members"),
     securityGroupId: group.id,
@@ -33,6 +35,7 @@ export function interfaceEndpoints(
   members.allowOut("to_endpoints", HTTPS_PORT, "endpoints of AWS services", {
     referencedSecurityGroupId: group.id,
   });
+
   return services.map(
     (service) =>
       new VpcEndpoint(scope, service, {

@@ -12,6 +12,7 @@ import { Construct } from "constructs";
 import type { AwsCluster } from "../../cluster/cluster";
 import type { Image } from "../../cluster/definition-aws";
 import type { Architecture } from "../../cluster/etcd-release";
+import { EC2_ARCHITECTURES } from "../../cluster/instance-types";
 import type { MemberOutput } from "../../cluster/outputs";
 import { MACHINE } from "../../rendering/machine-layout";
 import { renderUserData } from "../../rendering/user-data";
@@ -23,6 +24,7 @@ import type { DeployedMembers } from "../plan-checks/deployed-members";
 import { joinedLines } from "../hcl-string";
 import { IGNORED_CHANGES, InstanceSettings } from "../instance-settings";
 import { memberRole, type MemberRoleProps } from "./member-role";
+import type { MemberSubnet } from "./network";
 import type { SecurityGroup } from "./security-group";
 import { CAS_TAG, memberTags, REPLACES_TAG, tagsFor } from "../tags";
 
@@ -34,7 +36,7 @@ export interface MemberInstanceProps extends MemberRoleProps {
   readonly securityGroup: SecurityGroup;
   readonly amiId: string;
   /** The cluster with all additions to cloud-init, which are only complete at synthesis. */
-  readonly latest: () => AwsCluster;
+  readonly finalCluster: () => AwsCluster;
   /** Name of the spread placement group. @default - no placement group */
   readonly placementGroupName: string | undefined;
   /** Other resources that the instance needs when it starts. */
@@ -63,32 +65,61 @@ export class MemberInstance extends Construct {
   /** @internal Only `EtcdCluster` creates members. */
   constructor(scope: Construct, id: string, props: MemberInstanceProps) {
     super(scope, id);
-    const { cluster, member, network, storage, placementGroupName } = props;
-    const { aws } = cluster;
-    const encryption = {
-      encrypted: true,
-      ...(aws.dataVolume.kmsKeyId === undefined ? {} : { kmsKeyId: aws.dataVolume.kmsKeyId }),
-    };
-
-    const replaces = { [REPLACES_TAG]: `\${${props.deployed.instanceIdOf(member)}}` };
+    const { cluster, member, network, storage, deployed } = props;
     const subnet = network.subnet(member.subnet);
-    const networkInterface = new NetworkInterface(this, "interface", {
+
+    // The address and the data make up the member, so they are separate from the instance.
+    this.networkInterface = this.addNetworkInterface(props, subnet);
+    const routes = [...subnet.routes, ...this.addPublicAddress(props)];
+    this.volume = this.addDataVolume(props, subnet);
+
+    // At its first boot, the instance uses its role to download its keys from the bucket.
+    const { role, instanceProfile, policies } = memberRole(this, props);
+    this.role = role;
+    const objects = memberObjects(this, cluster, member, { storage, dataVolumeId: this.volume.id });
+    const neededAtBoot = [...routes, ...policies, ...objects, ...props.dependsOn];
+
+    // The user data is the cloud-init that writes etcd's env file and systemd unit.
+    const userData = joinedLines(this, "user_data", lazyUserData(props));
+    this.instance = this.addInstance(props, { userData, profile: instanceProfile, dependsOn: neededAtBoot });
+    shareVolumeTags(this.volume, this.instance);
+    deployed.preventReplacementIfProtected(this.instance, member);
+
+    // Terraform ignores changed settings, or it would stop all members at once. It reports them for `roll` instead.
+    const settings = new InstanceSettings(this, "settings", { ...props, instance: this.instance, userData });
+    this.pendingChanges = settings.differences;
+
+    this.attachment = new VolumeAttachment(this, "data_attachment", {
+      deviceName: MACHINE.deviceName,
+      volumeId: this.volume.id,
+      instanceId: this.instance.id,
+      // Stops etcd and unmounts the file system before the volume is attached to another instance.
+      stopInstanceBeforeDetaching: true,
+    });
+    this.outputs = this.collectOutputs(subnet, settings);
+  }
+
+  private addNetworkInterface(props: MemberInstanceProps, subnet: MemberSubnet): NetworkInterface {
+    const { cluster, member } = props;
+    return new NetworkInterface(this, "interface", {
       description: `etcd member ${member.name} of ${cluster.name}`,
       subnetId: subnet.id,
       privateIps: [member.address],
       securityGroups: [props.securityGroup.id],
-      tags: { ...memberTags(cluster, member), ...replaces },
+      tags: { ...memberTags(cluster, member), ...replacesTag(props) },
       ...(subnet.checks.length === 0 ? {} : { dependsOn: subnet.checks }),
       lifecycle: {
         // The address is part of the member list.
-        preventDestroy: aws.preventDestroy,
+        preventDestroy: cluster.aws.preventDestroy,
         ignoreChanges: [`tags["${REPLACES_TAG}"]`],
         postcondition: [props.deployed.keepsInterface(member)],
       },
     });
-    const routes = [...subnet.routes, ...this.publicAddress(props, networkInterface)];
+  }
 
-    const volume = new EbsVolume(this, "data", {
+  private addDataVolume({ cluster, member }: MemberInstanceProps, subnet: MemberSubnet): EbsVolume {
+    const { aws } = cluster;
+    return new EbsVolume(this, "data", {
       // Not the instance's zone: otherwise, a new instance would also replace the volume.
       // https://github.com/hashicorp/terraform/issues/3104
       availabilityZone: subnet.availabilityZone,
@@ -96,45 +127,46 @@ export class MemberInstance extends Construct {
       size: aws.dataVolume.sizeGiB,
       iops: aws.dataVolume.iops,
       throughput: aws.dataVolume.throughputMiBps,
-      ...encryption,
+      ...encryptionOf(cluster),
       finalSnapshot: aws.dataVolume.finalSnapshot,
       timeouts: { delete: SNAPSHOT_TIMEOUT },
       tags: memberTags(cluster, member, "-data"),
       lifecycle: { preventDestroy: aws.preventDestroy },
     });
+  }
 
-    const { role, instanceProfile, policies } = memberRole(this, props);
-    this.role = role;
-    this.volume = volume;
-    this.networkInterface = networkInterface;
-    const objects = memberObjects(this, cluster, member, { storage, dataVolumeId: volume.id });
+  private addInstance(
+    props: MemberInstanceProps,
+    {
+      userData,
+      profile,
+      dependsOn,
+    }: { userData: string; profile: string; dependsOn: ITerraformDependable[] },
+  ): Instance {
+    const { cluster, member, placementGroupName } = props;
+    const { aws } = cluster;
 
-    const userData = joinedLines(this, "user_data", lazyUserData(props));
-    this.instance = new Instance(this, "instance", {
+    return new Instance(this, "instance", {
       ami: props.amiId,
       instanceType: aws.instanceType,
-      networkInterface: [{ deviceIndex: 0, networkInterfaceId: networkInterface.id }],
-      iamInstanceProfile: instanceProfile,
+      networkInterface: [{ deviceIndex: 0, networkInterfaceId: this.networkInterface.id }],
+      iamInstanceProfile: profile,
       ...(placementGroupName === undefined ? {} : { placementGroup: placementGroupName }),
       disableApiTermination: aws.terminationProtection,
       metadataOptions: { httpEndpoint: "enabled", httpTokens: "required", httpPutResponseHopLimit: 1 },
-      rootBlockDevice: {
-        volumeType: "gp3",
-        volumeSize: aws.rootVolume.sizeGiB,
-        ...encryption,
-      },
+      rootBlockDevice: { volumeType: "gp3", volumeSize: aws.rootVolume.sizeGiB, ...encryptionOf(cluster) },
       // Not `tags` of the root volume: the provider adds them after the launch, which policies can forbid.
       // https://github.com/hashicorp/terraform-provider-aws/issues/41653
       volumeTags: memberTags(cluster, member, "-root"),
       ebsOptimized: true,
-      // It has no secrets. The stack has its lines, and provider 6 would repeat all 340 for each member in the plan.
+      // User data has no secrets. It is hidden because provider 6 would print its 340 lines for each member in a plan.
       userData: `\${sensitive(${userData})}`,
       tags: {
         ...memberTags(cluster, member),
         [CAS_TAG]: `\${${casDigest(this, cluster)}}`,
-        ...replaces,
+        ...replacesTag(props),
       },
-      dependsOn: [...routes, ...policies, ...objects, ...props.dependsOn],
+      dependsOn,
       lifecycle: {
         ignoreChanges: Lazy.listValue({
           // The provider reads no tags here if there are `volumeTags`, and plans to change them to an empty map.
@@ -143,33 +175,19 @@ export class MemberInstance extends Construct {
         preventDestroy: aws.terminationProtection,
       },
     });
-    shareVolumeTags(volume, this.instance);
-    props.deployed.preventReplacementIfProtected(this.instance, member);
-    const settings = new InstanceSettings(this, "settings", {
-      cluster,
-      member,
-      instance: this.instance,
-      userData,
-      latest: props.latest,
-    });
-    this.pendingChanges = settings.differences;
+  }
 
-    this.attachment = new VolumeAttachment(this, "data_attachment", {
-      deviceName: MACHINE.deviceName,
-      volumeId: volume.id,
-      instanceId: this.instance.id,
-      // Stops etcd and unmounts the file system before the volume is attached to another instance.
-      stopInstanceBeforeDetaching: true,
-    });
-    // Not the date of the AMI: its owner can delete it, and then reading it would fail.
+  private collectOutputs(subnet: MemberSubnet, settings: InstanceSettings): MemberInstance["outputs"] {
+    // The root volume shows the age of the system. Reading the AMI's date would fail once its owner deletes it.
     const rootVolume = new DataAwsEbsVolume(this, "root_volume", {
       filter: [{ name: "volume-id", values: [this.instance.rootBlockDevice.volumeId] }],
     });
-    this.outputs = {
+
+    return {
       installedAt: rootVolume.createTime,
       instanceId: this.instance.id,
-      networkInterfaceId: networkInterface.id,
-      dataVolumeId: volume.id,
+      networkInterfaceId: this.networkInterface.id,
+      dataVolumeId: this.volume.id,
       availabilityZone: subnet.availabilityZone,
       resource: `aws_instance.${this.instance.friendlyUniqueId}`,
       settings: Token.asStringMap(`\${${settings.actual}}`),
@@ -186,14 +204,11 @@ export class MemberInstance extends Construct {
   }
 
   /** Belongs to the network interface, so that it is kept when the instance is replaced. */
-  private publicAddress(
-    { cluster, member, network }: MemberInstanceProps,
-    networkInterface: NetworkInterface,
-  ): ITerraformDependable[] {
+  private addPublicAddress({ cluster, member, network }: MemberInstanceProps): ITerraformDependable[] {
     if (cluster.aws.network.internet !== "public") return [];
     const address = new Eip(this, "public_address", {
       domain: "vpc",
-      networkInterface: networkInterface.id,
+      networkInterface: this.networkInterface.id,
       associateWithPrivateIp: member.address,
       tags: memberTags(cluster, member),
       dependsOn: network.subnet(member.subnet).routes,
@@ -202,11 +217,21 @@ export class MemberInstance extends Construct {
   }
 }
 
+function encryptionOf({ aws }: AwsCluster) {
+  const { kmsKeyId } = aws.dataVolume;
+  return { encrypted: true, ...(kmsKeyId !== undefined && { kmsKeyId }) };
+}
+
+/** The tag by which the plan's checks detect a replacement: see {@link DeployedMembers.instanceIdOf}. */
+function replacesTag({ deployed, member }: MemberInstanceProps) {
+  return { [REPLACES_TAG]: `\${${deployed.instanceIdOf(member)}}` };
+}
+
 /** CDKTF asks for the text several times, but it is only rendered again if there are new additions. */
-function lazyUserData({ latest, member }: MemberInstanceProps): () => string {
+function lazyUserData({ finalCluster, member }: MemberInstanceProps): () => string {
   let rendered: { cluster: AwsCluster; text: string } | undefined;
   return () => {
-    const cluster = latest();
+    const cluster = finalCluster();
     if (rendered?.cluster !== cluster) rendered = { cluster, text: renderUserData(cluster, member) };
     return rendered.text;
   };
@@ -229,7 +254,7 @@ export function placementGroup(scope: Construct, cluster: AwsCluster): Placement
  * @see https://documentation.ubuntu.com/aws/aws-how-to/instances/find-ubuntu-images/
  */
 const amiParameters = (architecture: Architecture): Record<Image, string> => ({
-  "amazon-linux-2023": `/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-${architecture === "amd64" ? "x86_64" : architecture}`,
+  "amazon-linux-2023": `/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-${EC2_ARCHITECTURES[architecture]}`,
   "debian-12": `/aws/service/debian/release/12/latest/${architecture}`,
   "debian-13": `/aws/service/debian/release/13/latest/${architecture}`,
   // The path contains the image's default volume type. The instance overrides it.

@@ -82,6 +82,7 @@ export function memberRole(
   // Roles are global, so the region prevents conflicts between clusters with the same name.
   const name = iamName("etcd", cluster.name, member.name, cluster.aws.region);
   const { permissionsBoundary, rolePath } = cluster.aws;
+
   const role = new IamRole(scope, "role", {
     name,
     path: rolePath,
@@ -92,6 +93,7 @@ export function memberRole(
     assumeRolePolicy: trust.json,
     ...(permissionsBoundary === undefined ? {} : { permissionsBoundary }),
   });
+
   const sourcePolicyDocuments = restrictions.get(member.subnet.cidr);
   // AWS deletes the policy with the role, and removes the role from the profile. Terraform would only notice during the
   // next deploy.
@@ -110,6 +112,7 @@ export function memberRole(
     // Without the VPC endpoint, the restriction would block the member.
     dependsOn: network.subnet(member.subnet).routes,
   });
+
   const profile = new IamInstanceProfile(scope, "profile", {
     name,
     path: rolePath,
@@ -117,6 +120,7 @@ export function memberRole(
     tags,
     lifecycle: { ignoreChanges: ["path"], replaceTriggeredBy },
   });
+
   const attachments = cluster.aws.rolePolicyArns.map(
     (policyArn, index) =>
       new IamRolePolicyAttachment(scope, `policy_${idOf(policyArn, index)}`, {
@@ -138,19 +142,21 @@ function idOf(policyArn: string, index: number): string {
 function bucketStatements(member: AwsMember, storage: Storage): DataAwsIamPolicyDocumentStatement[] {
   const { bucketArn, kmsKeyArn } = storage;
   const object = (key: string) => `${bucketArn}/${key}`;
-  const own = object(`${memberPrefix(member)}*`);
+
+  const ownFiles = object(`${memberPrefix(member)}*`);
   const status = object(`${statusPrefix(member)}*`);
+  const sharedKeys = [`${PROGRAM_PREFIX}*`, `${RELEASE_PREFIX}*`, RESTORE_KEYS.request, RESTORE_KEYS.backup];
+  const readable = [ownFiles, ...sharedKeys.map(object), status];
+
   // Members can neither read nor delete backups. If they overwrite one, the bucket keeps the earlier version.
   const written = [
     status,
     ...[BACKUP_KEYS.hourly, `${BACKUP_KEYS.daily}*`, `${replyKeys(member).all}*`].map(object),
   ];
   const listed = [`${STATUS_PREFIX}*`, `${BACKUP_KEYS.daily}*`, RESTORE_KEYS.request];
-  const shared = [`${PROGRAM_PREFIX}*`, `${RELEASE_PREFIX}*`, RESTORE_KEYS.request, RESTORE_KEYS.backup].map(
-    object,
-  );
+
   return [
-    { sid: "ReadOwnFiles", actions: ["s3:GetObject"], resources: [own, ...shared, status] },
+    { sid: "ReadOwnFiles", actions: ["s3:GetObject"], resources: readable },
     { sid: "WriteOwnStatusAndBackups", actions: ["s3:PutObject"], resources: written },
     // Uploads name the bucket's key.
     { sid: "ReadKeyArn", actions: ["s3:GetEncryptionConfiguration"], resources: [bucketArn] },
@@ -161,7 +167,7 @@ function bucketStatements(member: AwsMember, storage: Storage): DataAwsIamPolicy
       resources: [bucketArn],
       condition: [{ test: "StringLike", variable: "s3:prefix", values: listed }],
     },
-    decryptStatement(storage, [own, ...shared, status]),
+    decryptStatement(storage, readable),
     {
       sid: "Encrypt",
       actions: ["kms:GenerateDataKey"],

@@ -146,16 +146,18 @@ export function s3EndpointPolicy(
   account: Account,
 ): DataAwsIamPolicyDocument {
   const everyone = [{ type: "*", identifiers: ["*"] }];
-  const isOwnBucket = aws.rolePolicyArns.length === 0;
+  const ownBucket = {
+    sid: "OnlyTheBucketOfTheCluster",
+    actions: ["s3:GetObject", "s3:PutObject", "s3:ListBucket", "s3:GetEncryptionConfiguration"],
+    resources: [bucketArn, `${bucketArn}/*`],
+  };
+  const anyBucket = { sid: "OnlyRolesOfThisAccount", actions: ["s3:*"], resources: ["*"] };
+
   return new DataAwsIamPolicyDocument(scope, id, {
     statement: [
       {
-        sid: isOwnBucket ? "OnlyTheBucketOfTheCluster" : "OnlyRolesOfThisAccount",
+        ...(aws.rolePolicyArns.length === 0 ? ownBucket : anyBucket),
         principals: everyone,
-        actions: isOwnBucket
-          ? ["s3:GetObject", "s3:PutObject", "s3:ListBucket", "s3:GetEncryptionConfiguration"]
-          : ["s3:*"],
-        resources: isOwnBucket ? [bucketArn, `${bucketArn}/*`] : ["*"],
         condition: [{ test: "StringEquals", variable: "aws:PrincipalAccount", values: [account.id] }],
       },
       {

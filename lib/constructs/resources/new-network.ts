@@ -39,15 +39,12 @@ export class NewNetwork extends Construct implements Network {
     scope: Construct,
     id: string,
     private readonly cluster: AwsCluster,
-    {
-      storage,
-      account,
-      cidr,
-      zoneChecks,
-    }: { storage: Storage; account: Account; cidr: string; zoneChecks: ZoneChecks },
+    props: { storage: Storage; account: Account; cidr: string; zoneChecks: ZoneChecks },
   ) {
     super(scope, id);
+    const { storage, account, cidr, zoneChecks } = props;
     const { subnets, internet } = cluster.aws.network;
+
     const vpc = new Vpc(this, "vpc", {
       cidrBlock: cidr,
       enableDnsSupport: true,
@@ -69,6 +66,7 @@ export class NewNetwork extends Construct implements Network {
         this.addMemberSubnet(`subnet_${index}`, subnet, { routes, zoneChecks }),
       ]),
     );
+
     this.endpoint = s3Endpoint(this, "s3", {
       cluster,
       vpcId: vpc.id,
@@ -108,6 +106,7 @@ export class NewNetwork extends Construct implements Network {
   ): CreatedSubnet {
     const { cidr, availabilityZone } = definition;
     const { hasDefaultSubnets } = this.cluster.aws.network;
+
     const subnet = new Subnet(this, id, {
       vpcId: this.vpcId,
       cidrBlock: cidr,
@@ -120,6 +119,7 @@ export class NewNetwork extends Construct implements Network {
         ...(hasDefaultSubnets ? { ignoreChanges: ["availability_zone", 'tags["Name"]'] } : {}),
       },
     });
+
     const association = new RouteTableAssociation(this, `${id}_routes`, {
       subnetId: subnet.id,
       routeTableId: routes.id,
@@ -185,6 +185,7 @@ export class NewNetwork extends Construct implements Network {
       mapPublicIpOnLaunch: false,
       tags,
     });
+
     const routes = new RouteTable(this, "nat_subnet_routes", { vpcId, tags });
     const association = new RouteTableAssociation(this, "nat_subnet_association", {
       subnetId: subnet.id,
@@ -195,6 +196,7 @@ export class NewNetwork extends Construct implements Network {
       destinationCidrBlock: ANYWHERE,
       gatewayId: internetGateway.id,
     });
+
     const address = new Eip(this, "nat_address", { domain: "vpc", tags, dependsOn: [internetGateway] });
     return new NatGateway(this, "nat_gateway", {
       allocationId: address.id,

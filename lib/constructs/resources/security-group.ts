@@ -58,11 +58,13 @@ export class SecurityGroup extends Construct {
     // A member that has lost its data connects to the client port of the others.
     this.allowIn("clients_members", CLIENT_PORT, "members as clients of each other", members);
     this.allowIn("peers", PEER_PORT, "etcd peers", members);
+
     const { cidrs, securityGroupIds, isDefault } = cluster.aws.clientAccess;
     const rules = cidrs.flatMap((cidrIpv4) => this.allowClient({ cidrIpv4 }));
     this.defaultRules = isDefault ? rules : undefined;
     this.node.addValidation({ validate: () => (this.defaultRules?.length === 0 ? [NO_CLIENTS] : []) });
     for (const referencedSecurityGroupId of securityGroupIds) this.allowClient({ referencedSecurityGroupId });
+
     const scrapers = cluster.aws.metricsAccess;
     for (const cidrIpv4 of scrapers.cidrs) this.allowMetricsFrom({ cidrIpv4 });
     for (const id of scrapers.securityGroupIds) this.allowMetricsFrom({ referencedSecurityGroupId: id });
@@ -72,6 +74,7 @@ export class SecurityGroup extends Construct {
     this.allowOut("to_s3", HTTPS_PORT, "the bucket of the cluster, in S3", {
       prefixListId: network.s3PrefixListId,
     });
+
     // Names of AWS services can resolve to endpoints in this VPC or a connected one. Then the prefix list does not
     // contain them.
     if (cluster.aws.network.vpcId !== undefined) {
@@ -81,6 +84,7 @@ export class SecurityGroup extends Construct {
         });
       }
     }
+
     for (const [port, description] of portsToAnywhere(cluster)) {
       this.allowOut(`to_anywhere_${port}`, port, description, { cidrIpv4: "0.0.0.0/0" });
     }

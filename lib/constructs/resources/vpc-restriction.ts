@@ -32,7 +32,7 @@ function canHaveEndpoint({ id }: AwsSubnet, aws: Aws): boolean {
   const { vpcId, routeTableIds } = aws.network;
   if (vpcId === undefined) return true;
   // Routes that the same stack creates cannot be looked up during the first plan.
-  return routeTableIds.length > 0 && ![id, ...routeTableIds].some((each) => Token.isUnresolved(each));
+  return routeTableIds.length > 0 && ![id, ...routeTableIds].some((value) => Token.isUnresolved(value));
 }
 
 function denyFromOutside(
