@@ -1,16 +1,24 @@
+/** The CDKTF app of cdktf.json. It reads cluster.yaml, and synthesizes one stack. */
 import { reportError } from "../lib/cli/report-error";
 import { loadCluster } from "../lib/project/definition-file";
+import { createOutdir } from "../lib/project/folders";
+import { targetOf } from "../lib/targets";
 
-/** The CDKTF app (cdktf.json): reads the definition and writes the Terraform configuration of one stack. */
-async function synthesize(): Promise<void> {
-  try {
-    const cluster = await loadCluster({});
-    const { buildApp } = await import("../lib/targets/synthesize.js");
-    const app = await buildApp(cluster);
-    app.synth();
-  } catch (error) {
-    process.exitCode = reportError(error);
-  }
+async function main(): Promise<void> {
+  const cluster = await loadCluster({});
+
+  // eslint-disable-next-line @typescript-eslint/no-require-imports -- If CDKTF is missing, reportError gives advice.
+  const { App } = require("cdktf") as typeof import("cdktf");
+  const app = new App({ outdir: createOutdir() });
+
+  // On AWS, this is `new AwsStack(app, cluster)`, with a provider and an EtcdCluster: ../lib/targets/aws/aws-stack.ts
+  // For a local cluster, it is a LocalStack: ../lib/targets/local/local-stack.ts
+  const target = await targetOf(cluster);
+  await target.addStack(app);
+
+  app.synth();
 }
 
-void synthesize();
+main().catch((error: unknown) => {
+  process.exitCode = reportError(error);
+});

@@ -36,8 +36,9 @@ export function definitionError(issues: readonly PlacedIssue[]): DefinitionError
 export function withCloudInit(cluster: AwsCluster, cloudInit: CloudInitDefinition = {}): AwsCluster {
   const { name, target, aws } = cluster;
   const issues = schemaIssues(definitionSchema, { name, target, aws: { region: aws.region, cloudInit } });
-  if (issues.length > 0)
+  if (issues.length > 0) {
     throw definitionError(issues.map((issue) => ({ ...issue, path: issue.path.slice(2) })));
+  }
   return {
     ...cluster,
     aws: { ...aws, cloudInit: resolveCloudInit(aws.cloudInit, cloudInitKeys.parse(cloudInit)) },

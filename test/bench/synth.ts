@@ -1,7 +1,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { buildApp } from "../../lib/targets/synthesize";
+import { buildApp } from "../support/build-app";
 import { parseCluster } from "../../lib/cluster/define";
 import { ensurePki } from "../../lib/pki/issue";
 import { TYPICAL } from "../support/definitions";

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
 import { runProgram } from "../../lib/common/run-program";
-import { buildApp } from "../../lib/targets/synthesize";
+import { buildApp } from "../support/build-app";
 import { pythonWith } from "../support/aws/python";
 import { aws, REGION, VARIANTS } from "../support/definitions";
 import { useProject } from "../support/use-project";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { LocalCluster } from "../../lib/cluster/cluster";
-import { buildApp } from "../../lib/targets/synthesize";
+import { buildApp } from "../support/build-app";
 import { defaultCluster, local } from "../support/definitions";
 import { onlyStack, Synthesized } from "../support/synthesized";
 

@@ -3,7 +3,7 @@ import { App, TerraformStack } from "cdktf";
 import { expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
 import { requireProviderVersion } from "../../lib/constructs/provider-versions";
-import { buildApp } from "../../lib/targets/synthesize";
+import { buildApp } from "../support/build-app";
 import { aws, REGION } from "../support/definitions";
 import { onlyStack, Synthesized } from "../support/synthesized";
 

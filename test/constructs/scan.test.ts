@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:f
 import { join, resolve } from "node:path";
 import type { AwsCluster } from "../../lib/cluster/cluster";
 import { CLUSTER_OUTPUT, parseOutputs } from "../../lib/cluster/outputs";
-import { buildApp } from "../../lib/targets/synthesize";
+import { buildApp } from "../support/build-app";
 import { aws, VARIANTS } from "../support/definitions";
 import {
   addCertificates,

@@ -4,7 +4,7 @@ import { relative, resolve } from "node:path";
 import { parse } from "yaml";
 import { hasManagedPki, type Cluster } from "../../lib/cluster/cluster";
 import { ensurePki } from "../../lib/pki/issue";
-import { buildApp } from "../../lib/targets/synthesize";
+import { buildApp } from "./build-app";
 
 const REPOSITORY = resolve(".");
 

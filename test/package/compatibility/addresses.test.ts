@@ -4,7 +4,7 @@ import { S3Bucket } from "@cdktf/provider-aws/lib/s3-bucket";
 import { App, TerraformStack } from "cdktf";
 import { expect, test } from "vitest";
 import { ensurePki, EtcdCluster } from "../../../lib";
-import { buildApp } from "../../../lib/targets/synthesize";
+import { buildApp } from "../../support/build-app";
 import { addCertificates, onlyStack, Synthesized } from "../../support/synthesized";
 import { useProject } from "../../support/use-project";
 import { defaultCluster, REGION } from "../../support/definitions";
