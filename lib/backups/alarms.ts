@@ -21,9 +21,11 @@ export async function disarmRestoredAlarms(
 ): Promise<void> {
   for (const { memberId, type } of (await getStatus(member)).alarms) {
     if ((await listMembers(member)).some(({ id }) => id === memberId)) continue;
+
     const alarm = type === "CORRUPT" ? "Corrupt" : "Nospace";
     const request = { action: "Deactivate", memberID: decimal(memberId), alarm } as const;
     await member.call(({ maintenance }, options) => maintenance.alarm(request, options));
+
     const advice = type === "CORRUPT" ? "; check the restored data" : "";
     onLine(`warning: disarmed the alarm ${type}, which was active when the backup was taken${advice}`);
   }

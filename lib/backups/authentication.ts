@@ -70,6 +70,7 @@ export async function presentAuthentication(
     const { users } = await client.call(({ auth }, call) => auth.userList(call));
     if (users.length === 0) return { isEnabled: false, users: new Map(), roles: new Map() };
   }
+
   const file = temporaryFile(workspace);
   try {
     await saveSnapshotOf(client, file, workspace);
@@ -98,11 +99,11 @@ export function describeChanges(
   const users = [...new Set([...restored.users.keys(), ...managed])];
   const state = restored.isEnabled ? "on" : `off: ${OPEN}`;
   if (present === undefined) {
-    return [
-      `authentication will be ${state}`,
-      ...(users.length === 0 ? [] : [`the users will be ${listOf(users)}`]),
-    ];
+    const lines = [`authentication will be ${state}`];
+    if (users.length > 0) lines.push(`the users will be ${listOf(users)}`);
+    return lines;
   }
+
   const differing = (part: (user: User) => string): string[] =>
     [...restored.users].flatMap(([name, user]) =>
       part(present.users.get(name) ?? user) === part(user) ? [] : name,
@@ -118,12 +119,13 @@ export function describeChanges(
       (present.roles.get(name) ?? permissions) === permissions ? [] : name,
     ),
   };
-  return [
-    ...(present.isEnabled === restored.isEnabled ? [] : [`warning: authentication will be turned ${state}`]),
-    ...Object.entries(changes).flatMap(([title, names]) =>
-      names.length === 0 ? [] : `${title}: ${listOf(names)}`,
-    ),
-  ];
+
+  const lines: string[] = [];
+  if (present.isEnabled !== restored.isEnabled) lines.push(`warning: authentication will be turned ${state}`);
+  for (const [title, names] of Object.entries(changes)) {
+    if (names.length > 0) lines.push(`${title}: ${listOf(names)}`);
+  }
+  return lines;
 }
 
 /** @returns a warning with the way in; undefined if the operator keeps the role root */
@@ -133,23 +135,31 @@ export function describeLockout(
   { name, hasPassword, grantRoot }: Operator,
 ): string | undefined {
   if (!restored.isEnabled) return undefined;
+
   const user = restored.users.get(name ?? "");
+  const isRoot = isRootIn(restored, name ?? "");
   const isSamePassword = present?.users.get(name ?? "")?.passwordHash === user?.passwordHash;
-  if (user?.roles.includes(ROOT) === true && (!hasPassword || isSamePassword)) return undefined;
-  const problem =
-    name === undefined
-      ? "commands will need a user"
-      : user?.roles.includes(ROOT) === true
-        ? `the present password of ${quoteForShell(name)} may stop working`
-        : `you will be locked out: ${quoteForShell(name)} does not have the role root in this backup`;
-  const logins = [...restored.users].flatMap(([one, { roles, passwordHash }]) =>
-    roles.includes(ROOT) && passwordHash !== "" ? `--user ${quoteForShell(one)}` : [],
+  if (isRoot && (!hasPassword || isSamePassword)) return undefined;
+
+  const ways = waysToGetIn(restored, grantRoot).join("\n  or ");
+  return `warning: ${lockoutProblem(name, isRoot)}\n  to get in after the restore, ${ways}`;
+}
+
+function lockoutProblem(name: string | undefined, isRoot: boolean): string {
+  if (name === undefined) return "commands will need a user";
+  if (isRoot) return `the present password of ${quoteForShell(name)} may stop working`;
+  return `you will be locked out: ${quoteForShell(name)} does not have the role root in this backup`;
+}
+
+function waysToGetIn({ users }: Authentication, grantRoot: Operator["grantRoot"]): string[] {
+  const logins = [...users].flatMap(([name, { roles, passwordHash }]) =>
+    roles.includes(ROOT) && passwordHash !== "" ? `--user ${quoteForShell(name)}` : [],
   );
-  const commands = grantRoot([...restored.users.keys()]);
-  const ways = [
-    ...(logins.length === 0 ? [] : [`use ${joinOr(logins)}, with the password from the time of the backup`]),
-    ...(commands.length === 0 ? [] : [["run:", ...commands].join("\n    ")]),
-  ];
+  const commands = grantRoot([...users.keys()]);
+
+  const ways: string[] = [];
+  if (logins.length > 0) ways.push(`use ${joinOr(logins)}, with the password from the time of the backup`);
+  if (commands.length > 0) ways.push(["run:", ...commands].join("\n    "));
   if (ways.length === 0) ways.push("use a client certificate with the common name root");
-  return `warning: ${problem}\n  to get in after the restore, ${ways.join("\n  or ")}`;
+  return ways;
 }

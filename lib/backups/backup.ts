@@ -109,7 +109,7 @@ export interface OldDatabase {
   readonly revision?: number | undefined;
 }
 
-/** @param output that of `last_revision` on a machine */
+/** @param output the output of `last_revision` on a machine */
 export const parseRevision = (output: unknown): number | undefined =>
   typeof output === "string" && /^\d{1,15}\s*$/.test(output) ? Number(output) : undefined;
 
@@ -128,7 +128,8 @@ export type StopState = "clean" | "killed" | "no-data";
 /** @param names the files in `member/wal` */
 export function stopStateOf(names: readonly string[]): StopState {
   const has = (ending: string): boolean => names.some((name) => name.endsWith(ending));
-  return !has(".wal") ? "no-data" : has(".tmp") ? "killed" : "clean";
+  if (!has(".wal")) return "no-data";
+  return has(".tmp") ? "killed" : "clean";
 }
 
 /**

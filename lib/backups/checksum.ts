@@ -42,6 +42,7 @@ export async function checksumState(path: string, signal: AbortSignal): Promise<
     const isCompressed = isGzip(start);
     const content = isCompressed ? gunzipSync(start, { finishFlush: constants.Z_SYNC_FLUSH }) : start;
     if (!isDatabase(content)) return "broken";
+
     const rest = (await stat(path)).size % SECTOR_BYTES;
     if (!isCompressed && rest !== CHECKSUM_BYTES) return rest === 0 ? "no-checksum" : "broken";
 
@@ -68,6 +69,7 @@ async function verifyChecksum(content: AsyncIterable<Buffer>): Promise<ChecksumS
     last = bytes.subarray(end);
     size += chunk.length;
   }
+
   if (size % SECTOR_BYTES === 0) return "no-checksum";
   return hash.digest().equals(last) ? "whole" : "broken";
 }

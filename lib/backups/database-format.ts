@@ -29,39 +29,46 @@ export const usedBytes = (start: Buffer): number =>
  */
 export async function readBucket(file: string, name: string): Promise<Map<string, Buffer>> {
   const first = await readBytes(file, 0, META.end);
-  const size = first.readUInt32LE(META.pageSize);
-  const second = await readBytes(file, size, META.end);
+  const pageSize = first.readUInt32LE(META.pageSize);
+  const second = await readBytes(file, pageSize, META.end);
   const transaction = (meta: Buffer): bigint => meta.readBigUInt64LE(META.transaction);
-  const readPage = async (id: bigint): Promise<Buffer> => {
-    const start = Number(id) * size;
-    const overflow = (await readBytes(file, start, size)).readUInt32LE(PAGE.overflow);
-    return readBytes(file, start, size * (1 + overflow));
-  };
-  const entriesOf = async (bucket: Buffer): Promise<Map<string, Buffer>> => {
-    const entries = new Map<string, Buffer>();
-    const ids = new Set([bucket.readBigUInt64LE()]);
-    for (const id of ids) {
-      const page = id === 0n ? bucket.subarray(INLINE_PAGE) : await readPage(id);
-      for (let index = 0; index < page.readUInt16LE(PAGE.count); index += 1) {
-        const element = page.subarray(PAGE.elements + index * ELEMENT.end);
-        if (page.readUInt16LE(PAGE.flags) === BRANCH_FLAG) {
-          ids.add(element.readBigUInt64LE(ELEMENT.child));
-          continue;
-        }
-        const key = element.readUInt32LE(ELEMENT.position);
-        const value = key + element.readUInt32LE(ELEMENT.keySize);
-        const end = value + element.readUInt32LE(ELEMENT.valueSize);
-        entries.set(element.toString("latin1", key, value), element.subarray(value, end));
-      }
-    }
-    return entries;
-  };
   const meta = transaction(second) > transaction(first) ? second : first;
-  const bucket = (await entriesOf(meta.subarray(META.rootPage))).get(name);
-  return bucket === undefined ? new Map() : entriesOf(bucket);
+
+  const buckets = await readEntries(file, pageSize, meta.subarray(META.rootPage));
+  const bucket = buckets.get(name);
+  return bucket === undefined ? new Map() : readEntries(file, pageSize, bucket);
+}
+
+async function readEntries(file: string, pageSize: number, bucket: Buffer): Promise<Map<string, Buffer>> {
+  const entries = new Map<string, Buffer>();
+  const ids = new Set([bucket.readBigUInt64LE()]);
+
+  for (const id of ids) {
+    const page = id === 0n ? bucket.subarray(INLINE_PAGE) : await readPage(file, pageSize, id);
+    for (let index = 0; index < page.readUInt16LE(PAGE.count); index += 1) {
+      const element = page.subarray(PAGE.elements + index * ELEMENT.end);
+      if (page.readUInt16LE(PAGE.flags) === BRANCH_FLAG) {
+        ids.add(element.readBigUInt64LE(ELEMENT.child));
+        continue;
+      }
+
+      const key = element.readUInt32LE(ELEMENT.position);
+      const value = key + element.readUInt32LE(ELEMENT.keySize);
+      const end = value + element.readUInt32LE(ELEMENT.valueSize);
+      entries.set(element.toString("latin1", key, value), element.subarray(value, end));
+    }
+  }
+  return entries;
+}
+
+async function readPage(file: string, pageSize: number, id: bigint): Promise<Buffer> {
+  const start = Number(id) * pageSize;
+  const overflow = (await readBytes(file, start, pageSize)).readUInt32LE(PAGE.overflow);
+  return readBytes(file, start, pageSize * (1 + overflow));
 }
 
 /** The version that etcd 3.6 and later write. etcd 3.5 ignores it, and would start with data of a later release. */
 export async function storageVersion(file: string): Promise<string | undefined> {
-  return /^\d+\.\d+\.0$/.exec((await readBucket(file, "meta")).get("storageVersion")?.toString() ?? "")?.[0];
+  const version = (await readBucket(file, "meta")).get("storageVersion")?.toString() ?? "";
+  return /^\d+\.\d+\.0$/.exec(version)?.[0];
 }

@@ -50,18 +50,18 @@ export async function drill(
   const { label, file, version = "3.4.0" } = snapshot;
   const { release } = workspace.tools;
   if (isNewerThanTools(version, workspace.tools)) {
-    throw new ExternalError(
-      `${label} is from etcd ${minorVersion(version)}, which is newer than the cluster's ${release}`,
-      {
-        remedy: `set etcd.release to a ${minorVersion(version)} release`,
-      },
-    );
+    const minor = minorVersion(version);
+    throw new ExternalError(`${label} is from etcd ${minor}, which is newer than the cluster's ${release}`, {
+      remedy: `set etcd.release to a ${minor} release`,
+    });
   }
+
   workspace.onStep?.(`loading ${label} into a temporary etcd`);
   const metrics = await withTemporaryFolder(async (folder) => {
     await createDataDir(label, [file, `--data-dir=${join(folder, "data")}`, ...MEMBER_FLAGS], workspace);
     return metricsAfterStart(label, { ...workspace, folder });
   });
+
   const value = (name: string): number =>
     Number(new RegExp(`^etcd_debugging_mvcc_${name} (.*)`, "m").exec(metrics)?.[1]);
   const [revision, keys] = [value("current_revision"), value("keys_total")];
@@ -70,6 +70,7 @@ export async function drill(
   // Before 3.6, etcdutl also counts old revisions and internal entries.
   const hasAllKeys = compareReleases(release, "3.6.0") < 0 ? keys <= snapshot.keys : keys === snapshot.keys;
   if (revision === expected && hasAllKeys) return { revision, keys };
+
   throw new DamagedSnapshotError(
     label,
     `etcd loaded ${keys} keys at revision ${revision}, expected ${snapshot.keys} at revision ${expected}`,
@@ -84,6 +85,7 @@ async function metricsAfterStart(label: string, { tools, folder, signal }: Works
       remedy: "set TMPDIR to a shorter path",
     });
   }
+
   const etcd = spawn(tools.etcd, [...MEMBER_FLAGS, ...SERVER_FLAGS], {
     cwd: folder,
     // ETCD_* variables of the shell would change the settings.
@@ -92,16 +94,13 @@ async function metricsAfterStart(label: string, { tools, folder, signal }: Works
   });
   const log = text(etcd.stderr);
   await once(etcd, "spawn");
+
   const stop = AbortSignal.any([signal, AbortSignal.timeout(TOOL_TIMEOUT_MS)]);
   const descriptor = openSync(folder, "r");
+  const socketPath = isTooLong ? `/proc/self/fd/${descriptor}/${SOCKETS.metrics}` : socket;
   try {
     while (etcd.exitCode === null && etcd.signalCode === null && (await pause(POLL_MS, stop))) {
-      const request = get({
-        socketPath: isTooLong ? `/proc/self/fd/${descriptor}/${SOCKETS.metrics}` : socket,
-        path: "/metrics",
-        agent: false,
-        signal: stop,
-      });
+      const request = get({ socketPath, path: "/metrics", agent: false, signal: stop });
       const metrics = await once(request, "response")
         .then(([response]) => text(response as IncomingMessage))
         .catch(() => undefined);
@@ -112,6 +111,7 @@ async function metricsAfterStart(label: string, { tools, folder, signal }: Works
     etcd.kill("SIGKILL");
     await log;
   }
+
   signal.throwIfAborted();
   if (stop.aborted) {
     throw new ExternalError(`cannot load ${label}: timed out after ${TOOL_TIMEOUT_MS / 1000} s`);

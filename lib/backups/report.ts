@@ -15,10 +15,11 @@ export async function reportBackups(
   signal: AbortSignal,
 ): Promise<BackupReport> {
   const regular = (await oldestFirst(store)).filter(({ kind }) => kind === "regular");
-  const backup = regular.findLast((one) => !isInFuture(one));
+  const backup = regular.findLast((candidate) => !isInFuture(candidate));
   const problems = [...futureWarnings(regular), ...((await store.problems?.()) ?? [])];
   const report = { location: store.location, isHourly, problems };
   if (backup === undefined) return report;
+
   const state = await withTemporaryFolder(async (folder) => {
     const file = temporaryFile({ folder });
     const isLarge = backup.sizeBytes > MAX_DOWNLOAD_BYTES;

@@ -64,10 +64,12 @@ export function refuseDuringRestore(record: Restore | undefined): void {
   if (record !== undefined && hasMixedData(record)) throw unfinishedRestoreError(record);
 }
 
-export const unfinishedRestoreError = (record: Restore): ExternalError =>
-  new ExternalError("a restore of this cluster is not finished", {
-    remedy: `${hasMixedData(record) ? "" : `to cancel it, run ${quotedCommand("up")}; `}to finish it, run ${quotedCommand(`restore --from ${backupName(record.backup)}`)}`,
+export function unfinishedRestoreError(record: Restore): ExternalError {
+  const cancel = hasMixedData(record) ? "" : `to cancel it, run ${quotedCommand("up")}; `;
+  return new ExternalError("a restore of this cluster is not finished", {
+    remedy: `${cancel}to finish it, run ${quotedCommand(`restore --from ${backupName(record.backup)}`)}`,
   });
+}
 
 /**
  * Replaces the data of all members, or continues an interrupted restore. Nothing is deleted.
@@ -81,6 +83,7 @@ export async function restore(
 ): Promise<Restore> {
   const source = await openSource(request, last, { ...given, io });
   const context = { ...given, io, timeoutMs: timeLimitMs(given, source.snapshot.sizeBytes) };
+
   const mayContinue = request.startOver !== true && last?.members === membersHash(context);
   if (mayContinue && last.phase === "switching" && isSame(last.backup, source.facts)) {
     context.onLine(`continuing the restore of ${backupName(last.backup)}`);
@@ -88,13 +91,16 @@ export async function restore(
     io.rmSync(source.snapshot.file);
     return finish(last, context);
   }
+
   const { presentRevision, ...reviewed } = await io.review(source, last, context);
   await context.confirm();
+
   const [prepared, running] = await withAdvice(
     "no member was stopped; to retry, run the same command again",
     context,
     () => prepare(reviewed, presentRevision, last, context),
   );
+
   // During a takeover, `up` would create an empty cluster.
   const mayBeNew = presentRevision === 0 && source.facts.kind === "imported";
   const cancel =
@@ -104,6 +110,7 @@ export async function restore(
     context,
     () => stop(prepared, running, context),
   );
+
   return finish(stopped, context);
 }
 
@@ -133,18 +140,16 @@ async function openSource(
   if (compareReleases(release, OLDEST_RELEASE) < 0) {
     throw new UsageError(
       `etcd ${release} cannot raise the revision in a restore, so clients would miss changes`,
-      {
-        remedy: `set etcd.release to ${OLDEST_RELEASE} or newer`,
-      },
+      { remedy: `set etcd.release to ${OLDEST_RELEASE} or newer` },
     );
   }
+
   if (files === undefined) {
-    const facts =
-      last !== undefined && hasMixedData(last) && (name ?? at) === undefined
-        ? last.backup
-        : await selectBackup(context.store, { name, at });
+    const useUnfinished = last !== undefined && hasMixedData(last) && (name ?? at) === undefined;
+    const facts = useUnfinished ? last.backup : await selectBackup(context.store, { name, at });
     return { facts, snapshot: await context.io.fetchSnapshot(facts, context) };
   }
+
   const snapshot = await unpackLatest(files, context);
   const { label: file, revision, keys, version = "unknown" } = snapshot;
   const origin = parseBackupName(basename(file)) ?? {
@@ -198,6 +203,7 @@ async function prepare(
     replacesUnfinished: hasMixedData(last),
     firstUndo: hasMixedData(last) ? (last?.firstUndo ?? last?.undo) : undefined,
   };
+
   // Preparing deletes the data that the unfinished restore needs, so that one must not be continued any more.
   if (last?.phase === "switching") {
     await machines.write({ ...last, phase: "stopping", replacesUnfinished: true });
@@ -237,9 +243,8 @@ async function stop(record: Restore, running: RunningState, context: Context): P
   const members = await machines.stop(record);
 
   // Each acknowledged write is in the logs of a quorum. Only a clean stop ensures that it is in their databases.
-  const [clean = 0, killed = 0] = ["clean", "killed"].map(
-    (wanted) => members.filter(({ state }) => state === wanted).length,
-  );
+  const clean = members.filter(({ state }) => state === "clean").length;
+  const killed = members.filter(({ state }) => state === "killed").length;
   const databases = members.flatMap(({ database }) => database ?? []);
   const unsaved = newerThan(running, databases);
   let stopped: Restore = { ...record, unsaved, undoMayLackWrites: clean < quorum(clean + killed) };
@@ -334,10 +339,12 @@ async function untilServing(
         // The backup may have different users. A member checks them only after it has joined a quorum.
         return read.ok ? read.value >= revision : isAboutUser(read.problem.kind);
       };
+
       if (!(await pollUntil(serves, { signal, timeoutMs, intervalMs: POLL_MS }))) {
         throw new ExternalError(`${member.endpoint.label}: ${problem}`, { remedy: WAIT_LONGER });
       }
     }
+
     // The members have skipped their initial corruption check.
     const { checks } = await verify({ ...connection, checks: ["same-data"], evenIfLarge: false });
     const { results = [] } = checks.find(({ id }) => id === "same-data") ?? {};

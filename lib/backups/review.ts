@@ -77,16 +77,19 @@ export async function review(
   if (defined !== restored) {
     onLine(`to change the members to ${defined}, run ${quotedCommand("up")} afterwards`);
   }
+
   onLine(`will be lost: ${describeLoss({ ...facts, revision: snapshot.revision }, member, last)}`);
   if (member?.hasQuorum === false && member.revision > snapshot.revision) {
     onLine(
       `${member.name} has newer data; to keep it, first run \`${commandFor("backup take")} --without-quorum\``,
     );
   }
+
   for (const type of await alarmsIn(snapshot)) {
     const risk = type === "CORRUPT" ? "its data may be wrong" : "writes were rejected at that time";
     onLine(`warning: this backup was taken during the alarm ${type}, so ${risk}`);
   }
+
   const inBackup = await readAuthentication(snapshot.file);
   const isEnabled = inBackup.isEnabled || cluster.auth === true;
   const managed = managedUsers(cluster);
@@ -94,6 +97,7 @@ export async function review(
   await context.users?.review(snapshot, authentication);
   const lockout = describeLockout(authentication, inBackup, context.operator());
   if (lockout !== undefined) onLine(lockout);
+
   return { snapshot, facts, presentRevision: member?.revision ?? 0 };
 }
 
@@ -103,9 +107,11 @@ async function fitIntoQuota(original: Snapshot, context: RestoreContext): Promis
   const { quotaBackendBytes = Infinity } = effectiveSettings(cluster.etcd.settings, tools.release);
   // Half, so that the restored cluster does not start just below its quota.
   if (original.sizeBytes < quotaBackendBytes / 2) return original;
+
   onLine(`defragmenting a copy of ${original.label}`);
   const snapshot = await defragment(original, context);
   if (snapshot.sizeBytes < quotaBackendBytes) return snapshot;
+
   throw new UsageError(
     `${snapshot.label} is larger than the quota of ${formatSize(quotaBackendBytes)}: etcd would reject all writes`,
     {
@@ -132,13 +138,16 @@ async function readPresentState(
     });
   } catch (error) {
     if (!(error instanceof CdktfEtcdError) || error instanceof UsageError) throw error;
+
     // The restore that is undone may have locked the user out. The stopped members still give their final state.
     if (error instanceof AccessDeniedError && kind !== "before-restore") {
-      const undo = `\nto undo the last restore, which needs no user, run: ${commandFor("restore")} --from ${last?.undo}`;
-      throw new AccessDeniedError(error.message, {
-        remedy: `${needsRoot()}${last?.undo === undefined ? "" : undo}`,
-      });
+      let remedy = needsRoot();
+      if (last?.undo !== undefined) {
+        remedy += `\nto undo the last restore, which needs no user, run: ${commandFor("restore")} --from ${last.undo}`;
+      }
+      throw new AccessDeniedError(error.message, { remedy });
     }
+
     context.onLine(`cannot read the present state: ${error.message}`);
     return undefined;
   }
@@ -151,10 +160,13 @@ function describeLoss(
 ): string {
   // The file may be from a different cluster.
   if (kind === "imported") return "all data that is not in this file";
+
   const since = `since ${formatTime(time)}`;
   const isAcrossRestore = last !== undefined && revision < last.revision;
   if (present === undefined || present.revision < revision || isAcrossRestore) return `all changes ${since}`;
+
   const count = present.revision - revision;
   if (!present.hasQuorum && count === 0) return `only writes that did not reach ${present.name}`;
-  return `${present.hasQuorum ? "" : "at least "}${formatCount(count, "revision")} ${since}`;
+  const loss = `${formatCount(count, "revision")} ${since}`;
+  return present.hasQuorum ? loss : `at least ${loss}`;
 }

@@ -2,8 +2,8 @@ import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { EndpointProblem, openSnapshot, type MemberClient, type MemberRequest } from "../client";
 import { quotedCommand } from "../common/advice";
-import { humanizeBytes } from "../common/messages";
 import type { StepProgress } from "../common/heartbeat";
+import { humanizeBytes } from "../common/messages";
 
 /** Smaller snapshots arrive within seconds, even through a tunnel. */
 const ANNOUNCED_BYTES = 1_000_000;
@@ -16,18 +16,22 @@ export function saveSnapshotOf(
   { idleTimeoutMs = 60_000, reportEveryMs = 10_000 } = {},
 ): Promise<void> {
   onStep?.(`waiting for the snapshot of ${member.endpoint.label}`);
+
   const save: MemberRequest<void> = async (etcd, options) => {
     const stream = await openSnapshot(etcd, options);
+
     const message = `the snapshot of ${member.endpoint.label} made no progress for ${idleTimeoutMs / 1000} s`;
     const advice = { detail: message, remedy: `to check the member, run ${quotedCommand("verify")}` };
     const idle = setTimeout(
       () => stream.destroy(new EndpointProblem("timed-out", message, advice)),
       idleTimeoutMs,
     );
+
     let [bytes, totalBytes] = [0, 0];
     const report = setInterval(() => {
       if (bytes > 0) onLine(`received ${humanizeBytes(bytes)} of ${humanizeBytes(totalBytes)}`);
     }, reportEveryMs);
+
     async function* blobsOf(chunks: AsyncIterable<{ blob: Buffer; remaining_bytes: string }>) {
       for await (const { blob, remaining_bytes } of chunks) {
         idle.refresh();
@@ -39,6 +43,7 @@ export function saveSnapshotOf(
         yield blob;
       }
     }
+
     try {
       await pipeline(stream, blobsOf, createWriteStream(file, { mode: 0o600 }), { signal });
     } finally {
@@ -48,5 +53,6 @@ export function saveSnapshotOf(
       stream.on("error", () => undefined).cancel();
     }
   };
+
   return member.call(save, { callTimeoutMs: Infinity, needsQuorum: false });
 }

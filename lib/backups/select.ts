@@ -1,8 +1,8 @@
-import { DAY_MS } from "../common/time";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { quote } from "../common/messages";
 import { printWarning } from "../common/print";
+import { DAY_MS } from "../common/time";
 import { backupName, type Backup, type BackupStore } from "./backup";
 
 export interface BackupQuery {
@@ -37,31 +37,32 @@ export function futureWarnings(backups: readonly Backup[]): { message: string; r
 /** @throws {ExternalError} if no backup matches */
 export async function selectBackup(store: BackupStore, { name, at }: BackupQuery): Promise<Backup> {
   const all = await oldestFirst(store);
-  const matching = all.filter((backup) =>
-    name === undefined
-      ? backup.kind === "regular" && (at === undefined || new Date(backup.time) <= at)
-      : backupName(backup) === name,
-  );
+  const matching = all.filter((backup) => {
+    if (name !== undefined) return backupName(backup) === name;
+    return backup.kind === "regular" && (at === undefined || new Date(backup.time) <= at);
+  });
   if (name === undefined) futureWarnings(matching).forEach(printWarning);
   const found = matching.findLast((backup) => name !== undefined || !isInFuture(backup));
   if (found !== undefined) return found;
-  const wanted = name ?? (at === undefined ? undefined : `from ${formatTime(at.toISOString())} or earlier`);
-  throw new ExternalError(
-    `no ${wanted === undefined ? "regular backup" : `backup ${wanted}`} found in ${store.location}`,
-    {
-      remedy:
-        all.length === 0
-          ? `check --cluster and --stack; ${quotedCommand("backup take")} creates a backup`
-          : `${quotedCommand("backup")} lists the backups`,
-    },
-  );
+
+  const create = `check --cluster and --stack; ${quotedCommand("backup take")} creates a backup`;
+  throw new ExternalError(`no ${describeQuery({ name, at })} found in ${store.location}`, {
+    remedy: all.length === 0 ? create : `${quotedCommand("backup")} lists the backups`,
+  });
+}
+
+function describeQuery({ name, at }: BackupQuery): string {
+  if (name !== undefined) return `backup ${name}`;
+  return at === undefined ? "regular backup" : `backup from ${formatTime(at.toISOString())} or earlier`;
 }
 
 /** `2026-12-25 14:05:00 UTC`, which {@link parseTime} accepts. */
 export const formatTime = (time: string): string => `${time.slice(0, 10)} ${time.slice(11, 19)} UTC`;
 
-export const formatCount = (count: number, noun: string): string =>
-  `${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
+export function formatCount(count: number, noun: string): string {
+  const unit = count === 1 ? noun : `${noun}s`;
+  return `${count.toLocaleString("en-US")} ${unit}`;
+}
 
 /**
  * Times are in UTC, like those in the list of backups. A time without a date is within the last 24 hours.
@@ -80,5 +81,6 @@ export function parseTime(text: string, now = new Date()): Date {
       remedy: "times are in UTC unless they have an offset, as in 14:05+01:00",
     });
   }
+
   return new Date(date === undefined ? ms + Math.floor((now.getTime() - ms) / DAY_MS) * DAY_MS : ms);
 }

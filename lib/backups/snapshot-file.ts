@@ -69,6 +69,7 @@ export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>
       cause,
     });
   });
+
   const remove = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
   // A second Ctrl-C exits at once.
   process.once("exit", remove);
@@ -138,9 +139,9 @@ const ARCHIVES = [
 export async function unpack(source: string, label: string, workspace: Workspace): Promise<Snapshot> {
   const file = temporaryFile(workspace);
   workspace.onStep?.(`unpacking ${label}`);
-  const decoder = isGzip(await firstBytes(source))
-    ? createGunzip({ chunkSize: CHUNK_BYTES })
-    : new PassThrough();
+
+  const isCompressed = isGzip(await firstBytes(source));
+  const decoder = isCompressed ? createGunzip({ chunkSize: CHUNK_BYTES }) : new PassThrough();
   try {
     await pipeline(readChunks(source), decoder, createWriteStream(file, { mode: 0o600 }), {
       signal: workspace.signal,
@@ -148,6 +149,7 @@ export async function unpack(source: string, label: string, workspace: Workspace
   } catch (error) {
     throw isDamagedGzip(error) ? new DamagedSnapshotError(label, (error as Error).message) : error;
   }
+
   return checkSnapshot(file, label, workspace);
 }
 
@@ -155,6 +157,7 @@ export async function unpack(source: string, label: string, workspace: Workspace
 export async function checkSnapshot(file: string, label: string, workspace: Workspace): Promise<Snapshot> {
   const { signal } = workspace;
   workspace.onStep?.(`checking ${label}`);
+
   const start = await firstBytes(file);
   if (!isDatabase(start)) {
     const [format] = ARCHIVES.find(([, at, magic]) => start.toString("hex", at).startsWith(magic)) ?? [];
@@ -163,11 +166,13 @@ export async function checkSnapshot(file: string, label: string, workspace: Work
       remedy: "extract the snapshot, and use that file",
     });
   }
+
   const state = await checksumState(file, signal);
   if (state === "broken") throw new DamagedSnapshotError(label, "wrong checksum");
   if (state === "no-checksum" && (await stat(file)).size < usedBytes(start)) {
     throw new DamagedSnapshotError(label, "unexpected end of file");
   }
+
   const snapshot = await readStatus(file, label, workspace);
   if (state === "no-checksum") {
     const hash = createHash("sha256");
@@ -184,6 +189,7 @@ export async function defragment({ file, label }: Snapshot, workspace: Workspace
   const database = join(dataDir, "member", "snap", "db");
   await mkdir(dirname(database), { recursive: true });
   await rename(file, database);
+
   const { failure } = await runEtcdutl(["defrag", `--data-dir=${dataDir}`], workspace);
   if (failure !== undefined) throw new ExternalError(`cannot defragment ${label}: ${failure}`);
   return { ...(await checkSnapshot(database, label, workspace)), isDefragmented: true };
@@ -203,6 +209,7 @@ async function readStatus(file: string, label: string, workspace: Workspace): Pr
   // A program that timed out or was killed has found nothing.
   if (exitCode === undefined) throw new ExternalError(`cannot check ${label} with etcdutl: ${failure}`);
   if (failure !== undefined) throw new DamagedSnapshotError(label, failure);
+
   const { revision, totalKey, totalSize, version } = JSON.parse(stdout) as {
     revision: number;
     totalKey: number;

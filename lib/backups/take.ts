@@ -2,14 +2,14 @@ import { rmSync } from "node:fs";
 import { compareData } from "../changes/corruption";
 import { needsRoot } from "../changes/membership";
 import { isAboutUser, readRevision, settle, type ClusterClient, type MemberClient } from "../client";
+import { getStatus, listMembers } from "../client/member-status";
 import { MAX_INSPECTED_KEYS } from "../cluster/bucket";
 import { quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError } from "../common/errors";
-import type { ClusterConnection } from "../verification";
 import { withHeartbeat } from "../common/heartbeat";
 import { humanizeBytes } from "../common/messages";
 import { printNotice } from "../common/print";
-import { getStatus, listMembers } from "../client/member-status";
+import type { ClusterConnection } from "../verification";
 import { backupName, type Backup, type BackupFacts, type BackupKind, type BackupStore } from "./backup";
 import { saveSnapshotOf } from "./save-snapshot";
 import {
@@ -64,15 +64,16 @@ export const PROBE_KEY = Buffer.from("health");
 export async function sourceMembers({ all }: ClusterClient): Promise<[SourceMember, ...SourceMember[]]> {
   const answers = await Promise.all(all.map((member) => settle(describeMember(member))));
   const found = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
+
   const { members, sound, differ, alarms } = await compareData(
     found.map(({ client }) => client),
     { onNotice: printNotice },
   );
   const [best, ...others] = found
-    .map((one) => ({
-      ...one,
-      isSuspect: (differ || alarms.length > 0) && !sound.some(({ client }) => client === one.client),
-      hash: members.find(({ client }) => client === one.client)?.hash,
+    .map((source) => ({
+      ...source,
+      isSuspect: (differ || alarms.length > 0) && !sound.some(({ client }) => client === source.client),
+      hash: members.find(({ client }) => client === source.client)?.hash,
     }))
     .sort(
       (a, b) =>
@@ -81,11 +82,11 @@ export async function sourceMembers({ all }: ClusterClient): Promise<[SourceMemb
         b.revision - a.revision,
     );
   if (best !== undefined) return [best, ...others];
+
   const problems = answers.flatMap((answer) => (answer.ok ? [] : [answer.problem]));
   const denied = problems.find(({ kind }) => isAboutUser(kind));
-  throw denied === undefined
-    ? (problems[0] as Error)
-    : new AccessDeniedError(denied.message, { remedy: needsRoot() });
+  if (denied !== undefined) throw new AccessDeniedError(denied.message, { remedy: needsRoot() });
+  throw problems[0] as Error;
 }
 
 async function describeMember(client: MemberClient): Promise<SourceMember> {
@@ -95,7 +96,8 @@ async function describeMember(client: MemberClient): Promise<SourceMember> {
     listMembers(client),
   ]);
   if (!read.ok && isAboutUser(read.problem.kind)) throw read.problem;
-  // Both become part of a file name.
+
+  // The name and the release become part of a file name.
   const safe = (text: string | undefined, pattern: RegExp): string =>
     pattern.exec(text ?? "")?.[0] ?? "unknown";
   return {
@@ -178,6 +180,7 @@ export async function fetchSnapshot(backup: Backup, context: StoreContext): Prom
   await context.store.download(backup, file);
   const snapshot = await unpack(file, backupName(backup), context);
   rmSync(file);
+
   // The name may have the revision of a read before the snapshot, whose last change a compaction can remove.
   if (snapshot.revision >= backup.revision || backup.keys > MAX_INSPECTED_KEYS) return snapshot;
   throw new DamagedSnapshotError(snapshot.label, `it contains revision ${snapshot.revision}`);

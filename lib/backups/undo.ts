@@ -108,7 +108,7 @@ export async function saveFinalState(
   return { ...record, undo, undoMayLackWrites: lacksWrites || record.undoMayLackWrites };
 }
 
-/** The release of the replaced data. The restore may return to an older one, whose tools these are. */
+/** The release of the replaced data. After a restore to an older release, it is newer than the tools. */
 function releaseOf(undo: Restore["undo"], fileVersion: string | undefined, { tools }: Context): string {
   const known = [parseBackupName(undo ?? "")?.release, fileVersion];
   return known.find((version) => isNewerThanTools(version, tools)) ?? tools.release;
@@ -141,9 +141,11 @@ function howToRestore(name: string, { cluster, tools }: Context): string {
   const run = `run: ${commandFor("restore")} --from ${name}`;
   const { release = tools.release } = parseBackupName(name) ?? {};
   if (!isNewerThanTools(release, tools)) return run;
+
   // The version of a file format is not that of a patch release.
-  const pinned = PINNED_RELEASES.find((one) => minorVersion(one) === minorVersion(release));
+  const pinned = PINNED_RELEASES.find((candidate) => minorVersion(candidate) === minorVersion(release));
   const wanted = release.endsWith(".0") ? (pinned ?? release) : release;
   const hasPath = cluster.target === "local" && cluster.local.etcdPath !== undefined;
-  return `set etcd.release to ${wanted}${hasPath ? " and local.etcdPath to its binary" : ""}, then ${run}`;
+  const alsoPath = hasPath ? " and local.etcdPath to its binary" : "";
+  return `set etcd.release to ${wanted}${alsoPath}, then ${run}`;
 }

@@ -26,10 +26,12 @@ export async function publishFolder(target: string, fill: (folder: string) => Pr
     const fresh = join(scratch, "new");
     await mkdir(fresh);
     await fill(fresh);
+
     // A power cut must not leave empty programs: unlike tarballs, they have no checksum that is checked at each use.
     for (const entry of await readdir(fresh, { withFileTypes: true })) {
       if (entry.isFile()) flushToDisk(join(fresh, entry.name));
     }
+
     await rename(fresh, target).catch((error: unknown) => {
       const { code } = error as NodeJS.ErrnoException;
       if (code !== "ENOTEMPTY" && code !== "EEXIST") throw error;

@@ -55,6 +55,7 @@ export async function download(options: DownloadOptions): Promise<void> {
   } finally {
     await target.close();
   }
+
   const got = hash.digest("hex");
   if (got !== sha256.toLowerCase()) {
     throw new ExternalError(`${url} has a wrong checksum: sha256 is ${got}, expected ${sha256}`);
@@ -65,10 +66,12 @@ export async function download(options: DownloadOptions): Promise<void> {
 async function* get(options: RequestOptions): AsyncGenerator<Buffer> {
   const { url, signal, attempts = 3, maxBytes = 500_000_000 } = options;
   const { answerTimeoutMs = 10_000, silenceTimeoutMs = 20_000, totalTimeoutMs = 1_800_000 } = options;
+
   const proxy = proxyFor(url);
   const route = proxy === undefined ? url : `${url} (through the proxy ${proxy.url.origin})`;
   const { Agent, interceptors, request } = lazyRequire("undici") as typeof Undici;
   const agent = new Agent({ factory: (origin) => dispatcherFor(new URL(origin), new URL(url)) });
+
   const timeout = new AbortController();
   const limit = (ms: number, what: string) => setTimeout(() => timeout.abort(`${what} ${ms / 1000} s`), ms);
   const answerTimer = limit(answerTimeoutMs, "no response within");
@@ -76,6 +79,7 @@ async function* get(options: RequestOptions): AsyncGenerator<Buffer> {
   const stop = AbortSignal.any([timeout.signal, ...(signal === undefined ? [] : [signal])]);
   // undici ignores the signal while it connects.
   stop.addEventListener("abort", () => void agent.destroy());
+
   try {
     stop.throwIfAborted();
     const { statusCode, headers, body } = await request(url, {
@@ -93,6 +97,7 @@ async function* get(options: RequestOptions): AsyncGenerator<Buffer> {
       await body.dump();
       throw new Error(`HTTP status ${statusCode}`);
     }
+
     let receivedBytes = 0;
     for await (const chunk of body as AsyncIterable<Buffer>) {
       receivedBytes += chunk.length;
@@ -102,6 +107,7 @@ async function* get(options: RequestOptions): AsyncGenerator<Buffer> {
     }
   } catch (cause) {
     if (signal?.aborted) throw new ExternalError(`interrupted while downloading ${route}`);
+
     // After the last retry, the error has the status.
     const { statusCode = 0, message, code } = cause as NodeJS.ErrnoException & { statusCode?: number };
     const reason = statusCode >= 400 ? `HTTP status ${statusCode}` : message || code;
@@ -118,8 +124,11 @@ function dispatcherFor(server: URL, requested: URL): Undici.Dispatcher {
   if (requested.protocol === "https:" && server.protocol !== "https:") {
     throw new Error(`${requested.origin} redirects to ${server.origin}, which is not encrypted`);
   }
+
   const { Pool, ProxyAgent } = lazyRequire("undici") as typeof Undici;
   const proxy = proxyFor(server);
+  if (proxy === undefined) return new Pool(server);
+
   // After its own socket error, undici 6 asks for a new tunnel at once, without end. Other errors count as attempts.
   const clientFactory = (origin: URL, options: object): Undici.Dispatcher => {
     const pool = new Pool(origin, options);
@@ -130,9 +139,7 @@ function dispatcherFor(server: URL, requested: URL): Undici.Dispatcher {
     });
   };
   // Many proxies allow tunnels only for https.
-  return proxy === undefined
-    ? new Pool(server)
-    : new ProxyAgent({ uri: proxy.url.href, headers: proxy.headers, proxyTunnel: false, clientFactory });
+  return new ProxyAgent({ uri: proxy.url.href, headers: proxy.headers, proxyTunnel: false, clientFactory });
 }
 
 const MAX_CHECKSUMS_BYTES = 1_000_000;

@@ -78,9 +78,9 @@ export function releaseMismatch(release: string, wanted: string | undefined): st
     const offered = parseRelease(wanted) === undefined ? minorVersion(release) : release;
     return offered === wanted ? undefined : `is etcd ${release}, not ${wanted}`;
   }
-  return compareReleases(release, OLDEST_SUPPORTED_RELEASE) < 0
-    ? `is etcd ${release}, older than ${OLDEST_SUPPORTED_RELEASE}`
-    : undefined;
+
+  const isTooOld = compareReleases(release, OLDEST_SUPPORTED_RELEASE) < 0;
+  return isTooOld ? `is etcd ${release}, older than ${OLDEST_SUPPORTED_RELEASE}` : undefined;
 }
 
 /** The architecture in etcd's file names; undefined if etcd has no releases for it. */
@@ -105,6 +105,7 @@ export async function readRelease(
 ): Promise<ReleaseAnswer> {
   const formatProblem = checkFormat(file);
   if (formatProblem !== undefined) return { problem: formatProblem };
+
   const result = await runProgram(file, [program === "etcd" ? "--version" : "version"], {
     // Without the caller's ETCD_* variables: etcd fails if one is invalid.
     // On arm64, etcd 3.4 needs ETCD_UNSUPPORTED_ARCH even to report that it is too old.
@@ -112,6 +113,7 @@ export async function readRelease(
     timeoutMs: VERSION_TIMEOUT_MS,
     signal,
   });
+
   const release = /^etcd(?:ctl|utl)? version: (\S+)$/im.exec(result.stdout)?.[1];
   if (release !== undefined && parseRelease(release) !== undefined) return { release };
   if (release !== undefined) return { problem: `is etcd "${release}", which is not a final release` };
@@ -144,10 +146,12 @@ const ELF_MACHINES: Readonly<Record<string, number>> = { x64: 62, arm64: 183 };
  */
 function checkFormat(file: string): string | undefined {
   if (process.platform !== "linux") return undefined;
+
   // If the file cannot be read, running it reports the reason. A short file is padded with zeros.
   const header = orUndefined(() => Buffer.concat([readPart(file, 0, 20)], 20));
   if (header === undefined || header.toString("latin1", 0, 2) === "#!") return undefined;
   if (header.toString("latin1", 0, 4) !== "\x7fELF") return "is not an executable";
+
   const machine = ELF_MACHINES[process.arch];
   const same = machine === undefined || header.readUInt16LE(18) === machine;
   return same ? undefined : `is not built for ${process.arch}`;

@@ -14,6 +14,7 @@ export async function fetchRequestedTarball(options: Progress): Promise<void> {
       remedy: `run ${quotedCommand("up")}`,
     });
   }
+
   const request = JSON.parse(text) as TarballRequest;
   await fetchTarball({ ...request, sha256: request.sha256.toLowerCase() }, options);
 }
@@ -32,11 +33,11 @@ export async function fetchTarball(
     onLine(`${file}: already downloaded`);
     return;
   }
+
   const tarball = await downloadTarball({ url, sha256 }, { signal, onLine });
   await placeFile(tarball.file, target);
-  onLine(
-    `${file}: ${tarball.from === "cache" ? `from the cache, ${tarball.file}` : `downloaded from ${url}`}`,
-  );
+  const source = tarball.from === "cache" ? `from the cache, ${tarball.file}` : `downloaded from ${url}`;
+  onLine(`${file}: ${source}`);
 }
 
 /**

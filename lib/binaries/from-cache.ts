@@ -17,9 +17,8 @@ type CachedOrigin = keyof typeof CACHED_ORIGINS;
 export function expectedSha256(search: EtcdSearch, release: string): string | undefined {
   const { architecture, sha256 } = search;
   if (architecture === undefined) return undefined;
-  return (
-    (release === search.release ? sha256[architecture] : undefined) ?? pinnedSha256(release, architecture)
-  );
+  const defined = release === search.release ? sha256[architecture] : undefined;
+  return defined ?? pinnedSha256(release, architecture);
 }
 
 /**
@@ -32,7 +31,8 @@ export function cacheEntry(search: EtcdSearch, origin: CachedOrigin, release: st
     process.platform === "linux"
       ? expectedSha256(search, release)
       : createHash("sha256").update(downloadBaseUrl).digest("hex");
-  return join(cacheDir, origin, release, `${architecture}${origin === "release" ? `-${checksum}` : ""}`);
+  const suffix = origin === "release" ? `-${checksum}` : "";
+  return join(cacheDir, origin, release, `${architecture}${suffix}`);
 }
 
 /** Whether a program in the cache is from a tarball with a different checksum from the expected one. */
@@ -51,10 +51,12 @@ export async function fromCache(search: EtcdSearch): Promise<SourceAnswer> {
   const { cacheDir, architecture } = search;
   const misses: string[] = [];
   if (architecture === undefined) return { misses };
+
   for (const { origin, release } of await entriesOf(cacheDir)) {
     const folder = cacheEntry(search, origin, release);
     const etcd = join(folder, "etcd");
     if (!existsSync(join(folder, search.program))) continue;
+
     const problem =
       releaseMismatch(release, search.release) ?? (await deleteIfDamaged(etcd, release, search));
     if (problem === undefined) {
@@ -65,6 +67,7 @@ export async function fromCache(search: EtcdSearch): Promise<SourceAnswer> {
     }
     misses.push(`cache: ${etcd} ${problem}`);
   }
+
   return { misses: misses.length > 0 ? misses : [`cache: ${cacheDir} is empty`], isQuiet: true };
 }
 
@@ -75,6 +78,7 @@ async function deleteIfDamaged(
 ): Promise<string | undefined> {
   const answer = await readRelease(etcd, search.signal);
   if (answer.release === release) return undefined;
+
   await rm(join(etcd, ".."), { recursive: true, force: true });
   const problem = `${answer.problem ?? `is etcd ${answer.release}, not ${release}`}; deleted`;
   search.onProgress(`cache: ${etcd} ${problem}`);

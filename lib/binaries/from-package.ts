@@ -25,23 +25,22 @@ export async function fromPackage(search: EtcdSearch): Promise<SourceAnswer> {
   if (search.architecture === undefined || !hasApt) {
     return { misses: ["package: apt not found (only Debian and Ubuntu are supported)"] };
   }
+
   const suites = await distributionSuites();
   if (suites.length === 0) return { misses: ["package: apt has no sources for this distribution"] };
+
+  const wanted = search.release;
   const misses: string[] = [];
   for (const suite of suites) {
     const answer = await fromSuite(search, suite);
     misses.push(...answer.misses);
     if (answer.found !== undefined) return { found: answer.found, misses };
+
     // The other suites are on the same mirror.
     if (answer.misses.some((miss) => /connection timed out|Could not resolve|resolving/.test(miss))) break;
     // Package lists are several megabytes, and older suites only have older releases.
-    if (
-      search.release !== undefined &&
-      answer.offered !== undefined &&
-      compareReleases(answer.offered, search.release) < 0
-    ) {
-      break;
-    }
+    const { offered } = answer;
+    if (wanted !== undefined && offered !== undefined && compareReleases(offered, wanted) < 0) break;
   }
   return { misses };
 }
@@ -74,12 +73,14 @@ async function takePackage(
   const offered = await packagedRelease(apt);
   const mismatch = releaseMismatch(offered, search.release);
   if (mismatch !== undefined) return { misses: [`package: ${PACKAGES[0]} of ${suite} ${mismatch}`], offered };
+
   onProgress(`downloading ${joinAnd(PACKAGES)} ${offered}`);
   const unpacked = join(work, "etcd");
   await mkdir(unpacked, { recursive: true });
   await unpackEtcdPackages(apt, work, unpacked);
   const { release, problem } = await matchingRelease(join(unpacked, "etcd"), search);
   if (release === undefined) return { misses: [`package: the etcd of ${suite} ${problem}`] };
+
   const folder = cacheEntry(search, "package", release);
   await publishFolder(folder, (into) => rename(unpacked, into));
   const etcd = join(folder, "etcd");
@@ -99,6 +100,7 @@ async function packagedRelease(apt: PrivateApt): Promise<string> {
   const version = await apt.newestVersion(PACKAGES[0]).catch((error: unknown) => {
     throw updateError ?? error;
   });
+
   // A package version is "<upstream>-<revision>", sometimes with an epoch and "+dfsg": deb-version(7).
   const release = /^(?:\d+:)?(\d+\.\d+\.\d+)/.exec(version)?.[1];
   if (release !== undefined) return release;
@@ -114,6 +116,7 @@ async function packagedRelease(apt: PrivateApt): Promise<string> {
 export async function unpackEtcdPackages(apt: PrivateApt, work: string, into: string): Promise<void> {
   const root = join(work, "root");
   for (const file of await apt.download(PACKAGES, join(work, "debs"))) await apt.unpack(file, root);
+
   for (const program of ["etcd", "etcdctl"]) {
     const file = join(root, "usr", "bin", program);
     await access(file).catch(() => {

@@ -28,6 +28,7 @@ export async function fromMembers(search: EtcdSearch): Promise<SourceAnswer> {
   if (hasDifferentChecksum(etcd, search)) {
     return { misses: [`members: ${etcd} is from a tarball with a different checksum`] };
   }
+
   const { release, problem } = await matchingRelease(etcd, search, knownRelease);
   if (release === undefined) return { misses: [`members: ${etcd} ${problem}`] };
   const detail = `etcd ${release}, already used by the members: ${etcd}`;

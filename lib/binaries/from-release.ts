@@ -5,9 +5,9 @@ import { ExternalError } from "../common/errors";
 import { runProgram } from "../common/run-program";
 import { publishFolder, withScratchFolder } from "./cache";
 import { fetchChecksums } from "./download";
-import { cachedTarball } from "./tarball";
 import { foundEtcd, readRelease, type EtcdSearch, type FoundEtcd, type SourceAnswer } from "./etcd-source";
 import { cacheEntry, expectedSha256 } from "./from-cache";
+import { cachedTarball } from "./tarball";
 
 const PROGRAMS: readonly string[] = ["etcd", "etcdctl", "etcdutl"];
 
@@ -24,6 +24,7 @@ export async function fromRelease(search: EtcdSearch): Promise<SourceAnswer> {
   if (archive === undefined) {
     return { misses: [`release: not available for ${process.platform} on ${process.arch}`] };
   }
+
   try {
     const sha256 = await checksumOf(archive, search);
     if (sha256 === undefined) return { misses: [`release: no checksum for ${archive.name}`] };
@@ -40,6 +41,7 @@ function archiveFor({
   downloadBaseUrl,
 }: EtcdSearch): Archive | undefined {
   if (architecture === undefined || !["linux", "darwin"].includes(process.platform)) return undefined;
+
   const tarball = tarballName(release, architecture);
   const name =
     process.platform === "darwin" ? tarball.replace(/-linux-(.*)\.tar\.gz$/, "-darwin-$1.zip") : tarball;
@@ -61,23 +63,27 @@ async function fetchRelease(search: EtcdSearch, archive: Archive, sha256: string
   const folder = cacheEntry(search, "release", release);
   // On Linux, deploys on AWS use the same cached file.
   const { file, from } = await cachedTarball({ url, sha256, cacheDir, signal, say: onProgress });
+
   await withScratchFolder(join(cacheDir, "release"), `v${release}`, async (scratch) => {
     const unpacked = join(scratch, "unpacked");
     await mkdir(unpacked);
     await (url.endsWith(".zip") ? unpackZip(file, archive, unpacked) : unpackTarball(file, unpacked));
+
     const programs = await readdir(unpacked);
     for (const program of ["etcd", "etcdctl"]) {
       if (!programs.includes(program)) throw new ExternalError(`${url} has no ${program}`);
     }
     for (const program of programs) await chmod(join(unpacked, program), 0o755);
+
     const answer = await readRelease(join(unpacked, "etcd"), signal);
     if (answer.release !== release) {
-      throw new ExternalError(
-        `${url}: its etcd ${answer.problem ?? `is etcd ${answer.release}, not ${release}`}`,
-      );
+      const problem = answer.problem ?? `is etcd ${answer.release}, not ${release}`;
+      throw new ExternalError(`${url}: its etcd ${problem}`);
     }
+
     await publishFolder(folder, (into) => rename(unpacked, into));
   });
+
   return foundEtcd(join(folder, "etcd"), release, "release", from === "cache" ? "the cache" : url);
 }
 
@@ -93,9 +99,8 @@ async function unpackTarball(tarball: string, into: string): Promise<void> {
       "type" in entry &&
       entry.type === "File",
   }).catch((error: unknown) => {
-    throw new ExternalError(
-      `cannot unpack the tarball: ${error instanceof Error ? error.message : String(error)}`,
-    );
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new ExternalError(`cannot unpack the tarball: ${reason}`);
   });
 }
 

@@ -115,12 +115,14 @@ export async function resolveProgram(
   const besideEtcd = [path, isOutdated ? undefined : members?.etcd].flatMap((etcd) =>
     etcd === undefined ? [] : [join(dirname(resolve(etcd)), program)],
   );
+
   for (const file of [...besideEtcd.filter(existsSync), ...findOnPath(program)]) {
     const { release } = await readRelease(file, signal, program);
     if (release !== undefined && releaseMismatch(release, wanted && minorVersion(wanted)) === undefined) {
       return { file, release };
     }
   }
+
   const { etcd, release } = await resolveEtcd(options, program);
   return { file: join(dirname(etcd), program), release };
 }
@@ -130,20 +132,18 @@ async function searchSources(search: EtcdSearch, options: ResolveEtcdOptions): P
   for (const source of options.offline ? LOCAL_SOURCES : SOURCES[search.program]) {
     if (search.signal?.aborted) throw new ExternalError("interrupted while searching for etcd");
     if (source === fromPackage && options.withoutPackage === true) continue;
+
     const { found, misses, isQuiet = false } = await source(search);
     tried.push(...misses);
     if (search.program === "etcd" && !isQuiet) misses.forEach(search.onProgress);
     if (found !== undefined) return found;
   }
+
   const wanted = search.release ?? `${OLDEST_SUPPORTED_RELEASE} or newer`;
   const isKept = options.release === undefined && options.members !== undefined;
-  throw new ExternalError(
-    [
-      `${search.program} ${wanted} not found${isKept ? " (the release that the members run)" : ""}:`,
-      ...tried.map((miss) => `  - ${miss}`),
-    ].join("\n"),
-    { remedy: remedyFor(search, options) },
-  );
+  const note = isKept ? " (the release that the members run)" : "";
+  const lines = [`${search.program} ${wanted} not found${note}:`, ...tried.map((miss) => `  - ${miss}`)];
+  throw new ExternalError(lines.join("\n"), { remedy: remedyFor(search, options) });
 }
 
 function remedyFor(search: EtcdSearch, options: ResolveEtcdOptions): string {
@@ -151,14 +151,18 @@ function remedyFor(search: EtcdSearch, options: ResolveEtcdOptions): string {
   if (offline) {
     return `run ${quotedCommand("up")}, which downloads it before it stops a member, or install it in PATH`;
   }
+
   const programs = isForBackups ? "etcd and etcdutl" : search.program;
   const install = `install ${[programs, search.release].filter(Boolean).join(" ")} in PATH`;
   if (options.hasDefinition === false) return install;
+
   const isForMembers = search.program === "etcd" && !isForBackups;
-  const ways = [install, ...(isForMembers ? ["set local.etcdPath"] : [])];
+  const ways = [install];
+  if (isForMembers) ways.push("set local.etcdPath");
   if (["linux", "darwin"].includes(process.platform)) {
     ways.push("set etcd.downloadBaseUrl to a reachable mirror");
   }
+
   // Backups and other programs must not be a reason to change the release of a cluster.
   if (search.program !== "etcd") return joinOr(ways);
   if (isForMembers && members !== undefined) ways.push("set etcd.release to upgrade all members");

@@ -25,7 +25,8 @@ const PROGRESS_EVERY_MS = 5_000;
 /** Path of a tarball or zip file in the cache. It depends on the checksum only, not on the mirror. */
 export function tarballPath(request: { cacheDir: string; sha256: string; url?: string }): string {
   const { cacheDir, sha256, url } = request;
-  return join(cacheDir, "tarballs", `${sha256.toLowerCase()}${url?.endsWith(".zip") ? ".zip" : ".tar.gz"}`);
+  const extension = url?.endsWith(".zip") ? ".zip" : ".tar.gz";
+  return join(cacheDir, "tarballs", `${sha256.toLowerCase()}${extension}`);
 }
 
 /**
@@ -36,12 +37,14 @@ export function tarballPath(request: { cacheDir: string; sha256: string; url?: s
 export async function cachedTarball(request: CachedTarballOptions): Promise<CachedTarball> {
   const { url, sha256, cacheDir, signal, say } = request;
   const file = tarballPath(request);
+
   const kept = await sha256OfFile(file);
   if (kept === sha256.toLowerCase()) return { file, from: "cache" };
   if (kept !== undefined) {
     say(`${file} is damaged (its sha256 is ${kept}): downloading it again`);
     await rm(file, { force: true });
   }
+
   const folder = join(cacheDir, "tarballs");
   await withScratchFolder(folder, sha256.slice(0, 12), async (scratch) => {
     const fresh = join(scratch, "tarball");

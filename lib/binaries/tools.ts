@@ -22,7 +22,7 @@ export async function findTools(
   const exact = { ...source, signal, isForBackups: true };
   const members = { release: minorVersion(source.release), etcd: undefined };
   const found = await resolveEtcd({ members, offline: true, signal })
-    // The cache has the programs of an own checksum only under that checksum.
+    // If the definition sets a checksum, the cache has the programs only under that checksum.
     .catch(() => resolveEtcd({ ...exact, offline: true }))
     .catch(() => resolveEtcd({ ...exact, onProgress: printNotice }));
   return withEtcdutl(found, source, signal);

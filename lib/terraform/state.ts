@@ -68,6 +68,7 @@ async function readStateFile(file: string): Promise<State> {
     return jsonIn(text) !== undefined;
   };
   await pollUntil(isComplete, { timeoutMs: WRITE_TIMEOUT_MS, intervalMs: 50 });
+
   const remedy = `to restore the state before the last change, use ${file}.backup`;
   return parseJson(text, `the Terraform state ${file}`, remedy) as State;
 }
@@ -76,10 +77,11 @@ function readText(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch (error) {
-    throw new ExternalError(
-      `cannot read the Terraform state ${file}: ${error instanceof Error ? error.message : String(error)}`,
-      { remedy: "check that it is a regular file, and that you can read it", cause: error },
-    );
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new ExternalError(`cannot read the Terraform state ${file}: ${reason}`, {
+      remedy: "check that it is a regular file, and that you can read it",
+      cause: error,
+    });
   }
 }
 
@@ -120,6 +122,7 @@ export function stateInBucket({ bucket, key, region }: AwsState): StateLocation 
 export function stateOfStack(folder: string, select: typeof clusterOutput): StateLocation {
   const file = localStateFile(folder);
   if (file !== undefined) return stateInFile(file, select);
+
   const remedy = `check your credentials, and run \`terraform -chdir=${quoteForShell(folder)} init\``;
   const source = { name: `of ${folder}`, remedy, folder, env: {} };
   const read = (): Promise<State> =>
@@ -136,6 +139,7 @@ function localStateFile(folder: string): string | undefined {
   const configuration = join(folder, "cdk.tf.json");
   const hasWorkspaces = process.env["TF_WORKSPACE"] || existsSync(join(folder, ".terraform", "environment"));
   if (hasWorkspaces || !existsSync(configuration)) return undefined;
+
   const json = parseJson(readText(configuration), configuration, "run `npx cdktf synth`") as {
     terraform?: { backend?: { local?: { path?: string } } };
   } | null;
@@ -167,10 +171,9 @@ async function terraform({ name, remedy, folder, env }: StateSource, ...args: st
     timeoutMs: REMOTE_TIMEOUT_MS,
   });
   if (result.failure === undefined) return result.stdout;
-  throw new ExternalError(
-    `cannot read the Terraform state ${name}:\n${result.stderr.trim() || result.failure}`,
-    {
-      remedy: failureAdvice(result.stderr) ?? remedy,
-    },
-  );
+
+  const reason = result.stderr.trim() || result.failure;
+  throw new ExternalError(`cannot read the Terraform state ${name}:\n${reason}`, {
+    remedy: failureAdvice(result.stderr) ?? remedy,
+  });
 }

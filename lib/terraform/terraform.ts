@@ -1,8 +1,7 @@
-import { spawn } from "node:child_process";
+import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, existsSync, openSync, readSync } from "node:fs";
+import { closeSync, existsSync, openSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { StringDecoder } from "node:string_decoder";
 import { stripVTControlCharacters } from "node:util";
 import { ExternalError } from "../common/errors";
 import { counted, joinAnd } from "../common/messages";
@@ -17,6 +16,7 @@ import {
   type PlanJson,
   type PlannedChange,
 } from "./json-output";
+import { LineReader } from "./line-reader";
 import { parseOutputJson } from "./state";
 import { readStepError, stepEnvironment } from "./step-error";
 import { terraformBinary } from "./terraform-binary";
@@ -108,22 +108,15 @@ export class Terraform {
    * @throws {ExternalError} if the plan fails
    */
   async plan(args: readonly string[] = []): Promise<Plan> {
-    const result = await this.run([
-      "plan",
-      "-json",
-      "-input=false",
-      "-detailed-exitcode",
-      `-out=${this.planFile}`,
-      ...args,
-    ]);
+    const flags = ["-json", "-input=false", "-detailed-exitcode", `-out=${this.planFile}`];
+    const result = await this.run(["plan", ...flags, ...args]);
     if (result.exitCode !== 0 && result.exitCode !== 2) throw this.failure("plan", result);
     if (this.options.verbose === true) await this.run(["show", "-no-color", this.planFile]);
+
     const changes = (this.planned = result.changes);
     const [add, change, destroy] = countsOf(changes);
-    const summary =
-      changes.length === 0
-        ? "No changes."
-        : `Plan: ${add} to add, ${change} to change, ${destroy} to destroy.`;
+    const counts = `${add} to add, ${change} to change, ${destroy} to destroy`;
+    const summary = changes.length === 0 ? "No changes." : `Plan: ${counts}.`;
     return { hasChanges: result.exitCode === 2, resources: changes, summary };
   }
 
@@ -148,6 +141,7 @@ export class Terraform {
     const creations = destroyed > 0 ? [] : this.planned.filter(({ action }) => action === "create");
     const result = await this.run(["apply", "-json", "-input=false", this.planFile], creations);
     if (result.exitCode !== 0) throw this.failure("apply", result, readStepError(this.runFolder));
+
     if (this.planned.length > 0) {
       this.options.onLine(
         `Apply complete! Resources: ${added} added, ${changed} changed, ${destroyed} destroyed.`,
@@ -176,8 +170,9 @@ export class Terraform {
 
   /** @param awaited changes that may finish after the first Ctrl-C */
   private async run(args: readonly string[], awaited: readonly PlannedChange[] = []): Promise<Result> {
-    const { folder, verbose, signal } = this.options;
+    const { verbose, signal } = this.options;
     throwIfInterrupted(signal, args);
+
     // Later plans are part of a step that has been announced.
     const reason = existsSync(this.planFile) ? undefined : WAITING[args[0] ?? ""];
     const silence = reason === undefined ? undefined : setTimeout(() => onLine(reason), LONG_SILENCE_MS);
@@ -185,19 +180,10 @@ export class Terraform {
       clearTimeout(silence);
       this.options.onLine(line);
     };
-    // Not a pipe: if this process is killed, Terraform's next output would fail with SIGPIPE, before it has saved its
-    // state.
+
     const outputFile = join(this.runFolder, `${args[0] ?? ""}.log`);
-    const output = openSync(outputFile, "w");
-    const child = spawn(this.binary, args, {
-      cwd: folder,
-      env: this.env,
-      stdio: ["ignore", output, output],
-      // Ctrl-C on a terminal would also interrupt Terraform, which exits without saving its state at the second
-      // interrupt.
-      detached: true,
-    });
-    closeSync(output);
+    const child = this.start(args, outputFile);
+
     const pending = new Set(awaited.map(({ address }) => address));
     const cancel = (): boolean => child.killed || child.kill("SIGINT");
     const interrupt = (): void => {
@@ -207,6 +193,7 @@ export class Terraform {
     };
     process.on("exit", cancel).prependListener("SIGTERM", cancel);
     signal.addEventListener("abort", interrupt, { once: true });
+
     const errors: TerraformDiagnostic[] = [];
     const changes: PlannedChange[] = [];
     let plain: string[] = [];
@@ -220,12 +207,14 @@ export class Terraform {
         else if (text.startsWith("- Installing ")) onLine(text.replace("-", " "));
         return;
       }
+
       if (message.diagnostic?.severity === "error") errors.push(message.diagnostic);
       changes.push(...plannedChange(message));
       if (message.type === "apply_complete") pending.delete(message.hook?.resource?.addr ?? "");
       if (signal.aborted && pending.size === 0) cancel();
       this.linesOf(message).map(stripVTControlCharacters).forEach(onLine);
     };
+
     const lines = new LineReader(outputFile, accept);
     const timer = setInterval(() => lines.read(), OUTPUT_INTERVAL_MS);
     try {
@@ -242,13 +231,28 @@ export class Terraform {
     }
   }
 
+  private start(args: readonly string[], outputFile: string): ChildProcess {
+    // Not a pipe: if this process is killed, Terraform's next output would fail with SIGPIPE, before it has saved its
+    // state.
+    const output = openSync(outputFile, "w");
+    const child = spawn(this.binary, args, {
+      cwd: this.options.folder,
+      env: this.env,
+      stdio: ["ignore", output, output],
+      // Ctrl-C on a terminal would also interrupt Terraform, which exits without saving its state at the second
+      // interrupt.
+      detached: true,
+    });
+    closeSync(output);
+    return child;
+  }
+
   private linesOf({ type, hook, diagnostic, "@message": text = "" }: Message): readonly string[] {
     const isVerbose = this.options.verbose === true;
     switch (type) {
       case "provision_progress":
-        return hook?.output === undefined || /^Executing: \[/.test(hook.output)
-          ? []
-          : [hook.output.trimEnd()];
+        if (hook?.output === undefined || /^Executing: \[/.test(hook.output)) return [];
+        return [hook.output.trimEnd()];
       case "apply_complete":
       case "apply_progress": {
         // Our own steps print their results themselves.
@@ -258,13 +262,7 @@ export class Terraform {
         return [`  ${text}`, ...this.reasonToWait(hook)];
       }
       case "diagnostic":
-        if (diagnostic?.detail?.includes(NOT_RUNNING) === true && diagnostic.severity === "warning") {
-          return this.once(`warning: ${diagnostic.detail.replaceAll("\n\n", "\n")}`);
-        }
-        return diagnostic === undefined ||
-          [...WITHOUT_REASON, ...HANDLED, PROTECTED].includes(diagnostic.summary)
-          ? []
-          : this.report(diagnostic);
+        return diagnostic === undefined ? [] : this.report(diagnostic);
       default:
         return isVerbose ? [text] : [];
     }
@@ -284,10 +282,15 @@ export class Terraform {
   }
 
   private report({ severity, summary, detail, address }: TerraformDiagnostic): readonly string[] {
+    if (detail?.includes(NOT_RUNNING) === true && severity === "warning") {
+      return this.once(`warning: ${detail.replaceAll("\n\n", "\n")}`);
+    }
+    if ([...WITHOUT_REASON, ...HANDLED, PROTECTED].includes(summary)) return [];
+
+    const label = severity === "error" ? "Error" : "Warning";
     const place = address === undefined || address === "" ? "" : ` (${address})`;
-    const text = `${severity === "error" ? "Error" : "Warning"}: ${summary}${place}`;
     const details = (detail ?? "").split("\n").map((line) => `  ${line}`.trimEnd());
-    return this.once(text, ...details.filter((line) => line !== ""));
+    return this.once(`${label}: ${summary}${place}`, ...details.filter((line) => line !== ""));
   }
 
   /** Returns nothing if the lines were returned before. */
@@ -308,18 +311,16 @@ export class Terraform {
     if (!isReported && this.options.verbose !== true) {
       plain.slice(Math.max(0, begin)).forEach(this.options.onLine);
     }
-    const text = isReported
-      ? errors
-          .filter(({ summary }) => !WITHOUT_REASON.includes(summary))
-          .map(({ summary, detail = "", address = "" }) => `${summary} ${detail} ${address}`)
-          .join("\n")
-      : plain.join("\n");
+
+    const messages = errors
+      .filter(({ summary }) => !WITHOUT_REASON.includes(summary))
+      .map(({ summary, detail = "", address = "" }) => `${summary} ${detail} ${address}`);
+    const advice = failureAdvice((isReported ? messages : plain).join("\n"));
+
     // Terraform finishes other resources after an error, so the error may have scrolled away.
     const reasons = [stepError, protectedResources(errors)].filter((reason) => reason !== undefined);
     return new ExternalError([`terraform ${command} failed`, ...reasons].join(": "), {
-      remedy:
-        failureAdvice(text) ??
-        "fix the errors above and run the same command again; existing resources are kept",
+      remedy: advice ?? "fix the errors above and run the same command again; existing resources are kept",
     });
   }
 }
@@ -351,39 +352,4 @@ function protectedResources(errors: readonly TerraformDiagnostic[]): string | un
 
 function throwIfInterrupted(signal: AbortSignal, [command = ""]: readonly string[]): void {
   if (signal.aborted) throw new ExternalError(`interrupted during terraform ${command}`);
-}
-
-/** Reads the lines of a file that is still being written. */
-class LineReader {
-  private readonly file: number;
-  private readonly buffer = Buffer.alloc(64 * 1024);
-  private readonly decoder = new StringDecoder("utf8");
-  private rest = "";
-
-  constructor(
-    path: string,
-    private readonly onLine: (line: string) => void,
-  ) {
-    this.file = openSync(path, "r");
-  }
-
-  /** Passes on the lines that are complete. */
-  read(): void {
-    for (let size = readSync(this.file, this.buffer); size > 0; size = readSync(this.file, this.buffer)) {
-      this.rest += this.decoder.write(this.buffer.subarray(0, size));
-    }
-    const lines = this.rest.split("\n");
-    this.rest = lines.pop() ?? "";
-    lines.forEach(this.onLine);
-  }
-
-  /** Passes on the remaining lines. */
-  end(): void {
-    this.read();
-    if (this.rest !== "") this.onLine(this.rest);
-  }
-
-  close(): void {
-    closeSync(this.file);
-  }
 }

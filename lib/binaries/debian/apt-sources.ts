@@ -16,6 +16,7 @@ export async function readAptSources(): Promise<AptSource[]> {
   const parts = "/etc/apt/sources.list.d";
   const names = (await readdir(parts).catch(() => [])).sort();
   const files = ["/etc/apt/sources.list", ...names.map((name) => join(parts, name))];
+
   const sources: AptSource[] = [];
   for (const file of files) {
     const text = await readFile(file, "utf8").catch(() => "");
@@ -40,6 +41,7 @@ export function parseDeb822(text: string): AptSource[] {
       stanza.set(field, line.slice(colon + 1).trim());
     }
   }
+
   return stanzas.filter(
     (stanza) => wordsOf(stanza, "types").includes("deb") && stanza.get("enabled") !== "no",
   );
@@ -51,6 +53,7 @@ export function parseOneLine(text: string): AptSource[] {
   for (const line of text.split("\n")) {
     const match = /^\s*deb\s+(?:\[([^\]]*)\]\s+)?(\S+)\s+(\S+)\s*([^#]*)/.exec(line);
     if (match === null) continue;
+
     const [, options = "", uri = "", suite = "", components = ""] = match;
     const source = new Map([
       ["types", "deb"],
@@ -100,8 +103,9 @@ export async function distributionSuites(): Promise<Suite[]> {
     const source = sourceForSuite(all, codename, name, components);
     return source === undefined ? [] : [{ name, sources: [source] }];
   });
-  const own = distributionSources(all, codename);
-  return own.length === 0 ? later : [...later, { name: codename, sources: own }];
+
+  const current = distributionSources(all, codename);
+  return current.length === 0 ? later : [...later, { name: codename, sources: current }];
 }
 
 /** Returns a source for another suite, with the mirror and key of this machine's main archive. */

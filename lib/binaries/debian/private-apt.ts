@@ -26,34 +26,10 @@ export class PrivateApt {
     await mkdir(join(folder, "lists", "partial"), { recursive: true });
     await mkdir(join(folder, "archives", "partial"), { recursive: true });
     await mkdir(join(folder, "sources"), { recursive: true });
+
     await writeFile(join(folder, "status"), "");
     await writeFile(join(folder, "sources", "private.sources"), formatSources(sources));
-    await writeFile(
-      join(folder, "apt.conf"),
-      [
-        `Dir::State "${folder}";`,
-        `Dir::State::lists "${folder}/lists";`,
-        `Dir::State::status "${options.dpkgStatus ?? `${folder}/status`}";`,
-        `Dir::Cache "${folder}";`,
-        `Dir::Cache::archives "${folder}/archives";`,
-        `Dir::Etc::sourcelist "/dev/null";`,
-        `Dir::Etc::sourceparts "${folder}/sources";`,
-        `Dir::Etc::preferencesparts "/dev/null";`,
-        `Dir::Etc::preferences "/dev/null";`,
-        // If apt runs as root, it downloads as the user _apt, which cannot write to home directories.
-        `APT::Sandbox::User "root";`,
-        // Otherwise, update exits with 0 even if a list could not be downloaded.
-        `APT::Update::Error-Mode "any";`,
-        `Acquire::Retries "1";`,
-        `Acquire::http::Timeout "5";`,
-        `Acquire::https::Timeout "5";`,
-        // The machine's hooks are only for its own lists.
-        "#clear APT::Update::Pre-Invoke;",
-        "#clear APT::Update::Post-Invoke;",
-        "#clear APT::Update::Post-Invoke-Success;",
-        "",
-      ].join("\n"),
-    );
+    await writeFile(join(folder, "apt.conf"), aptConfig(folder, options.dpkgStatus));
     return new PrivateApt(folder, options.signal);
   }
 
@@ -102,6 +78,32 @@ export class PrivateApt {
     const env = { RES_OPTIONS: "timeout:3 attempts:1", ...proxyVariables(), ...process.env };
     return { env, timeoutMs: APT_TIMEOUT_MS, signal: this.signal };
   }
+}
+
+function aptConfig(folder: string, dpkgStatus = `${folder}/status`): string {
+  return [
+    `Dir::State "${folder}";`,
+    `Dir::State::lists "${folder}/lists";`,
+    `Dir::State::status "${dpkgStatus}";`,
+    `Dir::Cache "${folder}";`,
+    `Dir::Cache::archives "${folder}/archives";`,
+    `Dir::Etc::sourcelist "/dev/null";`,
+    `Dir::Etc::sourceparts "${folder}/sources";`,
+    `Dir::Etc::preferencesparts "/dev/null";`,
+    `Dir::Etc::preferences "/dev/null";`,
+    // If apt runs as root, it downloads as the user _apt, which cannot write to home directories.
+    `APT::Sandbox::User "root";`,
+    // Otherwise, update exits with 0 even if a list could not be downloaded.
+    `APT::Update::Error-Mode "any";`,
+    `Acquire::Retries "1";`,
+    `Acquire::http::Timeout "5";`,
+    `Acquire::https::Timeout "5";`,
+    // The machine's hooks are only for its own lists.
+    "#clear APT::Update::Pre-Invoke;",
+    "#clear APT::Update::Post-Invoke;",
+    "#clear APT::Update::Post-Invoke-Success;",
+    "",
+  ].join("\n");
 }
 
 /** The proxy settings under the names that apt reads, which are in lower case. */

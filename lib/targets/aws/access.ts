@@ -1,8 +1,8 @@
 import { isOutOfReach, parseEndpoints, secureContextOf, type TlsOptions } from "../../client";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { printWarning } from "../../common/print";
-import type { DeployedCertificate } from "../../project/outdated-pki";
 import { MissingCredentials, readTlsFiles } from "../../project/credentials";
+import type { DeployedCertificate } from "../../project/outdated-pki";
 import { status } from "../../verification";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../../verification/options";
 import { probeTls } from "../../verification/probes/tls-handshake";
@@ -69,12 +69,12 @@ export class AwsAccess {
   /** The server certificates of the members that respond. Tunnels do not lead to the peer port. */
   async servedCertificates(): Promise<DeployedCertificate[]> {
     if (!this.isReachable || this.tls === undefined) return [];
+
     const context = secureContextOf(this.tls);
     const served = parseEndpoints(this.connection).map(async (endpoint) => {
       const [certificate] = (await probeTls(endpoint, context, defaultCallTimeoutMs)).chain;
-      return certificate === undefined
-        ? []
-        : [{ member: endpoint.label, purpose: "server", certificate } as const];
+      if (certificate === undefined) return [];
+      return [{ member: endpoint.label, purpose: "server", certificate } as const];
     });
     return (await Promise.all(served)).flat();
   }

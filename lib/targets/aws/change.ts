@@ -1,7 +1,7 @@
 /** Terraform's part of a change of a deployed cluster, and what it refuses. */
-import { planSteps, describeStep, type Step } from "../../changes/compare";
-import { downtimeError } from "../../changes/guards";
 import type { ClusterState } from "../../changes/cluster-state";
+import { describeStep, planSteps, type Step } from "../../changes/compare";
+import { downtimeError } from "../../changes/guards";
 import { failureTolerance } from "../../cluster/cluster";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
@@ -34,8 +34,10 @@ export interface AwsChange {
 export const ALLOW_REMOVALS = `-var=${REMOVES_MEMBERS_VARIABLE}=true`;
 
 /** What to do if the members cannot be reached. */
-export const accessAdvice = ({ outputs }: AwsAccess): string =>
-  `run ${quotedCommand("roll")} on a machine that can reach them${outputs.aws?.sessionManager === true ? "" : ", or set aws.sessionManager: true"}`;
+export function accessAdvice({ outputs }: AwsAccess): string {
+  const advice = `run ${quotedCommand("roll")} on a machine that can reach them`;
+  return outputs.aws?.sessionManager === true ? advice : `${advice}, or set aws.sessionManager: true`;
+}
 
 /** @throws {UsageError} if `roll` would have to change the infrastructure */
 export function prepareChange(
@@ -46,6 +48,7 @@ export function prepareChange(
   const { kind, terraform, plan, machines, access, onLine } = change;
   if (kind === "removal") return prepareRemoval(change, planSteps(clusterState).length > steps.length);
   if (kind === "roll") refuseInfrastructure(plan);
+
   const notes = plan.resources.length > 0 || (steps.length === 0 && kind !== "roll") ? [plan.summary] : [];
   const apply = async (): Promise<void> => {
     // Even an empty plan saves the refreshed state, on which the plans that replace instances are based. The saved
@@ -55,11 +58,13 @@ export function prepareChange(
     await terraform.apply();
     await access.reconnect();
   };
+
   const pending = steps.filter((step) => step.kind !== "remove").map(({ member }) => member);
   const reportPending = (): void =>
     onLine(
       `the steps for ${joinAnd(pending)} remain, because the members were not reachable: ${accessAdvice(access)}`,
     );
+
   return {
     infrastructure: { summary: [], notes, resources: plan.resources, run: apply },
     cleanUp: kind === "deploy" && pending.length > 0 ? { ...NO_WORK, run: reportPending } : NO_WORK,
@@ -72,9 +77,11 @@ export function prepareChange(
 function prepareRemoval(change: AwsChange, hasOtherSteps: boolean): Preparation {
   const { leaving } = change.planned;
   const names = joinAnd(leaving.map(({ name }) => name));
-  const summary = [`stop the ${leaving.length === 1 ? "instance" : "instances"} of ${names}`];
+  const instances = leaving.length === 1 ? "instance" : "instances";
+  const summary = [`stop the ${instances} of ${names}`];
   const rest = hasOtherSteps ? `, then run ${quotedCommand("roll")} again` : "";
   const next = `removed ${names}; to delete the instances and data volumes, deploy now${rest}`;
+
   return {
     infrastructure: { ...NO_WORK, summary, run: () => stopRemoved(change) },
     cleanUp: { ...NO_WORK, run: () => change.onLine(next) },
@@ -87,13 +94,15 @@ function prepareRemoval(change: AwsChange, hasOtherSteps: boolean): Preparation 
 async function stopRemoved({ terraform, planned, machines }: AwsChange): Promise<void> {
   const targets = planned.leaving.flatMap(({ guard }) => guard ?? []);
   if (targets.length === 0) return;
-  const { resources } = await terraform.plan([ALLOW_REMOVALS, ...targets.map((one) => `-target=${one}`)]);
+
+  const { resources } = await terraform.plan([ALLOW_REMOVALS, ...targets.map((guard) => `-target=${guard}`)]);
   const others = resources.map(({ address }) => address).filter((address) => !targets.includes(address));
   if (others.length > 0) {
     throw new ExternalError(`stopping the removed members would also change ${joinAnd(others)}`, {
       remedy: "undo the other changes until the members are removed",
     });
   }
+
   await machines.checkLock();
   await terraform.apply();
 }
@@ -101,10 +110,11 @@ async function stopRemoved({ terraform, planned, machines }: AwsChange): Promise
 function refuseInfrastructure({ resources }: Plan): void {
   const [first, ...others] = infrastructureChanges(resources);
   if (first === undefined) return;
-  throw new UsageError(
-    `the definition also changes ${first.address}${others.length === 0 ? "" : ` and ${counted(others.length, "other resource")}`}`,
-    { remedy: "deploy these changes first" },
-  );
+
+  const more = others.length === 0 ? "" : ` and ${counted(others.length, "other resource")}`;
+  throw new UsageError(`the definition also changes ${first.address}${more}`, {
+    remedy: "deploy these changes first",
+  });
 }
 
 /** Names of the members whose instances this run replaces. */
@@ -117,17 +127,17 @@ export function checkFeasible(change: AwsChange, allowDowntime: boolean): void {
   if (!change.access.isReachable && leaving.some(({ guard }) => guard !== undefined)) {
     throw new ExternalError(
       `cannot remove ${joinAnd(leaving.map(({ name }) => name))}: the members are not reachable`,
-      {
-        remedy: `first ${accessAdvice(change.access)}`,
-      },
+      { remedy: `first ${accessAdvice(change.access)}` },
     );
   }
+
   const names = replacedBy(change);
   if (staying.some(({ member, isProtected }) => isProtected && names.includes(member))) {
     throw new UsageError(`termination protection prevents replacing the instance of ${joinAnd(names)}`, {
       remedy: "set aws.terminationProtection: false for this change, and turn it on again afterwards",
     });
   }
+
   // The shared guard misses that the others leave first, and that a member that does not respond may be running.
   if (names.length > 0 && failureTolerance(wanted.length) === 0 && !allowDowntime) {
     throw downtimeError(

@@ -73,11 +73,13 @@ export class AwsDeployment implements Deployment {
   preflight(): Promise<void> {
     const { name, tls } = this.cluster;
     terraformBinary();
+
     const { folder, clientCa, peerCa } = pkiLayout(this.cluster);
     const missing = [clientCa, peerCa].map(({ certFile }) => certFile).filter((file) => !existsSync(file));
     if (tls?.pkiFolder === undefined || missing.length === 0 || this.session.output === undefined) {
       return Promise.resolve();
     }
+
     throw new ExternalError(
       `cluster ${name} is deployed (${stateOf(this.cluster).name}), but its certificates are missing: ${joinAnd(missing)}`,
       {
@@ -90,6 +92,7 @@ export class AwsDeployment implements Deployment {
     const { dryRun, plannedCertificates } = request;
     const { warnings, ...stack } = await initStack(this.cluster, this.session, plannedCertificates);
     for (const warning of warnings) this.io.onLine(`warning: ${warning}`);
+
     const survey = await surveyStack(this.cluster, stack, request, this.session);
     return {
       ...survey,
@@ -97,6 +100,7 @@ export class AwsDeployment implements Deployment {
         const preparation = await survey.prepare(steps, clusterState);
         const { infrastructure } = preparation;
         if (!dryRun) await this.fetchUploads(infrastructure.resources);
+
         const run = async (): Promise<void> => {
           await infrastructure.run();
           this.reportSnapshots(infrastructure.resources);
@@ -123,12 +127,15 @@ export class AwsDeployment implements Deployment {
       throw new UsageError("`down` does not destroy your own stack", { remedy: "use `npx cdktf destroy`" });
     }
     if (deleteData) this.checkProtection();
+
     // Only Terraform can read a remote state. If it has no resources, `destroy` does nothing.
     const state = stateOf(this.cluster);
     if (!state.isRemote && !existsSync(state.name)) return { ...NO_WORK, isDeployed: false };
+
     const { terraform } = await initStack(this.cluster, this.session);
     const { hasChanges, resources, summary } = await terraform.plan(["-destroy"]);
     await this.checkBackups(await terraform.planJson(), deleteBackups);
+
     return {
       isDeployed: true,
       summary: [],
@@ -164,15 +171,15 @@ export class AwsDeployment implements Deployment {
     if (defined !== deployed) {
       throw new UsageError(
         `the definition has the members ${defined}, but the deployed ones are ${deployed}`,
-        {
-          remedy: "undo this change in the definition until the cluster is restored",
-        },
+        { remedy: "undo this change in the definition until the cluster is restored" },
       );
     }
+
     const stack = await initStack(this.cluster, this.session);
     const { resources } = await stack.terraform.plan();
     // A new instance and a new volume both need a new attachment.
     if (!resources.some(({ type }) => type === "aws_volume_attachment")) return outputs;
+
     const json = await stack.terraform.planJson();
     // This refuses plans that delete data.
     plannedMembers(json, {
@@ -180,6 +187,7 @@ export class AwsDeployment implements Deployment {
       members: outputs.members.map((member) => ({ ...member, aws: {} })),
     });
     refuseOutsideChanges(json, stack.ownResources);
+
     io.onResources?.(resources);
     await io.ask(applyQuestion(this.cluster));
     await this.session.checkLock();

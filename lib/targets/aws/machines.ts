@@ -1,19 +1,19 @@
 import { isDeepStrictEqual } from "node:util";
-import { planSteps, describeStep, isCorrupt, type Step } from "../../changes/compare";
+import { membershipOf, unaskedMember, type ClusterState } from "../../changes/cluster-state";
+import { describeStep, isCorrupt, planSteps, type Step } from "../../changes/compare";
 import { etcdApi, type EtcdApi } from "../../changes/etcd-api";
 import { LostDataError, StateChangedError } from "../../changes/machines";
 import type { Machines, StartOptions } from "../../changes/machines";
 import { askMembers, needsRoot } from "../../changes/membership";
-import { membershipOf, unaskedMember, type ClusterState } from "../../changes/cluster-state";
 import { WAIT_LONGER } from "../../changes/time-limit";
 import { isAboutUser, pause } from "../../client";
+import type { ListedMember } from "../../client/member-status";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { commandFor } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
 import { humanizeDuration } from "../../common/time";
 import { status, type EndpointStatus } from "../../verification";
-import type { ListedMember } from "../../client/member-status";
 import type { OpenOptions } from "../target";
 import type { AwsAccess } from "./access";
 import { consoleCommand } from "./deployed";
@@ -83,6 +83,7 @@ export class AwsMachines implements Machines {
     if (denied !== undefined && rows.every((row) => row.status === undefined)) {
       throw new ExternalError(denied.message, { remedy: needsRoot() });
     }
+
     const endpoints = rows.flatMap((row) => (row.status === undefined ? [] : row.endpoint));
     const answer = await askMembers(endpoints, this.options.access.connection);
     const clusterState = this.assume((name) => this.responds(name));
@@ -94,7 +95,7 @@ export class AwsMachines implements Machines {
   /** The cluster state without asking the members. */
   assume(isRunning: (name: string) => boolean = () => true): ClusterState {
     const { wanted, leaving, learners } = this.planned;
-    const deployed = (name: string) => this.deployed.find((one) => one.name === name);
+    const deployed = (name: string) => this.deployed.find((member) => member.name === name);
     const machines = [
       ...wanted.map(({ name, settings, actualSettings }) => ({
         name,
@@ -106,6 +107,7 @@ export class AwsMachines implements Machines {
         peerUrl: deployed(name)?.peerUrl,
       })),
     ];
+
     return {
       wanted,
       actual: machines.map(({ name, ...machine }) => ({
@@ -125,7 +127,9 @@ export class AwsMachines implements Machines {
 
   /** Corrupt members need a new instance, which moves the data of a removed member aside. */
   noteCorruption(clusterState: ClusterState): void {
-    this.corrupt = clusterState.listed.flatMap((one) => (isCorrupt(one, clusterState) ? one.name : []));
+    this.corrupt = clusterState.listed.flatMap((member) =>
+      isCorrupt(member, clusterState) ? member.name : [],
+    );
   }
 
   /** The members that still need a new instance. */
@@ -152,6 +156,7 @@ export class AwsMachines implements Machines {
     const began = performance.now();
     const isReplaced = await this.replaceIfOutdated(step);
     if (step.kind === "restart" && !isReplaced) throw new StateChangedError();
+
     let healthySince = Infinity;
     await this.waitFor(name, "is healthy", timeoutMs, () => {
       if (this.rowOf(name)?.problem?.kind === "learner") return true;
@@ -159,14 +164,16 @@ export class AwsMachines implements Machines {
       healthySince = hasLeader ? Math.min(healthySince, performance.now()) : Infinity;
       return performance.now() - healthySince >= STABLE_MS;
     });
+
     if (isReplaced) this.replacementMs = performance.now() - began;
     this.io.onLine(`${name}: healthy after ${humanizeDuration(performance.now() - began)}`);
   }
 
   async untilJoined(step: Step, timeoutMs: number): Promise<void> {
     const hasStarted = (name: string): boolean =>
-      this.listed.some((one) => one.name === name) && this.responds(name);
+      this.listed.some((member) => member.name === name) && this.responds(name);
     if (hasStarted(step.member)) return;
+
     await this.replaceIfOutdated(step);
     await this.waitFor(step.member, "has joined the cluster", timeoutMs, (clusterState) => {
       if (hasStarted(step.member)) return true;
@@ -199,12 +206,15 @@ export class AwsMachines implements Machines {
       return false;
     };
     if (!(await isSafe())) return false;
+
     const [done, left] = [this.replaced.size, this.outdated.length];
     const minutes = Math.ceil((left * this.replacementMs) / 60_000);
     onLine(`${name}: replacing its instance (${done + 1} of ${done + left}, about ${minutes} min left)`);
+
     // Without a refresh, the plan cannot contain changes that the user has not seen.
     const { resources } = await terraform.plan([`-replace=${resource}`, "-refresh=false"]);
     refuseOtherChanges(resources, resource);
+
     await this.checkLock();
     // A plan takes long enough for another member to fail.
     if (!(await isSafe())) return false;
@@ -220,9 +230,13 @@ export class AwsMachines implements Machines {
     if (others.length === 0 || this.isStopped(member)) return true;
     // From here, a firewall that rejects connections looks like members that are down.
     if (!hasQuorum) return this.options.allowDowntime === true;
-    return kind === "restart"
-      ? actual.every((one) => one.isRunning || !others.some(({ name }) => name === one.name))
-      : !this.responds(member) || !listed.some(({ name }) => name === member);
+
+    if (kind === "restart") {
+      return actual.every(
+        (machine) => machine.isRunning || !others.some(({ name }) => name === machine.name),
+      );
+    }
+    return !this.responds(member) || !listed.some(({ name }) => name === member);
   }
 
   /** @param goal completes "until it …" */
@@ -235,17 +249,18 @@ export class AwsMachines implements Machines {
     const { signal, onLine } = this.io;
     const until = performance.now() + timeoutMs;
     let reported: string | undefined;
-    for (
-      let clusterState = await this.observe();
-      !isReached(clusterState);
-      clusterState = await this.observe()
-    ) {
+
+    for (;;) {
+      const clusterState = await this.observe();
+      if (isReached(clusterState)) return;
+
       const row = this.rowOf(name);
       const problem =
         row?.problem?.message ?? (row?.status?.leaderId === undefined ? "no leader" : undefined);
       const state = problem ?? `etcd responds, and must do so for ${STABLE_MS / 1000} s`;
       if (state !== reported) onLine(`${name}: waiting until it ${goal} (${state})`);
       reported = state;
+
       if (performance.now() > until + (problem === undefined ? 2 * STABLE_MS : 0)) {
         const message = `timed out after ${humanizeDuration(timeoutMs)} waiting until ${name} ${goal}: ${state}`;
         throw this.timeoutError(name, message, clusterState);
@@ -258,20 +273,25 @@ export class AwsMachines implements Machines {
   /** The members' disks cannot be read from here, so without a quorum, lost data is one of the possible causes. */
   private timeoutError(name: string, message: string, clusterState: ClusterState): ExternalError {
     const { hasQuorum, listed, wanted } = clusterState;
-    const remedy = [
+    const lines = [
       `to see why, run: ${consoleCommand(this.options.access.outputs, name)}`,
       WAIT_LONGER,
       "fix the cause or undo the change in the definition, then run the same command again",
-      ...listed
-        .filter((one) => one.name === name && listed.length > 2)
-        .map(
-          ({ id }) =>
-            `if its data is damaged, remove the member: ${commandFor("etcdctl")} member remove ${id}`,
-        ),
-      `if the machine is broken or the member was removed, replace the instance: ${commandFor("roll")} ${name}${wanted.length < 3 ? " --allow-downtime" : ""}`,
-      ...(hasQuorum ? [] : ["only if the data is damaged, and the cluster has no quorum without it:"]),
-    ].join("\n");
-    return new (hasQuorum ? ExternalError : LostDataError)(message, { remedy });
+    ];
+
+    if (listed.length > 2) {
+      for (const { id } of listed.filter((member) => member.name === name)) {
+        lines.push(`if its data is damaged, remove the member: ${commandFor("etcdctl")} member remove ${id}`);
+      }
+    }
+
+    const downtime = wanted.length < 3 ? " --allow-downtime" : "";
+    const roll = `${commandFor("roll")} ${name}${downtime}`;
+    lines.push(`if the machine is broken or the member was removed, replace the instance: ${roll}`);
+    if (hasQuorum) return new ExternalError(message, { remedy: lines.join("\n") });
+
+    lines.push("only if the data is damaged, and the cluster has no quorum without it:");
+    return new LostDataError(message, { remedy: lines.join("\n") });
   }
 
   /** A learner rejects logins, and with them requests for its status. */

@@ -26,7 +26,7 @@ export interface LeavingMember {
 }
 
 export interface PlannedMember extends WantedMember {
-  /** Those of its instance after the plan. */
+  /** The settings of its instance after the plan. */
   readonly actualSettings: WantedMember["settings"];
   /** Terraform address of its instance. */
   readonly resource: string;
@@ -35,7 +35,7 @@ export interface PlannedMember extends WantedMember {
 export interface PlannedMembers {
   readonly wanted: readonly PlannedMember[];
   readonly learners: readonly string[];
-  /** Those of wanted members that the plan keeps. */
+  /** The instances of wanted members that the plan keeps. */
   readonly staying: readonly DeployedInstance[];
   readonly leaving: readonly LeavingMember[];
   /** How many members have an instance before the plan. */
@@ -54,29 +54,19 @@ export interface PlannedOutput {
 /** Resources that a member cannot lose, and those that the whole cluster depends on. */
 const ESSENTIAL = ["aws_ebs_volume", "aws_network_interface", "aws_s3_bucket", "aws_kms_key"];
 
+type Changes = NonNullable<PlanJson["resource_changes"]>;
+
+const memberOf = (values: ResourceValues | null): string | undefined => values?.tags?.[MEMBER_TAG];
+
 /** @throws {UsageError} if the plan deletes data of a member that stays */
 export function plannedMembers(plan: PlanJson, output: PlannedOutput): PlannedMembers {
   const changes = plan.resource_changes ?? [];
-  const own = changes.filter(({ change }) => change.before?.tags?.[CLUSTER_TAG] === output.name);
-  const memberOf = (values: ResourceValues | null): string | undefined => values?.tags?.[MEMBER_TAG];
+  const ofCluster = changes.filter(({ change }) => change.before?.tags?.[CLUSTER_TAG] === output.name);
   const isWanted = (name: string): boolean => output.members.some((member) => member.name === name);
 
-  const lost = own.filter(({ type, change, action_reason: reason }) => {
-    const member = memberOf(change.before);
-    if (!change.actions.includes("delete") || (member !== undefined && !isWanted(member))) return false;
-    // The user can ask for one new instance with `-replace`. An instance is tainted if its creation was interrupted.
-    return (
-      ESSENTIAL.includes(type) || (type === "aws_instance" && reason === "replace_because_cannot_update")
-    );
-  });
-  if (lost.length > 0) {
-    throw new UsageError(
-      `this change would destroy ${joinAnd(lost.map(({ address }) => address))}, which the running cluster needs`,
-      { remedy: "undo the change in the definition" },
-    );
-  }
+  refuseDataLoss(ofCluster, isWanted);
 
-  const instances = own
+  const instances = ofCluster
     .filter(({ type, change }) => type === "aws_instance" && !change.actions.includes("create"))
     .map(({ change: { before, after } }) => ({
       member: memberOf(before) ?? "",
@@ -84,21 +74,11 @@ export function plannedMembers(plan: PlanJson, output: PlannedOutput): PlannedMe
       isProtected: after?.disable_api_termination === true,
     }));
   const staying = instances.filter(({ member }) => isWanted(member));
-  const names = new Set(own.flatMap(({ change }) => memberOf(change.before) ?? []));
+
+  const names = new Set(ofCluster.flatMap(({ change }) => memberOf(change.before) ?? []));
   const leaving = [...names]
     .filter((name) => !isWanted(name))
-    .map((name) => {
-      const find = (type: string) =>
-        own.find((one) => one.type === type && memberOf(one.change.before) === name);
-      const id = find("aws_instance")?.change.before?.id;
-      const guard =
-        id === undefined
-          ? find("aws_network_interface")
-          : changes.find(
-              ({ type, change }) => type === "aws_volume_attachment" && change.before?.instance_id === id,
-            );
-      return { name, guard: guard?.address };
-    });
+    .map((name) => ({ name, guard: guardOf(name, ofCluster, changes)?.address }));
 
   const wanted = output.members.map(({ name, peerUrl, aws }) => ({
     name,
@@ -108,6 +88,34 @@ export function plannedMembers(plan: PlanJson, output: PlannedOutput): PlannedMe
     actualSettings: (aws.instanceId === undefined ? aws.definedSettings : aws.settings) ?? {},
   }));
   return { wanted, learners: output.learners, staying, leaving, instanceCount: instances.length };
+}
+
+function refuseDataLoss(ofCluster: Changes, isWanted: (name: string) => boolean): void {
+  const lost = ofCluster.filter(({ type, change, action_reason: reason }) => {
+    const member = memberOf(change.before);
+    if (!change.actions.includes("delete") || (member !== undefined && !isWanted(member))) return false;
+    // The user can ask for one new instance with `-replace`. An instance is tainted if its creation was interrupted.
+    return (
+      ESSENTIAL.includes(type) || (type === "aws_instance" && reason === "replace_because_cannot_update")
+    );
+  });
+
+  if (lost.length > 0) {
+    throw new UsageError(
+      `this change would destroy ${joinAnd(lost.map(({ address }) => address))}, which the running cluster needs`,
+      { remedy: "undo the change in the definition" },
+    );
+  }
+}
+
+/** See {@link LeavingMember.guard}. Attachments have no tags, so they are found by their instance. */
+function guardOf(name: string, ofCluster: Changes, all: Changes): Changes[number] | undefined {
+  const ofMember = ofCluster.filter(({ change }) => memberOf(change.before) === name);
+  const id = ofMember.find(({ type }) => type === "aws_instance")?.change.before?.id;
+  if (id === undefined) return ofMember.find(({ type }) => type === "aws_network_interface");
+  return all.find(
+    ({ type, change }) => type === "aws_volume_attachment" && change.before?.instance_id === id,
+  );
 }
 
 /** Members leave before the new ones exist, so the data would have fewer copies than either definition asks for. */
@@ -153,20 +161,18 @@ export function refuseOtherChanges(changes: readonly PlannedChange[], resource: 
  * The synthesized stack may be out of date, so only the user's deploy changes the rest of it. The check of another
  * cluster is no reason to refuse: it keeps failing that deploy until its cluster is repaired.
  *
- * @param own addresses of the cluster's resources; undefined if the stack has no others
+ * @param ownResources addresses of the cluster's resources; undefined if the stack has no others
  * @throws {UsageError} if the plan changes other resources
  */
-export function refuseOutsideChanges(plan: PlanJson, own: readonly string[] | undefined): void {
+export function refuseOutsideChanges(plan: PlanJson, ownResources: readonly string[] | undefined): void {
   const others = (plan.resource_changes ?? [])
     .filter(({ change }) => change.actions.some((action) => !["no-op", "read"].includes(action)))
     .map(({ address }) => address)
-    .filter((address) => own?.includes(address.replace(/\[.*/, "")) === false)
+    .filter((address) => ownResources?.includes(address.replace(/\[.*/, "")) === false)
     .filter((address) => !/^terraform_data\..*verify_endpoints/.test(address));
   if (others.length === 0) return;
   throw new UsageError(
     `the stack also changes resources that the cluster does not define: ${joinAnd(others)}`,
-    {
-      remedy: "run `npx cdktf deploy`, then the same command again",
-    },
+    { remedy: "run `npx cdktf deploy`, then the same command again" },
   );
 }

@@ -37,11 +37,11 @@ export function stateOf(cluster: AwsCluster): StateLocation {
 
 /** The names of the output and of all resources depend on the construct's path. */
 function outputIn(outputs: Outputs, { name, aws, stack }: AwsCluster): unknown {
-  const own = outputs[stack!.output]?.value;
-  const all = Object.values(outputs).map((one) => parseOutputs(one?.value));
-  if (own !== undefined || !all.some((one) => one?.name === name && one.aws?.region === aws.region)) {
-    return own;
-  }
+  const expected = outputs[stack!.output]?.value;
+  const clusters = Object.values(outputs).map((output) => parseOutputs(output?.value));
+  const isDeployed = clusters.some((cluster) => cluster?.name === name && cluster.aws?.region === aws.region);
+  if (expected !== undefined || !isDeployed) return expected;
+
   throw new UsageError(`cluster ${name} is deployed with a different construct path`, {
     remedy:
       "if you have renamed or moved its construct, undo that and synthesize: a deploy would destroy the cluster",
@@ -66,26 +66,23 @@ export async function initStack(
     const { output, resources: ownResources } = cluster.stack;
     return { terraform: await initOwnStack(cluster, session), output, ownResources, warnings: [] };
   }
+
   const workspace = process.env["TF_WORKSPACE"] ?? "";
   if (!["", "default"].includes(workspace)) {
     throw new UsageError(`TF_WORKSPACE is ${workspace}, but cdktf-etcd only uses the workspace "default"`, {
       remedy: "unset TF_WORKSPACE. For another environment, use a definition with another name",
     });
   }
+
   const { verbose = false } = options;
   const { signal, onLine } = io;
   const { synthesizeRun } = await import("./synthesize-run.js");
   const { folder, sharedFolder, warnings } = await synthesizeRun(cluster, plannedFiles);
-  defer(() => {
-    // Terraform writes it if it cannot save the state, which is then the only record of the resources.
-    if (existsSync(join(folder, "errored.tfstate"))) {
-      onLine(
-        `Terraform could not save its state. When the cause is fixed, run: terraform -chdir=${quoteForShell(folder)} state push errored.tfstate`,
-      );
-    } else rmSync(folder, { recursive: true, force: true });
-  });
+  defer(() => removeRunFolder(folder, onLine));
+
   const env = { CDKTF_ETCD_CLUSTER: definitionFile(options), TF_WORKSPACE: "default" };
   const terraform = new Terraform({ folder, env: { ...env, ...pluginCache() }, verbose, signal, onLine });
+
   // All runs, and `cdktf`, use the same provider versions.
   const [lockFile, sharedLockFile] = [join(folder, LOCK_FILE), join(sharedFolder, LOCK_FILE)];
   if (existsSync(sharedLockFile)) copyFileSync(sharedLockFile, lockFile);
@@ -95,7 +92,17 @@ export async function initStack(
     mkdirSync(sharedFolder, { recursive: true });
     copyFileSync(lockFile, sharedLockFile);
   }
+
   return { terraform, output: CLUSTER_OUTPUT, warnings };
+}
+
+function removeRunFolder(folder: string, onLine: (line: string) => void): void {
+  // Terraform writes this file if it cannot save the state. It is then the only record of the resources.
+  if (existsSync(join(folder, "errored.tfstate"))) {
+    onLine(
+      `Terraform could not save its state. When the cause is fixed, run: terraform -chdir=${quoteForShell(folder)} state push errored.tfstate`,
+    );
+  } else rmSync(folder, { recursive: true, force: true });
 }
 
 /** @throws {UsageError} if the stack would ignore or reject certificates that are valid by now */
@@ -103,15 +110,18 @@ async function initOwnStack(cluster: AwsCluster, { options, io, defer }: AwsSess
   const { verbose = false } = options;
   const { signal, onLine } = io;
   const folder = folderOf(cluster);
+
   const { validatePki } = await import("../../pki/validate.js");
   if (validatePki(cluster).length < cluster.stack!.certificateProblems) {
     throw new UsageError(`${folder} was synthesized with missing or invalid certificates`, {
       remedy: "run `npx cdktf synth`, then the same command again",
     });
   }
+
   // Another run must not overwrite the plan that the user has confirmed.
   const runFolder = mkdtempSync(join(tmpdir(), "cdktf-etcd-run-"));
   defer(() => rmSync(runFolder, { recursive: true, force: true }));
+
   const terraform = new Terraform({ folder, runFolder, env: pluginCache(), verbose, signal, onLine });
   await terraform.init();
   return terraform;
@@ -138,6 +148,7 @@ function checkProviders(lockFile: string, state: string): void {
 function pluginCache(): NodeJS.ProcessEnv {
   const { TF_PLUGIN_CACHE_DIR, CDKTF_DISABLE_PLUGIN_CACHE_ENV } = process.env;
   if (TF_PLUGIN_CACHE_DIR !== undefined || CDKTF_DISABLE_PLUGIN_CACHE_ENV !== undefined) return {};
+
   const folder = resolve(homedir(), ".terraform.d", "plugin-cache");
   try {
     mkdirSync(folder, { recursive: true, mode: 0o700 });

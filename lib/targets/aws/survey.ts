@@ -45,11 +45,13 @@ export async function surveyStack(
   const { options, io, checkLock } = session;
   // A dry run must not make another run fail, which needs Terraform's lock for each member.
   const planOptions = dryRun ? ["-lock=false"] : [];
+
   const deployed = await readOutputs(stack);
   if (deployed === undefined) {
     if (command === "up") return surveyFirstDeploy(stack, await terraform.plan(planOptions));
     throw notDeployedError(cluster, await readRemains(cluster, stateOf(cluster)));
   }
+
   const access = new AwsAccess(deployed, {
     user: options.user,
     signal: io.signal,
@@ -57,10 +59,12 @@ export async function surveyStack(
   });
   session.defer(() => access.close());
   await access.connect();
+
   const served = (await access.servedCertificates()).filter(
     ({ member }) => !plannedCertificates.includes(pkiLayout(cluster).server(member).certFile),
   );
   refuseOutdatedFolder(cluster, served);
+
   const plan = await terraform.plan([...planOptions, ALLOW_REMOVALS]);
   const json = await terraform.planJson();
   const output = json.output_changes?.[stack.output]?.after as PlannedOutput | undefined;
@@ -75,11 +79,10 @@ export async function surveyStack(
   const change = { kind, terraform, plan, planned, machines, access, onLine: io.onLine };
   // A removal applies only its own part of the plan.
   if (kind !== "removal") refuseOutsideChanges(json, stack.ownResources);
+
   const users = memberUsers(deployed, deployed.tls, planned.wanted);
-  return {
-    ...(kind === "deploy"
-      ? { scope: "infrastructure", machines: undefined, clusterState: machines.assume() }
-      : { scope: kind === "removal" ? "removals" : "all", machines, clusterState: await machines.observe() }),
+  const survey: Omit<Survey, "scope" | "machines"> = {
+    clusterState: kind === "deploy" ? machines.assume() : await machines.observe(),
     leaving: access.isReachable ? planned.leaving.map(({ name }) => name) : [],
     users: users && { wanted: users, former: [] },
     databases: () => [],
@@ -91,6 +94,9 @@ export async function surveyStack(
       return preparation;
     },
   };
+
+  if (kind === "deploy") return { ...survey, scope: "infrastructure", machines: undefined };
+  return { ...survey, scope: kind === "removal" ? "removals" : "all", machines };
 }
 
 /** @throws {ExternalError} if `roll` cannot reach the members */

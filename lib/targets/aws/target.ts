@@ -37,17 +37,23 @@ export class AwsTarget implements DeploymentTarget {
   async logs({ member, since, lastLines, follow }: LogRequest): Promise<{ commands: string[] }> {
     const outputs = outputsFrom(await requireOutput(this.cluster, this.state), this.state.name);
     const names = selectMembers(outputs, member === undefined ? "all" : [member]);
-    const range = since === undefined ? `--lines=${lastLines}` : `--since=@${Math.floor(+since / 1000)}`;
+
     const { region, sessionManager } = outputs.aws ?? {};
+    const setup = sessionManager === true ? "" : " (first set aws.sessionManager: true, and deploy)";
+    const shells = outputs.members
+      .filter(({ name }) => names.includes(name))
+      .map(
+        ({ name, aws }) => `aws ssm start-session --region ${region} --target ${aws?.instanceId} # ${name}`,
+      );
+
+    const range = since === undefined ? `--lines=${lastLines}` : `--since=@${Math.floor(+since / 1000)}`;
+    const flags = follow ? `${range} --follow` : range;
+
     const commands = [
-      `# To see the log, open a shell${sessionManager === true ? "" : " (first set aws.sessionManager: true, and deploy)"}:`,
-      ...outputs.members
-        .filter(({ name }) => names.includes(name))
-        .map(
-          ({ name, aws }) => `aws ssm start-session --region ${region} --target ${aws?.instanceId} # ${name}`,
-        ),
+      `# To see the log, open a shell${setup}:`,
+      ...shells,
       "# In that shell, run:",
-      `sudo journalctl --unit=etcd --output=cat ${range}${follow ? " --follow" : ""}`,
+      `sudo journalctl --unit=etcd --output=cat ${flags}`,
       "# The console shows why a member did not start:",
       ...names.map((name) => `${consoleCommand(outputs, name)} # ${name}`),
     ];

@@ -31,6 +31,7 @@ export class BucketClient {
     process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
     const { S3 } = lazyRequire("@aws-sdk/client-s3") as typeof Sdk;
     const { HttpsProxyAgent } = lazyRequire("https-proxy-agent") as typeof ProxyAgent;
+
     const proxy = proxyFor(`https://${bucket}.s3.${region}.amazonaws.com`);
     const agent = proxy && { httpsAgent: new HttpsProxyAgent(proxy.url, { headers: proxy.headers }) };
     this.s3 = new S3({
@@ -38,6 +39,7 @@ export class BucketClient {
       requestHandler: { connectionTimeout: 10_000, socketTimeout: 120_000, ...agent },
     });
     this.name = bucket;
+
     // Each request listens to the signal, and the list of backups sends one for each hour at once.
     if (signal !== undefined) setMaxListeners(0, signal);
     this.options = signal === undefined ? {} : { abortSignal: signal };
@@ -75,12 +77,8 @@ export class BucketClient {
   readJson(key: string): Promise<{ value: unknown; etag: string | undefined } | undefined> {
     return this.attempt("read", key, async () => {
       const found = await this.s3.getObject(this.input({ key }), this.options).catch(ignoring("NoSuchKey"));
-      return (
-        found?.Body && {
-          value: JSON.parse(await found.Body.transformToString()) as unknown,
-          etag: found.ETag,
-        }
-      );
+      if (found?.Body === undefined) return undefined;
+      return { value: JSON.parse(await found.Body.transformToString()) as unknown, etag: found.ETag };
     });
   }
 
@@ -94,11 +92,9 @@ export class BucketClient {
     condition: Pick<Sdk.PutObjectRequest, "IfMatch" | "IfNoneMatch"> = {},
   ): Promise<boolean> {
     return this.attempt("write", key, async () => {
+      const input = { ...(await this.destination(key)), ...condition, Body: JSON.stringify(value) };
       const written = await this.s3
-        .putObject(
-          { ...(await this.destination(key)), ...condition, Body: JSON.stringify(value) },
-          this.options,
-        )
+        .putObject(input, this.options)
         .catch(ignoring("PreconditionFailed", "ConditionalRequestConflict"));
       return written !== undefined;
     });

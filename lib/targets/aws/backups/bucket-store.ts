@@ -40,6 +40,7 @@ export class BucketStore implements BackupStore {
           return facts === undefined ? [] : [{ ...facts, id: idOf({ key, versionId }), sizeBytes }];
         }),
     );
+
     // The first upload with a name wins, so that a member cannot hide a backup by overwriting it.
     return [...new Map(found.flat().map((backup) => [backupName(backup), backup])).values()];
   }

@@ -82,10 +82,12 @@ export class AwsRestoreMachines implements RestoreMachines {
   async prepare(restore: Restore, snapshot: Snapshot): Promise<void> {
     await this.ensureMachines(restore);
     await this.options.checkLock();
+
     // Members cannot read the backups, which contain keys that have been deleted since.
     if (snapshot.isDefragmented === true) {
       await withCompressed(snapshot, this.io.signal, (file) => this.bucket.upload(file, RESTORE_KEYS.backup));
     } else await this.bucket.copy(objectOf(restore.backup), RESTORE_KEYS.backup);
+
     try {
       await this.complete(await this.send("prepare", restore, { sizeBytes: statSync(snapshot.file).size }));
     } catch (error) {
@@ -99,9 +101,12 @@ export class AwsRestoreMachines implements RestoreMachines {
     const { members } = this.outputs;
     const endpoint = await this.options.findLeader?.();
     const leader = members.find((member) => member.endpoint === endpoint);
-    const replies = await stopLeaderLast(members, leader, async (some) => [
-      ...(await this.complete(await this.send("stop", restore, { members: some.map(({ name }) => name) }))),
-    ]);
+
+    const replies = await stopLeaderLast(members, leader, async (group) => {
+      const request = await this.send("stop", restore, { members: group.map(({ name }) => name) });
+      return [...(await this.complete(request))];
+    });
+
     return replies.map(([member, { logFiles, revision }]) => ({
       state: stopStateOf([logFiles].flat().map(String)),
       database: revision === undefined ? undefined : { member, revision: parseRevision(revision) },
@@ -146,6 +151,7 @@ export class AwsRestoreMachines implements RestoreMachines {
     // Canceling also starts members, which an unfinished restore may have stopped.
     const last = (await this.bucket.readJson(RESTORE_KEYS.record))?.value as Restore | undefined;
     if (last !== undefined && last.phase !== "done") return;
+
     await this.collect(await this.send("cancel", restore), PING_TIMEOUT_MS);
     await this.options.checkLock();
     await this.deleteCopiesAnd(RESTORE_KEYS.request);
@@ -158,6 +164,7 @@ export class AwsRestoreMachines implements RestoreMachines {
 
   private async ensureMachines(restore: Restore): Promise<void> {
     if (this.haveResponded) return;
+
     const { onLine } = this.io;
     onLine(`waiting for the machines, which check the bucket every ${RESTORE_POLL_SECONDS} s`);
     const { silent } = await this.collect(await this.send("ping", restore), PING_TIMEOUT_MS);
@@ -185,6 +192,7 @@ export class AwsRestoreMachines implements RestoreMachines {
       members: members.map(({ name }) => name),
       ...details,
     };
+
     await this.options.checkLock();
     await this.bucket.writeJson(RESTORE_KEYS.request, request);
     return request;
@@ -196,6 +204,7 @@ export class AwsRestoreMachines implements RestoreMachines {
     const { replies, silent } = await this.collect(request, options.timeoutMs);
     const [first] = silent;
     if (first === undefined) return replies;
+
     const instanceId = outputs.members.find(({ name }) => name === first)?.aws?.instanceId;
     throw new ExternalError(
       `timed out after ${humanizeDuration(options.timeoutMs)} waiting for ${joinAnd(silent)} (step ${request.step})`,
@@ -215,6 +224,7 @@ export class AwsRestoreMachines implements RestoreMachines {
     const { signal, onLine } = this.io;
     const replies = new Map<string, Reply>();
     const silent = (): string[] => members.filter((name) => !replies.has(name));
+
     const haveAllReplied = async (): Promise<boolean> => {
       for (const name of silent()) {
         const reply = (await this.bucket.readJson(replyKeys({ name }).reply))?.value as Reply | undefined;
@@ -222,12 +232,14 @@ export class AwsRestoreMachines implements RestoreMachines {
         if (reply.error !== undefined) {
           throw new ExternalError(`${name}: step ${step} failed: ${reply.error}`);
         }
+
         replies.set(name, reply);
         this.databaseBytes = Math.max(this.databaseBytes, Number(reply.databaseBytes) || 0);
         onLine(`${name}: ${STEPS[step]}`);
       }
       return silent().length === 0;
     };
+
     await pollUntil(haveAllReplied, { signal, timeoutMs, intervalMs: POLL_MS });
     return { replies, silent: silent() };
   }

@@ -114,6 +114,7 @@ const KNOWN: readonly (readonly [pattern: RegExp, failure: SsmFailure])[] = [
 export function failureIn(output: string): SsmFailure {
   const known = KNOWN.find(([pattern]) => pattern.test(output));
   if (known !== undefined) return known[1];
+
   // An instance that no longer exists has no tags, so a policy with a condition on tags denies access to it.
   if (/\(AccessDenied\w*\)/.test(output)) {
     return {

@@ -46,6 +46,7 @@ export class SsmTunnel {
 
   constructor({ region, instanceId, remotePort, localPort }: TunnelRoute) {
     this.settled = new Promise((resolve) => (this.settle = resolve));
+
     const ports = `portNumber=${remotePort},localPortNumber=${localPort}`;
     const session = ["--target", instanceId, "--document-name", "AWS-StartPortForwardingSession"];
     this.child = spawnBound(
@@ -53,9 +54,11 @@ export class SsmTunnel {
       // With `cli_auto_prompt = on` in the user's configuration, the CLI would wait for input.
       { ...process.env, AWS_CLI_AUTO_PROMPT: "off" },
     );
+
     for (const stream of [this.child.stdout, this.child.stderr]) {
       stream?.setEncoding("utf8").on("data", (text: string) => this.read(text));
     }
+
     this.child.once("error", ({ code }: NodeJS.ErrnoException) => this.fail(cannotStart(code)));
     // If the plugin kept running after the CLI, it would still use the port.
     this.child.once("exit", (exitCode) => {

@@ -47,6 +47,7 @@ export class SsmTunnels {
       endpoint,
       { route: { region, instanceId, remotePort: addressOf(endpoint).port, localPort: ports[index] ?? 0 } },
     ]);
+
     const tunnels = new SsmTunnels(new Map(lines), isDirect);
     try {
       await tunnels.openAll(signal);
@@ -84,6 +85,7 @@ export class SsmTunnels {
         return failure;
       }),
     );
+
     const [first, ...others] = await untilAborted(opened, signal);
     if (first?.isDenied && others.every((failure) => failure?.isDenied)) throw asError(first);
   }

@@ -1,0 +1,37 @@
+import { closeSync, openSync, readSync } from "node:fs";
+import { StringDecoder } from "node:string_decoder";
+
+/** Reads the lines of a file that is still being written. */
+export class LineReader {
+  private readonly file: number;
+  private readonly buffer = Buffer.alloc(64 * 1024);
+  private readonly decoder = new StringDecoder("utf8");
+  private rest = "";
+
+  constructor(
+    path: string,
+    private readonly onLine: (line: string) => void,
+  ) {
+    this.file = openSync(path, "r");
+  }
+
+  /** Passes on the lines that are complete. */
+  read(): void {
+    for (let size = readSync(this.file, this.buffer); size > 0; size = readSync(this.file, this.buffer)) {
+      this.rest += this.decoder.write(this.buffer.subarray(0, size));
+    }
+    const lines = this.rest.split("\n");
+    this.rest = lines.pop() ?? "";
+    lines.forEach(this.onLine);
+  }
+
+  /** Passes on the remaining lines. */
+  end(): void {
+    this.read();
+    if (this.rest !== "") this.onLine(this.rest);
+  }
+
+  close(): void {
+    closeSync(this.file);
+  }
+}
