@@ -26,7 +26,10 @@ const NOT_COMMITTED: Row = {
   kind: "no-quorum",
   needsQuorum: true,
   pattern: DEADLINE,
-  message: (ms) => `timed out${ms === 0 ? "" : ` after ${ms} ms`}: no quorum, an election, or slow disks`,
+  message: (ms) => {
+    const after = ms === 0 ? "" : ` after ${ms} ms`;
+    return `timed out${after}: no quorum, an election, or slow disks`;
+  },
   remedy: `${restoreQuorum} If all members are running, check their disks and load.`,
 };
 

@@ -61,8 +61,8 @@ export class ClusterClient {
 
   /** Members whose last call succeeded, then the others, those with the earliest failure first. */
   ranked(): readonly MemberClient[] {
-    return this.shuffled.toSorted((one, other) =>
-      one.failingSince === other.failingSince ? 0 : one.failingSince - other.failingSince,
+    return this.shuffled.toSorted((a, b) =>
+      a.failingSince === b.failingSince ? 0 : a.failingSince - b.failingSince,
     );
   }
 
@@ -77,12 +77,16 @@ export class ClusterClient {
     { first, signal }: HedgeOptions = {},
   ): Promise<{ readonly member: MemberClient; readonly value: T }> {
     signal?.throwIfAborted();
+
     return new Promise((resolve, reject) => {
-      const waiting = [...new Set([...(first === undefined ? [] : [first]), ...this.ranked()])];
+      const waiting = this.ranked().filter((member) => member !== first);
+      if (first !== undefined) waiting.unshift(first);
+
       let pending = 0;
       let isSettled = false;
       const failures: Failure[] = [];
       let timer: NodeJS.Timeout | undefined;
+
       const finish = (): void => {
         isSettled = true;
         clearTimeout(timer);
@@ -93,12 +97,15 @@ export class ClusterClient {
         reject(error);
       };
       const aborted = (): void => fail(signal?.reason as Error);
-      const next = (): void => {
+
+      const askNext = (): void => {
         const member = waiting.shift();
         if (member === undefined) return;
+
         pending += 1;
         clearTimeout(timer);
-        timer = setTimeout(next, HEDGE_AFTER_MS);
+        timer = setTimeout(askNext, HEDGE_AFTER_MS);
+
         ask(member).then(
           (value) => {
             if (isSettled) return;
@@ -112,14 +119,16 @@ export class ClusterClient {
               fail(error as Error);
               return;
             }
+
             failures.push({ endpoint: member.endpoint.url, problem: error });
-            if (waiting.length > 0) next();
+            if (waiting.length > 0) askNext();
             else if (pending === 0) fail(mostInformative(failures));
           },
         );
       };
+
       signal?.addEventListener("abort", aborted, { once: true });
-      next();
+      askNext();
     });
   }
 
@@ -174,8 +183,8 @@ function weight({ kind }: EndpointProblem): number {
  * @param failures at least one
  */
 function mostInformative(failures: readonly Failure[]): EndpointProblem {
-  const { endpoint, problem } = failures.reduce((most, each) =>
-    weight(each.problem) > weight(most.problem) ? each : most,
+  const { endpoint, problem } = failures.reduce((most, failure) =>
+    weight(failure.problem) > weight(most.problem) ? failure : most,
   );
   return restate(problem, problem.kind, `${endpoint}: ${problem.message}`, problem);
 }

@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as tls from "node:tls";
-import { encodedCertificatesIn } from "../x509/pem";
 import { orUndefined } from "../common/errors";
+import { encodedCertificatesIn } from "../x509/pem";
 
 /**
  * The first file that exists has the system's CAs. Go, and therefore etcdctl, reads the same ones (`root_linux.go` in

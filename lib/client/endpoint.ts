@@ -34,6 +34,7 @@ export function parseEndpoints(cluster: {
         "Use `endpoints` for any etcd cluster, or `expectation` to compare a cluster with its definition.",
     });
   }
+
   const asked: { label: string | undefined; text: string }[] =
     cluster.expectation?.members.map((member) => ({ label: member.name, text: member.endpoint })) ??
     (cluster.endpoints ?? []).map((text) => ({ label: undefined, text }));
@@ -54,17 +55,18 @@ export function parseEndpoints(cluster: {
       if (label !== undefined) issues.push(`two members have the endpoint ${parsed.url}`);
     } else {
       const { url } = parsed;
-      const own = addressOf(url);
-      const endpoint = { label: label ?? url, url, serverName: own.host };
+      const direct = addressOf(url);
+      const endpoint = { label: label ?? url, url, serverName: direct.host };
       endpoints.push({
         ...endpoint,
         // The route can change between two connections of a client.
         get address() {
-          return cluster.connectTo?.(url) ?? own;
+          return cluster.connectTo?.(url) ?? direct;
         },
       });
     }
   }
+
   if (issues.length > 0) {
     throw new UsageError(issues.join("; "), {
       remedy:
@@ -78,6 +80,7 @@ export function parseEndpoints(cluster: {
 function parseEndpoint(text: string): { readonly url: string } | { readonly issue: string } {
   // Not shown, because it may contain a password.
   if (text.includes("@")) return { issue: "endpoints must not contain a user name or password" };
+
   const shown = JSON.stringify(text);
   const [, scheme = "http", authority = "", path = ""] =
     /^(?:([a-z][\w+.-]*):\/\/)?([^/?#]*)\/?(.*)$/is.exec(text.trim()) ?? [];
@@ -85,6 +88,7 @@ function parseEndpoint(text: string): { readonly url: string } | { readonly issu
   if (/^[\da-f]*:[\da-f]*:[\da-f:.]*(%|$)/i.test(authority)) {
     return { issue: `${shown} is an IPv6 address without brackets` };
   }
+
   const [, host = "", port = "2379"] = /^(\[[\da-f:.]+\]|[\w.-]+)(?::(.*))?$/i.exec(authority) ?? [];
   // A number is a port without a host, and `http` comes from a URL such as `http:/host`. The URL parser accepts both as
   // a host, but rejects invalid addresses, such as `256.1.1.1` and `[::::]`.
@@ -94,6 +98,7 @@ function parseEndpoint(text: string): { readonly url: string } | { readonly issu
   if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > 65535) {
     return { issue: `${shown} has an invalid port` };
   }
+
   // An IPv6 address has many spellings.
   const canonical = host.startsWith("[") ? new URL(`http://${host}`).hostname : host;
   const url = `${scheme}://${canonical}:${Number(port)}`.toLowerCase();
@@ -105,5 +110,6 @@ export function addressOf(endpoint: string): Address {
   const { hostname, port, protocol } = new URL(endpoint);
   const host = hostname.replace(/^\[|\]$/g, "");
   // URL omits the default port of the scheme.
-  return { host, port: port === "" ? (protocol === "https:" ? 443 : 80) : Number(port) };
+  const defaultPort = protocol === "https:" ? 443 : 80;
+  return { host, port: port === "" ? defaultPort : Number(port) };
 }

@@ -33,10 +33,10 @@ export class Login {
     private readonly callTimeoutMs: () => number,
   ) {
     const { pool } = etcd as unknown as { pool: { authenticator: Authenticator } };
-    const own = pool.authenticator;
+    const original = pool.authenticator;
     pool.authenticator = {
       getMetadata: async () => {
-        const [metadata, token] = await Promise.all([own.getMetadata(), this.get()]);
+        const [metadata, token] = await Promise.all([original.getMetadata(), this.get()]);
         if (token !== undefined) metadata.set("token", token);
         return metadata;
       },

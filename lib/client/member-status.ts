@@ -72,6 +72,7 @@ export async function getStatus(member: MemberClient): Promise<MemberStatus> {
       remedy: "Use a user with the role root.",
     });
   });
+
   return {
     clusterId: hex(reply.header.cluster_id),
     memberId: hex(reply.header.member_id),

@@ -20,12 +20,14 @@ export function openEtcd3({ url, address, serverName }: Endpoint, { tls, leftMs 
   // Loaded on first use, because it is slow.
   const { Etcd3 } = lazyRequire("etcd3") as typeof import("etcd3");
   const { noop } = lazyRequire("cockatiel") as typeof import("cockatiel");
+
   const secureContext = url.startsWith("https:") ? secureContextOf(tls) : undefined;
   const isTunnel = address.host !== serverName;
-  const { host, port } = address;
+  const host = isIPv6(address.host) ? `[${address.host}]` : address.host;
+
   const etcd = new Etcd3({
     // The scheme is always http, because `useTls` replaces the credentials that etcd3 would create for https.
-    hosts: `http://${isIPv6(host) ? `[${host}]` : host}:${port}`,
+    hosts: `http://${host}:${address.port}`,
     // A function, because the deadline is a point in time.
     defaultCallOptions: ({ isStream }) => (isStream ? {} : { deadline: Date.now() + leftMs() }),
     // By default, etcd3 retries all calls three times, even writes, and then hides the cause with a circuit breaker.
@@ -40,12 +42,7 @@ export function openEtcd3({ url, address, serverName }: Endpoint, { tls, leftMs 
       // With the default of 64 kB, a snapshot from a distant member mostly waits. A much larger window would not pass
       // through Session Manager within the timeout of a ping.
       "grpc-node.flow_control_window": 262_144,
-      ...(isTunnel
-        ? {
-            "grpc.ssl_target_name_override": serverName,
-            "grpc.default_authority": new URL(url).host,
-          }
-        : {}),
+      ...(isTunnel ? tunnelOptions(url, serverName) : {}),
       // etcd does not allow more than one ping in 5 s (--grpc-keepalive-min-time).
       "grpc.keepalive_time_ms": 6000,
       "grpc.keepalive_timeout_ms": 2000,
@@ -54,6 +51,12 @@ export function openEtcd3({ url, address, serverName }: Endpoint, { tls, leftMs 
       "grpc.max_reconnect_backoff_ms": 500,
     },
   });
+
   if (secureContext !== undefined) useTls(etcd, secureContext);
   return limitHandshakes(keepConnections(etcd), leftMs);
+}
+
+/** Through a tunnel, the certificate must still be valid for the endpoint's host. */
+function tunnelOptions(url: string, serverName: string) {
+  return { "grpc.ssl_target_name_override": serverName, "grpc.default_authority": new URL(url).host };
 }

@@ -1,10 +1,10 @@
 /** The certificates of all connections to members: for gRPC, for HTTP and for probes. */
 import { createSecureContext, type SecureContext } from "node:tls";
+import { UsageError } from "../common/errors";
+import { reasonOf } from "../common/messages";
 import type { Trust } from "../x509/faults";
 import { summarize, tlsProblems, type PemFile } from "../x509/files";
 import { certificateOf, certificatesIn, encodedCertificatesIn, privateKeyIn } from "../x509/pem";
-import { UsageError } from "../common/errors";
-import { reasonOf } from "../common/messages";
 import { defaultAuthorities } from "./default-authorities";
 
 /** TLS material for `https://` endpoints, as PEM. */

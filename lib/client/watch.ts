@@ -63,10 +63,10 @@ export class RawWatch {
     // The part of etcd3 below its typed methods.
     const { client: pool } = etcd.watchClient as unknown as { client: ICallable<unknown> };
     const stream = await pool.withConnection("Watch", ({ client, metadata }) => {
-      const own = metadata.clone();
+      const headers = metadata.clone();
       // Without this, the stream to a partitioned member stays open: rpctypes/metadatafields.go in etcd.
-      if (requiresLeader) own.set("hasleader", "true");
-      return (client as unknown as { watch(metadata: unknown): Duplex }).watch(own);
+      if (requiresLeader) headers.set("hasleader", "true");
+      return (client as unknown as { watch(metadata: unknown): Duplex }).watch(headers);
     });
     return new RawWatch(stream, listener);
   }

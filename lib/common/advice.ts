@@ -74,10 +74,12 @@ export function commandFor(words: string, instead: RunContext = {}): string {
   const [name = "", ...rest] = words.split(" ");
   const { stack } = selector;
   if (stack !== undefined && (name === "up" || name === "down")) {
-    const cdktf = `npx cdktf ${rest.includes("--dry-run") ? "diff" : "deploy"} ${quoteForShell(basename(stack))}`;
+    const verb = rest.includes("--dry-run") ? "diff" : "deploy";
+    const cdktf = `npx cdktf ${verb} ${quoteForShell(basename(stack))}`;
     // `cdktf destroy` would also destroy the rest of the stack. A deploy can fail on what only `roll` repairs.
     return name === "down" ? cdktf : `${cdktf}; ${commandFor(["roll", ...rest].join(" "), instead)}`;
   }
+
   const options = optionsOf(name, selector);
   // A project with its own stack has the package in node_modules, which is not in PATH.
   const program = stack === undefined ? quoteForShell(selector.program ?? "cdktf-etcd") : "npx cdktf-etcd";

@@ -103,12 +103,13 @@ export function orUndefined<T>(read: () => T): T | undefined {
 
 /** One line per error. It starts with `file:line:column`, so that editors and CI systems can link to it. */
 export function formatIssues(issues: readonly ValidationIssue[]): string {
-  return issues
-    .map((issue) => {
-      const place = [issue.file, issue.line, issue.column].filter((part) => part !== undefined).join(":");
-      const head = [place, issue.path].filter((part) => part !== "").join(" ");
-      const remedy = issue.remedy === undefined ? "" : `\n    ${issue.remedy.replaceAll("\n", "\n    ")}`;
-      return `${head === "" ? "" : `${head}: `}${issue.message}${remedy}`;
-    })
-    .join("\n");
+  return issues.map(formatIssue).join("\n");
+}
+
+function formatIssue(issue: ValidationIssue): string {
+  const place = [issue.file, issue.line, issue.column].filter((part) => part !== undefined).join(":");
+  const head = [place, issue.path].filter((part) => part !== "").join(" ");
+  const remedy = issue.remedy === undefined ? "" : `\n    ${issue.remedy.replaceAll("\n", "\n    ")}`;
+  const prefix = head === "" ? "" : `${head}: `;
+  return `${prefix}${issue.message}${remedy}`;
 }

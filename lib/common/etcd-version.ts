@@ -45,9 +45,11 @@ export function getVersion(
 ): Promise<VersionReply> {
   const options = { host, port, localAddress, path: "/version", agent: false } as const;
   const overTls: ConnectionOptions = { secureContext: tls, rejectUnauthorized: false };
+
   return new Promise((resolve) => {
     let server: VersionReply | undefined;
     let isRejection: ReturnType<typeof watchForRejection> = () => false;
+
     const receive = (response: IncomingMessage): void => {
       server = "other";
       let text = "";
@@ -58,6 +60,7 @@ export function getVersion(
       });
       response.on("end", () => resolve(/"etcdserver"\s*:/.test(text) ? "etcd" : "other"));
     };
+
     const call =
       tls === undefined
         ? requestOverHttp(options, receive)
@@ -65,6 +68,7 @@ export function getVersion(
     call.on("socket", (socket) => {
       if (socket instanceof TLSSocket) isRejection = watchForRejection(socket);
     });
+
     // Not the socket's idle timeout, which does not limit the total time.
     const timer = setTimeout(() => {
       server ??= "silent";
@@ -77,6 +81,7 @@ export function getVersion(
       clearTimeout(timer);
       resolve(server ?? "closed");
     });
+
     call.end();
   });
 }

@@ -23,7 +23,7 @@ function joinWith(conjunction: string, words: readonly string[]): string {
 
 /** `1 member`, `2 members` */
 export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+  return count === 1 ? `1 ${noun}` : `${count} ${noun}s`;
 }
 
 const byteUnits = ["B", "kB", "MB", "GB", "TB", "PB", "EB"] as const;
@@ -33,12 +33,15 @@ const byteUnits = ["B", "kB", "MB", "GB", "TB", "PB", "EB"] as const;
  */
 export function humanizeBytes(bytes: number): string {
   if (bytes < 10) return `${bytes} B`;
+
   let exponent = 0;
   while (bytes >= 1000 ** (exponent + 1) && exponent < byteUnits.length - 1) {
     exponent += 1;
   }
+
   const value = Math.floor((bytes / 1000 ** exponent) * 10 + 0.5) / 10;
-  return `${value < 10 ? value.toFixed(1) : roundHalfToEven(value)} ${byteUnits[exponent]}`;
+  const rounded = value < 10 ? value.toFixed(1) : roundHalfToEven(value);
+  return `${rounded} ${byteUnits[exponent]}`;
 }
 
 /** Rounds like Go's `%.0f`. JavaScript's toFixed(0) rounds 0.5 up. */
@@ -59,13 +62,12 @@ export function reasonOf(error: unknown): string {
 /** Converts system errors to an error for the user. Other errors are bugs, and returned unchanged. */
 export function explainSystemError(what: string, error: unknown): unknown {
   if (error instanceof CdktfEtcdError || !(error instanceof Error) || !("syscall" in error)) return error;
+
   // rename and link have two paths; the second one is the new file.
   const { path: first, dest } = error as NodeJS.ErrnoException & { dest?: string };
   const path = dest ?? first;
-  return new ExternalError(
-    `${what}: ${String(error.syscall)}${path === undefined ? "" : ` ${path}`}: ${reasonOf(error)}`,
-    { cause: error },
-  );
+  const where = path === undefined ? "" : ` ${path}`;
+  return new ExternalError(`${what}: ${String(error.syscall)}${where}: ${reasonOf(error)}`, { cause: error });
 }
 
 const MAX_QUOTE_LENGTH = 80;

@@ -5,8 +5,9 @@ export function parseJson(text: string, origin: string, remedy: string): unknown
   try {
     return JSON.parse(text);
   } catch {
+    const detail = text.trim() === "" ? ": it is empty" : "";
     // The parser's error quotes the text, which may be a secret.
-    throw new ExternalError(`${origin} is not JSON${text.trim() === "" ? ": it is empty" : ""}`, { remedy });
+    throw new ExternalError(`${origin} is not JSON${detail}`, { remedy });
   }
 }
 

@@ -25,7 +25,8 @@ export function printNotice(line: string): void {
 }
 
 export function printWarning({ message, remedy }: { message: string; remedy?: string | undefined }): void {
-  printNotice(`warning: ${message}${remedy === undefined ? "" : `\n  ${remedy}`}`);
+  const advice = remedy === undefined ? "" : `\n  ${remedy}`;
+  printNotice(`warning: ${message}${advice}`);
 }
 
 /** Prints a text with colors. The caller escapes its parts. */

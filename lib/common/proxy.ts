@@ -26,18 +26,18 @@ export function proxyFor(url: string | URL): Proxy | undefined {
   const { protocol, hostname, port } = new URL(url);
   const [name, value] = variable(`${protocol.slice(0, -1)}_proxy`) ?? variable("all_proxy") ?? [];
   if (name === undefined || value === undefined) return undefined;
+
   const exceptions = [...LOOPBACK, ...(variable("no_proxy")?.[1].split(/[\s,]+/) ?? [])];
   const host = hostname.replace(/^\[|\]$/g, "");
-  return exceptions.some((entry) => matches(entry, host, port || DEFAULT_PORTS[protocol]))
-    ? undefined
-    : parseProxy(name, value);
+  const isExempt = exceptions.some((entry) => matches(entry, host, port || DEFAULT_PORTS[protocol]));
+  return isExempt ? undefined : parseProxy(name, value);
 }
 
 /** Name and value of an environment variable; undefined if it is unset or empty. */
 function variable(name: string): readonly [string, string] | undefined {
-  for (const each of [name, name.toUpperCase()]) {
-    const value = process.env[each]?.trim() ?? "";
-    if (value !== "") return [each, value];
+  for (const spelling of [name, name.toUpperCase()]) {
+    const value = process.env[spelling]?.trim() ?? "";
+    if (value !== "") return [spelling, value];
   }
   return undefined;
 }
@@ -48,6 +48,7 @@ function variable(name: string): readonly [string, string] | undefined {
  */
 function matches(entry: string, host: string, port: string | undefined): boolean {
   if (entry === "*") return true;
+
   const [, address = "", bits] = /^\[?([\da-f.:]+?)\]?(?:\/(\d+))?$/i.exec(entry) ?? [];
   const version = isIP(address);
   if (version !== 0) {
@@ -56,6 +57,7 @@ function matches(entry: string, host: string, port: string | undefined): boolean
     network.addSubnet(address, Math.min(Number(bits ?? length), length), family);
     return isIP(host) === version && network.check(host, family);
   }
+
   const [, domain = "", onlyPort = port] = /^\*?\.?(.*?)(?::(\d+))?$/.exec(entry.toLowerCase()) ?? [];
   return domain !== "" && onlyPort === port && `.${host}`.endsWith(`.${domain}`);
 }
@@ -68,12 +70,14 @@ function parseProxy(name: string, value: string): Proxy {
       `the environment variable ${name} is not a valid URL; special characters in the password must be encoded, e.g. # as %23`,
     );
   }
+
   const { protocol, host, username, password } = new URL(text);
   if (protocol !== "http:" && protocol !== "https:") {
     throw new ExternalError(
       `the environment variable ${name} must be the URL of an HTTP proxy, got ${protocol}//${host}`,
     );
   }
+
   const credentials = Buffer.from(unescape(`${username}:${password}`)).toString("base64");
   return {
     url: new URL(`${protocol}//${host}`),

@@ -92,10 +92,13 @@ export class Discovery extends EventEmitter<DiscoveryEvents> {
 
   private report(findings: readonly Finding[]): void {
     // Readers come first: a listener may start another reader, which already includes these changes.
-    for (const reader of this.readers) for (const each of findings) if ("type" in each) reader.push(each);
-    for (const each of findings) {
+    for (const reader of this.readers) {
+      for (const finding of findings) if ("type" in finding) reader.push(finding);
+    }
+
+    for (const finding of findings) {
       if (this.loop.signal.aborted) return;
-      emitSafely(() => ("type" in each ? this.emit("change", each) : this.emit("invalid", each)));
+      emitSafely(() => ("type" in finding ? this.emit("change", finding) : this.emit("invalid", finding)));
     }
   }
 
@@ -104,14 +107,17 @@ export class Discovery extends EventEmitter<DiscoveryEvents> {
     // This leaves time for two checks, one of which may take as long as a call.
     const freshUntil = at + 2 * CHECK_EVERY_MS + this.context.callTimeoutMs;
     if (this.loop.signal.aborted || freshUntil <= now) return;
+
     const wasStale = this.freshUntil === 0;
     this.freshUntil = freshUntil;
     this.confirmedAt = Date.now() - (now - at);
+
     clearTimeout(this.staleTimer);
     this.staleTimer = setTimeout(() => {
       this.freshUntil = 0;
       this.emit("stale", this.snapshot);
     }, freshUntil - now);
+
     if (wasStale) emitSafely(() => this.emit("fresh", this.snapshot));
   }
 }

@@ -43,12 +43,14 @@ export class Feed {
   /** Starts the watch, moves it to a different member, or checks it. @throws EndpointProblem; the signal's reason */
   async check(signal: AbortSignal): Promise<void> {
     this.throwIfBroken();
+
     const at = performance.now();
     const known = this.reached;
     // The read needs a quorum, so a different member responds first if this one is frozen or cut off. It also renews
     // an expired token, which a watch cannot do.
     const read = (member: MemberClient): Promise<bigint> => readRevision(member, this.table.range.key);
     const { member, value: revision } = await this.client.hedged(read, { first: this.member, signal });
+
     const isRestored = revision < known;
     if (this.watch !== undefined && member === this.member && !isRestored) {
       // A watch that hangs looks like one without events, so it has to report that it has reached this revision.
@@ -57,10 +59,12 @@ export class Feed {
       this.watch.requestProgress();
       return;
     }
+
     this.close();
     this.member = member;
     await this.list(member, isRestored ? 0n : this.resumeRevision(revision), signal);
     if (this.table.revision >= revision) this.listener.confirmed(at);
+
     this.watch = await member.watch({
       reply: (reply) => this.receive(reply),
       ended: (problem) => (this.problem ??= problem),
@@ -114,6 +118,7 @@ export class Feed {
     signal.throwIfAborted();
     if (!list.ok && list.problem.kind === "compacted" && revision > 0n) return this.list(member, 0n, signal);
     if (!list.ok) throw list.problem;
+
     const { kvs, header } = list.value;
     this.progress = [];
     this.listener.found(this.table.replace(kvs.map(keyValueOf), revision || BigInt(header.revision)));

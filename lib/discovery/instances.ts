@@ -75,7 +75,7 @@ export class InstanceTable {
   get listing(): Listing {
     if (this.sorted === undefined) {
       const all = Array.from(this.entries.values(), ({ entry }) => entry);
-      all.sort((one, other) => (one.key < other.key ? -1 : 1));
+      all.sort((a, b) => (a.key < b.key ? -1 : 1));
       const instances = all.filter((entry) => "endpoint" in entry);
       this.sorted = { instances, invalid: all.filter((entry) => "reason" in entry) };
     }
@@ -105,10 +105,13 @@ export class InstanceTable {
     // The revision is not enough: after a restore, the same revision can have a different value.
     const source = [kv?.modRevision, kv?.leaseId, kv?.value].join();
     const [known, entry] = [this.entries.get(id), kv && this.read(kv)];
-    if (entry === undefined ? known === undefined : known?.source === source) return [];
+    const isUnchanged = entry === undefined ? known === undefined : known?.source === source;
+    if (isUnchanged) return [];
+
     if (entry === undefined) this.entries.delete(id);
     else this.entries.set(id, { entry, source });
     this.sorted = undefined;
+
     const moment = { revision: this.revision, isFromList };
     const previous = known && "endpoint" in known.entry ? known.entry : undefined;
     if (entry && "endpoint" in entry) {
@@ -123,6 +126,7 @@ export class InstanceTable {
     const { prefix, hasNestedInstances, endpointField, metadataField } = this.layout;
     const key = bytes.toString();
     const invalid = (reason: string): InvalidEntry => ({ key, reason, modRevision: stored.modRevision });
+
     const path = key.slice(prefix.length);
     const slash = hasNestedInstances && this.service ? this.service.length : path.lastIndexOf("/");
     const [service, instance] = [path.slice(0, slash), path.slice(slash + 1)];
@@ -130,14 +134,17 @@ export class InstanceTable {
     if (slash < 1 || instance === "" || !isUtf8(bytes) || /\p{Cc}/u.test(path)) {
       return invalid(`the key is not ${prefix}SERVICE/INSTANCE`);
     }
+
     let fields: Record<string, unknown> | null;
     try {
       fields = JSON.parse(value.toString()) as typeof fields;
     } catch {
       return invalid("the value is not JSON");
     }
+
     const endpoint = fields?.[endpointField];
     if (typeof endpoint !== "string" || endpoint === "") return invalid(`the value has no ${endpointField}`);
+
     // Go writes null for no metadata.
     const metadata = (fields?.[metadataField] ?? {}) as ServiceInstance["metadata"];
     if (isDeeperThan(MAX_LEVELS, metadata)) return invalid(`the metadata has more than ${MAX_LEVELS} levels`);
@@ -150,9 +157,9 @@ const MAX_LEVELS = 100;
 
 function isDeeperThan(levels: number, value: unknown): boolean {
   if (typeof value !== "object" || value === null) return false;
-  return levels === 0 || Object.values(value).some((each) => isDeeperThan(levels - 1, each));
+  return levels === 0 || Object.values(value).some((child) => isDeeperThan(levels - 1, child));
 }
 
-export function byRevision(one: { modRevision: bigint }, other: { modRevision: bigint }): number {
-  return Number(one.modRevision - other.modRevision);
+export function byRevision(a: { modRevision: bigint }, b: { modRevision: bigint }): number {
+  return Number(a.modRevision - b.modRevision);
 }

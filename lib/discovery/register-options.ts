@@ -49,12 +49,14 @@ function checkTtl(seconds: number): number {
 function checkEndpoint(endpoint: unknown): string {
   const invalid = (reason: string): Error => new UsageError(`endpoint ${inspect(endpoint)} ${reason}`);
   if (typeof endpoint !== "string" || endpoint === "") throw invalid("is not an address like 10.0.3.7:8080");
+
   const authority = /^(?:[\w+.-]+:\/{2,3}|\/\/)?(?:[^/@]*@)?([^/?#]*)/.exec(endpoint.trim())?.[1] ?? "";
   // Paths of sockets and plain numbers are not network addresses.
   if (authority === "" || /^(unix|\d+$)/.test(endpoint)) return endpoint;
+
   // Without brackets, the end of an IPv6 address looks like a port.
   const [, host = authority, port] = (isIPv6(authority) ? null : /^(.*):(\d+)$/.exec(authority)) ?? [];
-  const url = `http://${isIPv6(host) ? `[${host}]` : host}`;
+  const url = isIPv6(host) ? `http://[${host}]` : `http://${host}`;
   if (UNSPECIFIED_HOSTS.includes(URL.canParse(url) ? new URL(url).hostname : host)) {
     throw invalid("is an address to listen on: use the address or name at which clients reach this machine");
   }

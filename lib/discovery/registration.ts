@@ -95,6 +95,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     const entry = this.wanted;
     const expiresAt = performance.now() + entry.ttlSeconds * 1000;
     const leaseId = await this.renewLease();
+
     // The read includes the value. Without it, etcd 3.7 would also omit the lease.
     const { kvs } = await this.call((etcd, call) => etcd.kv.range({ key: Buffer.from(this.key) }, call));
     const [found] = kvs.map(keyValueOf);
@@ -104,6 +105,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
       this.enter("replaced");
       return;
     }
+
     const modRevision = await this.write(entry, leaseId, found).catch((error: unknown) => {
       // An update that can never be written would keep a lost key from coming back.
       if (error instanceof EndpointProblem && error.kind === "too-large" && this.wanted === entry) {
@@ -116,6 +118,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
       this.loop.wake();
       return;
     }
+
     this.written = { ...entry, modRevision };
     this.confirm(Math.max(0, expiresAt - performance.now()));
   }
@@ -124,6 +127,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   private async renewLease(): Promise<string> {
     const [id] = this.leaseIds;
     if (id !== undefined && (await this.ask((member, limit) => member.keepAlive(id, limit))) > 0) return id;
+
     this.lost("its lease had expired or was revoked");
     // If a second member grants a lease too, or the response comes after close(), that lease expires without a key.
     const request = { TTL: this.wanted.ttlSeconds };
@@ -144,6 +148,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     const fields = { ...fixedFields, [endpointField]: entry.endpoint, [metadataField]: entry.metadata };
     const [key, value] = [Buffer.from(this.key), Buffer.from(JSON.stringify(fields))];
     if (found?.leaseId === lease && found.value.equals(value)) return found.modRevision;
+
     // A member that hangs may apply the write much later. The comparison keeps it from replacing a newer value.
     const mod_revision = String(found?.modRevision ?? 0);
     const compare = [{ key, target: "Mod", result: "Equal", mod_revision } as const];

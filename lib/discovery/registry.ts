@@ -49,7 +49,9 @@ export class ServiceRegistry {
     this.assertOpen();
     const { client, layout } = this.context;
     const table = new InstanceTable(layout, query);
-    const { value } = await client.hedged((each) => each.call(({ kv }, call) => kv.range(table.range, call)));
+    const { value } = await client.hedged((member) =>
+      member.call(({ kv }, call) => kv.range(table.range, call)),
+    );
     table.replace(value.kvs.map(keyValueOf), BigInt(value.header.revision));
     return table.listing;
   }
@@ -57,7 +59,7 @@ export class ServiceRegistry {
   /** Closes all registrations, discoveries and connections. */
   async close(): Promise<void> {
     this.isClosed = true;
-    await Promise.all([...this.context.open].map((each) => each.close()));
+    await Promise.all([...this.context.open].map((resource) => resource.close()));
     this.context.client.close();
   }
 

@@ -6,12 +6,12 @@ import {
   type MemberClient,
   type ProblemKind,
 } from "../client";
+import type { ListedMember, MemberFacts, MemberStatus, StatusAnswer } from "../client/member-status";
 import { hasDefinition, quotedCommand } from "../common/advice";
 import { joinAnd } from "../common/messages";
 import { groupBy } from "./group-by";
 import type { BackupReport, ClusterExpectation } from "./options";
 import type { HashOptions } from "./probes/hashes";
-import type { ListedMember, MemberFacts, MemberStatus, StatusAnswer } from "../client/member-status";
 import type { Metrics } from "./probes/metrics";
 import type { PeerPort, ProbeOptions } from "./probes/ports";
 import type { TlsHandshake } from "./probes/tls-handshake";
@@ -172,8 +172,8 @@ export async function checkAll(
   check: (member: CheckedMember, index: number) => MemberFindings,
 ): Promise<Finding[]> {
   const findings = members.map(async (member, index) => {
-    const own = [await check(member, index)].flat();
-    return own.map((finding) => ({ ...finding, endpoint: member.endpoint }));
+    const ofMember = [await check(member, index)].flat();
+    return ofMember.map((finding) => ({ ...finding, endpoint: member.endpoint }));
   });
   return (await Promise.all(findings)).flat();
 }

@@ -19,20 +19,19 @@ export async function certificateExpiries(
   checks: readonly Check[],
 ): Promise<CertificateExpiry[]> {
   const served = (await Promise.all(members.map((member) => servedBy(member, checks)))).flat();
-  const own = certificatesIn(tls?.cert);
-  const leaves: Chain[] = [
-    ...served,
-    { purpose: "client", owner: own[0] ? subjectOf(own[0]) : "", chain: own },
-  ];
+  const clientChain = certificatesIn(tls?.cert);
+  const clientName = clientChain[0] ? subjectOf(clientChain[0]) : "";
+  const leaves: Chain[] = [...served, { purpose: "client", owner: clientName, chain: clientChain }];
+
   const authorities = (["client CA", "peer CA"] as const).flatMap((purpose): Chain[] => {
-    // A bundle also has CAs that sign nothing here, and so has the file during a rotation.
+    // A bundle, or the CA file during a rotation, also contains CAs that sign none of these certificates.
     const trusted = certificatesIn(purpose === "peer CA" ? tls?.peerCa : tls?.ca);
     const signing = trusted.filter((ca) => leaves.some(({ chain }) => isSignedByAny(chain, [ca])));
     const [ca] = (signing.length > 0 ? signing : trusted).toSorted((a, b) => +endOf(b) - +endOf(a));
-    return ca === undefined
-      ? []
-      : [{ purpose, owner: expectation?.clusterName ?? subjectOf(ca), chain: [ca] }];
+    if (ca === undefined) return [];
+    return [{ purpose, owner: expectation?.clusterName ?? subjectOf(ca), chain: [ca] }];
   });
+
   return [...leaves, ...authorities].flatMap(({ purpose, owner, chain: [certificate] }) => {
     if (certificate === undefined) return [];
     const renewAt = renewalOf(certificate, purpose.endsWith("CA") ? CA_ENDS_SOON_MS : undefined);
@@ -44,6 +43,7 @@ async function servedBy(member: CheckedMember, checks: readonly Check[]): Promis
   const status = await member.status;
   // An expired certificate prevents the status, and its alert must not end then.
   if (!status.ok && isSilent(status) && !status.problem.kind.includes("certificate")) return [];
+
   const { label: owner, url } = member.endpoint;
   const [server, peers] = await Promise.all([
     checks.includes(serverCertificate) && !isPlainText(url) ? member.handshake() : undefined,

@@ -15,6 +15,7 @@ export function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K
 
 /** Items whose key is `undefined` belong to no group. */
 export function largestGroup<T>(items: readonly T[], key: (item: T) => unknown): T[] {
-  const groups = items.map((item) => items.filter((one) => key(one) !== undefined && key(one) === key(item)));
+  const keyed = items.filter((item) => key(item) !== undefined);
+  const groups = keyed.map((item) => keyed.filter((other) => key(other) === key(item)));
   return groups.sort((a, b) => b.length - a.length)[0] ?? [];
 }

@@ -1,6 +1,6 @@
 import type { ProblemKind } from "../client";
-import type { FindingKind, Outcome } from "./check";
 import type { MemberStatus } from "../client/member-status";
+import type { FindingKind, Outcome } from "./check";
 
 /**
  * `healthy`: no check failed. `unhealthy`: at least one check failed. `unreachable`: with the option `privateNetwork`,

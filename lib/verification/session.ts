@@ -1,11 +1,11 @@
 import { setMaxListeners } from "node:events";
 import { MemberClient, parseEndpoints, restate, type Endpoint, type EndpointProblem } from "../client";
+import { listMembers, type ListedMember, type StatusAnswer } from "../client/member-status";
 import { withDefaultSelector } from "../common/advice";
 import { haveSameAddress } from "./addresses";
 import { seeLogs } from "./check";
 import { callTimeoutOf, type ClusterConnection } from "./options";
 import { askStatus } from "./probes/diagnose";
-import { listMembers, type ListedMember, type StatusAnswer } from "../client/member-status";
 import type { ProbeOptions } from "./probes/ports";
 import { TlsContexts } from "./probes/tls-handshake";
 
@@ -29,17 +29,21 @@ export async function withSession<T>(
   const callTimeoutMs = callTimeoutOf(options);
   // Each endpoint adds a listener, and Node warns if there are more than ten.
   if (options.signal !== undefined) setMaxListeners(0, options.signal);
+
   const endpoints = parseEndpoints(options);
   const probeOptions = { tls: options.tls, tlsContexts: new TlsContexts(options.tls), callTimeoutMs };
   const connection = { tls: options.tls, user: options.user, callTimeoutMs: () => callTimeoutMs };
+
   // Without a definition, only the other members know the peer URLs of one that does not respond.
   let listed: readonly ListedMember[] = [];
   const peerUrlsOf = ({ label, url }: Endpoint): readonly string[] | undefined =>
     options.expectation?.members.find(({ name }) => name === label)?.peerUrls ??
-    listed.find(({ clientUrls }) => clientUrls.some((each) => haveSameAddress(each, url)))?.peerUrls;
+    listed.find(({ clientUrls }) => clientUrls.some((other) => haveSameAddress(other, url)))?.peerUrls;
+
   const members = endpoints.map((endpoint) => new MemberClient(endpoint, connection));
   try {
     for (const member of members) member.prepare();
+
     const session: Session = {
       members,
       probeOptions,
@@ -54,10 +58,12 @@ export async function withSession<T>(
           remedies: options.expectation?.certificateRemedies,
         });
         const tookMs = performance.now() - askedAt;
+
         if (!answer.ok) return { ok: false, problem: withKnownCause(answer.problem, url, options), tookMs };
         return { ...answer, tookMs };
       },
     };
+
     const urls = members.map(({ endpoint }) => endpoint.url);
     return await withDefaultSelector({ endpoints: urls.join(",") }, () => use(session));
   } finally {
@@ -70,8 +76,9 @@ function withKnownCause(problem: EndpointProblem, url: string, options: ClusterC
   const failure = options.tunnelFailure?.(url);
   const known = failure ? restate(problem, failure.kind ?? "unreachable", failure.message, failure) : problem;
   if (known.kind !== "refused" && known.kind !== "disconnected") return known;
+
   const start = known.kind === "refused" ? options.expectation?.startMembers : undefined;
-  // The client knows no commands.
+  // The client's remedy cannot name our commands, so they are added here.
   const remedy = start ?? failure?.remedy ?? `${problem.remedy}${seeLogs()}`;
   return restate(known, known.kind, known.message, { remedy });
 }

@@ -1,6 +1,6 @@
-import { untilAborted, type Endpoint } from "../client";
-import type { ClusterConnection, ClusterExpectation } from "./options";
+import { untilAborted, type Endpoint, type EndpointProblem } from "../client";
 import type { StatusAnswer } from "../client/member-status";
+import type { ClusterConnection, ClusterExpectation } from "./options";
 import type { EndpointStatus } from "./report";
 import { withSession } from "./session";
 
@@ -30,14 +30,11 @@ export function statusRow(
     endpoint: url,
     member: expectation === undefined ? undefined : label,
     status: answer.ok ? answer.value : undefined,
-    problem: answer.ok
-      ? undefined
-      : {
-          kind: answer.problem.kind,
-          message: answer.problem.message,
-          remedy: answer.problem.remedy,
-          detail: answer.problem.detail,
-        },
+    problem: answer.ok ? undefined : plainProblem(answer.problem),
     tookMs: answer.tookMs,
   };
+}
+
+function plainProblem({ kind, message, remedy, detail }: EndpointProblem): EndpointStatus["problem"] {
+  return { kind, message, remedy, detail };
 }

@@ -1,7 +1,8 @@
-import { isAboutUser, isOutOfReach, settle, untilAborted } from "../client";
+import { isAboutUser, isOutOfReach, untilAborted } from "../client";
 import { UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
-import { notApplicable, type Check, type CheckContext, type CheckedMember, type Finding } from "./check";
+import { notApplicable, type Check, type CheckContext, type Finding } from "./check";
+import { askMember, factsOf, once } from "./checked-member";
 import { allChecks } from "./checks";
 import { authentication, authSetting } from "./checks/authentication";
 import { latestBackup } from "./checks/backups";
@@ -11,10 +12,6 @@ import { certificateExpiries } from "./expiries";
 import type { BackupReport, ClusterConnection } from "./options";
 import { worstOutcome } from "./printers/summary";
 import type { HashOptions } from "./probes/hashes";
-import type { ListedMember, MemberFacts } from "../client/member-status";
-import { memberMetrics } from "./probes/metrics";
-import { peerUrlsOf, probePeerPort } from "./probes/ports";
-import { probeTls } from "./probes/tls-handshake";
 import type { CheckReport, CheckResult, EndpointStatus, Verdict, VerificationReport } from "./report";
 import { withSession, type Session } from "./session";
 import { statusRow } from "./status";
@@ -43,7 +40,8 @@ interface CheckOptions extends HashOptions {
 }
 
 /**
- * Runs all checks once. Writes only keys with a random prefix, and removes them.
+ * Connects to every endpoint through etcd3, and runs the checks in `checks/index.ts` once. Writes only keys with a
+ * random prefix, and removes them.
  *
  * @returns a report, even if the cluster is unhealthy or unreachable
  * @throws UsageError if the options are wrong
@@ -68,15 +66,18 @@ export async function verifyOnce(
   const startedAt = new Date();
   const began = performance.now();
   const context = startRequests(session, options);
+
   try {
+    const parallelChecks = checks.filter((check) => check !== sameData);
     const answers = Promise.all([
       context.facts,
-      Promise.all(checks.filter((check) => check !== sameData).map((check) => runCheck(check, context))),
+      Promise.all(parallelChecks.map((check) => runCheck(check, context))),
       certificateExpiries(context, checks),
-      // The check reports why backups cannot be read.
+      // If the backups cannot be read, `latestBackup` reports why.
       checks.includes(latestBackup) ? context.backups?.().catch(() => undefined) : undefined,
     ]);
-    const [facts, ran, certificates, backups] = await untilAborted(answers, options.signal);
+    const [facts, runs, certificates, backups] = await untilAborted(answers, options.signal);
+
     const endpoints = facts.map((fact) => statusRow(fact.endpoint, fact.status, options.expectation));
     const reportOf = (reports: CheckReport[]): VerificationReport => ({
       verdict: verdictOf(endpoints, reports, options),
@@ -90,11 +91,13 @@ export async function verifyOnce(
       tookMs: performance.now() - began,
     });
 
-    const report = reportOf(withFinalOutcomes(ran, options));
+    const report = reportOf(withFinalOutcomes(runs, options));
     if (!isFinal(report) || !checks.includes(sameData)) return report;
 
-    const compared = await untilAborted(runCheck(sameData, context), options.signal);
-    return reportOf(withFinalOutcomes(ran.toSpliced(checks.indexOf(sameData), 0, compared), options));
+    const comparison = await untilAborted(runCheck(sameData, context), options.signal);
+    // The report keeps the order of `checks`.
+    const allRuns = runs.toSpliced(checks.indexOf(sameData), 0, comparison);
+    return reportOf(withFinalOutcomes(allRuns, options));
   } finally {
     await context.keys.remove();
   }
@@ -106,83 +109,56 @@ const REQUIRED_CHECKS: readonly Check[] = [memberAnswers, noAlarms, authenticati
 /** @throws UsageError for an unknown ID, and if a required check would be skipped */
 export function selectChecks({ checks = "all", skip = [] }: VerifyOptions): Check[] {
   const known = allChecks.map(({ id }) => id);
-  const unknown = [...(checks === "all" ? [] : checks), ...skip].filter((id) => !known.includes(id));
+  const selected = checks === "all" ? known : checks;
+
+  const unknown = [...selected, ...skip].filter((id) => !known.includes(id));
   if (unknown.length > 0) {
     throw new UsageError(`no such check: ${unknown.join(", ")}`, {
       remedy: `Available checks: ${known.join(", ")}.`,
     });
   }
-  const required = [...REQUIRED_CHECKS, authSetting]
-    .filter(({ id }) => skip.includes(id))
-    .map(({ id }) => id);
-  if (required.length > 0) {
-    throw new UsageError(`${joinAnd(required)} cannot be skipped`, {
-      remedy: "Skip only other checks.",
-    });
+
+  const unskippable = [...REQUIRED_CHECKS, authSetting].map(({ id }) => id);
+  const refused = unskippable.filter((id) => skip.includes(id));
+  if (refused.length > 0) {
+    throw new UsageError(`${joinAnd(refused)} cannot be skipped`, { remedy: "Skip only other checks." });
   }
-  return allChecks.filter(
-    (check) =>
-      REQUIRED_CHECKS.includes(check) ||
-      ((checks === "all" || checks.includes(check.id)) && !skip.includes(check.id)),
-  );
+
+  const wanted = selected.filter((id) => !skip.includes(id));
+  return allChecks.filter((check) => REQUIRED_CHECKS.includes(check) || wanted.includes(check.id));
 }
 
 /** Sends the first requests and returns at once, so that each check waits only for the responses that it needs. */
 function startRequests(session: Session, options: VerifyOptions): CheckContext {
-  const { probeOptions } = session;
-  const { tlsContexts, callTimeoutMs } = probeOptions;
-  const joiningUrls = options.expectation?.joining?.flatMap(({ peerUrls }) => peerUrls) ?? [];
-  const withoutJoining = (list: readonly ListedMember[]): ListedMember[] =>
-    list.filter(({ peerUrls }) => !peerUrls.some((url) => joiningUrls.includes(url)));
-  const members: CheckedMember[] = session.members.map((member) => {
-    const { endpoint } = member;
-    const status = session.askStatus(member);
-    const memberList = settle(session.listMembers(member).then(withoutJoining));
-    return {
-      endpoint,
-      client: member,
-      status,
-      memberList,
-      handshake: once(() => probeTls(endpoint, tlsContexts.own(), callTimeoutMs)),
-      peers: once(async () => {
-        const urls = await peerUrlsOf(endpoint, options.expectation, status, memberList);
-        return Promise.all(urls.map((url) => probePeerPort(endpoint, url, probeOptions)));
-      }),
-      metrics: once(async () => {
-        const answer = await status;
-        return answer.ok ? settle(memberMetrics(endpoint, probeOptions)) : answer;
-      }),
-    };
-  });
-  const facts: Promise<MemberFacts[]> = Promise.all(
-    members.map(async ({ endpoint, status, memberList }) => ({
-      endpoint,
-      status: await status,
-      memberList: await memberList,
-    })),
-  );
+  const members = session.members.map((client) => askMember(client, session, options));
+  const isComparisonRequested = options.checks !== "all" && options.checks?.includes(sameData.id);
+
   return {
     members,
     expectation: options.expectation,
-    facts,
-    keys: new TemporaryKeys(callTimeoutMs),
+    facts: Promise.all(members.map(factsOf)),
+    keys: new TemporaryKeys(session.probeOptions.callTimeoutMs),
     keyPrefix: randomKeyPrefix(),
-    ...probeOptions,
+    ...session.probeOptions,
     backups: options.backups && once(options.backups),
     userName: options.user?.name,
     signal: options.signal,
-    evenIfLarge: options.evenIfLarge ?? (options.checks !== "all" && options.checks?.includes(sameData.id)),
+    evenIfLarge: options.evenIfLarge ?? isComparisonRequested,
     onNotice: options.onNotice,
   };
 }
 
-async function runCheck(check: Check, context: CheckContext): Promise<Omit<CheckReport, "outcome">> {
+/** A check that has run. Its outcome also depends on the other checks. */
+type CheckRun = Omit<CheckReport, "outcome">;
+
+async function runCheck(check: Check, context: CheckContext): Promise<CheckRun> {
   const began = performance.now();
-  const skipped = check.skip?.(context);
+  const skipReason = check.skip?.(context);
   const findings =
-    skipped === undefined
+    skipReason === undefined
       ? await explainSkipped(await check.run(context), context)
-      : [notApplicable(skipped)];
+      : [notApplicable(skipReason)];
+
   return {
     id: check.id,
     title: check.title,
@@ -200,29 +176,30 @@ async function runCheck(check: Check, context: CheckContext): Promise<Omit<Check
 }
 
 /** After a failure, such as a lost quorum, unfinished checks stay skipped: their warnings would hide the cause. */
-function withFinalOutcomes(
-  checks: readonly Omit<CheckReport, "outcome">[],
-  { strict = false }: VerifyOptions,
-): CheckReport[] {
-  const hasFailed = checks.some(({ results }) => results.some(({ outcome }) => outcome === "failed"));
-  return checks.map((check) => {
-    const results = check.results.map((result): CheckResult => {
-      const isWarning = result.outcome === "warned" || (result.kind === "unfinished" && !hasFailed);
-      return isWarning ? { ...result, outcome: strict ? "failed" : "warned" } : result;
-    });
-    return { ...check, outcome: worstOutcome(results.map(({ outcome }) => outcome)), results };
+function withFinalOutcomes(runs: readonly CheckRun[], { strict = false }: VerifyOptions): CheckReport[] {
+  const hasFailed = runs.some(({ results }) => results.some(({ outcome }) => outcome === "failed"));
+  const finalResult = (result: CheckResult): CheckResult => {
+    const isWarning = result.outcome === "warned" || (result.kind === "unfinished" && !hasFailed);
+    if (!isWarning) return result;
+    return { ...result, outcome: strict ? "failed" : "warned" };
+  };
+
+  return runs.map((run) => {
+    const results = run.results.map(finalResult);
+    return { ...run, outcome: worstOutcome(results.map(({ outcome }) => outcome)), results };
   });
 }
 
-/** Members that reject the user do respond. `authentication` reports the cause and the remedy. */
+/** Corrects the reason "does not respond" for members that reject the user. `authentication` reports the remedy. */
 async function explainSkipped(findings: readonly Finding[], { facts }: CheckContext): Promise<Finding[]> {
   const rejecting = (await facts).filter(({ status }) => !status.ok && isAboutUser(status.problem.kind));
-  return findings.map((finding) =>
-    finding.kind === "no-status" &&
-    rejecting.some(({ endpoint }) => finding.endpoint === undefined || finding.endpoint === endpoint)
-      ? { ...finding, reason: "requires a user who can read the status" }
-      : finding,
-  );
+  const isAboutRejectingMember = (finding: Finding): boolean =>
+    rejecting.some(({ endpoint }) => finding.endpoint === undefined || finding.endpoint === endpoint);
+
+  return findings.map((finding) => {
+    if (finding.kind !== "no-status" || !isAboutRejectingMember(finding)) return finding;
+    return { ...finding, reason: "requires a user who can read the status" };
+  });
 }
 
 function verdictOf(
@@ -232,10 +209,4 @@ function verdictOf(
 ): Verdict {
   if (privateNetwork && endpoints.every(({ problem }) => isOutOfReach(problem?.kind))) return "unreachable";
   return checks.some(({ outcome }) => outcome === "failed") ? "unhealthy" : "healthy";
-}
-
-/** Sends a request when it is first needed, and keeps the answer. */
-function once<T>(request: () => Promise<T>): () => Promise<T> {
-  let answer: Promise<T> | undefined;
-  return () => (answer ??= request());
 }

@@ -49,19 +49,13 @@ const longestRetryMs = 15_000;
 export async function waitUntilHealthy(options: WaitOptions): Promise<VerificationReport> {
   const checks = selectChecks(options);
   return withSession(options, async (session) => {
-    const began = performance.now();
-    const timeoutMs = options.timeoutMs ?? 60_000;
-    const until = began + timeoutMs;
-    const deadlines: Deadlines = {
-      until,
-      unreachableUntil:
-        options.privateNetwork === true
-          ? began + Math.min(timeoutMs, options.unreachableAfterMs ?? timeoutMs)
-          : until,
-    };
+    const deadlines = deadlinesOf(options);
+    const { until } = deadlines;
     const report = progressReporter(options.onProgress);
+
     for (let retryMs = firstRetryMs; ; retryMs = Math.min(2 * retryMs, longestRetryMs)) {
       await pollUntil(session, report, deadlines, options);
+
       const attempt = { isLast: false };
       const verified = await verifyOnce(session, checks, options, (cheap) => {
         const deadline = cheap.verdict === "unreachable" ? deadlines.unreachableUntil : until;
@@ -69,6 +63,7 @@ export async function waitUntilHealthy(options: WaitOptions): Promise<Verificati
         return attempt.isLast;
       });
       if (attempt.isLast) return verified;
+
       await pause(Math.max(0, Math.min(retryMs, until - performance.now())), options.signal);
     }
   });
@@ -78,6 +73,15 @@ interface Deadlines {
   readonly until: number;
   /** Applies until an endpoint is reached; then it is the same as `until`. */
   unreachableUntil: number;
+}
+
+function deadlinesOf(options: WaitOptions): Deadlines {
+  const now = performance.now();
+  const timeoutMs = options.timeoutMs ?? 60_000;
+  const until = now + timeoutMs;
+  if (options.privateNetwork !== true) return { until, unreachableUntil: until };
+
+  return { until, unreachableUntil: now + Math.min(timeoutMs, options.unreachableAfterMs ?? timeoutMs) };
 }
 
 /** Polls the status of all members until each is healthy or the time is up. */
@@ -98,6 +102,7 @@ async function pollUntil(
     });
     const answers = await untilAborted(Promise.all(round), options.signal);
     if (answers.some(({ reached }) => reached)) deadlines.unreachableUntil = deadlines.until;
+
     const left = deadlines.unreachableUntil - performance.now();
     if (answers.every(({ healthy }) => healthy) || left <= 0) return;
     await pause(Math.min(pollIntervalMs, left), options.signal);
@@ -109,17 +114,15 @@ const isPermanent = (report: VerificationReport): boolean =>
     results.some(({ outcome, permanent }) => outcome === "failed" && permanent),
   );
 
+/** Reports a change of the state, and returns whether the member is healthy. */
 type Reporter = (endpoint: Endpoint, answer: StatusAnswer) => boolean;
 
 function progressReporter(onProgress: WaitOptions["onProgress"]): Reporter {
   const began = performance.now();
   const last = new Map<string, string>();
+
   return (endpoint, answer) => {
-    const state = !answer.ok
-      ? answer.problem.message
-      : answer.value.leaderId === undefined
-        ? "no leader"
-        : "healthy";
+    const state = stateOf(answer);
     const healthy = state === "healthy";
     if (last.get(endpoint.url) !== state) {
       last.set(endpoint.url, state);
@@ -128,4 +131,9 @@ function progressReporter(onProgress: WaitOptions["onProgress"]): Reporter {
     }
     return healthy;
   };
+}
+
+function stateOf(answer: StatusAnswer): string {
+  if (!answer.ok) return answer.problem.message;
+  return answer.value.leaderId === undefined ? "no leader" : "healthy";
 }

@@ -73,6 +73,7 @@ function nameFault(certificate: X509Certificate, hosts: readonly string[]): Faul
       : certificate.checkIP(host) === undefined,
   );
   if (wrong.length === 0) return undefined;
+
   const names = namesOf(certificate);
   const message =
     names.length === 0
@@ -130,6 +131,7 @@ function issuerFault(
   if (issuersOf(certificate, others.filter(isValid), authorities.filter(isValid)) !== undefined) {
     return undefined;
   }
+
   const outdated = issuersOf(certificate, others, authorities)?.find((ca) => !isValid(ca));
   if (outdated !== undefined) {
     return {
@@ -137,14 +139,13 @@ function issuerFault(
       message: `is signed by "${subjectOf(outdated)}", which ${timeFault(outdated, now)?.message ?? ""}`,
     };
   }
+
   const chain = [certificate, ...others];
   const last = chain.find(({ issuer }) => !chain.some(({ subject }) => subject === issuer)) ?? certificate;
   const name = `"${issuerOf(last)}"`;
   const isSameName = authorities.some(({ subject }) => subject === last.issuer);
-  return {
-    kind: "unknown-ca",
-    message: `is signed by ${isSameName ? `another CA with the name ${name}` : name}, not by ${title}`,
-  };
+  const signer = isSameName ? `another CA with the name ${name}` : name;
+  return { kind: "unknown-ca", message: `is signed by ${signer}, not by ${title}` };
 }
 
 /** The issuers up to one that is trusted; undefined if there is none. */
@@ -156,6 +157,7 @@ function issuersOf(
   if (trusted.some(({ fingerprint256 }) => fingerprint256 === certificate.fingerprint256)) return [];
   const anchor = trusted.find((ca) => isSignedBy(certificate, ca));
   if (anchor !== undefined) return [anchor];
+
   for (const issuer of others.filter((ca) => isSignedBy(certificate, ca))) {
     const remaining = others.filter((ca) => ca !== issuer);
     const further = issuersOf(issuer, remaining, trusted);

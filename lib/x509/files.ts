@@ -154,14 +154,12 @@ function requestCommand(
 ): string {
   const subject = certificate.subject.replaceAll("/", "\\/").replace(/^/gm, "/").replaceAll("\n", "");
   const names = [...new Set([...hosts, ...namesOf(certificate)])]
-    .map((name) => `${isIP(name) === 0 ? "DNS" : "IP"}:${name}`)
+    .map((name) => (isIP(name) === 0 ? `DNS:${name}` : `IP:${name}`))
     .join(",");
-  return [
-    ...["openssl", "req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"],
-    ...["-keyout", newFile(path, ".key"), "-out", newFile(path, ".csr"), "-subj", subject],
-    ...(names === "" ? [] : ["-addext", `subjectAltName=${names}`]),
-    ...["-addext", `extendedKeyUsage=${usages.join(",")}`],
-  ]
-    .map(quoteForShell)
-    .join(" ");
+
+  const words = ["openssl", "req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"];
+  words.push("-keyout", newFile(path, ".key"), "-out", newFile(path, ".csr"), "-subj", subject);
+  if (names !== "") words.push("-addext", `subjectAltName=${names}`);
+  words.push("-addext", `extendedKeyUsage=${usages.join(",")}`);
+  return words.map(quoteForShell).join(" ");
 }

@@ -39,39 +39,41 @@ async function tryClientPort(context: CheckContext, member: CheckedMember): Prom
     probeTls(endpoint, context.tlsContexts.foreign(), callTimeoutMs),
     getVersion(endpoint.address, callTimeoutMs),
   ]);
+
   const findings: Finding[] = [];
   if (inTheClear === "etcd") {
     findings.push(failed("also accepts plain text", "Remove the http:// URL from --listen-client-urls."));
   }
   if (bare.answer === "accepted") {
     const auth = await settle(readAuthEnabled(context, member));
-    findings.push(
-      auth.ok && auth.value
-        ? passed("accepts clients without a certificate; authentication is enabled")
-        : warned(
-            "accepts clients without a certificate: every client can read and write",
-            "Set --client-cert-auth and --trusted-ca-file, or enable authentication.",
-          ),
-    );
+    findings.push(acceptsAnyClient(auth.ok && auth.value));
   } else if (foreign.answer === "accepted") {
     findings.push(
       failed("accepts a self-signed client certificate", "Set --trusted-ca-file to the client CA only."),
     );
   }
   if (findings.length > 0) return findings;
+
   return bare.answer === "refused" && foreign.answer === "refused"
     ? [passed("rejects plain text, missing certificates and unknown CAs")]
     : [unfinished("no result in time")];
 }
 
+function acceptsAnyClient(isAuthEnabled: boolean): Finding {
+  if (isAuthEnabled) return passed("accepts clients without a certificate; authentication is enabled");
+  return warned(
+    "accepts clients without a certificate: every client can read and write",
+    "Set --client-cert-auth and --trusted-ca-file, or enable authentication.",
+  );
+}
+
 function checkPlainTextClients({ endpoint }: CheckedMember): Finding {
   // Only root can read loopback traffic, and root can also read etcd's memory.
-  return isLoopback(endpoint.serverName)
-    ? passed("plain text on a loopback address")
-    : warned(
-        "plain text: traffic is not encrypted, and clients are not identified",
-        enableTls("--cert-file, --key-file, --client-cert-auth and --trusted-ca-file"),
-      );
+  if (isLoopback(endpoint.serverName)) return passed("plain text on a loopback address");
+  return warned(
+    "plain text: traffic is not encrypted, and clients are not identified",
+    enableTls("--cert-file, --key-file, --client-cert-auth and --trusted-ca-file"),
+  );
 }
 
 /** A cluster with a definition does not take etcd's flags. */
@@ -96,15 +98,16 @@ async function checkPeerPort(context: CheckContext, port: PeerPort): Promise<Fin
   const { url, host, unreached, tls } = port;
   // This is not a warning, because a firewall should block the peer port.
   if (unreached !== undefined) return skipped(unreached);
+
   if (isPlainText(url)) {
-    // Only a warning, because the URL makes it obvious. An unprotected port with TLS is a failure.
-    return isLoopback(host)
-      ? passed("plain text on a loopback address")
-      : warned(
-          `${url} is plain text: anyone who can connect can write any data`,
-          enableTls("--peer-cert-file, --peer-key-file, --peer-client-cert-auth and --peer-trusted-ca-file"),
-        );
+    if (isLoopback(host)) return passed("plain text on a loopback address");
+    // This is only a warning, because the URL makes it obvious. An unprotected port with TLS is a failure.
+    return warned(
+      `${url} is plain text: anyone who can connect can write any data`,
+      enableTls("--peer-cert-file, --peer-key-file, --peer-client-cert-auth and --peer-trusted-ca-file"),
+    );
   }
+
   const { toForeign, toClient, inTheClear } = await tryAsPeer(port, context);
   if (inTheClear === "etcd") {
     return openToPeers(`${url} also accepts plain text`, "Remove the http:// URL from --listen-peer-urls.");
@@ -123,6 +126,7 @@ async function checkPeerPort(context: CheckContext, port: PeerPort): Promise<Fin
       toClient === "accepted" ? "every client with a certificate" : undefined,
     );
   }
+
   const answers = [tls.answer, toForeign, toClient].filter((answer) => answer !== undefined);
   const others = toClient === undefined ? " and unknown CAs" : ", unknown CAs and client certificates";
   return answers.every((answer) => answer === "refused")

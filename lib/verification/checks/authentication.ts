@@ -7,6 +7,7 @@ import {
   type Answer,
   type EndpointProblem,
 } from "../../client";
+import type { StatusAnswer } from "../../client/member-status";
 import { compareReleases, parseVersion } from "../../cluster/etcd-release";
 import { AS_OPERATOR, commandFor, quotedCommand } from "../../common/advice";
 import { joinAnd, quoteForShell } from "../../common/messages";
@@ -30,7 +31,6 @@ import {
   type Finding,
 } from "../check";
 import { groupBy } from "../group-by";
-import type { StatusAnswer } from "../../client/member-status";
 import { memberMetrics, type Metrics } from "../probes/metrics";
 import { verificationPrefix } from "../temporary-keys";
 import { permissionBypass } from "./releases";
@@ -59,6 +59,7 @@ export const authentication: Check = {
       member.enabled?.ok === true ? [{ ...member, isEnabled: member.enabled.value }] : [],
     );
     if (known.length === 0) return skippedMembers;
+
     const disagreement = await findDisagreement(context, known);
     if (disagreement !== undefined) return [disagreement, ...skippedMembers];
     if (!known.some(({ isEnabled }) => isEnabled)) return [findingIfDisabled(context), ...skippedMembers];
@@ -89,12 +90,13 @@ export const authSetting: Check = {
         isEnabled = await settle(readAuthEnabled(context, member, { isLinearizable: true }));
       }
       if (!isEnabled.ok) return unanswered(isEnabled.problem);
+
       const state = isEnabled.value ? "enabled" : "not enabled";
       if (isEnabled.value === auth) return passed(state);
-      return (auth === true && !isRollPending ? permanentFailure : warned)(
-        `the definition has auth: ${auth}, but authentication is ${state}`,
-        `Run ${quotedCommand(isRollPending ? "roll" : "up")}.`,
-      );
+
+      const report = auth === true && !isRollPending ? permanentFailure : warned;
+      const command = quotedCommand(isRollPending ? "roll" : "up");
+      return report(`the definition has auth: ${auth}, but authentication is ${state}`, `Run ${command}.`);
     }),
 };
 
@@ -102,9 +104,11 @@ async function probeMember(context: CheckContext, member: CheckedMember): Promis
   const { client } = member;
   const status = await member.status;
   if (isSilent(status)) return { member, status };
+
   const enabled = await settle(readAuthEnabled(context, member));
   // Without a quorum, the next request would also time out.
   if (!enabled.ok && !isAboutUser(enabled.problem.kind)) return { member, status, enabled };
+
   const isOff = enabled.ok && !enabled.value;
   const isLearner = status.ok && status.value.isLearner;
   const allowed = isOff || isLearner ? undefined : await settle(requireAccess(client, context));
@@ -131,17 +135,20 @@ async function findDisagreement(
   known: readonly (AuthenticationState & { readonly isEnabled: boolean })[],
 ): Promise<Finding | undefined> {
   if (new Set(known.map(({ isEnabled }) => isEnabled)).size < 2) return undefined;
+
   const again = await Promise.all(
     known.map(async ({ member }) => ({
       endpoint: member.endpoint,
       enabled: await settle(readAuthEnabled(context, member, { isLinearizable: true })),
     })),
   );
+
   const labelsWhere = (value: boolean): string[] =>
     again.flatMap(({ endpoint, enabled }) => (enabled.ok && enabled.value === value ? [endpoint.label] : []));
   const [on, off] = [labelsWhere(true), labelsWhere(false)];
   const [problem] = problemsOf(...again.map(({ enabled }) => enabled));
   if (on.length === 0 || off.length === 0) return problem && unfinished(problem.message);
+
   return failed(
     `authentication is enabled on ${joinAnd(on)}, but not on ${joinAnd(off)}`,
     "Users and roles differ between the members. Remove the members of the smaller group one by one, and add each again with an empty data directory.",
@@ -149,12 +156,11 @@ async function findDisagreement(
 }
 
 function findingIfDisabled({ userName }: CheckContext): Finding {
-  return userName === undefined
-    ? passed("authentication is not enabled")
-    : warned(
-        `authentication is not enabled: every client has full access, not only ${userName}`,
-        "Omit the user, or enable authentication.",
-      );
+  if (userName === undefined) return passed("authentication is not enabled");
+  return warned(
+    `authentication is not enabled: every client has full access, not only ${userName}`,
+    "Omit the user, or enable authentication.",
+  );
 }
 
 /** The user whose permissions apply. */
@@ -170,9 +176,11 @@ function accessFailure(
 ): Finding | undefined {
   const problem = problemsOf(allowed, status).find(({ kind }) => isAboutUser(kind));
   if (problem === undefined) return undefined;
+
   const user = userLabel(context);
   const refused = (reason: string, remedy?: string): Finding =>
     permanentFailure(reason, remedy, member.endpoint);
+
   if (problem.kind === "user-required") {
     return refused(problem.message, `Pass a user who can read and write below ${verificationPrefix}.`);
   }
@@ -215,9 +223,11 @@ async function differingRevisions(
   const current = members.filter(({ allowed }) => allowed?.ok === true).map(({ member }) => member);
   const first = await Promise.all(current.map(({ metrics }) => metrics()));
   if (revisions(current, first).size < 2) return [];
+
   const second = await Promise.all(current.map(({ endpoint }) => settle(memberMetrics(endpoint, context))));
   const differing = revisions(current, second);
   if (differing.size < 2) return [];
+
   return [
     failed(
       `the members have different revisions of users and roles (${describeGroups(differing)})`,
@@ -258,6 +268,7 @@ export async function readAuthEnabled(
   { isLinearizable = false } = {},
 ): Promise<boolean> {
   const { keyPrefix, tls } = context;
+
   // Reading this key only fails if authentication is enabled.
   const request = { key: Buffer.from(keyPrefix), keys_only: true, serializable: !isLinearizable };
   const read = await settle(
@@ -269,8 +280,10 @@ export async function readAuthEnabled(
   if (!read.ok && isAboutUser(read.problem.kind)) return true;
   if (!read.ok) throw read.problem;
   if (tls?.cert === undefined || isPlainText(endpoint.url)) return false;
+
   // The common name of the client certificate may be a user with access to this key.
   if (!(await allSupportAuthStatus(context))) return isAuthEnabled(client);
+
   // Unlike the login of `isAuthEnabled`, this does not count as a failed request in etcd's log and metrics.
   const answer = await settle(
     client.call(({ auth }, options) => auth.authStatus(options), { isAnonymous: true }),
@@ -282,15 +295,16 @@ export async function readAuthEnabled(
 
 /** `AuthStatus` goes through the Raft log, where it makes members before 3.5 panic, even those that are down now. */
 async function allSupportAuthStatus({ facts, expectation }: CheckContext): Promise<boolean> {
-  // The member lists do not include these.
+  // The member lists do not include joining members, so their versions are unknown.
   if ((expectation?.joining ?? []).length > 0) return false;
+
   const all = await facts;
   const supporting = respondingMembers(all).flatMap(({ status }) => {
     const version = parseVersion(status.version);
-    return version?.isPreRelease === false && compareReleases(version.release, "3.5.0") >= 0
-      ? [status.memberId]
-      : [];
+    const isSupported = version?.isPreRelease === false && compareReleases(version.release, "3.5.0") >= 0;
+    return isSupported ? [status.memberId] : [];
   });
+
   return all.every(
     ({ memberList }) => memberList.ok && memberList.value.every(({ id }) => supporting.includes(id)),
   );
@@ -316,6 +330,7 @@ async function requireAccess(client: CheckedMember["client"], context: CheckCont
   };
   const answer = await settle(client.call((etcd, options) => etcd.kv.txn(transaction, options)));
   if (answer.ok) return;
+
   const name = effectiveUser(context);
   // etcd also denies the permission if the common name of the client certificate is not a user. This request reports
   // it.

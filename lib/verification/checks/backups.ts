@@ -41,6 +41,7 @@ async function checkBackups(context: CheckContext): Promise<Finding[]> {
     ];
   }
   if (report === undefined) return [notApplicable("no definition with backups")];
+
   const uptimeMs = Math.max(0, ...(await allMetrics(context)).map((metrics) => processAgeMs(metrics) ?? 0));
   return [
     checkLatestBackup(report, uptimeMs),
@@ -58,16 +59,17 @@ export function checkLatestBackup({ latest, location, isHourly }: BackupReport, 
       ? failed(`no backup found in ${location}`, stopped)
       : notApplicable("no backup yet");
   }
+
   const { name, time, state } = latest;
   if (state === "broken" || state === "no-checksum") {
     return failed(`the latest backup is damaged or incomplete (${name})`, `${take}, and check ${location}.`);
   }
+
   const ageMs = Date.now() - time.getTime();
   const reason = `the latest backup is ${humanizeDuration(Math.max(0, ageMs))} old (${name})`;
   if (isHourly && ageMs > WARN_AFTER_MS) return (ageMs > FAIL_AFTER_MS ? failed : warned)(reason, stopped);
+  if (state === "whole") return passed(reason);
   return passed(
-    state === "whole"
-      ? reason
-      : `${reason}; checked only for truncation because of its size; for a full check, run ${quotedCommand("backup drill")}`,
+    `${reason}; checked only for truncation because of its size; for a full check, run ${quotedCommand("backup drill")}`,
   );
 }

@@ -1,7 +1,7 @@
+import { trustOf, type Endpoint } from "../../client";
 import { endOf, endsSoon, isSignedByAny, issuerOf, keyOf, leftOf, subjectOf } from "../../x509/facts";
 import { missingUsages, type Requirements } from "../../x509/faults";
 import { certificatesIn } from "../../x509/pem";
-import { trustOf, type Endpoint } from "../../client";
 import { isPlainText } from "../addresses";
 import {
   checkAll,
@@ -42,6 +42,7 @@ async function checkServerCertificate(
 ): Promise<Finding[]> {
   if (isPlainText(endpoint.url)) return [notApplicable("plain text")];
   if (isSilent(await status)) return [noResponse];
+
   const { tls, expectation } = context;
   const findings = checkCertificate(await handshake(), {
     subject: "",
@@ -51,6 +52,7 @@ async function checkServerCertificate(
     remedies: expectation?.certificateRemedies,
   });
   if (findings.some(({ outcome }) => outcome === "failed")) return findings;
+
   const fault = await gatewayFault(await handshake(), endpoint, context);
   return fault === undefined ? findings : [fault];
 }
@@ -65,15 +67,18 @@ async function gatewayFault(
   { tls = {}, tlsContexts, callTimeoutMs, expectation }: CheckContext,
 ): Promise<Finding | undefined> {
   if (certificate === undefined) return undefined;
+
   const missing = missingUsages(certificate, ["clientAuth"]);
   // The member accepts our client certificate. If the same CA has signed both, it also accepts its own.
   const hasCommonCa = tls.ca !== undefined && isSignedByAny(certificatesIn(tls.cert), certificatesIn(tls.ca));
   if (missing === undefined && hasCommonCa) return undefined;
+
   // This is only tried now, because etcd logs the rejected connection.
   if ((await probeTls(endpoint, tlsContexts.bare(), callTimeoutMs)).answer !== "refused") return undefined;
   const status = await gatewayStatus(endpoint, { tls, callTimeoutMs });
   const isOff = status === undefined || status === 404;
   if (isOff || (missing === undefined && status !== 503)) return undefined;
+
   return permanentFailure(
     `${missing ?? "is not accepted as a client certificate"}, so etcd's HTTP gateway cannot connect to the member`,
     `Issue a new certificate for servers and clients, signed by the client CA. ${turnOffGateway(expectation)}`,
@@ -110,6 +115,7 @@ function checkPeerCertificate(
 ): Finding[] {
   if (isPlainText(url)) return [notApplicable("plain text")];
   if (unreached !== undefined) return [skipped(unreached)];
+
   // A single member does not connect to itself.
   const mustBeClient = handshake.answer === "refused" && members.length > 1;
   return checkCertificate(handshake, {
@@ -139,10 +145,12 @@ export function checkCertificate(
     const why = handshake.error === undefined ? "in time" : `(${handshake.error})`;
     return [skipped(`${subject}sent no certificate ${why}`)];
   }
+
   const faults = serverCertificateFaults(handshake, requirements, now);
   if (faults.length > 0) {
     return faults.map(({ message, remedy }) => permanentFailure(`${subject}${message}`, remedy));
   }
+
   const details = `${leftOf(certificate, now)}, ${keyOf(certificate)}, issued by ${issuerOf(certificate)}`;
   const remedy =
     requirements.remedies?.expired ?? "Replace the certificate file. etcd reloads it without a restart.";

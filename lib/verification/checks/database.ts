@@ -1,4 +1,6 @@
+import type { MemberStatus } from "../../client/member-status";
 import { hasDefinition, quotedCommand } from "../../common/advice";
+import { humanizeBytes } from "../../common/messages";
 import {
   checkEach,
   checkEachByMetrics,
@@ -11,8 +13,6 @@ import {
   type Check,
   type Finding,
 } from "../check";
-import { humanizeBytes } from "../../common/messages";
-import type { MemberStatus } from "../../client/member-status";
 
 /**
  * OpenShift's limit for a warning: etcdDatabaseQuotaLowSpace in
@@ -57,6 +57,7 @@ export function checkSize(dbSizeBytes: number, quotaBytes: number | undefined, r
   const size = humanizeBytes(dbSizeBytes);
   if (quotaBytes === undefined) return skipped(`${size}, but the member does not report its quota`);
   if (quotaBytes <= 0) return passed(`${size}, no quota`);
+
   const share = dbSizeBytes / quotaBytes;
   const reason = `${size}, ${Math.floor(share * 100)}% of the ${humanizeBytes(quotaBytes)} quota`;
   if (share > failAbove) return failed(reason, remedy);
@@ -85,6 +86,7 @@ export function freeSpaceRemedy(database: FullDatabase): string {
     quotaBytes !== undefined && (quotaBytes <= 0 || sizeBytes <= failAbove * quotaBytes);
   const disarm = `${quotedCommand("etcdctl alarm disarm")}. Until then, etcd refuses writes.`;
   const defragment = `${quotedCommand("defrag")}, then ${disarm}`;
+
   if (hasRoom(dbSizeBytes)) return `There is room again. Run ${disarm}`;
   if (compactRevision !== revision) return `Run ${compact(revision)}, then ${defragment}`;
   return hasRoom(dbSizeInUseBytes)
@@ -114,6 +116,7 @@ export function checkFragmentation({
   dbSizeInUseBytes,
 }: Pick<MemberStatus, "dbSizeBytes" | "dbSizeInUseBytes">): Finding {
   if (dbSizeInUseBytes === undefined) return skipped("etcd reports the size in use only since 3.4");
+
   const freePercent =
     dbSizeBytes === 0 ? 0 : Math.floor((100 * (dbSizeBytes - dbSizeInUseBytes)) / dbSizeBytes);
   const reason = `${freePercent}% of ${humanizeBytes(dbSizeBytes)} is free`;

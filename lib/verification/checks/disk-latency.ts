@@ -39,8 +39,10 @@ export function checkDisk({ name, metric, limitMs }: Write, metrics: Metrics): F
   if (total.count < MIN_OBSERVATIONS) {
     return passed(`${name} not measured yet (${total.count} of ${MIN_OBSERVATIONS} samples)`);
   }
+
   const p99Ms = (total.quantile(QUANTILE) ?? 0) * 1000;
-  const reason = `${name} p99 ${p99Ms.toFixed(p99Ms < 10 ? 1 : 0)} ms (${total.count} samples since ${startOf(metrics)})`;
+  const decimals = p99Ms < 10 ? 1 : 0;
+  const reason = `${name} p99 ${p99Ms.toFixed(decimals)} ms (${total.count} samples since ${startOf(metrics)})`;
   if (p99Ms < limitMs) return passed(reason);
   return warned(
     `${reason}; recommended: below ${limitMs} ms`,

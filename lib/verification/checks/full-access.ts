@@ -11,7 +11,15 @@ import {
 } from "../../client";
 import { quotedCommand } from "../../common/advice";
 import { joinAnd, quoteForShell } from "../../common/messages";
-import { checkTogether, passed, unfinished, warned, type Check, type Finding } from "../check";
+import {
+  checkTogether,
+  passed,
+  unfinished,
+  warned,
+  type Check,
+  type CheckContext,
+  type Finding,
+} from "../check";
 
 /** etcd writes each request for a user to its log. */
 const MAX_USERS = 200;
@@ -24,55 +32,68 @@ const KUBERNETES_USERS = ["kube-apiserver", "k3s"];
 export const fullAccess: Check = {
   id: "full-access",
   title: "users with full access",
-  run: checkTogether(async (responding, { members, userName, tls, expectation }) => {
+  run: checkTogether(async (responding, context) => {
     const voter = responding.find(({ status }) => !status.isLearner);
-    const member = members.find(({ endpoint }) => endpoint === voter?.endpoint)?.client;
+    const member = context.members.find(({ endpoint }) => endpoint === voter?.endpoint)?.client;
     if (member === undefined) {
       return [unfinished("only learners respond", "Add the endpoint of a voting member.")];
     }
+
     const names = await settle(member.call((etcd, options) => etcd.auth.userList(options)));
     if (names.ok && names.value.users.length > MAX_USERS) {
-      return [
-        unfinished(
-          `more than ${MAX_USERS} users`,
-          `Review them with ${quotedCommand("grant")}, and use ${SKIP}.`,
-        ),
-      ];
+      const remedy = `Review them with ${quotedCommand("grant")}, and use ${SKIP}.`;
+      return [unfinished(`more than ${MAX_USERS} users`, remedy)];
     }
+
     const found = names.ok ? await settle(usersWithFullAccess(member, names.value.users.toSorted())) : names;
     if (!found.ok && isAboutUser(found.problem.kind)) {
       return [unfinished("requires a user with the role root", `Use such a user, or ${SKIP}.`)];
     }
     if (!found.ok) return [unfinished(found.problem.message)];
-    const expected = [...new Set([ROOT, userName ?? ROOT, commonNameOf(tls) ?? ROOT])];
-    const memberUsers = expectation?.memberUsers ?? [];
-    // Revoking the role of the operator would lock `up` out.
-    const trusted =
-      expectation?.hasManagedPki === true ? [...KUBERNETES_USERS, "operator"] : KUBERNETES_USERS;
-    const present = trusted.filter((name) => found.value.some(({ user }) => user === name));
-    const known = [...memberUsers, ...present.filter((name) => !expected.includes(name))];
-    const invalid = await settle(invalidRootUsers(member, known, found.value));
-    if (!invalid.ok) return [unfinished(invalid.problem.message)];
-    const accepted = [...expected, ...known.filter((user) => !invalid.value.includes(user))];
-    const others = found.value.filter(({ user }) => !accepted.includes(user));
-    const lacking = memberUsers.filter((user) => invalid.value.includes(user));
-    const missing = lacking.length === 0 ? [] : [missingUsers(lacking)];
-    const all = joinAnd(found.value.map(({ user }) => user));
-    if (others.length === 0) return missing.length > 0 ? missing : [passed(all === "" ? "none" : all)];
-    const revoke = others.flatMap(({ user, roles }) =>
-      roles.map((role) =>
-        quotedCommand(`etcdctl user revoke-role -- ${quoteForShell(user)} ${quoteForShell(role)}`),
-      ),
-    );
-    return [
-      ...missing,
-      warned(
-        `besides ${joinAnd(expected)}: ${joinAnd(others.map(({ user }) => user))}`,
-        `If this is intended, use ${SKIP}. Otherwise, revoke it: ${joinAnd(revoke)}.`,
-      ),
-    ];
+
+    return reviewUsers(found.value, member, context);
   }),
 };
+
+/** Compares the users that have full access with those that should have it. */
+async function reviewUsers(
+  found: readonly FullAccess[],
+  member: MemberClient,
+  context: CheckContext,
+): Promise<Finding[]> {
+  const { userName, tls, expectation } = context;
+  const users = found.map(({ user }) => user);
+  const expected = [...new Set([ROOT, userName ?? ROOT, commonNameOf(tls) ?? ROOT])];
+  const memberUsers = expectation?.memberUsers ?? [];
+
+  // Revoking the role of the operator would lock `up` out.
+  const trusted = expectation?.hasManagedPki === true ? [...KUBERNETES_USERS, "operator"] : KUBERNETES_USERS;
+  const present = trusted.filter((name) => users.includes(name));
+  const known = [...memberUsers, ...present.filter((name) => !expected.includes(name))];
+  const invalid = await settle(invalidRootUsers(member, known, found));
+  if (!invalid.ok) return [unfinished(invalid.problem.message)];
+
+  const accepted = [...expected, ...known.filter((user) => !invalid.value.includes(user))];
+  const others = found.filter(({ user }) => !accepted.includes(user));
+  const lacking = memberUsers.filter((user) => invalid.value.includes(user));
+
+  const findings: Finding[] = [];
+  if (lacking.length > 0) findings.push(missingUsers(lacking));
+  if (others.length > 0) findings.push(unexpectedUsers(others, expected));
+  return findings.length > 0 ? findings : [passed(joinAnd(users) || "none")];
+}
+
+function unexpectedUsers(others: readonly FullAccess[], expected: readonly string[]): Finding {
+  const revoke = others.flatMap(({ user, roles }) =>
+    roles.map((role) =>
+      quotedCommand(`etcdctl user revoke-role -- ${quoteForShell(user)} ${quoteForShell(role)}`),
+    ),
+  );
+  return warned(
+    `besides ${joinAnd(expected)}: ${joinAnd(others.map(({ user }) => user))}`,
+    `If this is intended, use ${SKIP}. Otherwise, revoke it: ${joinAnd(revoke)}.`,
+  );
+}
 
 /** These users should have the role root and no password. None is needed without authentication. */
 async function invalidRootUsers(

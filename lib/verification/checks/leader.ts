@@ -22,13 +22,13 @@ export const oneLeader: Check = {
     if (areInDifferentClusters(members)) return [differentClusters];
 
     const facts = await context.facts;
-    const known = new Map(
-      facts.flatMap(({ memberList }) => (memberList.ok ? memberList.value : [])).map((one) => [one.id, one]),
-    );
+    const listed = facts.flatMap(({ memberList }) => (memberList.ok ? memberList.value : []));
+    const known = new Map(listed.map((member) => [member.id, member]));
     const nameOf = (id: string): string => {
       const name = known.get(id)?.name ?? "";
       return name === "" ? id : `${name} (${id})`;
     };
+
     const leaderless: Finding[] = members
       .filter(({ status }) => status.leaderId === undefined)
       .map(({ endpoint }) => failed("has no leader", electLeader, endpoint));
@@ -40,9 +40,11 @@ export const oneLeader: Check = {
       const remedy = `This is normal during an election. If it persists, a member is partitioned: check the members' logs.${seeLogs()}`;
       return [...leaderless, failed(reason, remedy)];
     }
+
     const [leaderId] = views.keys();
     if (leaderless.length > 0 || leaderId === undefined) return leaderless;
     if (members.some(({ status }) => status.isLeader)) return [passed(nameOf(leaderId))];
+
     // The leader has no endpoint here, or does not respond, which `member-answers` reports.
     const leader = known.get(leaderId);
     const isSilent = facts.some(
@@ -62,6 +64,7 @@ export const raftTerm: Check = {
     const [term] = terms.keys();
     if (areInDifferentClusters(members)) return [differentClusters];
     if (terms.size === 1) return [passed(term!)];
+
     const details = describeGroups(terms);
     return [
       failed(

@@ -1,4 +1,5 @@
 import { isAboutUser, settle } from "../../client";
+import { hasShortStatus, listAlarms, parseAlarm, type MemberFacts } from "../../client/member-status";
 import { hasDefinition, quotedCommand } from "../../common/advice";
 import {
   allMetrics,
@@ -14,22 +15,22 @@ import {
   type CheckContext,
   type Finding,
 } from "../check";
-import { hasShortStatus, listAlarms, parseAlarm } from "../../client/member-status";
 import { freeSpaceRemedy, latestRevision, type FullDatabase } from "./database";
 import { corruptionRemedy } from "./same-data";
 
 export const memberAnswers: Check = {
   id: "member-answers",
   title: "member availability",
-  run: async ({ facts }) =>
-    (await facts).map(({ endpoint, status }) =>
-      status.ok
-        ? passed(`responded in ${Math.max(1, Math.round(status.tookMs))} ms`, endpoint)
-        : isAboutUser(status.problem.kind)
-          ? passed(`responded: ${status.problem.message}`, endpoint)
-          : { ...failed(status.problem.message, status.problem.remedy, endpoint), kind: status.problem.kind },
-    ),
+  run: async ({ facts }) => (await facts).map(checkAnswer),
 };
+
+function checkAnswer({ endpoint, status }: MemberFacts): Finding {
+  if (status.ok) return passed(`responded in ${Math.max(1, Math.round(status.tookMs))} ms`, endpoint);
+
+  const { kind, message, remedy } = status.problem;
+  if (isAboutUser(kind)) return passed(`responded: ${message}`, endpoint);
+  return { ...failed(message, remedy, endpoint), kind };
+}
 
 export const sameCluster: Check = {
   id: "same-cluster",
@@ -56,6 +57,7 @@ export const learners: Check = {
     // The member lists also contain learners that were not checked.
     const lists = (await facts).flatMap(({ memberList }) => (memberList.ok ? [memberList.value] : []));
     const inList = lists.flat();
+
     const undeclared = new Map(
       inList
         .filter(({ isLearner, name }) => isLearner && !declared.has(name))
@@ -71,18 +73,16 @@ export const learners: Check = {
           ? `Run ${quotedCommand("up")}, which promotes it.`
           : `If it should vote, run ${quotedCommand(`etcdctl member promote ${id}`)} once it has caught up.`,
     }));
+
     for (const { endpoint, status } of members) {
       if (declared.has(endpoint.label) && !status.isLearner) {
-        findings.push(
-          permanentFailure(
-            `${endpoint.label} is declared as a learner, but is a voting member`,
-            "Remove it from the declared learners: a voting member cannot become a learner.",
-            endpoint,
-          ),
-        );
+        const reason = `${endpoint.label} is declared as a learner, but is a voting member`;
+        const remedy = "Remove it from the declared learners: a voting member cannot become a learner.";
+        findings.push(permanentFailure(reason, remedy, endpoint));
       }
     }
     if (findings.length > 0) return findings;
+
     if (lists.length === 0) return [skipped("no member returned its member list")];
     const count = inList.filter(({ isLearner }) => isLearner).length;
     return [passed(count === 0 ? "none" : "as declared")];
@@ -108,6 +108,7 @@ export const noAlarms: Check = {
       if (!listed.ok) return [skipped(`could not be checked: ${listed.problem.message}`)];
       alarms.push(...listed.value);
     }
+
     const distinct = new Map(alarms.map((alarm) => [`${alarm.memberId} ${alarm.type}`, alarm]));
     const others = members.flatMap(({ endpoint, status }) =>
       status.errors
@@ -115,6 +116,7 @@ export const noAlarms: Check = {
         .map((error): Finding => failed(`reports an error: ${error.trim()}`, undefined, endpoint)),
     );
     if (distinct.size === 0 && others.length === 0) return [passed("none")];
+
     const noSpaceRemedy = alarms.every(isNoSpace)
       ? freeSpaceRemedy(await fullestDatabase(context))
       : "Fix the alarm CORRUPT first: etcdctl can only disarm all alarms together.";
@@ -133,6 +135,7 @@ export const noAlarms: Check = {
         remedy: isNoSpace({ type }) ? noSpaceRemedy : corruptionRemedy(isOnlyMember ? false : undefined),
       };
     });
+
     return [...raised, ...others];
   }),
 };
@@ -143,9 +146,10 @@ async function fullestDatabase(context: CheckContext): Promise<FullDatabase> {
   const members = respondingMembers(await context.facts);
   const statuses = members.map(({ status }) => status);
   const metrics = await allMetrics(context);
-  const values = (name: string): number[] => metrics.flatMap((each) => each.value(name) ?? []);
+  const values = (name: string): number[] => metrics.flatMap((ofMember) => ofMember.value(name) ?? []);
   const quotas = values("etcd_server_quota_backend_bytes");
   const compacted = values("etcd_debugging_mvcc_compact_revision");
+
   return {
     dbSizeBytes: Math.max(...statuses.map(({ dbSizeBytes }) => dbSizeBytes)),
     dbSizeInUseBytes: Math.max(...statuses.map((status) => status.dbSizeInUseBytes ?? status.dbSizeBytes)),

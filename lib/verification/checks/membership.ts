@@ -1,4 +1,5 @@
 import type { Endpoint } from "../../client";
+import type { ListedMember, MemberFacts, MemberStatus } from "../../client/member-status";
 import { hasDefinition, quotedCommand } from "../../common/advice";
 import { counted, joinAnd } from "../../common/messages";
 import { areSameUrls, haveSameAddress } from "../addresses";
@@ -19,7 +20,6 @@ import {
 } from "../check";
 import { groupBy } from "../group-by";
 import type { ExpectedMember } from "../options";
-import type { ListedMember, MemberFacts, MemberStatus } from "../../client/member-status";
 
 /** A teammate may have replaced a machine. Then the cluster is right, and must not be changed to match our file. */
 const UPDATE_DEFINITION = "The definition may be out of date: get the latest one, or correct it.";
@@ -46,14 +46,14 @@ export function compareMembership(
   const removed = removedMembers(views);
   const isRemoved = ({ endpoint }: { readonly endpoint?: Endpoint | undefined }): boolean =>
     removed.some((finding) => finding.endpoint === endpoint);
+  const compared = views.map(({ endpoint, list }) => ({
+    endpoint,
+    findings: differences(expected, list, facts),
+  }));
+
   const findings = [
     ...removed,
-    ...mergeViews(
-      views.map(({ endpoint, list }) => ({
-        endpoint,
-        findings: differences(expected, list, facts),
-      })),
-    ).filter((finding) => !isRemoved(finding)),
+    ...mergeViews(compared).filter((finding) => !isRemoved(finding)),
     ...facts.filter((fact) => !isRemoved(fact)).flatMap((fact) => compareOwnEntry(fact, expected)),
   ];
   return findings.length > 0 ? findings : [passed(`${expected.length} members`)];
@@ -96,6 +96,7 @@ function differences(
     const endpoint = facts.find((fact) => fact.endpoint.label === name)?.endpoint;
     if (finding !== undefined) findings.push({ ...finding, endpoint });
   }
+
   for (const member of list.filter(({ id }) => !recognized.has(id))) {
     findings.push(
       failed(
@@ -104,6 +105,7 @@ function differences(
       ),
     );
   }
+
   return findings;
 }
 
@@ -112,24 +114,21 @@ function compareMember(
   { name, peerUrls }: ExpectedMember,
   member: ListedMember | undefined,
 ): Finding | undefined {
-  const urls = peerUrls.join(",");
   if (member === undefined) {
-    return failed(
-      `${name} is not in the member list`,
-      hasDefinition()
-        ? `${UPDATE_DEFINITION} Otherwise, run ${quotedCommand("up")}, which adds it.`
-        : `${UPDATE_DEFINITION} Otherwise, add it as a new member.`,
-    );
+    const add = hasDefinition() ? `run ${quotedCommand("up")}, which adds it` : "add it as a new member";
+    return failed(`${name} is not in the member list`, `${UPDATE_DEFINITION} Otherwise, ${add}.`);
   }
+
   if (member.name === "") {
     return failed(
       `${name} is in the member list but has never started`,
       `Start it. If it does not join, check its log.${seeLogs()}`,
     );
   }
+
   if (areSameUrls(member.peerUrls, peerUrls)) return undefined;
   return permanentFailure(
-    `${name} has the peer URLs ${member.peerUrls.join(",")}, expected ${urls}`,
+    `${name} has the peer URLs ${member.peerUrls.join(",")}, expected ${peerUrls.join(",")}`,
     UPDATE_DEFINITION,
   );
 }
@@ -140,15 +139,17 @@ function compareOwnEntry(
   expected: readonly ExpectedMember[],
 ): Finding[] {
   if (!status.ok || !memberList.ok) return [];
-  const own = memberList.value.find(({ id }) => id === status.value.memberId);
-  if (own === undefined || own.name === "") return [];
-  if (own.name !== endpoint.label) {
-    const reason = `${endpoint.url} is the endpoint of ${own.name}, expected ${endpoint.label}`;
+
+  const entry = memberList.value.find(({ id }) => id === status.value.memberId);
+  if (entry === undefined || entry.name === "") return [];
+  if (entry.name !== endpoint.label) {
+    const reason = `${endpoint.url} is the endpoint of ${entry.name}, expected ${endpoint.label}`;
     return [permanentFailure(reason, "Correct the endpoint or the member's name.", endpoint)];
   }
-  const urls = expected.find(({ name }) => name === own.name)?.clientUrls;
-  if (urls === undefined || areSameUrls(own.clientUrls, urls)) return [];
-  const reason = `${own.name} advertises the client URLs ${own.clientUrls.join(",")}, expected ${urls.join(",")}`;
+
+  const urls = expected.find(({ name }) => name === entry.name)?.clientUrls;
+  if (urls === undefined || areSameUrls(entry.clientUrls, urls)) return [];
+  const reason = `${entry.name} advertises the client URLs ${entry.clientUrls.join(",")}, expected ${urls.join(",")}`;
   return [permanentFailure(reason, UPDATE_DEFINITION, endpoint)];
 }
 
@@ -169,14 +170,13 @@ function compareViews(views: readonly MemberView[], facts: readonly MemberFacts[
   const removed = removedMembers(views);
   const others = views.filter(({ endpoint }) => !removed.some((finding) => finding.endpoint === endpoint));
   const members = listedMembers(others);
+  const started = members.filter(({ name }) => name !== "");
+
   const findings = [
     ...removed,
     ...compareLists(others),
     ...members.filter(({ name }) => name === "").map((member) => neverStarted(member)),
-    ...uncheckedMembers(
-      members.filter(({ name }) => name !== ""),
-      facts,
-    ),
+    ...uncheckedMembers(started, facts),
   ];
   return findings.length > 0 ? findings : [passed(counted(members.length, "member"))];
 }
@@ -193,18 +193,18 @@ function compareLists(views: readonly MemberView[]): Finding[] {
   ];
 }
 
-const asInInitialCluster = ({ id, name, peerUrls }: ListedMember): string =>
-  [...peerUrls]
-    .sort()
-    .map((url) => `${name === "" ? id : name}=${url}`)
-    .join(",");
+function asInInitialCluster({ id, name, peerUrls }: ListedMember): string {
+  const label = name === "" ? id : name;
+  const entries = peerUrls.toSorted().map((url) => `${label}=${url}`);
+  return entries.join(",");
+}
 
 function neverStarted({ id, peerUrls, isLearner }: ListedMember): Finding {
-  const subject = `${isLearner ? "a learner" : "a member"} that has never started`;
+  const subject = isLearner ? "a learner" : "a member";
   return {
     // A voting member that does not run reduces the failure tolerance, a learner does not.
     outcome: isLearner ? "warned" : "failed",
-    reason: `${subject} is in the member list (${id}, ${peerUrls.join(",")})`,
+    reason: `${subject} that has never started is in the member list (${id}, ${peerUrls.join(",")})`,
     remedy: `Start it, or run ${quotedCommand(`etcdctl member remove ${id}`)}.`,
   };
 }
@@ -214,12 +214,14 @@ function uncheckedMembers(members: readonly ListedMember[], facts: readonly Memb
   const answered = new Set(facts.flatMap(({ status }) => (status.ok ? [status.value.memberId] : [])));
   const silent = facts.filter(({ status }) => !status.ok).map(({ endpoint }) => endpoint.url);
   const missing = members.filter(({ id }) => !answered.has(id));
+
   const isAt = ({ clientUrls }: ListedMember, endpoint: string): boolean =>
     clientUrls.some((url) => haveSameAddress(url, endpoint));
   const unknown = missing.filter((member) => !silent.some((endpoint) => isAt(member, endpoint)));
   // Endpoints that do not respond may belong to these members, even if they advertise other URLs.
   const elsewhere = silent.filter((endpoint) => !missing.some((member) => isAt(member, endpoint)));
   if (unknown.length <= elsewhere.length) return [];
+
   const [is, was] = unknown.length === 1 ? ["is", "was"] : ["are", "were"];
   const what = elsewhere.length === 0 ? `${was} not checked` : "responded at none of the endpoints";
   const urls = members.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
@@ -262,12 +264,14 @@ function removedMembers(views: readonly MemberView[]): Finding[] {
   return views.flatMap((view): Finding[] => {
     const { endpoint, status } = view;
     if (status === undefined) return [];
+
     const without = views.filter(
       (other) =>
         !other.list.some(({ id }) => id === status.memberId) &&
         (other === view || progressOf(other.status) > progressOf(status)),
     );
     if (without.length === 0) return [];
+
     const source = without.includes(view)
       ? "its own member list"
       : joinAnd(without.map((other) => other.endpoint.label));

@@ -1,5 +1,5 @@
-import { DAY_MS } from "../../common/time";
 import { joinAnd } from "../../common/messages";
+import { DAY_MS } from "../../common/time";
 import { passed, warned, type Check } from "../check";
 
 /** New images with security fixes appear every few weeks. */

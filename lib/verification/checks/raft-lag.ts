@@ -1,4 +1,5 @@
 import { pause, settle } from "../../client";
+import { getStatus, type MemberStatus } from "../../client/member-status";
 import {
   checkEach,
   passed,
@@ -9,7 +10,6 @@ import {
   type CheckedMember,
   type Finding,
 } from "../check";
-import { getStatus, type MemberStatus } from "../../client/member-status";
 
 /**
  * A member that is this far behind rejects requests: `maxGapBetweenApplyAndCommitIndex` in
@@ -71,6 +71,7 @@ export function checkLag(
   if (raftAppliedIndex === undefined) return skipped("etcd reports the applied index only since 3.4");
   const behind = committed - raftAppliedIndex;
   if (behind <= 0n) return passed(`none, applied index ${raftAppliedIndex}`);
+
   const remedy =
     raftIndex >= committed
       ? "The member is slow to apply entries: check its CPU, memory and disk."

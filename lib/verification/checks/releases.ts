@@ -1,3 +1,4 @@
+import type { MemberStatus } from "../../client/member-status";
 import {
   compareReleases,
   minorVersion,
@@ -25,7 +26,6 @@ import {
   type Check,
   type Finding,
 } from "../check";
-import type { MemberStatus } from "../../client/member-status";
 
 export const release: Check = {
   id: "release",
@@ -35,17 +35,15 @@ export const release: Check = {
     const pinned = expectation?.release?.replace(/^v/, "") ?? "";
     const wrong = members.filter(({ status }) => status.version !== pinned);
     if (wrong.length === 0) return [passed(pinned)];
+
     const [oldest] = members
       .flatMap(({ status }) => parseVersion(status.version)?.release ?? [])
       .sort(compareReleases);
-    const roll = expectation?.isRollPending === true && `Run ${quotedCommand("roll")}.`;
-    return wrong.map(({ endpoint, status: { version } }) =>
-      (roll ? warned : permanentFailure)(
-        `runs ${version}, expected ${pinned}`,
-        roll || adviceToInstall(pinned, version, oldest),
-        endpoint,
-      ),
-    );
+    return wrong.map(({ endpoint, status: { version } }) => {
+      const reason = `runs ${version}, expected ${pinned}`;
+      if (expectation?.isRollPending === true) return warned(reason, `Run ${quotedCommand("roll")}.`);
+      return permanentFailure(reason, adviceToInstall(pinned, version, oldest), endpoint);
+    });
   }),
 };
 
@@ -61,7 +59,7 @@ function adviceToInstall(pinned: string, version: string, oldest: string | undef
 
 /** Members with the same version. */
 interface Running extends ReportedVersion {
-  /** The one that the members report. */
+  /** The version as the members report it. */
   readonly text: string;
   readonly labels: readonly string[];
 }
@@ -71,6 +69,7 @@ export const knownReleases: Check = {
   title: "release support",
   run: checkTogether((members, context) => {
     if (areInDifferentClusters(members)) return [differentClusters];
+
     const groups = groupLabels(members, ({ status }) => status.version);
     const running = [...groups].flatMap(([text, labels]): Running[] => {
       const version = parseVersion(text);
@@ -80,6 +79,7 @@ export const knownReleases: Check = {
       .filter((text) => parseVersion(text) === undefined)
       .map((text): Finding => skipped(`${text} is not a release number`));
     if (running.length === 0) return unknown;
+
     const findings = checkReleases(running, context.expectation?.release !== undefined);
     const downgrade = unfinishedDowngrade(members);
     if (downgrade === undefined) return [...findings, ...unknown];
@@ -94,6 +94,7 @@ function unfinishedDowngrade(members: readonly { readonly status: MemberStatus }
     return line === undefined || version.startsWith(`${line}.`) ? [] : line;
   });
   if (target === undefined) return undefined;
+
   return failed(
     `a downgrade to etcd ${target} is not finished, so no member with a later version can join`,
     hasDefinition()
@@ -106,7 +107,7 @@ function unfinishedDowngrade(members: readonly { readonly status: MemberStatus }
 export function checkReleases(running: readonly Running[], isPinned: boolean): Finding[] {
   const findings = [
     ...mixedReleases(running, isPinned),
-    ...running.flatMap((one) => problemsOf(one, running.length > 1)),
+    ...running.flatMap((version) => problemsOf(version, running.length > 1)),
   ];
   const details = joinAnd(running.map(({ text }) => text));
   return findings.length > 0 ? findings : [passed(details)];
@@ -118,6 +119,7 @@ function mixedReleases(running: readonly Running[], isPinned: boolean): Finding[
     .sort((a, b) => compareReleases(a.release, b.release) || Number(b.isPreRelease) - Number(a.isPreRelease))
     .filter((_, index, all) => index === 0 || index === all.length - 1);
   if (oldest === undefined || newest === undefined) return [];
+
   const details = running.map(({ text, labels }) => `${joinAnd(labels)}: ${text}`).join("; ");
   const [from, to] = [parseReleaseOrLine(oldest.release), parseReleaseOrLine(newest.release)];
   if (from.major !== to.major || to.minor - from.minor > 1) {
@@ -128,6 +130,7 @@ function mixedReleases(running: readonly Running[], isPinned: boolean): Finding[
       ),
     ];
   }
+
   // The check `release` reports members that do not run the pinned release.
   if (isPinned) return [];
   return [
@@ -141,11 +144,12 @@ function mixedReleases(running: readonly Running[], isPinned: boolean): Finding[
 function problemsOf({ text, release: number, isPreRelease, labels }: Running, isMixed: boolean): Finding[] {
   const where = isMixed ? ` on ${joinAnd(labels)}` : "";
   const ended = endOfSupport(number);
-  return [
-    ...(isWithin(number, "3.5.0", "3.5.3") ? [losesWrites(`${text}${where}`)] : []),
-    ...(ended === undefined ? [] : [warned(`${ended.what}: ${text}${where}`, ended.remedy)]),
-    ...(isPreRelease ? [warned(`${text}${where} is a pre-release`, "Use a stable release.")] : []),
-  ];
+
+  const findings: Finding[] = [];
+  if (isWithin(number, "3.5.0", "3.5.3")) findings.push(losesWrites(`${text}${where}`));
+  if (ended !== undefined) findings.push(warned(`${ended.what}: ${text}${where}`, ended.remedy));
+  if (isPreRelease) findings.push(warned(`${text}${where} is a pre-release`, "Use a stable release."));
+  return findings;
 }
 
 const isWithin = (version: string, from: string, fixedIn: string): boolean =>
@@ -207,7 +211,6 @@ export function upgradePath(version: string): string {
 /** Advice for members that cannot be upgraded directly, or an empty text. */
 function firstUpgrade(from: string, to: string): string {
   const between = releasesBetween(from, to);
-  return between.length === 0
-    ? ""
-    : `First upgrade all members on ${from} to ${between.join(", then to ")}. `;
+  if (between.length === 0) return "";
+  return `First upgrade all members on ${from} to ${between.join(", then to ")}. `;
 }

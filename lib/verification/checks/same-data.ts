@@ -1,4 +1,5 @@
 import { settle, type Endpoint } from "../../client";
+import { getStatus } from "../../client/member-status";
 import { hasDefinition, quotedCommand } from "../../common/advice";
 import { joinAnd } from "../../common/messages";
 import {
@@ -14,7 +15,6 @@ import {
 } from "../check";
 import { groupBy } from "../group-by";
 import { hashRound, isCostlyToHash, lowestRevision, type HashedMember } from "../probes/hashes";
-import { getStatus } from "../../client/member-status";
 
 const docs = "https://etcd.io/docs/v3.5/op-guide/data_corruption/";
 
@@ -42,6 +42,7 @@ export const sameData: Check = {
       else if (answer.value.isLearner) notAsked.push(skipped("learners do not support hashes", endpoint));
       else members.push({ client, status: answer.value });
     }
+
     const clusters = groupBy(members, ({ status }) => status.clusterId);
     const compared = [...clusters.values()].map((cluster) => compare(cluster, context));
     return [...(await Promise.all(compared)).flat(), ...notAsked];
@@ -96,12 +97,13 @@ function checkComparable(revision: bigint, hashed: readonly Hashed[], isCostly: 
   const groups = bySize(groupLabels(hashed, ({ hash }) => hex(hash)));
   const [largest, second] = groups;
   if (largest === undefined) return [{ ...skipped("not compared"), kind: "not-compared" }];
+
   const [hash, labels] = largest;
   if (second === undefined) {
-    return hashed.length === 1
-      ? [{ ...skipped(`no other member to compare ${joinAnd(labels)} with`), kind: "not-compared" }]
-      : [passed(`hash ${hash} at revision ${revision}`)];
+    if (hashed.length > 1) return [passed(`hash ${hash} at revision ${revision}`)];
+    return [{ ...skipped(`no other member to compare ${joinAnd(labels)} with`), kind: "not-compared" }];
   }
+
   const hasMajority = labels.length * 2 > hashed.length;
   const toRoll = isCostly ? second[1][0] : undefined;
   const severity = severityOf(hashed, corruptionRemedy(hasMajority, toRoll));
@@ -110,6 +112,7 @@ function checkComparable(revision: bigint, hashed: readonly Hashed[], isCostly: 
     const reason = `the members have different data at revision ${revision} (${describeGroups(groups)})`;
     return [{ ...difference, reason }];
   }
+
   return hashed
     .filter((member) => hex(member.hash) !== hash)
     .map((member) => ({
@@ -147,16 +150,16 @@ const saveAndRestore = (): string =>
 
 function severityOf(hashed: readonly Hashed[], remedy: string): Pick<Finding, "outcome" | "remedy"> {
   const versions = new Set(hashed.map(({ version }) => version));
+  if (versions.size <= 1) return { outcome: "failed", remedy };
+
   // Only some releases keep a tombstone at the compacted revision: https://github.com/etcd-io/etcd/pull/18274
-  return versions.size > 1
-    ? {
-        outcome: "warned",
-        remedy: `Different releases may hash the same data differently (${joinAnd([...versions])}). Finish the upgrade, compact, and verify again.`,
-      }
-    : { outcome: "failed", remedy };
+  return {
+    outcome: "warned",
+    remedy: `Different releases may hash the same data differently (${joinAnd([...versions])}). Finish the upgrade, compact, and verify again.`,
+  };
 }
 
 const bySize = (groups: ReadonlyMap<string, readonly string[]>): (readonly [string, readonly string[]])[] =>
-  [...groups].sort(([, one], [, other]) => other.length - one.length);
+  [...groups].sort(([, a], [, b]) => b.length - a.length);
 
 const hex = (hash: number): string => hash.toString(16).padStart(8, "0");

@@ -38,10 +38,12 @@ export const writeRead: Check = {
       if (failure === undefined) written.push({ client, clusterId: status.clusterId, key });
       return failure ?? [];
     });
+
     return checkEach(context, ({ client, endpoint }, { clusterId }) => {
       // `same-cluster` reports endpoints of different clusters.
-      const expected = written.filter((each) => each.clusterId === clusterId);
-      return failures.find((each) => each.endpoint === endpoint) ?? read(client, context.keyPrefix, expected);
+      const expected = written.filter((write) => write.clusterId === clusterId);
+      const failure = failures.find((finding) => finding.endpoint === endpoint);
+      return failure ?? read(client, context.keyPrefix, expected);
     });
   },
 };
@@ -62,6 +64,7 @@ async function writeAndWatch(
   const [created, event] = [once(replies, "created"), once(replies, "event")];
   // After a failure, nothing else waits for them.
   void Promise.allSettled([created, event]);
+
   const inTime = (reply: Promise<unknown>) =>
     settle(withDeadline(reply, callTimeoutMs, () => timedOut(callTimeoutMs)));
   const listener: WatchListener = {
@@ -69,14 +72,17 @@ async function writeAndWatch(
       problem === undefined ? replies.emit(isCreated ? "created" : "event") : replies.emit("error", problem),
     ended: (problem) => replies.emit("error", problem),
   };
+
   // `one-leader` checks whether there is a leader.
   const stream = await settle(client.watch(listener, { requiresLeader: false }));
   if (!stream.ok) return requestFailure("watch failed", stream.problem);
+
   try {
     stream.value.create({ key: Buffer.from(key), watchId: 1 });
     const confirmed = await inTime(created);
     const write = await settle(keys.put(client, key));
     if (!write.ok) return requestFailure("write failed", write.problem);
+
     const seen = confirmed.ok ? await inTime(event) : confirmed;
     // A watch starts at the member's latest revision, which may be compacted before the watch exists:
     // https://github.com/etcd-io/etcd/blob/v3.5.16/server/etcdserver/api/v3rpc/watch.go
@@ -90,6 +96,7 @@ async function writeAndWatch(
 async function read(reader: MemberClient, prefix: string, written: readonly Written[]): Promise<Finding> {
   const answer = await settle(reader.call((etcd, options) => etcd.kv.range(prefixRange(prefix), options)));
   if (!answer.ok) return requestFailure("read failed", answer.problem);
+
   const keys = answer.value.kvs.map(({ key }) => key.toString());
   const missing = written.filter(({ key }) => !keys.includes(key));
   if (missing.length === 0) return passed("read every key that was written");

@@ -1,3 +1,4 @@
+import type { MemberStatus } from "../../client/member-status";
 import { escapeText } from "../../common/messages";
 import type { EndpointStatus, VerificationReport } from "../report";
 
@@ -52,18 +53,19 @@ function endpointJson({ endpoint, member, tookMs, status, problem }: EndpointSta
     endpoint,
     member: member ?? null,
     tookMs: Math.round(tookMs),
-    status:
-      status === undefined
-        ? null
-        : {
-            ...status,
-            leaderId: status.leaderId ?? null,
-            dbSizeInUseBytes: status.dbSizeInUseBytes ?? null,
-            raftTerm: String(status.raftTerm),
-            raftIndex: String(status.raftIndex),
-            raftAppliedIndex: status.raftAppliedIndex?.toString() ?? null,
-            revision: String(status.revision),
-          },
+    status: status === undefined ? null : statusJson(status),
     problem: problem === undefined ? null : { ...problem, remedy: problem.remedy ?? null },
+  };
+}
+
+function statusJson(status: MemberStatus) {
+  return {
+    ...status,
+    leaderId: status.leaderId ?? null,
+    dbSizeInUseBytes: status.dbSizeInUseBytes ?? null,
+    raftTerm: String(status.raftTerm),
+    raftIndex: String(status.raftIndex),
+    raftAppliedIndex: status.raftAppliedIndex?.toString() ?? null,
+    revision: String(status.revision),
   };
 }

@@ -51,7 +51,8 @@ export function renderPrometheus(report: VerificationReport): string {
 
 function metricsOf(report: VerificationReport): Metric[] {
   const { checks } = report;
-  const one = (value: number): Sample[] => [{ labels: {}, value }];
+  const single = (value: number): Sample[] => [{ labels: {}, value }];
+
   // Two samples with the same labels would be invalid.
   const certificates = groupBy(report.certificates ?? [], ({ purpose, owner }) => purpose + oneLine(owner));
   const ofEachCertificate = (time: "expiresAt" | "renewAt"): Sample[] =>
@@ -59,21 +60,22 @@ function metricsOf(report: VerificationReport): Metric[] {
       labels: { purpose: same[0].purpose, owner: same[0].owner },
       value: toSeconds(Math.min(...same.map((certificate) => certificate[time].getTime()))),
     }));
+
   return [
     {
       name: "healthy",
       help: "Whether the cluster is healthy.",
-      samples: one(report.verdict === "healthy" ? 1 : 0),
+      samples: single(report.verdict === "healthy" ? 1 : 0),
     },
     {
       name: "last_run_timestamp_seconds",
       help: "Start of the verification.",
-      samples: one(report.startedAt.getTime() / 1000),
+      samples: single(report.startedAt.getTime() / 1000),
     },
     {
       name: "duration_seconds",
       help: "Duration of the verification.",
-      samples: one(toSeconds(report.tookMs)),
+      samples: single(toSeconds(report.tookMs)),
     },
     {
       name: "checks",
@@ -101,7 +103,7 @@ function metricsOf(report: VerificationReport): Metric[] {
     {
       name: "latest_backup_timestamp_seconds",
       help: "When the latest backup was taken.",
-      samples: report.latestBackupAt === undefined ? [] : one(toSeconds(report.latestBackupAt.getTime())),
+      samples: report.latestBackupAt === undefined ? [] : single(toSeconds(report.latestBackupAt.getTime())),
     },
   ];
 }

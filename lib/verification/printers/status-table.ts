@@ -1,3 +1,4 @@
+import type { MemberStatus } from "../../client/member-status";
 import { renderColumns } from "../../common/columns";
 import { humanizeBytes, oneLine } from "../../common/messages";
 import type { EndpointStatus, PrinterOptions } from "../report";
@@ -14,6 +15,7 @@ export function renderStatusTable(
     (status?.errors ?? [problem?.message ?? "no status"]).map((error) => `${member ?? endpoint}: ${error}`),
   );
   const remedies = new Set(endpoints.flatMap(({ problem }) => problem?.remedy ?? []));
+
   const lines = [...errors, ...[...remedies].map((remedy) => `→ ${remedy}`)].flatMap((line) =>
     wrap([{ text: oneLine(line) }], { columns: columns === 0 ? Infinity : columns, first: "", hanging: 2 }),
   );
@@ -27,15 +29,21 @@ export function renderMembers(endpoints: readonly EndpointStatus[]): string {
 
 function cells({ endpoint, member, status }: EndpointStatus): string[] {
   if (status === undefined) return [member ?? "-", endpoint, ...HEADERS.slice(2).map(() => "-")];
-  const { memberId, version, dbSizeBytes, isLeader, isLearner, raftTerm, raftIndex } = status;
+
+  const { memberId, version, dbSizeBytes, raftTerm, raftIndex } = status;
   const applied = status.raftAppliedIndex ?? raftIndex;
   return [
     member ?? memberId,
     endpoint,
     version,
     humanizeBytes(dbSizeBytes),
-    isLeader ? "leader" : isLearner ? "learner" : "follower",
+    roleOf(status),
     String(raftTerm),
     applied === raftIndex ? String(raftIndex) : `${raftIndex} (${applied} applied)`,
   ];
+}
+
+function roleOf({ isLeader, isLearner }: MemberStatus): string {
+  if (isLeader) return "leader";
+  return isLearner ? "learner" : "follower";
 }

@@ -22,15 +22,16 @@ export function checksWith(checks: readonly CheckReport[], ...outcomes: readonly
 export function countsOf({ checks, tookMs }: VerificationReport): string {
   const count = (outcome: Outcome): number => checksWith(checks, outcome).length;
   const [failed, warned, passed] = [count("failed"), count("warned"), count("passed")];
+
+  const counts: string[] = [];
+  if (failed > 0) counts.push(`${counted(failed, "check")} failed`);
+  if (warned > 0) counts.push(counted(warned, "warning"));
+  if (passed > 0) counts.push(`${counted(passed, "check")} passed`);
+  const summary = `${counts.join(", ")} in ${(tookMs / 1000).toFixed(1)} s`;
+
   const skipped = checksWith(checks, "skipped")
     .filter(({ results }) => results.some(({ kind }) => kind !== "not-applicable"))
     .map(({ id }) => id);
-  const counts = [
-    ...(failed > 0 ? [`${counted(failed, "check")} failed`] : []),
-    ...(warned > 0 ? [counted(warned, "warning")] : []),
-    ...(passed > 0 ? [`${counted(passed, "check")} passed`] : []),
-  ].join(", ");
-  const summary = `${counts} in ${(tookMs / 1000).toFixed(1)} s`;
   // A failure is the usual cause of skipped checks.
   return skipped.length === 0 || failed > 0 ? summary : `${summary}; skipped: ${skipped.join(", ")}`;
 }

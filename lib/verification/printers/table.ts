@@ -20,21 +20,25 @@ export function renderTable(
 ): string {
   const lines = new ReportLines(color, columns === 0 ? DEFAULT_COLUMNS : columns);
   const checks = (...outcomes: readonly Outcome[]): CheckReport[] => checksWith(report.checks, ...outcomes);
-  const members = [renderMembers(report.endpoints)];
+
   const others = [
     ...checks("passed").flatMap((check) => lines.ofCheck(check)),
     ...withSameReason(checks("skipped")).flatMap((check) => lines.ofCheck(check)),
     ...groupSkipped(checks("passed", "warned", "failed")).flatMap((group) => lines.ofSkipped(group)),
   ];
-  const problems = verdictFirst ? checks("failed", "warned") : checks("warned", "failed");
-  const problemLines = problems.flatMap((check) => lines.ofProblem(check));
-  const verdict = lines.ofVerdict(report);
   // "Healthy" must not suggest that the data was compared.
   const notCompared = checks("skipped").filter(({ results }) =>
     results.some(({ kind }) => kind === "not-compared"),
   );
   const details = verbose ? others : notCompared.flatMap((check) => lines.ofCheck(check));
-  return (verdictFirst ? [verdict, problemLines, details] : [members, details, problemLines, verdict])
+
+  const members = [renderMembers(report.endpoints)];
+  const problems = verdictFirst ? checks("failed", "warned") : checks("warned", "failed");
+  const problemLines = problems.flatMap((check) => lines.ofProblem(check));
+  const verdict = lines.ofVerdict(report);
+
+  const layout = verdictFirst ? [verdict, problemLines, details] : [members, details, problemLines, verdict];
+  return layout
     .filter((paragraph) => paragraph.length > 0)
     .map((paragraph) => paragraph.join("\n"))
     .join("\n\n");
@@ -61,19 +65,15 @@ class ReportLines {
     this.colors = createColors(color);
   }
 
-  /** A check that passed or was skipped, with the reason if it is the same for all members. */
-  ofCheck({ outcome, title, results }: CheckReport): string[] {
-    const groups = groupResults(results.filter((result) => result.outcome === outcome));
-    const [group] = groups;
-    const isOneReason = group !== undefined && results.every(({ reason }) => reason === group.reason);
-    const reason = isOneReason
-      ? group.reason
-      : outcome === "skipped"
-        ? groups.map(describe).join("; ")
-        : undefined;
-    return this.wrapped(this.mark(outcome), 2, [
-      { text: oneLine(reason === undefined ? title : `${title}:`) },
-      ...(reason === undefined ? [] : [{ text: oneLine(reason), paint: this.colors.dim }]),
+  /** A check that passed or was skipped. */
+  ofCheck(check: CheckReport): string[] {
+    const mark = this.mark(check.outcome);
+    const reason = shownReason(check);
+    if (reason === undefined) return this.wrapped(mark, 2, [{ text: oneLine(check.title) }]);
+
+    return this.wrapped(mark, 2, [
+      { text: oneLine(`${check.title}:`) },
+      { text: oneLine(reason), paint: this.colors.dim },
     ]);
   }
 
@@ -106,11 +106,11 @@ class ReportLines {
   }
 
   private ofGroup(group: ResultGroup, remedy: string | undefined): string[] {
+    const reason = this.wrapped("    ", 4, [{ text: oneLine(describe(group)) }], 6);
+    if (remedy === undefined) return reason;
     return [
-      ...this.wrapped("    ", 4, [{ text: oneLine(describe(group)) }], 6),
-      ...(remedy === undefined
-        ? []
-        : this.wrapped("      → ", 8, [{ text: oneLine(remedy), paint: this.colors.dim }], 8)),
+      ...reason,
+      ...this.wrapped("      → ", 8, [{ text: oneLine(remedy), paint: this.colors.dim }], 8),
     ];
   }
 
@@ -122,6 +122,14 @@ class ReportLines {
     const { green, yellow, red, dim } = this.colors;
     return { passed: green("✓ "), warned: yellow("! "), failed: red("✗ "), skipped: dim("– ") }[outcome];
   }
+}
+
+/** The reason that all members share. If their reasons differ, only a skipped check lists them. */
+function shownReason({ outcome, results }: CheckReport): string | undefined {
+  const groups = groupResults(results.filter((result) => result.outcome === outcome));
+  const [group] = groups;
+  if (group !== undefined && results.every(({ reason }) => reason === group.reason)) return group.reason;
+  return outcome === "skipped" ? groups.map(describe).join("; ") : undefined;
 }
 
 function describe({ subject, reason }: Pick<ResultGroup, "subject" | "reason">): string {

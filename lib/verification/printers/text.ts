@@ -26,6 +26,7 @@ export function wrap(
   const words = spans.flatMap(({ text, paint = (word: string) => word }) =>
     (text.match(WORD) ?? []).map((word) => ({ width: word.length, painted: paint(word) })),
   );
+
   const lines: string[] = [];
   let line = first;
   let width = firstWidth;
@@ -41,5 +42,6 @@ export function wrap(
     width += word.width + (isEmpty ? 0 : 1);
     isEmpty = false;
   }
+
   return [...lines, line];
 }

@@ -1,8 +1,8 @@
-import { type Diagnostic } from "../../common/errors";
+import { trustOf, type ProblemKind, type TlsOptions } from "../../client";
+import type { Diagnostic } from "../../common/errors";
 import { isSignedByAny, issuerOf, subjectOf } from "../../x509/facts";
 import { faultsOf, type Fault, type Requirements } from "../../x509/faults";
 import { certificatesIn } from "../../x509/pem";
-import { trustOf, type ProblemKind, type TlsOptions } from "../../client";
 import type { CertificateRemedies } from "../options";
 import type { TlsHandshake } from "./tls-handshake";
 
@@ -50,11 +50,12 @@ export function serverCertificateFaults(
   if (faults.length === 0 && requirements.trust !== undefined && chainError !== undefined) {
     return [{ ...ofServer.unsuitable, message: `is invalid: ${chainError}` }];
   }
-  const own: Readonly<Record<string, string | undefined>> = remedies ?? {};
+
+  const overrides: Readonly<Record<string, string | undefined>> = remedies ?? {};
   return faults.map(({ kind, message }) => ({
     ...ofServer[kind],
     message,
-    remedy: own[kind] ?? ofServer[kind].remedy,
+    remedy: overrides[kind] ?? ofServer[kind].remedy,
   }));
 }
 
@@ -80,6 +81,7 @@ export function clientCertificateFault(
       remedy,
     };
   }
+
   const file = tls.certFile === undefined ? "" : ` ${tls.certFile}`;
   const given = `the client certificate${file} ("${subjectOf(certificate)}")`;
   const [fault] = faultsOf(chain, { usages: ["clientAuth"] }, now);
@@ -90,6 +92,7 @@ export function clientCertificateFault(
       remedy: fault.kind === "expired" ? "Renew it." : checkClocks,
     };
   }
+
   const isOfServersCa = tls.ca !== undefined && isSignedByAny(chain, trustOf(tls).authorities);
   if (alert?.endsWith("_UNKNOWN_CA") === true || (!isOfServersCa && fault === undefined)) {
     return {
@@ -98,9 +101,11 @@ export function clientCertificateFault(
       remedy,
     };
   }
+
+  const reason = fault === undefined ? (alert ?? "no reason given") : `it ${fault.message}`;
   return {
     kind: "client-certificate-refused",
-    message: `the member rejected ${given}: ${fault === undefined ? (alert ?? "no reason given") : `it ${fault.message}`}`,
+    message: `the member rejected ${given}: ${reason}`,
     remedy:
       "Check the member's log, its --client-cert-allowed-hostname, and the key usages of the certificate.",
   };

@@ -1,4 +1,3 @@
-import { issuerOf } from "../../x509/facts";
 import {
   classify,
   restate,
@@ -10,11 +9,12 @@ import {
   type MemberClient,
   type ProblemKind,
 } from "../../client";
+import { getStatus, type MemberStatus } from "../../client/member-status";
+import { issuerOf } from "../../x509/facts";
 import { seeLogs } from "../check";
 import type { CertificateRemedies } from "../options";
 import { clientCertificateFault, serverCertificateFaults } from "./certificate-faults";
 import { httpGet } from "./member-http";
-import { getStatus, type MemberStatus } from "../../client/member-status";
 import { probeEndpoint, type EndpointProbe, type ProbeOptions } from "./ports";
 
 interface AskStatusOptions extends ProbeOptions {
@@ -35,13 +35,16 @@ export async function askStatus(
 ): Promise<Answer<MemberStatus>> {
   const { endpoint } = member;
   const { callTimeoutMs, peerUrls } = options;
+
   const half = callTimeoutMs / 2;
   let probing: Promise<EndpointProbe> | undefined;
   const probeFor = (ms: number) => probeEndpoint(endpoint, peerUrls(), { ...options, callTimeoutMs: ms });
   const timer = setTimeout(() => void (probing = probeFor(half)), half);
+
   const answer = await settle(getStatus(member));
   clearTimeout(timer);
   if (answer.ok || !needsProbe(answer.problem)) return answer;
+
   // A server that has ended the call does respond, but it may need more than half of the timeout.
   const probe = await (answer.problem.kind === "timed-out" && probing ? probing : probeFor(callTimeoutMs));
   const evidence = { ...options, endpoint, probe, problem: answer.problem };
@@ -53,28 +56,31 @@ export async function askStatus(
 async function metricsPortProblem(evidence: Evidence): Promise<EndpointProblem | undefined> {
   const { problem, endpoint, tls, callTimeoutMs } = evidence;
   if (problem.kind !== "not-etcd") return undefined;
+
   const inTheClear = { ...endpoint, url: endpoint.url.replace(/^https:/, "http:") };
-  const answers = await Promise.allSettled(
-    [endpoint, inTheClear].map((each) =>
-      httpGet(each, "/metrics", { tls, callTimeoutMs: callTimeoutMs / 2 }),
-    ),
-  );
-  return answers.some((answer) => answer.status === "fulfilled" && answer.value.includes("\netcd_server_"))
-    ? restate(problem, "not-etcd", "this port only serves metrics", {
-        remedy: "Use the member's client port, which is 2379 by default.",
-      })
-    : undefined;
+  const getMetrics = (from: Endpoint) => httpGet(from, "/metrics", { tls, callTimeoutMs: callTimeoutMs / 2 });
+  const answers = await Promise.allSettled([getMetrics(endpoint), getMetrics(inTheClear)]);
+  const bodies = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
+  if (!bodies.some((body) => body.includes("\netcd_server_"))) return undefined;
+
+  return restate(problem, "not-etcd", "this port only serves metrics", {
+    remedy: "Use the member's client port, which is 2379 by default.",
+  });
 }
 
 /** A probe would not find the cause of these. */
 const connectionProblems: readonly ProblemKind[] = ["refused", "unknown-host", "no-route"];
-const reportedByEtcd: readonly ProblemKind[] = [
-  ...(["user-required", "wrong-password", "permission-denied", "auth-not-enabled", "invalid-token"] as const),
-  ...(["no-leader", "no-quorum", "learner", "no-space", "corrupt"] as const),
+const authProblems: readonly ProblemKind[] = [
+  "user-required",
+  "wrong-password",
+  "permission-denied",
+  "auth-not-enabled",
+  "invalid-token",
 ];
+const clusterProblems: readonly ProblemKind[] = ["no-leader", "no-quorum", "learner", "no-space", "corrupt"];
 
 function needsProbe({ kind }: EndpointProblem): boolean {
-  return !connectionProblems.includes(kind) && !reportedByEtcd.includes(kind);
+  return ![...connectionProblems, ...authProblems, ...clusterProblems].includes(kind);
 }
 
 /** What is known about a failed call. */
@@ -107,16 +113,8 @@ const USE_CLIENT_PORT =
 function diagnoseTls(evidence: Evidence): EndpointProblem {
   const { problem, probe, endpoint, privateNetwork } = evidence;
   const { tls } = probe;
-  if (tls.chain.length === 0) {
-    if (probe.inTheClear === "etcd") {
-      return restate(problem, "speaks-plain-text", "the member does not use TLS on this port", {
-        remedy: "Use http:// for this endpoint, or enable TLS on the member.",
-      });
-    }
-    if (probe.inTheClear === "other") return notEtcd(problem);
-    if (tls.error === undefined && problem.kind !== "speaks-plain-text") return diagnoseSilence(evidence);
-    return privateNetwork ? notEtcd(problem) : closedConnection(problem, probe);
-  }
+  if (tls.chain.length === 0) return diagnoseNoCertificate(evidence);
+
   const faultOfServer = serverCertificateFaults(tls, {
     hosts: [endpoint.serverName],
     usages: ["serverAuth"],
@@ -124,12 +122,11 @@ function diagnoseTls(evidence: Evidence): EndpointProblem {
     remedies: evidence.remedies,
     // Node accepts some certificates that Go would reject.
   }).find(({ kind }) => kind !== "server-certificate-invalid" || tls.chainError !== undefined);
-  if (
-    tls.answer !== "refused" &&
-    (probe.overTls === "other" || (privateNetwork && isUnknownServer(probe, faultOfServer?.kind)))
-  ) {
-    return notEtcd(problem);
-  }
+
+  const isForeign =
+    probe.overTls === "other" || (privateNetwork && isUnknownServer(probe, faultOfServer?.kind));
+  if (isForeign && tls.answer !== "refused") return notEtcd(problem);
+
   if (faultOfServer !== undefined) {
     const { kind, message, remedy } = faultOfServer;
     // The name of the CA can show that it signs certificates for peers.
@@ -139,12 +136,27 @@ function diagnoseTls(evidence: Evidence): EndpointProblem {
       remedy: isPeerPort ? USE_CLIENT_PORT : remedy,
     });
   }
+
   if (tls.answer === "refused") {
     const fault = clientCertificateFault(tls.error, evidence.tls);
     const renew = fault.kind === "client-certificate-expired" ? evidence.remedies?.client : undefined;
     return restate(problem, fault.kind, fault.message, { remedy: renew ?? fault.remedy });
   }
+
   return problem.kind === "timed-out" ? diagnoseSilence(evidence) : problem;
+}
+
+/** The endpoint starts with `https://`, but the server has sent no certificate. */
+function diagnoseNoCertificate(evidence: Evidence): EndpointProblem {
+  const { problem, probe, privateNetwork } = evidence;
+  if (probe.inTheClear === "etcd") {
+    return restate(problem, "speaks-plain-text", "the member does not use TLS on this port", {
+      remedy: "Use http:// for this endpoint, or enable TLS on the member.",
+    });
+  }
+  if (probe.inTheClear === "other") return notEtcd(problem);
+  if (probe.tls.error === undefined && problem.kind !== "speaks-plain-text") return diagnoseSilence(evidence);
+  return privateNetwork ? notEtcd(problem) : closedConnection(problem, probe);
 }
 
 /** A server with a certificate of an unknown CA that does not answer may be anything. */
@@ -155,6 +167,7 @@ function diagnosePlainText(evidence: Evidence): EndpointProblem {
   const { problem, probe, privateNetwork } = evidence;
   const { tls } = probe;
   if (probe.inTheClear === "etcd") return problem;
+
   if (tls.chain.length > 0) {
     const isEtcd = tls.answer === "refused" || probe.overTls === "etcd";
     if (!isEtcd && (privateNetwork || probe.overTls === "other")) return notEtcd(problem);
@@ -162,6 +175,7 @@ function diagnosePlainText(evidence: Evidence): EndpointProblem {
       remedy: "Use https:// for this endpoint.",
     });
   }
+
   if (probe.inTheClear === "other") return notEtcd(problem);
   if (problem.kind === "timed-out") return diagnoseSilence(evidence);
   return privateNetwork ? notEtcd(problem) : closedConnection(problem, probe);
@@ -188,10 +202,12 @@ function diagnoseSilence({ problem, probe, tls, remedies, callTimeoutMs }: Evide
   if (fault === undefined || fault.kind === "server-certificate-invalid") {
     return restate(problem, "timed-out", silent, { remedy: CHECK_SILENT_MEMBER + seeLogs() });
   }
+
   const subject = `${silent}: its peer certificate`;
   if (fault.kind !== "server-certificate-unknown-ca") {
     return restate(problem, "outdated-peer-certificate", `${subject} ${fault.message}`, fault);
   }
+
   const message = `${subject} is signed by another CA, "${issuerOf(chain[0]!)}"`;
   return restate(problem, "foreign-peer-certificate", message, {
     remedy: "Install the peer certificate, key and CA of this cluster, and restart the member.",

@@ -1,9 +1,9 @@
 /** When and how members are asked for the hash of their data, which blocks their writes. */
 import type { ICallable } from "etcd3";
 import { settle, type Answer, type CallOptions, type EndpointProblem, type MemberClient } from "../../client";
+import type { MemberStatus } from "../../client/member-status";
 import { MAX_HASHED_BYTES } from "../../cluster/etcd-release";
 import { largestGroup } from "../group-by";
-import type { MemberStatus } from "../../client/member-status";
 
 export interface HashOptions {
   /**

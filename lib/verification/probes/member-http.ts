@@ -82,14 +82,17 @@ function ask(endpoint: Endpoint, path: string, options: HttpOptions, content?: s
     const call = isTls
       ? requestOverTls({ ...request, ...identity(serverName, options.tls) })
       : requestPlainText(request);
+
     let isHttpAgreed = true;
     call.on("socket", (socket) => {
       socket.once("secureConnect", () => {
         isHttpAgreed = !(socket instanceof TLSSocket) || socket.alpnProtocol !== false;
       });
     });
+
     // The socket's idle timeout would not limit a server that sends single bytes.
     const timer = setTimeout(() => call.destroy(timedOut(options.callTimeoutMs)), options.callTimeoutMs);
+
     call.on("response", (response) => {
       const chunks: Buffer[] = [];
       let bytes = 0;
@@ -101,12 +104,14 @@ function ask(endpoint: Endpoint, path: string, options: HttpOptions, content?: s
       response.on("error", reject);
       response.on("end", () => resolve({ response, body: Buffer.concat(chunks) }));
     });
+
     call.on("error", (error) => {
       // A gRPC-only port of recent etcd releases accepts the connection without a protocol (ALPN), then closes it.
       const isHungUp = !isHttpAgreed && error.message === "socket hang up";
       reject(isHungUp ? noHttp(error.message) : error);
     });
     call.on("close", () => clearTimeout(timer));
+
     call.end(content);
   });
 }
@@ -138,9 +143,8 @@ const tooLong = (): EndpointProblem =>
  */
 function protocolProblem(error: unknown): EndpointProblem | undefined {
   const { code = "", message } = error as NodeJS.ErrnoException;
-  return code.startsWith("HPE_") || code === "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL"
-    ? noHttp(message)
-    : undefined;
+  const isOtherProtocol = code.startsWith("HPE_") || code === "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL";
+  return isOtherProtocol ? noHttp(message) : undefined;
 }
 
 const noHttp = (detail: string): EndpointProblem => notServed("the port does not speak HTTP/1.1", detail);
@@ -148,9 +152,8 @@ const noHttp = (detail: string): EndpointProblem => notServed("the port does not
 /** Some of Node's errors have the cause only in their code. */
 function withCode(error: unknown): unknown {
   const { code } = error as NodeJS.ErrnoException;
-  return error instanceof EndpointProblem || !(error instanceof Error) || code === undefined
-    ? error
-    : new Error(`${code}: ${error.message}`, { cause: error });
+  if (error instanceof EndpointProblem || !(error instanceof Error) || code === undefined) return error;
+  return new Error(`${code}: ${error.message}`, { cause: error });
 }
 
 function notServed(message: string, detail: string): EndpointProblem {

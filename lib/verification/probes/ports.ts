@@ -1,12 +1,12 @@
 import type { SecureContext } from "node:tls";
+import { addressOf, type Answer, type Endpoint, type TlsOptions } from "../../client";
+import type { ListedMember, StatusAnswer } from "../../client/member-status";
+import { getVersion, type VersionReply } from "../../common/etcd-version";
 import { isSignedByAny } from "../../x509/facts";
 import { certificatesIn } from "../../x509/pem";
-import { addressOf, type Answer, type Endpoint, type TlsOptions } from "../../client";
-import { getVersion, type VersionReply } from "../../common/etcd-version";
 import { isLoopback, isPlainText, isUnspecified } from "../addresses";
 import type { ClusterExpectation } from "../options";
 import type { HttpOptions } from "./member-http";
-import type { ListedMember, StatusAnswer } from "../../client/member-status";
 import { NO_HANDSHAKE, probeTls, type TlsContexts, type TlsHandshake } from "./tls-handshake";
 
 export interface ProbeOptions extends HttpOptions {
@@ -49,6 +49,7 @@ function whyUnreachable({ address, serverName }: Endpoint, peerUrl: string): str
   if (!/^https?:/.test(peerUrl) || !URL.canParse(peerUrl)) {
     return `${peerUrl} cannot be checked from this machine`;
   }
+
   const { host } = addressOf(peerUrl);
   const isMemberOnly = isLoopback(host) || isUnspecified(host);
   return isMemberOnly && !isLoopback(serverName)
@@ -85,6 +86,7 @@ export async function peerUrlsOf(
 ): Promise<readonly string[]> {
   const expected = expectation?.members.find(({ name }) => name === label)?.peerUrls ?? [];
   if (expected.length > 0) return expected;
+
   const [answer, list] = await Promise.all([status, memberList]);
   if (!answer.ok || !list.ok) return [];
   return list.value.find(({ id }) => id === answer.value.memberId)?.peerUrls ?? [];
@@ -98,6 +100,7 @@ export async function probePeerPort(
 ): Promise<PeerPort> {
   const why = whyUnreachable(endpoint, url);
   if (why !== undefined) return { url, host: "", unreached: why, tls: NO_HANDSHAKE };
+
   const address = addressOf(url);
   const { host } = address;
   const tls = await probeTls({ address, serverName: host }, tlsContexts.peer(), callTimeoutMs);

@@ -48,6 +48,7 @@ export function probeTls(
   return new Promise((resolve) => {
     let result = NO_HANDSHAKE;
     const add = (seen: Partial<TlsHandshake>): void => void (result = { ...result, ...seen });
+
     const socket = connect({
       ...address,
       // The server name must not be an address: RFC 6066, 3.
@@ -58,12 +59,14 @@ export function probeTls(
       ALPNProtocols: ["h2", "http/1.1"],
     });
     const isRejection = watchForRejection(socket);
+
     // The socket's idle timeout would not limit a server that sends single bytes.
     const timer = setTimeout(() => socket.destroy(), timeoutMs);
     const accepted = (): void => {
       add({ answer: "accepted" });
       socket.destroy();
     };
+
     socket.on("connect", () => add({ connected: true }));
     socket.on("keylog", (line: Buffer) => {
       // In TLS 1.2, a server rejects the client before `secureConnect`. At this point, its certificate is available.
@@ -78,8 +81,10 @@ export function probeTls(
     });
     socket.on("session", () => socket.getProtocol() === "TLSv1.3" && accepted());
     socket.on("data", accepted);
+
     socket.on("error", ({ code }: NodeJS.ErrnoException) => {
-      add({ error: code ?? "unknown", ...(isRejection(code) ? { answer: "refused" } : {}) });
+      add({ error: code ?? "unknown" });
+      if (isRejection(code)) add({ answer: "refused" });
     });
     socket.on("end", () => add({ error: result.error ?? "ECONNRESET" }));
     socket.on("close", () => {

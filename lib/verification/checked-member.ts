@@ -1,0 +1,47 @@
+import { settle, type MemberClient } from "../client";
+import type { ListedMember, MemberFacts } from "../client/member-status";
+import type { CheckedMember } from "./check";
+import type { ClusterConnection } from "./options";
+import { memberMetrics } from "./probes/metrics";
+import { peerUrlsOf, probePeerPort } from "./probes/ports";
+import { probeTls } from "./probes/tls-handshake";
+import type { Session } from "./session";
+
+/** Requests the status and the member list now. The other requests are sent when a check needs them. */
+export function askMember(client: MemberClient, session: Session, options: ClusterConnection): CheckedMember {
+  const { endpoint } = client;
+  const { probeOptions } = session;
+
+  const joiningUrls = options.expectation?.joining?.flatMap(({ peerUrls }) => peerUrls) ?? [];
+  const withoutJoining = (list: readonly ListedMember[]): ListedMember[] =>
+    list.filter(({ peerUrls }) => !peerUrls.some((url) => joiningUrls.includes(url)));
+
+  const status = session.askStatus(client);
+  const memberList = settle(session.listMembers(client).then(withoutJoining));
+
+  return {
+    endpoint,
+    client,
+    status,
+    memberList,
+    handshake: once(() => probeTls(endpoint, probeOptions.tlsContexts.own(), probeOptions.callTimeoutMs)),
+    peers: once(async () => {
+      const urls = await peerUrlsOf(endpoint, options.expectation, status, memberList);
+      return Promise.all(urls.map((url) => probePeerPort(endpoint, url, probeOptions)));
+    }),
+    metrics: once(async () => {
+      const answer = await status;
+      return answer.ok ? settle(memberMetrics(endpoint, probeOptions)) : answer;
+    }),
+  };
+}
+
+export async function factsOf({ endpoint, status, memberList }: CheckedMember): Promise<MemberFacts> {
+  return { endpoint, status: await status, memberList: await memberList };
+}
+
+/** Sends a request when it is first needed, and keeps the answer. */
+export function once<T>(request: () => Promise<T>): () => Promise<T> {
+  let answer: Promise<T> | undefined;
+  return () => (answer ??= request());
+}
