@@ -15,5 +15,5 @@ export function howToContinue(command: Command): string | undefined {
   if (name === "rotate-ca" && yes) {
     return `${again} without --yes, so that it asks before it starts a new step`;
   }
-  return REPEATABLE.some((one) => one === name || one === command.parent?.name()) ? again : undefined;
+  return REPEATABLE.some((known) => known === name || known === command.parent?.name()) ? again : undefined;
 }

@@ -34,6 +34,7 @@ export async function main(argv: readonly string[]): Promise<never> {
       interruption.abort();
     });
   }
+
   const flushes = [process.stdout, process.stderr].map(guardOutput);
   const code = await runCli(argv, interruption.signal);
   const outcome = await Promise.all(flushes.map((flush) => flush())).then(() => code, reportError);
@@ -46,6 +47,7 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
   let command: Command;
   try {
     checkNode(process.versions.node);
+
     const { program } = await import("./program.js");
     const commands = await program(argv, async (body) => {
       const code = await withSelector({ ...command.optsWithGlobals(), program: programPath() }, (context) => {
@@ -56,10 +58,12 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
       if (typeof code === "number") result = code;
     });
     commands.hook("preAction", (_, selected) => void (command = selected));
+
     await commands.parseAsync([...argv], { from: "user" });
     return result;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
+
     const code = reportError(error);
     const [message = ""] = (error instanceof Error ? error.message : String(error)).split("\n");
     writeStepError(message);

@@ -85,9 +85,11 @@ Exit codes: ${EXIT.ok} success, ${EXIT.unhealthy} cluster unhealthy or nothing f
     // `npm run verify --cluster FILE` passes on the argument FILE, which would be reported first.
     .hook("preSubcommand", (_, command) => refuseOptionsTakenByNpm(command, argv))
     .hook("preAction", (_, command) => refuseOptionsTakenByNpm(command, argv));
-  const commandName = argv.find((each) => each !== "help" && !each.startsWith("-"));
+
+  const commandName = argv.find((word) => word !== "help" && !word.startsWith("-"));
   const hint = HINTS.get(commandName ?? "");
   if (hint !== undefined) root.error(`error: unknown command '${commandName}'\n(Did you mean ${hint}?)`);
+
   const matching = [...COMMANDS, TERRAFORM_STEPS].filter(([name]) => name === commandName);
   for (const [, load, group = ""] of matching.length > 0 ? matching : COMMANDS) {
     (await load()).declare(root.commandsGroup(group), run);
@@ -120,6 +122,7 @@ function refuseOptionsTakenByNpm(command: Command, argv: readonly string[]): voi
     if (value !== "true") return [`${long} ${value}`];
     return [long === "--cluster" ? `${long} ${argv.findLast(isDefinition) ?? "FILE"}` : long];
   });
+
   if (taken.length === 0) return;
   throw new UsageError(`npm took ${joinAnd(taken)} for itself`, {
     remedy: `write -- before the options: npm run ${script} -- ${taken.join(" ")}`,

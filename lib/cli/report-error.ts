@@ -16,26 +16,29 @@ export function reportError(error: unknown): ExitCode {
     printNotice("interrupted");
     return EXIT.interrupted;
   }
+
   if (error instanceof DefinitionError) {
     const count = `${counted(error.issues.length, "error")} in the definition`;
-    printNotice(
-      `${error.message}\n${[count, UNCHANGED[error.changed ?? "nothing"] ?? []].flat().join("; ")}`,
-    );
+    const unchanged = UNCHANGED[error.changed ?? "nothing"];
+    const summary = unchanged === undefined ? count : `${count}; ${unchanged}`;
+    printNotice(`${error.message}\n${summary}`);
     return EXIT.usage;
   }
+
   const known = error instanceof CdktfEtcdError ? error : (missingPackage(error) ?? systemError(error));
   if (known !== undefined) {
     printNotice(`error: ${known.message}`);
     if (known.remedy !== undefined) printNotice(`  ${known.remedy.replaceAll("\n", "\n  ")}`);
     const unchanged = known.changed && UNCHANGED[known.changed];
     if (unchanged !== undefined) printNotice(unchanged);
+
     if (known instanceof UsageError) return EXIT.usage;
     if (known instanceof EndpointProblem) return isOutOfReach(known.kind) ? EXIT.unreachable : EXIT.external;
     return known instanceof ExternalError ? EXIT.external : EXIT.bug;
   }
-  printNotice(
-    `internal error in cdktf-etcd, please report it:\n${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,
-  );
+
+  const details = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  printNotice(`internal error in cdktf-etcd, please report it:\n${details}`);
   return EXIT.bug;
 }
 
@@ -71,7 +74,7 @@ function systemError(error: unknown): ExternalError | undefined {
   const { code, syscall, path } = error as NodeJS.ErrnoException;
   const remedy = SYSTEM_ERRORS[code ?? ""];
   if (remedy === undefined || syscall === undefined) return undefined;
-  return new ExternalError(`${syscall}${path === undefined ? "" : ` ${path}`}: ${reasonOf(error)}`, {
-    remedy,
-  });
+
+  const call = path === undefined ? syscall : `${syscall} ${path}`;
+  return new ExternalError(`${call}: ${reasonOf(error)}`, { remedy });
 }

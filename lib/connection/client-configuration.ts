@@ -33,11 +33,12 @@ export async function clientConfiguration({
   ...options
 }: EndpointOptions): Promise<ClientConfiguration> {
   if (user === "" || user?.includes(":") === true) {
-    throw new UsageError(
-      `--user must be a user name${user === "" ? "" : " without a password"}, got "${user.replace(/:.*/s, ":…")}"`,
-      { remedy: "etcdctl reads the password from ETCDCTL_PASSWORD" },
-    );
+    const expected = user === "" ? "a user name" : "a user name without a password";
+    throw new UsageError(`--user must be ${expected}, got "${user.replace(/:.*/s, ":…")}"`, {
+      remedy: "etcdctl reads the password from ETCDCTL_PASSWORD",
+    });
   }
+
   const variables = etcdctlVariables(process.env);
   const isGiven = options.endpoints !== undefined;
   // Otherwise, the variables may be for another cluster: an earlier `connect` has set them.
@@ -46,6 +47,7 @@ export async function clientConfiguration({
   const clusterName = cluster.expectation?.clusterName;
   const configuration = { clusterName, endpoints, ...(user === undefined ? {} : { user }) };
   if (!endpoints.some((endpoint) => endpoint.startsWith("https:"))) return configuration;
+
   if (tls?.caFile === undefined) {
     throw new UsageError("--cacert is required for endpoints with https://", {
       remedy:

@@ -1,6 +1,5 @@
 /** Endpoints of a deployed cluster, and what `verify` expects of its members. */
 import { existsSync, readFileSync } from "node:fs";
-import { isPemFile, readPemFile } from "../x509/files";
 import { memberUsers } from "../changes/member-users";
 import type { Cluster, TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
@@ -10,6 +9,7 @@ import { quotedCommand } from "../common/advice";
 import { clientFiles, readTlsFiles } from "../project/credentials";
 import { definitionOf } from "../project/definition-file";
 import type { ClusterExpectation, TlsOptions } from "../verification";
+import { isPemFile, readPemFile } from "../x509/files";
 import { deployedOutputs } from "./deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
 

@@ -43,10 +43,12 @@ export async function withEndpoints<T>(
   const callTimeoutMs =
     parseCallTimeout("--call-timeout", options.callTimeout) ??
     parseCallTimeout("ETCDCTL_COMMAND_TIMEOUT", variables.commandTimeout);
+
   const resolved = await resolveEndpoints(options, variables);
   const { cluster, tls, privateNetwork, outputs } = resolved;
   const user = resolved.user && parseUser(resolved.user, variables.password);
   const connection: ClusterConnection = { ...cluster, tls, user, privateNetwork, callTimeoutMs, signal };
+
   const tunnels = await tunnelsIfNeeded(options.via, outputs, connection, signal);
   const route = tunnels && { connectTo: tunnels.connectTo, tunnelFailure: tunnels.tunnelFailure };
   try {
@@ -72,6 +74,7 @@ export async function tunnelsIfNeeded(
       remedy: "omit --via",
     });
   }
+
   if (outputs === undefined) return undefined;
   const { route } = await deployedOn(outputs.target);
   return route?.(outputs, { isForced: via !== undefined, connection, signal });
@@ -111,9 +114,11 @@ export async function explainFailure(
   options: ConnectionOptions,
 ): Promise<unknown> {
   if (!(error instanceof EndpointProblem)) return error;
+
   const { tls, user, expectation } = connection;
   const explained = (kind: ProblemKind, message: string, remedy: string): EndpointProblem =>
     new EndpointProblem(kind, message, { remedy, detail: error.detail, cause: error });
+
   // A tunnel that leads nowhere closes connections, like a member with the other scheme.
   if (error.kind === "speaks-plain-text" || error.kind === "speaks-tls") {
     const [tunnel] = clientUrls(connection).flatMap((url) => connection.tunnelFailure?.(url) ?? []);
@@ -140,6 +145,7 @@ async function withDiagnosis(error: EndpointProblem, connection: ClusterConnecti
     rows.find(({ problem }) => problem?.kind.includes("certificate") === true) ??
     rows.find(({ problem }) => GUESSED.test(problem?.kind ?? ""));
   if (row?.problem === undefined) return error;
+
   const { kind, message, remedy = "", detail } = row.problem;
   const subject = rows.length > 1 ? `${row.endpoint}: ` : "";
   return new EndpointProblem(kind, `${subject}${message}`, { remedy, detail, cause: error });

@@ -1,7 +1,7 @@
-import { type Diagnostic } from "../common/errors";
 import { commonNameOf, type TlsOptions } from "../client";
 import { OPERATOR } from "../cluster/pki-layout";
 import { AS_OPERATOR, commandFor } from "../common/advice";
+import { type Diagnostic } from "../common/errors";
 import { quoteForShell } from "../common/messages";
 import type { EndpointOptions } from "./endpoint-options";
 
@@ -20,6 +20,7 @@ export function explainDenied(options: EndpointOptions, { tls, user }: Client): 
   const isOwnCertificate = [options.user, options.client, options.cert, options.endpoints].every(
     (option) => option === undefined,
   );
+
   if (name === OPERATOR && isOwnCertificate) {
     const commands = grantRootToOperator();
     return {

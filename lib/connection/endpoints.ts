@@ -27,6 +27,7 @@ export async function resolveEndpoints(
   checkConflicts(options);
   const { endpoints } = options;
   if (endpoints !== undefined) return fromList(splitEndpoints(endpoints), options, variables);
+
   if (!selectsCluster(options)) {
     // etcdctl prefers this variable, so ignoring it could select a different cluster.
     if (variables.discoverySrv !== undefined) {
@@ -41,6 +42,7 @@ export async function resolveEndpoints(
       return listed;
     }
   }
+
   // Imported only if needed, because loading zod takes as long as the requests to three members.
   const { fromDeploy } = await import("./cluster-endpoints.js");
   const resolved = await fromDeploy(options);
@@ -134,6 +136,7 @@ function reportIgnored(options: EndpointOptions, variables: EtcdctlVariables, ha
     ([name]) => variables[name] !== undefined && given[name] === undefined && (hasTls || name !== "user"),
   ).map(([, variable]) => variable);
   if (ignored.length === 0) return;
+
   const reason = process.env["CDKTF_ETCD_CLUSTER"] ? ", because CDKTF_ETCD_CLUSTER is set" : "";
   printNotice(`using the cluster in ${definitionFile(options)}${reason}; ignoring ${joinAnd(ignored)}`);
 }

@@ -42,12 +42,14 @@ export function etcdctlVariables(env: NodeJS.ProcessEnv) {
  */
 export function requireTlsVerification(origin: string, value: string | undefined): void {
   if (!TRUE.includes(value ?? "")) return;
+
+  const verb = origin.startsWith("--") ? "omit" : "unset";
   throw new UsageError(`${origin} is not supported: certificates are always verified`, {
-    remedy: `${origin.startsWith("--") ? "omit" : "unset"} it; for a cluster that was deployed elsewhere, set its CA certificate with --cacert or ETCDCTL_CACERT`,
+    remedy: `${verb} it; for a cluster that was deployed elsewhere, set its CA certificate with --cacert or ETCDCTL_CACERT`,
   });
 }
 
-interface EtcdctlConnection {
+export interface EtcdctlConnection {
   readonly endpoints: readonly string[];
   readonly tls?: Pick<TlsOptions, "caFile" | "certFile" | "keyFile"> | undefined;
   readonly user?: string | undefined;

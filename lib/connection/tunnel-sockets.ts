@@ -26,17 +26,8 @@ export interface TunnelSockets {
  * @throws {ExternalError} if no tunnel is open
  */
 export function openSockets(endpoints: readonly string[], tunnels: Tunnels): TunnelSockets {
-  const problems = endpoints.flatMap((endpoint) => {
-    const problem = tunnels.tunnelFailure(endpoint);
-    return problem === undefined ? [] : [{ endpoint, ...problem }];
-  });
-  const [first] = problems;
-  if (first !== undefined && problems.length === endpoints.length) {
-    throw new ExternalError(`${first.endpoint}: ${first.message}`, { remedy: first.remedy });
-  }
-  for (const { endpoint, message, remedy } of problems) {
-    printWarning({ message: `${endpoint}: ${message}`, remedy });
-  }
+  reportFailedTunnels(endpoints, tunnels);
+
   const open = endpoints.filter((endpoint) => tunnels.tunnelFailure(endpoint) === undefined);
   const fileOf = (folder: string, endpoint: string): string =>
     join(folder, String(open.indexOf(endpoint)), addressOf(endpoint).host);
@@ -49,6 +40,7 @@ export function openSockets(endpoints: readonly string[], tunnels: Tunnels): Tun
       remedy: "set TMPDIR to a shorter path",
     });
   }
+
   const folder = mkdtempSync(join(tmpdir(), "etcd-"));
   const sockets = open.map((endpoint) => {
     const file = fileOf(folder, endpoint);
@@ -59,8 +51,10 @@ export function openSockets(endpoints: readonly string[], tunnels: Tunnels): Tun
       pipeline(near, far, () => undefined);
       pipeline(far, near, () => undefined);
     }).listen(file);
-    return { server, url: `${endpoint.startsWith("https:") ? "unixs" : "unix"}://${file}` };
+    const scheme = endpoint.startsWith("https:") ? "unixs" : "unix";
+    return { server, url: `${scheme}://${file}` };
   });
+
   return {
     endpoints: sockets.map(({ url }) => url),
     close: () => {
@@ -68,4 +62,20 @@ export function openSockets(endpoints: readonly string[], tunnels: Tunnels): Tun
       rmSync(folder, { recursive: true, force: true });
     },
   };
+}
+
+/** Warns about each failed tunnel, or throws if all have failed. */
+function reportFailedTunnels(endpoints: readonly string[], tunnels: Tunnels): void {
+  const problems = endpoints.flatMap((endpoint) => {
+    const problem = tunnels.tunnelFailure(endpoint);
+    return problem === undefined ? [] : [{ endpoint, ...problem }];
+  });
+
+  const [first] = problems;
+  if (first !== undefined && problems.length === endpoints.length) {
+    throw new ExternalError(`${first.endpoint}: ${first.message}`, { remedy: first.remedy });
+  }
+  for (const { endpoint, message, remedy } of problems) {
+    printWarning({ message: `${endpoint}: ${message}`, remedy });
+  }
 }

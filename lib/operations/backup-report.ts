@@ -18,25 +18,27 @@ export function backupsToVerify(
 ): VerifyOptions["backups"] {
   // A deploy may be the repair for stopped backups, and must not fail because of them.
   if (deployed === undefined || options.afterDeploy === true) return undefined;
+
   const { name, target } = deployed;
   const read: VerifyOptions["backups"] = async () => {
     const folder = (await deployedOn(target)).backupFolder?.(name);
     if (folder !== undefined && !existsSync(folder)) {
       return { location: folder, isHourly: false, problems: [] };
     }
+
     const { reportBackups } = await import("../backups/report.js");
     const cluster = await definitionOf(deployed, options);
     if (cluster?.etcd.backup === undefined) return undefined;
+
     const signal = AbortSignal.any([interruption, AbortSignal.timeout(TIMEOUT_MS)]);
     const io = { signal, onLine: () => undefined, ask: () => Promise.resolve() };
     const open = { deployed, timeoutMs: TIMEOUT_MS };
-    return untilAborted(
-      (await targetOf(cluster)).withBackups(open, io, (store) =>
-        reportBackups(store, TRAITS[target].hasHourlyBackups, signal),
-      ),
-      signal,
+    const reading = (await targetOf(cluster)).withBackups(open, io, (store) =>
+      reportBackups(store, TRAITS[target].hasHourlyBackups, signal),
     );
+    return untilAborted(reading, signal);
   };
+
   let report: ReturnType<typeof read> | undefined;
   return () => (report ??= read());
 }

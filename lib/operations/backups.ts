@@ -29,9 +29,9 @@ import { explicitDefinition, loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { Deployment, OpenOptions } from "../targets/target";
+import { restoredUsers } from "./auth/restored-users";
 import { afterMove } from "./next-steps";
 import { openOptions, type ClusterOptions } from "./options";
-import { restoredUsers } from "./auth/restored-users";
 import { trackChanges, type OnChange } from "./track-changes";
 import type { UpIo, UpResult } from "./up";
 import { DEFAULT_WAIT_MS, verifyCluster } from "./verify";
@@ -176,15 +176,19 @@ async function takeFrom(
       remedy: `to save the data of ${member.name} anyway, add --without-quorum`,
     });
   }
+
   const suspects = members.filter(({ isSuspect }) => isSuspect);
   if (suspects.length > 0) {
+    const names = joinAnd(suspects.map(({ name }) => name).toSorted());
+    const effect = member.isSuspect ? ", so this is not a regular backup" : "";
     onLine(
-      `warning: the data of ${joinAnd(suspects.map(({ name }) => name).toSorted())} may be corrupt${member.isSuspect ? ", so this is not a regular backup" : ""}; for the repair, run ${quotedCommand("verify")}`,
+      `warning: the data of ${names} may be corrupt${effect}; for the repair, run ${quotedCommand("verify")}`,
     );
   }
+
   // Without a majority, only the user can decide which version of the data is correct.
   const versions = suspects.filter(
-    (one) => one.hash === undefined || one === suspects.find(({ hash }) => hash === one.hash),
+    (suspect) => suspect.hash === undefined || suspect === suspects.find(({ hash }) => hash === suspect.hash),
   );
   const taken: Backup[] = [];
   for (const source of member.isSuspect ? versions : [member]) {
@@ -209,6 +213,7 @@ export async function getBackup(options: BackupOptions & { readonly to: string }
     if (existsSync(file)) {
       throw new UsageError(`${file} already exists`, { remedy: "choose a different path with --to" });
     }
+
     let folder: string | undefined;
     try {
       folder = mkdtempSync(join(dirname(file), ".backup-"));
@@ -245,6 +250,7 @@ export async function drillBackup(
       io.onLine(
         `restoring ${backupName(selected)} (${age} old) into a temporary etcd ${context.tools.release}`,
       );
+
       const { revision, keys } = await drill(await fetchSnapshot(selected, context), context);
       io.onLine(`drill passed: revision ${revision}, ${formatCount(keys, "key")}`);
       return { time: selected.time, revision, keys };
@@ -267,12 +273,14 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
     const { cluster, savedMembers } = context;
     const record = await restoreMembers(request, last, context);
     const nextSteps = savedMembers === undefined ? [] : afterMove(cluster, savedMembers);
+
     // The verification shows its own progress.
     context.onStep?.();
     io.onLine("verifying the cluster; if this fails or is interrupted, do not restore again");
     // New machines may not be able to copy their backups yet.
     const checks = { ...connectionTo(options), skip: ["snapshot-age"], waitMs: DEFAULT_WAIT_MS };
     const verification = await verifyCluster(checks, io);
+
     const { results = [] } = verification.report.checks.find(({ id }) => id === "authentication") ?? {};
     const denied = results.find(({ permanent }) => permanent);
     if (denied === undefined) return { ...record, nextSteps, verification };
@@ -301,21 +309,22 @@ async function withRestore<T>(
   ) => Promise<T>,
 ): Promise<T> {
   const [first, ...others] = [from].flat();
-  const request = {
-    ...(first === undefined ? queryOf(options) : sourceOf([first, ...others])),
-    startOver,
-  };
+  const source = first === undefined ? queryOf(options) : sourceOf([first, ...others]);
+  const request = { ...source, startOver };
   const dryRun = mode === "read";
   const cluster = await loadCluster(options);
   const open = backupOpenOptions(cluster, options, io);
+
   const leader = (): Promise<string | undefined> =>
     withEndpoints(connectionTo(options), io.signal, (connection) =>
       findLeader(clientUrls(connection), connection),
     ).catch(() => undefined);
+
   const run = async (deployment: Deployment, onChange: OnChange, io: Io): Promise<T> => {
     requireAllMembers("run this command again to restore the others", deployment.unreachable);
     const store = deployment.backups();
     await deployment.preflight(dryRun);
+
     onChange("cluster");
     await ensureCertificates(cluster, { ...options, dryRun }, io);
     const last = await deployment.readRestore();
@@ -333,6 +342,7 @@ async function withRestore<T>(
       }),
     );
   };
+
   const target = await targetOf(cluster);
   // A restore stops all members in any case.
   return trackChanges((onChange) =>

@@ -35,21 +35,25 @@ export async function down(options: DownOptions, io: Io): Promise<DownResult> {
   const cluster = await loadCluster(options);
   const [target, traits] = [await targetOf(cluster), TRAITS[cluster.target]];
   const open = openOptions(options, io, traits.stepTimeoutMs);
+
   const result = await trackChanges((onChange) =>
     target.open("change", open, io, async (deployment) => {
       const teardown = await deployment.teardown({ deleteData, deleteBackups });
       const { isDeployed, notes, resources, summary } = teardown;
+
       if (!isDeployed) notDeployedLines(cluster, target).forEach((line) => onLine(line));
       notes.forEach((line) => onLine(line));
       if (resources.length > 0) io.onResources?.(resources);
       summary.forEach((line) => onLine(line));
       if (traits.asks && summary.length + resources.length > 0) await io.ask(applyQuestion(cluster));
+
       onChange("cluster");
       signal.throwIfAborted();
       await teardown.run();
       return { wasDeployed: isDeployed, resources };
     }),
   );
+
   const { pkiFolder } = cluster.tls ?? {};
   if (pkiFolder !== undefined && existsSync(pkiFolder)) onLine(`kept the certificates in ${pkiFolder}`);
   return result;

@@ -17,6 +17,7 @@ import {
   etcdctlEnvironment,
   etcdctlVariables,
   requireTlsVerification,
+  type EtcdctlConnection,
 } from "../connection/etcdctl-environment";
 import { openSockets, type TunnelSockets } from "../connection/tunnel-sockets";
 import { definitionFile, ignoreOwnError, loadCluster } from "../project/definition-file";
@@ -42,10 +43,10 @@ export async function runEtcdctl(
 ): Promise<number> {
   const { flags, words } = splitArguments(args);
   checkFlags(flags, words, options);
+
   const [subcommand = "help", detail = ""] = words;
-  const isHelp =
-    ["help", "version", "completion"].includes(subcommand) ||
-    flags.some((flag) => ["-h", "--help"].includes(flag));
+  const hasHelpFlag = flags.some((flag) => ["-h", "--help"].includes(flag));
+  const isHelp = hasHelpFlag || ["help", "version", "completion"].includes(subcommand);
   const isForFile = subcommand === "snapshot" && ["status", "restore"].includes(detail);
   if (isHelp || isForFile) {
     const { file, release } = await findProgram("etcdctl", options, signal);
@@ -58,41 +59,36 @@ export async function runEtcdctl(
     return runCommand([file, ...args], { env: { ...process.env, ETCDCTL_API: undefined } });
   }
 
+  return runOnMembers(args, options, signal);
+}
+
+async function runOnMembers(args: readonly string[], options: EtcdctlOptions, signal: AbortSignal) {
+  const { flags, words } = splitArguments(args);
   const members = await resolveMembers(options);
   const { cluster, tls, user, outputs } = members;
   const isDefined = cluster.expectation !== undefined;
   const { file } = await findProgram("etcdctl", isDefined ? options : undefined, signal, outputs);
-  const tunnels = await tunnelsIfNeeded(
-    options.via,
-    outputs,
-    { ...cluster, tls, privateNetwork: true },
-    signal,
-  );
+
+  const route = { ...cluster, tls, privateNetwork: true };
+  const tunnels = await tunnelsIfNeeded(options.via, outputs, route, signal);
   let sockets: TunnelSockets | undefined;
   let errors = "";
   try {
     let endpoints = members.selected ?? parseEndpoints(cluster).map(({ url }) => url);
     // `snapshot save` accepts only one endpoint, and waits forever if it does not respond.
-    if (subcommand === "snapshot" && detail === "save") {
+    if (words[0] === "snapshot" && words[1] === "save") {
       const timeout = etcdctlVariables(process.env).commandTimeout ?? "5s";
       const callTimeoutMs = parseCallTimeout("ETCDCTL_COMMAND_TIMEOUT", timeout);
       const { connectTo, tunnelFailure } = tunnels ?? {};
-      endpoints = [
-        await healthyEndpoint({ endpoints, tls, signal, connectTo, tunnelFailure, callTimeoutMs }),
-      ];
+      const candidates = { endpoints, tls, signal, connectTo, tunnelFailure, callTimeoutMs };
+      endpoints = [await healthyEndpoint(candidates)];
     }
+
     sockets = tunnels && openSockets(endpoints, tunnels);
     signal.throwIfAborted();
     const connection = { endpoints: sockets?.endpoints ?? endpoints, tls, user: user?.text };
     return await runCommand([file, ...args], {
-      env: {
-        ...process.env,
-        // etcdctl rejects a flag whose variable is set.
-        ...Object.fromEntries(flags.map((flag) => [variableOf(flag), undefined])),
-        ...etcdctlEnvironment(connection),
-        // With this variable, etcdctl would use `name:password` as the name.
-        ...(user?.text.includes(":") === true ? { ETCDCTL_PASSWORD: undefined } : {}),
-      },
+      env: environmentFor(connection, flags),
       onErrorOutput: (text) => {
         // The message can arrive in two parts.
         if (!isDenied(errors)) errors = errors.slice(-100) + text;
@@ -104,9 +100,21 @@ export async function runEtcdctl(
       const { message, remedy } = explainDenied(options, { tls, user: user?.text });
       printNotice(`${message}\n  ${remedy}`);
     }
+
     sockets?.close();
     await tunnels?.close();
   }
+}
+
+function environmentFor(connection: EtcdctlConnection, flags: readonly string[]): NodeJS.ProcessEnv {
+  return {
+    ...process.env,
+    // etcdctl rejects a flag whose variable is set.
+    ...Object.fromEntries(flags.map((flag) => [variableOf(flag), undefined])),
+    ...etcdctlEnvironment(connection),
+    // With this variable, etcdctl would use `name:password` as the name.
+    ...(connection.user?.includes(":") === true ? { ETCDCTL_PASSWORD: undefined } : {}),
+  };
 }
 
 /** `ETCDCTL_COMMAND_TIMEOUT` for `--command-timeout=1m`. */
@@ -176,6 +184,7 @@ function checkFlags(
       throw new UsageError(`${name} is not supported`, { remedy: "use --endpoints" });
     }
   }
+
   const [subcommand, key] = words;
   if (allKeys && subcommand !== "del") throw new UsageError("--all-keys can only be used with `del`");
   const range = flags.find((flag) => /^--(prefix|from-key)(=(1|t|true))?$/i.test(flag));
@@ -196,11 +205,11 @@ async function resolveMembers(options: EtcdctlOptions): Promise<ResolvedMembers>
   const variables = etcdctlVariables(process.env);
   const { endpoints, ...ofCluster } = options;
   if (endpoints !== undefined) {
-    const own = await resolveEndpoints(ofCluster, etcdctlVariables({})).catch(() => undefined);
-    const addresses = own?.tls && parseEndpoints(own.cluster).map(({ url }) => localAddress(url));
+    const deployed = await resolveEndpoints(ofCluster, etcdctlVariables({})).catch(() => undefined);
+    const addresses = deployed?.tls && parseEndpoints(deployed.cluster).map(({ url }) => localAddress(url));
     const given = parseEndpoints({ endpoints: splitEndpoints(endpoints).map(overTls) }).map(({ url }) => url);
-    if (own !== undefined && given.every((endpoint) => addresses?.includes(localAddress(endpoint)))) {
-      return { ...own, selected: given };
+    if (deployed !== undefined && given.every((endpoint) => addresses?.includes(localAddress(endpoint)))) {
+      return { ...deployed, selected: given };
     }
   }
   return resolveEndpoints(options, variables);
@@ -208,7 +217,7 @@ async function resolveMembers(options: EtcdctlOptions): Promise<ResolvedMembers>
 
 function localAddress(endpoint: string): string {
   const { host, port } = addressOf(endpoint);
-  return `${host === "localhost" ? "127.0.0.1" : host}:${port}`;
+  return host === "localhost" ? `127.0.0.1:${port}` : `${host}:${port}`;
 }
 
 /**
@@ -228,6 +237,7 @@ async function healthyEndpoint(connection: ClusterConnection): Promise<string> {
   // Members with authentication may deny access to their status, but respond.
   const chosen = healthy ?? rows.find(({ problem }) => problem === undefined || isAboutUser(problem.kind));
   if (chosen !== undefined) return chosen.endpoint;
+
   const [first] = rows;
   throw new ExternalError(`no member responds: ${first?.endpoint}: ${first?.problem?.message}`, {
     remedy: `to see the cause for each member, run ${quotedCommand("verify")}`,

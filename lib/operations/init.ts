@@ -13,11 +13,20 @@ import { definitionFile } from "../project/definition-file";
 import { renderTemplate } from "../rendering/template";
 
 const IGNORED = [
-  ...["node_modules/", ".cdktf-etcd/", "pki/", "*.key", "*.db", "*.db.*", "*.tfstate", "*.tfstate.*"],
+  "node_modules/",
+  ".cdktf-etcd/",
+  "pki/",
+  "*.key",
+  "*.db",
+  "*.db.*",
+  "*.tfstate",
+  "*.tfstate.*",
   // In docs/recovery.md, this file has the key of the backups.
   "offsite.conf",
   // With the lock file in Git, all checkouts deploy with the same version of the provider.
-  ...["cdktf.out/**", "!cdktf.out/**/", "!cdktf.out/stacks/*/.terraform.lock.hcl"],
+  "cdktf.out/**",
+  "!cdktf.out/**/",
+  "!cdktf.out/stacks/*/.terraform.lock.hcl",
 ];
 
 /** CDKTF's command line depends on this package, which does not install on Node 24 and newer. */
@@ -44,10 +53,12 @@ export function init(name: string, target: Target): NewProject {
   const installed = orUndefined(() => findModules("."));
   const modules = installed ?? (needsCdktf ? "node_modules" : undefined);
   const packageFolder = modules && `${modules}/cdktf-etcd`;
+
   const values = { name: stringify(name).trim(), target, [target]: true, packageFolder };
   const definition = renderTemplate("cluster.yaml", values);
   refuseDifferent(DEFAULT_DEFINITION_FILE, (text) => text === definition);
   const files = new Map([[DEFAULT_DEFINITION_FILE, definition]]).set(".gitignore", `${IGNORED.join("\n")}\n`);
+
   const setup = needsCdktf ? installCommands(installed) : [];
   if (needsCdktf) {
     const app = `node ${packageFolder}/dist/bin/app.js`;
@@ -60,12 +71,14 @@ export function init(name: string, target: Target): NewProject {
   }
   // The variable would make the next commands act on a different cluster.
   if (definitionFile({}) !== DEFAULT_DEFINITION_FILE) setup.unshift("unset CDKTF_ETCD_CLUSTER");
+
   const missing = [...files].filter(([file]) => !exists(file));
   try {
     for (const [file, text] of missing) writeFileSync(file, text, { flag: "wx" });
   } catch (error) {
     throw explainSystemError("cannot create the project", error);
   }
+
   const ignored = textOf(".gitignore").split(/\r?\n/);
   const notIgnored = IGNORED.filter((line) => !ignored.includes(line));
   return { written: missing.map(([file]) => file), notIgnored, modules, setup };
@@ -106,6 +119,7 @@ function installCommands(installed: string | undefined): string[] {
   const npm = installed?.startsWith("..") ? `npm --prefix ${dirname(installed)}` : "npm";
   const override = `${npm} pkg set 'overrides.${NODE_PTY}=${overrides[NODE_PTY]}'`;
   if (installed !== undefined) return [override, `${npm} install ${peers.join(" ")}`];
+
   // Only a checkout has the sources, which the script `prepack` builds.
   const scripts = existsSync(join(packageRoot(), "bin")) ? "" : " --ignore-scripts";
   const pack = `npm pack --loglevel=warn${scripts} ${quoteForShell(packageRoot())}`;

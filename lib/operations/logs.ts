@@ -45,6 +45,7 @@ export async function* logs(options: LogsOptions, { signal, onWarning }: LogsIo)
   const target = await targetOf(await loadCluster(options));
   const found = await target.logs({ member, follow, since, lastLines: LAST_LINES, signal });
   if ("commands" in found) return yield* found.commands;
+
   const width = Math.max(...found.map(({ name }) => name.length));
   let failures = 0;
   const sources = found.map(async function* ({ name, chunks }): AsyncGenerator<string> {
@@ -63,6 +64,7 @@ export async function* logs(options: LogsOptions, { signal, onWarning }: LogsIo)
       if (!signal.aborted) onWarning(error);
     }
   });
+
   if (follow) yield* interleave(sources, signal);
   else for (const source of sources) yield* source;
 }
@@ -94,25 +96,28 @@ function formatLine(raw: string): Line {
   // The prefix of `journalctl --output=short-unix --no-hostname`.
   const [, seconds, text = raw] = /^(\d{10}\.\d+) \S+: (.*)$/s.exec(raw) ?? [];
   const journalMs = Number(seconds) * 1000;
+
   try {
     const { ts, level, msg, caller: _, ...fields } = JSON.parse(text) as Record<string, unknown>;
     if (typeof level === "string" && typeof msg === "string") {
       const time = new Date(typeof ts === "number" ? ts * 1000 : String(ts));
-      const pairs = Object.entries(fields).map(
-        ([key, value]) =>
-          `${key}=${typeof value === "string" && /^[^\s"]+$/.test(value) ? value : JSON.stringify(value)}`,
-      );
+      const pairs = Object.entries(fields).map(([key, value]) => `${key}=${formatValue(value)}`);
       const parts = [time.toISOString(), level.padEnd(5), msg, pairs.join(" ")];
       return { timeMs: time.getTime(), text: oneLine(parts.join("  ")) };
     }
   } catch {
     // The line is not JSON, or its time is invalid.
   }
+
   if (seconds !== undefined) {
     return { timeMs: journalMs, text: `${new Date(journalMs).toISOString()}  ${text}` };
   }
   // With `logFormat: console`, a line starts with its time.
   return { timeMs: Date.parse(/^\d{4}-\S+(?=\t)/.exec(text)?.[0] ?? ""), text };
+}
+
+function formatValue(value: unknown): string {
+  return typeof value === "string" && /^[^\s"]+$/.test(value) ? value : JSON.stringify(value);
 }
 
 function interleave(sources: readonly AsyncIterable<string>[], signal: AbortSignal): AsyncIterable<string> {

@@ -1,22 +1,23 @@
 /** The command `maintain`: what is safe without a person. It never applies the definition, and starts no member. */
 import { unfinishedRestoreError } from "../backups/restore";
 import { formatCount, formatTime } from "../backups/select";
-import { formatDay } from "../common/time";
+import { votersOf } from "../changes/cluster-state";
 import { defragment } from "../changes/defragment";
 import { seeVerify } from "../changes/health";
-import { votersOf } from "../changes/cluster-state";
+import { listMembers, type MemberStatus } from "../client/member-status";
 import { failureTolerance, hasManagedPki, type Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
 import { commandFor, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, type Diagnostic } from "../common/errors";
 import { withHeartbeat } from "../common/heartbeat";
 import { counted, explainSystemError, humanizeBytes, joinAnd, oneLine } from "../common/messages";
+import { formatDay } from "../common/time";
 import { withMembers, type ConnectionOptions } from "../connection/connect";
 import { deployedOutputs } from "../connection/deployed";
 import { dueForPerson, dueLeaves } from "../pki/due";
 import { authoritiesOf, listCertificates } from "../pki/inventory";
 import { reissue } from "../pki/issue";
-import { planPki } from "../pki/plan";
+import { planPki, type LeafPlan } from "../pki/plan";
 import { rotationOf } from "../pki/rotation-state";
 import { loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
@@ -25,7 +26,6 @@ import type { Deployment } from "../targets/target";
 import { status } from "../verification";
 import { checkFragmentation } from "../verification/checks/database";
 import { countsOf, groupResults, verdictOf } from "../verification/printers/summary";
-import { listMembers, type MemberStatus } from "../client/member-status";
 import { drillBackup, listBackups } from "./backups";
 import { openOptions, type ClusterOptions } from "./options";
 import { verifyCluster } from "./verify";
@@ -70,14 +70,15 @@ export async function maintain(given: MaintainOptions, io: MaintainIo): Promise<
   const cluster = await loadCluster(given);
   // With the outputs, the connections ignore ETCDCTL_ENDPOINTS.
   const options = { ...given, deployed: await deployedOutputs(given) };
+
   const tasks: MaintenanceTask[] = [];
   const run = async (task: MaintenanceTask["task"], work: () => Promise<Result>): Promise<void> => {
     const result = await work().catch((error: unknown) => failure(error, io));
-    const { summary, isSkipped = false, problems = [], warnings = [] } = result;
-    const outcome = problems.length > 0 ? "failed" : isSkipped ? "skipped" : "ok";
-    tasks.push({ task, outcome, summary, problems, warnings });
+    const { summary, problems = [], warnings = [] } = result;
+    tasks.push({ task, outcome: outcomeOf(result), summary, problems, warnings });
     io.onTask?.(tasks.at(-1)!);
   };
+
   const open = openOptions(options, io, HEALTH_TIMEOUT_MS);
   const startedAt = new Date();
   const target = await targetOf(cluster);
@@ -88,11 +89,16 @@ export async function maintain(given: MaintainOptions, io: MaintainIo): Promise<
     await run("certificates", () => renewCertificates(cluster, deployment, options, io));
     await run("defragmentation", () => defragmentIfWorthIt(options, io));
   });
+
   await run("backup drill", () => drillLatestBackup(options, io));
-  await run("verification", () =>
-    verify(tasks[0]?.outcome === "failed" ? undefined : startedAt, options, io),
-  );
+  const dueBy = tasks[0]?.outcome === "failed" ? undefined : startedAt;
+  await run("verification", () => verify(dueBy, options, io));
   return tasks;
+}
+
+function outcomeOf({ problems = [], isSkipped }: Result): MaintenanceTask["outcome"] {
+  if (problems.length > 0) return "failed";
+  return isSkipped ? "skipped" : "ok";
 }
 
 function failure(cause: unknown, { signal }: Io): Result {
@@ -110,37 +116,45 @@ async function renewCertificates(
   { signal }: Io,
 ): Promise<Result> {
   if (!hasManagedPki(cluster)) return { summary: "not managed by cdktf-etcd", isSkipped: true };
+
   const pki = planPki(cluster);
   const problems = dueForPerson(listCertificates(cluster), pki);
   const isRotating = rotationOf(pki) !== undefined;
   const copies = isRotating ? undefined : deployment.certificates();
   const due = dueLeaves(pki, copies?.members ?? options.deployed?.members.map(({ name }) => name) ?? []);
+
   const hasKeys = Object.values(authoritiesOf(pki)).every(({ signer }) => signer !== undefined);
   const canRenew = copies !== undefined && hasKeys;
   if (!canRenew && due.length > 0) {
-    const why = isRotating
-      ? "during a CA rotation"
-      : copies
-        ? "without the CA keys"
-        : TRAITS[cluster.target].location;
-    const renew = commandFor("pki renew");
-    const deploy = isRotating ? "pki rotate-ca" : "up";
-    problems.push({
-      message: `the certificates of ${joinAnd([...new Set(due.map(({ owner }) => owner))])} are due, and are not renewed ${why}`,
-      remedy: `on a machine with the CA keys, run \`${renew}\`, then ${quotedCommand(deploy)}`,
-    });
+    const why = copies ? "without the CA keys" : TRAITS[cluster.target].location;
+    problems.push(
+      isRotating ? notRenewed(due, "during a CA rotation", "pki rotate-ca") : notRenewed(due, why, "up"),
+    );
   }
+
   const renewed = await reissue(pki, canRenew ? due : [], { signal });
   const { installed = [], problems: notInstalled = [] } = (await copies?.install()) ?? {};
-  const done = [
-    ...(renewed.length > 0
-      ? [`renewed ${counted(renewed.length, "certificate")} in ${pki.layout.folder}`]
-      : []),
-    ...(installed.length > 0 ? [`installed on ${joinAnd(installed)}`] : []),
-  ];
-  if (notInstalled.length > 0) done.push(`cannot check or update ${counted(notInstalled.length, "member")}`);
+
+  const done = renewalSummary(renewed.length, pki.layout.folder, installed, notInstalled.length);
   const nothing = due.length + problems.length > 0 ? "none renewed" : "none is due";
-  return { summary: done.join(", ") || nothing, problems: [...problems, ...notInstalled] };
+  return { summary: done || nothing, problems: [...problems, ...notInstalled] };
+}
+
+/** @param deploy the command that installs renewed certificates */
+function notRenewed(due: readonly LeafPlan[], why: string, deploy: "up" | "pki rotate-ca"): Diagnostic {
+  const owners = joinAnd([...new Set(due.map(({ owner }) => owner))]);
+  return {
+    message: `the certificates of ${owners} are due, and are not renewed ${why}`,
+    remedy: `on a machine with the CA keys, run \`${commandFor("pki renew")}\`, then ${quotedCommand(deploy)}`,
+  };
+}
+
+function renewalSummary(renewed: number, folder: string, installed: readonly string[], failed: number) {
+  const parts: string[] = [];
+  if (renewed > 0) parts.push(`renewed ${counted(renewed, "certificate")} in ${folder}`);
+  if (installed.length > 0) parts.push(`installed on ${joinAnd(installed)}`);
+  if (failed > 0) parts.push(`cannot check or update ${counted(failed, "member")}`);
+  return parts.join(", ");
 }
 
 /** Uses the limits at which `verify` advises it. The verification reports members that do not respond. */
@@ -151,8 +165,10 @@ function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
     if (!members.every((member) => member?.leaderId !== undefined)) {
       return skip("not all members are healthy");
     }
+
     const isWorthIt = (member: MemberStatus): boolean => checkFragmentation(member).outcome === "warned";
     if (!members.some((member) => member && isWorthIt(member))) return { summary: "not needed" };
+
     const listed = (await client.hedged(listMembers)).value;
     const voters = votersOf(listed);
     if (failureTolerance(voters.length) === 0) return skip("it needs three or more members");
@@ -160,12 +176,9 @@ function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
     if (!listed.every(({ id }) => members.some((member) => member?.memberId === id))) {
       return skip("not all members are in the definition");
     }
-    const results = await defragment(client, connection, {
-      ...io,
-      timeoutMs: HEALTH_TIMEOUT_MS,
-      allowDowntime: false,
-      isWorthIt,
-    });
+
+    const settings = { ...io, timeoutMs: HEALTH_TIMEOUT_MS, allowDowntime: false, isWorthIt };
+    const results = await defragment(client, connection, settings);
     const done = results.filter(({ skipped }) => skipped === undefined);
     const freedBytes = done.reduce((sum, { bytesBefore, bytesAfter }) => sum + bytesBefore - bytesAfter, 0);
     if (done.length === 0) return { summary: "not needed" };
@@ -177,6 +190,7 @@ function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
 async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
   const { backups } = await listBackups(options, io);
   if (!backups.some(({ kind }) => kind === "regular")) return { summary: "no backup yet", isSkipped: true };
+
   // Only the heartbeat is printed.
   const { time, revision, keys } = await withHeartbeat(io, (progress) =>
     drillBackup({ ...options, withoutPackage: true }, { ...progress, onLine: () => undefined }),
@@ -193,6 +207,7 @@ async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
 async function verify(dueBy: Date | undefined, options: Options, io: Io): Promise<Result> {
   const { report, isHealthy } = await verifyCluster(options, io);
   const [problems, warnings]: [Diagnostic[], Diagnostic[]] = [[], []];
+
   for (const { id, title, outcome, results } of report.checks) {
     const findings = (selected: typeof outcome): Diagnostic[] =>
       groupResults(results.filter((result) => result.outcome === selected)).map(
@@ -206,6 +221,7 @@ async function verify(dueBy: Date | undefined, options: Options, io: Io): Promis
     if (id === "database-size") problems.push(...findings("warned"));
     else if (outcome === "warned") warnings.push(...findings("warned").slice(0, 1));
   }
+
   for (const { purpose, owner, renewAt, expiresAt } of report.certificates ?? []) {
     if (dueBy !== undefined && renewAt < dueBy) {
       problems.push({
@@ -214,6 +230,7 @@ async function verify(dueBy: Date | undefined, options: Options, io: Io): Promis
       });
     }
   }
+
   if (!isHealthy && problems.length === 0) problems.push({ message: verdictOf(report), remedy: seeVerify() });
   return { summary: `${verdictOf(report)}: ${countsOf(report)}`, problems, warnings };
 }

@@ -38,11 +38,13 @@ export async function writeMonitoring(options: MonitoringOptions): Promise<Monit
     nodeExporter: () => parseAddress(options.nodeExporter),
     runbookUrl: () => parseUrl(options.runbookUrl ?? pathToFileURL(join(folder, RUNBOOK_FILE)).href),
   });
+
   const cluster = monitored(await loadCluster(options));
   const files = monitoringFiles(cluster, nodeExporter, runbookUrl).map((file) => ({
     ...file,
     path: join(folder, file.name),
   }));
+
   try {
     mkdirSync(folder, { recursive: true });
     for (const { path, content } of files) replaceFile(path, content);
@@ -62,6 +64,7 @@ function monitored(cluster: Cluster): MonitoredCluster {
       remedy: `set etcd.metricsPort to 2381 in the definition, run ${quotedCommand("up")}, then this command again`,
     });
   });
+
   const { hasHourlyBackups, stepTimeoutMs } = TRAITS[target];
   return {
     name,

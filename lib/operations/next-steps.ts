@@ -1,24 +1,24 @@
 /** What the user has to do outside of the cluster, as lines for the end of `up`, `roll` and `restore`. */
+import type { ListedMember } from "../client/member-status";
 import type { Cluster } from "../cluster/cluster";
 import { outputsOf, sshDestination, type ClusterOutputs, type MemberOutput } from "../cluster/outputs";
 import { TRAITS } from "../cluster/traits";
 import { quotedCommand } from "../common/advice";
 import { joinAnd } from "../common/messages";
-import type { ListedMember } from "../client/member-status";
 
 const TEAMS = "docs/certificates.md#teams-and-ci";
 
 export function afterFirstDeploy({ target, etcd: { backup }, tls }: Cluster): string[] {
   if (TRAITS[target].isOnThisMachine) return [];
+
   const backups = backup === undefined ? "take backups, and copy them" : "copy the backups";
-  return [
-    backup?.copyCommand === undefined ? `${backups} to a second place: see docs/backups.md` : [],
-    `run ${quotedCommand("maintain")} every night: see docs/monitoring.md#maintenance`,
-    "set up alerts: see docs/monitoring.md",
-    tls?.pkiFolder === undefined ? [] : `back up ${tls.pkiFolder}, and share it with your team: see ${TEAMS}`,
-  ]
-    .flat()
-    .map((step) => `for production, ${step}`);
+  const folder = tls?.pkiFolder;
+  const steps =
+    backup?.copyCommand === undefined ? [`${backups} to a second place: see docs/backups.md`] : [];
+  steps.push(`run ${quotedCommand("maintain")} every night: see docs/monitoring.md#maintenance`);
+  steps.push("set up alerts: see docs/monitoring.md");
+  if (folder !== undefined) steps.push(`back up ${folder}, and share it with your team: see ${TEAMS}`);
+  return steps.map((step) => `for production, ${step}`);
 }
 
 /**
@@ -34,11 +34,13 @@ export function afterMove(
 ): string[] {
   const { target, etcd, tls } = cluster;
   const { isOnThisMachine } = TRAITS[target];
+
   // If a run was interrupted while a member joined, that member is a learner, and its steps were not printed.
   const settled = before.filter(({ name, isLearner }) => !isLearner || learners.includes(name));
   const added = members.filter((member) => !settled.some((listed) => isAt(listed, member)));
   const hasLeft = before.some((listed) => !members.some((member) => isAt(listed, member)));
   if ((added.length === 0 && !hasLeft) || (isOnThisMachine && before.length === 0)) return [];
+
   const steps = [`give all clients the new endpoints, which ${quotedCommand("connect")} prints`];
   if (cluster.members[0]?.metricsUrl !== undefined) {
     steps.push(
@@ -46,19 +48,19 @@ export function afterMove(
     );
   }
   if (etcd.backup?.copyCommand !== undefined && ssh !== undefined && added.length > 0) {
-    steps.push(
-      `install the program and the credentials for copyCommand on ${joinAnd(added.map(({ name }) => name))}`,
-    );
+    const names = joinAnd(added.map(({ name }) => name));
+    steps.push(`install the program and the credentials for copyCommand on ${names}`);
   }
+
   for (const member of added) {
     if (ssh !== undefined && member.hostKey === undefined) {
-      steps.push(
-        `for other checkouts, set hostKey of ${member.name}: \`ssh ${sshDestination(member, ssh).join(" ")} cat /etc/ssh/ssh_host_ed25519_key.pub\``,
-      );
+      const command = `ssh ${sshDestination(member, ssh).join(" ")} cat /etc/ssh/ssh_host_ed25519_key.pub`;
+      steps.push(`for other checkouts, set hostKey of ${member.name}: \`${command}\``);
     }
   }
   const keys = tls?.pkiFolder === undefined || added.length === 0 ? "" : ` and ${tls.pkiFolder}`;
   if (!isOnThisMachine) steps.push(`share the definition${keys} with other checkouts: see ${TEAMS}`);
+
   return ["the members' addresses have changed; still to do:", ...steps.map((step) => `  - ${step}`)];
 }
 

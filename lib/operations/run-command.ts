@@ -34,16 +34,18 @@ export async function runCommand(
   const child = spawn(program, args, { stdio: ["inherit", "inherit", stderr], env });
   child.stderr?.on("data", (data: Buffer) => onErrorOutput?.(data.toString()));
   child.stderr?.pipe(process.stderr, { end: false });
+
   const restoreSignals = takeOverSignals((name) => {
     if (name === "SIGINT" || name === "SIGTERM") onStop?.();
     if (!(hasTerminal() && FROM_TERMINAL.includes(name))) child.kill(name);
   });
   const kill = (): void => void child.kill("SIGKILL");
   process.once("exit", kill);
+
   const closed = once(child, "close").catch(() => undefined);
   try {
     const [code, signal] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
-    // For the last output. Processes that the command has left in the background can keep stderr open.
+    // The wait for the last output is limited, because background processes of the command can keep stderr open.
     if (stderr === "pipe") await Promise.race([closed, sleep(LAST_OUTPUT_MS, undefined, { ref: false })]);
     return code ?? 128 + constants.signals[signal];
   } catch (error) {
@@ -64,7 +66,9 @@ function takeOverSignals(listener: (name: NodeJS.Signals) => void): () => void {
   return () => {
     for (const { name, listeners } of before) {
       process.off(name, listener);
-      for (const each of listeners) if (!process.listeners(name).includes(each)) process.on(name, each);
+      for (const original of listeners) {
+        if (!process.listeners(name).includes(original)) process.on(name, original);
+      }
     }
   };
 }

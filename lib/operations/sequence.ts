@@ -8,12 +8,12 @@ import { authentication } from "./phases/authentication";
 import { backupFirst } from "./phases/backup-first";
 import { cancelRestore } from "./phases/cancel-restore";
 import { cleanUp } from "./phases/clean-up";
+import { etcdVersion } from "./phases/etcd-version";
 import { infrastructure } from "./phases/infrastructure";
 import { leavingMembers } from "./phases/leaving-members";
 import { members } from "./phases/members";
 import type { ChangeContext, Outcome, Phase, PhaseWork, RunState } from "./phases/phase";
 import { isEmpty, needsConsent, showPlan, type ChangePlan, type Changes } from "./phases/plan";
-import { etcdVersion } from "./phases/etcd-version";
 import { withRestoreAdvice } from "./phases/restore-advice";
 import { surveyCluster } from "./phases/survey";
 import { issueCertificates } from "./track-changes";
@@ -45,20 +45,24 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
   const { deployment, cluster, options, io, onChange } = context;
   // An interrupted restore can be canceled if it has replaced no data. This has its own question and dry run.
   await cancelRestore(context);
+
   let plan = await planChange(context);
   showPlan(plan, options, io);
   if (options.dryRun) {
     requireReachable(plan.survey.clusterState, options.allowDowntime);
     return { ...plan.changes, nextSteps: [] };
   }
+
   if (needsConsent(plan, cluster)) await io.ask(applyQuestion(cluster));
   plan = await withComparedData(plan, context);
+
   // From here on, an error no longer ends with "nothing was changed".
   onChange("cluster");
   const { clusterState, outcome } = await withRestoreAdvice(deployment, plan.survey, options, () =>
     runPhases(plan),
   );
   requireReachable(clusterState, options.allowDowntime);
+
   const before = deployment.savedMembers ?? plan.survey.clusterState.listed;
   const nextSteps =
     before.length === 0 ? afterFirstDeploy(cluster) : afterMove(cluster, before, outcome.outputs);
@@ -72,6 +76,7 @@ export async function planChange(context: ChangeContext, known?: DataFindings): 
   await deployment.preflight();
   const certificates = await issueCertificates(cluster, options, io, onChange);
   const survey = await surveyCluster(deployment, options, certificates, known);
+
   const phases: PhaseWork[] = [];
   for (const phase of PHASES) phases.push(await phase(survey, context));
   const work = phases.flatMap(({ summary }) => summary);

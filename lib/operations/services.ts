@@ -61,6 +61,7 @@ export async function followServices(
     shown.add(problem?.kind);
     show({ type: "stale", snapshot, reason: staleReason(problem) });
   };
+
   discovery.on("problem", (latest) => {
     problem = latest;
     // There is no event "stale" before the first list.
@@ -74,6 +75,7 @@ export async function followServices(
   });
   discovery.on("change", (change) => show({ type: "change", change }));
   discovery.on("invalid", (entry) => show({ type: "invalid", entry }));
+
   await discovery.ready({ signal }).catch((error: unknown) => {
     if (!signal.aborted) throw error;
   });

@@ -1,6 +1,6 @@
 /** The commands `up` and `roll`. */
-import { isCorrupt } from "../changes/compare";
 import { votersOf } from "../changes/cluster-state";
+import { isCorrupt } from "../changes/compare";
 import { timeLimitMs } from "../changes/time-limit";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
 import { labelOf, TRAITS } from "../cluster/traits";
@@ -49,9 +49,8 @@ export type UpIo = Io & VerifyProgress;
  */
 export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
   if (options.stack !== undefined) {
-    throw new UsageError("`up` does not deploy your own stack", {
-      remedy: `run ${quotedCommand(options.dryRun === true ? "up --dry-run" : "up")}`,
-    });
+    const command = quotedCommand(options.dryRun === true ? "up --dry-run" : "up");
+    throw new UsageError("`up` does not deploy your own stack", { remedy: `run ${command}` });
   }
   return deploy(await loadCluster(options), { command: "up", restart: [] }, options, io);
 }
@@ -88,6 +87,7 @@ async function deploy(
   if (cluster.postDeployCheck || dryRun || request.command === "roll" || result.hasChangedMembers === true) {
     return { ...result, verification: await verifyChanges(result, options, io) };
   }
+
   io.onLine(uncheckedWarning(cluster));
   if (cluster.auth === undefined || result.isAuthPending !== true) return result;
   throw new ExternalError("the resources exist, but auth was not applied: cannot connect to a quorum", {
@@ -106,6 +106,7 @@ export async function withCluster<T>(
   const open = openOptions(given, io, stepTimeoutMs);
   const { dryRun = false, allowDowntime = false } = given;
   const options = { ...open, ...given, dryRun, allowDowntime: allowDowntime || !asks };
+
   io.onLine(headline(cluster));
   const target = await targetOf(cluster);
   return trackChanges((onChange) =>
@@ -130,12 +131,14 @@ export async function verifyChanges(
 ): Promise<Verification | undefined> {
   const { outputs: deployed, resources } = result;
   if (deployed === undefined) return undefined;
+
   const { target } = deployed;
   const isBooting = resources.some(
     ({ type, action }) => type === "aws_volume_attachment" && action !== "delete",
   );
   const limit = timeoutOf(options, isBooting ? TRAITS[target].stepTimeoutMs : DEFAULT_WAIT_MS);
   const waitMs = timeLimitMs(limit, result.databaseBytes ?? 0);
+
   const { cluster, stack, user } = options;
   const connection = { cluster, stack, user, deployed, afterDeploy: true };
   return verifyCluster({ ...connection, postDeploy: isRunByTerraform(), waitMs }, io);

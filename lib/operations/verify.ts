@@ -1,5 +1,6 @@
 /** Checks a cluster, for `verify` and at the end of a deploy. */
 import { ClusterClient, isOutOfReach, settle } from "../client";
+import { listMembers } from "../client/member-status";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { labelOf } from "../cluster/traits";
 import { commandFor } from "../common/advice";
@@ -19,7 +20,6 @@ import {
   type VerificationReport,
   type VerifyOptions,
 } from "../verification";
-import { listMembers } from "../client/member-status";
 import { backupsToVerify } from "./backup-report";
 
 export interface Verification {
@@ -75,9 +75,11 @@ export async function verifyCluster(
       const connection = options.postDeploy === true ? await withoutJoiningMembers(beforeRoll(all)) : all;
       const checked = await runChecks(connection, outputs, options, io);
       const report = await withPkiCertificates(checked, outputs, options);
+
       const isUnreachable = report.verdict === "unreachable";
       const aws = isUnreachable && options.afterDeploy === true ? outputs?.aws : undefined;
-      const wayOut = `${aws?.sessionManager === true ? "fix Session Manager" : "set aws.sessionManager: true"} (see docs/aws.md#your-machine), or use a machine with a route to the members`;
+      const fix = aws?.sessionManager === true ? "fix Session Manager" : "set aws.sessionManager: true";
+      const wayOut = `${fix} (see docs/aws.md#your-machine), or use a machine with a route to the members`;
       return {
         isHealthy: report.verdict === "healthy",
         report,
@@ -93,27 +95,29 @@ export async function verifyCluster(
   }
 }
 
-const beforeRoll = (connection: ClusterConnection): ClusterConnection =>
-  connection.expectation === undefined
-    ? connection
-    : { ...connection, expectation: { ...connection.expectation, isRollPending: true } };
+function beforeRoll(connection: ClusterConnection): ClusterConnection {
+  if (connection.expectation === undefined) return connection;
+  return { ...connection, expectation: { ...connection.expectation, isRollPending: true } };
+}
 
 async function notVerified(reason: string, wayOut: string, options: ConnectionOptions) {
   const deployed = await (await import("../connection/deployed.js")).deployedOutputs(options);
   const { auth, postDeployCheck = true } = (await definitionOf(deployed, options)) ?? {};
+
   const remedy = [
     "the resources exist, and only the check is missing",
     `${wayOut}; then run the same command again`,
-    // A machine that cannot verify the cluster cannot have applied `auth` either.
-    auth === undefined ? [] : authReminder(auth, commandFor("roll")),
-    postDeployCheck ? "to deploy without the check, set postDeployCheck: false" : [],
   ];
+  // A machine that cannot verify the cluster cannot have applied `auth` either.
+  if (auth !== undefined) remedy.push(authReminder(auth, commandFor("roll")));
+  if (postDeployCheck) remedy.push("to deploy without the check, set postDeployCheck: false");
+
   return new ExternalError(`cluster ${labelOf(deployed)} is not verified: ${reason}`, {
-    remedy: remedy.flat().join("\n"),
+    remedy: remedy.join("\n"),
   });
 }
 
-/** Adds the certificates in `pki/` that no connection shows. Those of members only count as they are served. */
+/** Adds the certificates in `pki/` that no connection shows. For members, only the served ones count. */
 async function withPkiCertificates(
   report: VerificationReport,
   outputs: ClusterOutputs | undefined,
@@ -122,12 +126,13 @@ async function withPkiCertificates(
   if (outputs === undefined || options.afterDeploy === true) return report;
   const cluster = await definitionOf(outputs, options);
   if (cluster?.tls?.pkiFolder === undefined) return report;
+
   const { listCertificates } = await import("../pki/inventory.js");
-  const listed = listCertificates(cluster).flatMap(({ purpose, owner, certificate }) =>
-    certificate === undefined || purpose === "server" || purpose === "peer" || purpose === "gateway"
-      ? []
-      : { purpose, owner, expiresAt: certificate.notAfter, renewAt: certificate.renewAt },
-  );
+  const listed = listCertificates(cluster).flatMap(({ purpose, owner, certificate }) => {
+    const isOfMember = purpose === "server" || purpose === "peer" || purpose === "gateway";
+    if (certificate === undefined || isOfMember) return [];
+    return { purpose, owner, expiresAt: certificate.notAfter, renewAt: certificate.renewAt };
+  });
   return { ...report, certificates: [...(report.certificates ?? []), ...listed] };
 }
 
@@ -138,6 +143,7 @@ async function withPkiCertificates(
 async function withoutJoiningMembers(connection: ClusterConnection): Promise<ClusterConnection> {
   const { expectation, signal } = connection;
   if (expectation === undefined || connection.privateNetwork !== true) return connection;
+
   const answer = await ClusterClient.with(clientOptions(connection), (client) =>
     settle(client.hedged(listMembers, { signal })),
   );
@@ -146,6 +152,7 @@ async function withoutJoiningMembers(connection: ClusterConnection): Promise<Clu
     voters.some((voter) => voter.name === name || voter.peerUrls.some((url) => peerUrls.includes(url))),
   );
   if (members.length === 0) return connection;
+
   const joining = expectation.members.filter((member) => !members.includes(member));
   return { ...connection, expectation: { ...expectation, members, joining } };
 }
@@ -169,6 +176,7 @@ async function runChecks(
   const { checks, skip, strict, waitMs } = options;
   const all = { ...connection, checks, skip, strict, backups: backupsToVerify(options, outputs, signal) };
   if (waitMs === undefined) return verify({ ...all, onNotice: printNotice });
+
   const defaultMs = connection.privateNetwork === true ? DEFAULT_WAIT_IN_PRIVATE_NETWORK_MS : DEFAULT_WAIT_MS;
   const timeoutMs = waitMs === "default" ? defaultMs : waitMs;
   const display = showWait?.(connection, timeoutMs);

@@ -1,11 +1,11 @@
 import { backupName } from "../../backups/backup";
 import { formatTime } from "../../backups/select";
 import { renderColumns } from "../../common/columns";
+import { humanizeBytes } from "../../common/messages";
 import { printLine, printNotice } from "../../common/print";
 import type { BackupOptions } from "../../operations/backups";
 import type { Io } from "../../project/io";
 import { oneOf } from "../../project/options";
-import { humanizeBytes } from "../../common/messages";
 import type { CliCommand } from "../common-options";
 import type { Run } from "../exit-codes";
 import { terminalIo } from "../output/confirm-plan";

@@ -45,42 +45,44 @@ async function connect(
   signal: AbortSignal,
 ): Promise<void> {
   oneOf("--output", output, [...Object.keys(clientFormats), ...APPLICATION_FORMATS]);
-  const format = APPLICATION_FORMATS.find((one) => one === output);
+  const format = APPLICATION_FORMATS.find((known) => known === output);
   if (format !== "patroni" && passwordFile !== undefined) {
     throw new UsageError("--password-file requires --output patroni");
   }
-  if (format === undefined) {
-    const { clientConfiguration } = await import("../../connection/client-configuration.js");
-    const configuration = await clientConfiguration(options);
-    printLine(clientFormats[output as ClientFormat](configuration));
-    if (output === "shell" && findOnPath("etcdctl").length === 0) {
-      const etcdctl = await (await import("../../operations/etcdctl.js")).installedEtcdctl(options);
-      if (etcdctl !== undefined) printLine(`export PATH="$PATH":${singleQuoted(dirname(etcdctl))}`);
-    }
-    const isOperator = (options.client ?? options.cert ?? options.endpoints) === undefined;
-    if (output === "json" && isOperator && configuration.tls?.keyFile !== undefined) {
-      printWarning({
-        message: "this configuration uses the operator's key, which has full access to the cluster",
-        remedy: "for an application, use --client NAME, or --cert and --key",
-      });
-    }
-    return;
-  }
+  if (format === undefined) return printClientConfiguration(output as ClientFormat, options);
+
   if (format !== "patroni" && options.user !== undefined) {
     throw new UsageError(
       `--user cannot be combined with --output ${format}: Kubernetes logs in with its certificate`,
     );
   }
   const password = passwordFile === undefined ? undefined : readPassword(passwordFile);
+
   const { applicationConfiguration } = await import("../../operations/auth/application-access.js");
   const { applicationFormats } = await import("../output/client-configuration/applications.js");
-  const configuration = await applicationConfiguration(
-    format === "kubeadm" ? "kube-apiserver" : format,
-    options,
-    signal,
-  );
+  const application = format === "kubeadm" ? "kube-apiserver" : format;
+  const configuration = await applicationConfiguration(application, options, signal);
   if (password !== undefined && configuration.user === undefined) {
     throw new UsageError("--password-file requires --user, or a client whose certificate has no common name");
   }
   printLine(applicationFormats[format]({ ...configuration, password }));
+}
+
+async function printClientConfiguration(output: ClientFormat, options: EndpointOptions): Promise<void> {
+  const { clientConfiguration } = await import("../../connection/client-configuration.js");
+  const configuration = await clientConfiguration(options);
+  printLine(clientFormats[output](configuration));
+
+  if (output === "shell" && findOnPath("etcdctl").length === 0) {
+    const etcdctl = await (await import("../../operations/etcdctl.js")).installedEtcdctl(options);
+    if (etcdctl !== undefined) printLine(`export PATH="$PATH":${singleQuoted(dirname(etcdctl))}`);
+  }
+
+  const isOperator = (options.client ?? options.cert ?? options.endpoints) === undefined;
+  if (output === "json" && isOperator && configuration.tls?.keyFile !== undefined) {
+    printWarning({
+      message: "this configuration uses the operator's key, which has full access to the cluster",
+      remedy: "for an application, use --client NAME, or --cert and --key",
+    });
+  }
 }

@@ -8,8 +8,8 @@ import { withMembers, type ConnectionOptions } from "../../connection/connect";
 import {
   changePermissions,
   listPermissions,
+  permissionType,
   prefixOf,
-  type Access,
   type GrantReport,
   type GrantRequest,
   type GrantStep,
@@ -86,6 +86,7 @@ async function grant(name: string | undefined, options: GrantOptions, signal: Ab
     format: () => oneOf("--output", options.output, ["table", "json"]),
     request: () => parseGrantRequest(name, options),
   });
+
   await withMembers(options, signal, async (client, connection) => {
     const report = await (request === undefined
       ? listPermissions(client, name, signal)
@@ -101,43 +102,48 @@ async function grant(name: string | undefined, options: GrantOptions, signal: Ab
  * @throws {UsageError} with all errors at once
  */
 function parseGrantRequest(name: string | undefined, options: GrantOptions): GrantRequest | undefined {
-  const { prefix: prefixes = [], allKeys = false, read = false, write = false, revoke = false } = options;
+  const { prefix: prefixes = [], allKeys, read = false, write = false, revoke } = options;
   const { passwordFile, root = false } = options;
-  const hasKeys = prefixes.length > 0 || allKeys || root;
-  const isList = !hasKeys && !read && !write && !revoke && passwordFile === undefined;
+  const isList = !selectsKeys(options) && !read && !write && !revoke && passwordFile === undefined;
+  checkOptions(name, options, isList);
+  if (isList || name === undefined) return undefined;
+
+  const access = read || write ? { canRead: read, canWrite: write } : { canRead: true, canWrite: true };
+  const selected = allKeys ? [""] : [...new Set(prefixes)];
+  return {
+    name,
+    isRoot: root,
+    kind: revoke ? "revoke" : "grant",
+    permissions: selected.map((prefix) => ({ ...prefixRange(prefix), ...access })),
+    password: passwordFile === undefined ? undefined : readPassword(passwordFile),
+  };
+}
+
+function selectsKeys({ prefix = [], allKeys = false, root = false }: GrantOptions): boolean {
+  return prefix.length > 0 || allKeys || root;
+}
+
+function checkOptions(name: string | undefined, options: GrantOptions, isList: boolean): void {
+  const { prefix: prefixes = [], allKeys = false, revoke = false, read, write, root, passwordFile } = options;
+  const hasWildcard = prefixes.some((prefix) => prefix.endsWith("*"));
   const rules: readonly (readonly [isViolated: boolean, message: string])[] = [
     [name === "", "the user name must not be empty"],
     [!isList && name === undefined, "the user name is missing"],
     [!isList && name === ROOT, "root already has access to all keys"],
-    [!isList && !hasKeys, "--prefix or --all-keys is required"],
+    [!isList && !selectsKeys(options), "--prefix or --all-keys is required"],
     [prefixes.includes(""), "--prefix must not be empty; for all keys, use --all-keys"],
-    [
-      !revoke && prefixes.some((prefix) => prefix.endsWith("*")),
-      "--prefix must be the beginning of the keys, without *",
-    ],
+    [!revoke && hasWildcard, "--prefix must be the beginning of the keys, without *"],
     [prefixes.length > 0 && allKeys, "--all-keys and --prefix cannot be combined"],
     [!isList && !root && !revoke && !read && !write, "--read or --write is required"],
     [revoke && passwordFile !== undefined, "--password-file cannot be combined with --revoke"],
   ];
+
   const messages = rules.flatMap(([isViolated, message]) => (isViolated ? [message] : []));
   if (messages.length > 0) {
     throw new UsageError(messages.join("; "), {
       remedy: `For example: ${commandFor("grant")} my-app --prefix /micro/user-srv/ --read --write`,
     });
   }
-  if (isList || name === undefined) return undefined;
-  const access: Access =
-    read || write ? { canRead: read, canWrite: write } : { canRead: true, canWrite: true };
-  return {
-    name,
-    isRoot: root,
-    kind: revoke ? "revoke" : "grant",
-    permissions: (allKeys ? [""] : [...new Set(prefixes)]).map((prefix) => ({
-      ...prefixRange(prefix),
-      ...access,
-    })),
-    password: passwordFile === undefined ? undefined : readPassword(passwordFile),
-  };
 }
 
 function warnAboutRequest({ name, permissions, password }: GrantRequest, { steps }: GrantReport): void {
@@ -150,6 +156,7 @@ function warnAboutRequest({ name, permissions, password }: GrantRequest, { steps
       });
     }
   }
+
   if (password !== undefined && steps.some(({ kind, isNeeded }) => kind === "user" && !isNeeded)) {
     printWarning({
       message: `the user ${name} already exists; its password was not changed`,
@@ -160,75 +167,66 @@ function warnAboutRequest({ name, permissions, password }: GrantRequest, { steps
 }
 
 function renderText({ steps, users, fullAccess }: GrantReport, name = ""): string {
+  const lines = steps.map((step) => stepLine(name, step));
+  if (lines.length > 0) lines.push("");
+  lines.push(permissionTable(users));
+
   const withFullAccess = joinAnd(fullAccess.map(({ user }) => oneLine(user)));
-  return [
-    ...steps.map((step) => stepLine(name, step)),
-    ...(steps.length === 0 ? [] : [""]),
-    permissionTable(users),
-    ...(withFullAccess === "" ? [] : ["", `users with full access: ${withFullAccess}`]),
-  ].join("\n");
+  if (withFullAccess !== "") lines.push("", `users with full access: ${withFullAccess}`);
+  return lines.join("\n");
 }
 
 function stepLine(name: string, step: GrantStep): string {
   const line = (verb: string, rest: string): string =>
-    `${(step.isNeeded ? verb : "unchanged").padEnd(9)} ${rest}`;
+    step.isNeeded ? `${verb.padEnd(9)} ${rest}` : `unchanged ${rest}`;
+
   switch (step.kind) {
     case "role":
       return line("created", `role ${name}`);
-    case "user": {
-      const login =
-        step.password === undefined
-          ? " without a password; logs in with its client certificate"
-          : " with a password";
-      return line("created", `user ${name}${step.isNeeded ? login : ""}`);
-    }
+    case "user":
+      if (!step.isNeeded) return line("created", `user ${name}`);
+      if (step.password !== undefined) return line("created", `user ${name} with a password`);
+      return line("created", `user ${name} without a password; logs in with its client certificate`);
     case "password":
       return line("set", `password of user ${name}`);
     case "user-role":
       return line("granted", `role ${step.role} to user ${name}`);
     case "grant":
-      return line(
-        "granted",
-        `${accessWords(step.requested)} on ${rangeWords(step.requested)} to role ${name}`,
-      );
     case "revoke": {
       const [access, keys] = [accessWords(step.requested), rangeWords(step.requested)];
-      return step.isNeeded
-        ? line("revoked", `${access} on ${keys} from role ${name}`)
-        : `nothing to revoke: role ${name} has no permission to ${access} ${keys}`;
+      if (step.kind === "grant") return line("granted", `${access} on ${keys} to role ${name}`);
+      if (step.isNeeded) return line("revoked", `${access} on ${keys} from role ${name}`);
+      return `nothing to revoke: role ${name} has no permission to ${access} ${keys}`;
     }
   }
 }
 
 /** `schemaVersion` increases when a field is removed or changes its meaning. */
 function renderJson({ isAuthEnabled, steps, users, fullAccess }: GrantReport, name = ""): string {
-  return JSON.stringify(
-    {
-      schemaVersion: 1,
-      isAuthEnabled,
-      changes: steps.filter(({ isNeeded }) => isNeeded).map((step) => stepLine(name, step)),
-      users: users.map(({ user, roles }) => ({
-        user,
-        isRoot: roles.some((role) => role.name === ROOT),
-        permissions: roles.flatMap(({ name: role, permissions }) =>
-          permissions.map((permission) => ({ role, ...permissionJson(permission) })),
-        ),
-      })),
-      fullAccess: fullAccess.map(({ user }) => user),
-    },
-    null,
-    2,
-  );
+  const report = {
+    schemaVersion: 1,
+    isAuthEnabled,
+    changes: steps.filter(({ isNeeded }) => isNeeded).map((step) => stepLine(name, step)),
+    users: users.map(({ user, roles }) => ({
+      user,
+      isRoot: roles.some((role) => role.name === ROOT),
+      permissions: roles.flatMap(({ name: role, permissions }) =>
+        permissions.map((permission) => ({ role, ...permissionJson(permission) })),
+      ),
+    })),
+    fullAccess: fullAccess.map(({ user }) => user),
+  };
+  return JSON.stringify(report, null, 2);
 }
 
 /**
  * Keys are in base64, because they can contain any bytes. `prefix` is null for other ranges, and if it is not UTF-8.
  */
 function permissionJson(permission: Permission): object {
-  const { canRead, canWrite, key, range_end } = permission;
+  const { key, range_end } = permission;
   return {
     // The argument of `etcdctl role grant-permission`.
-    access: canRead ? (canWrite ? "readwrite" : "read") : "write",
+    access: permissionType(permission).toLowerCase(),
     prefix: textOf(prefixOf(permission)),
     key: key.toString("base64"),
     rangeEnd: range_end?.toString("base64") ?? null,

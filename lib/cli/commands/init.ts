@@ -20,9 +20,11 @@ async function initialize(name: string, target: Target): Promise<void> {
   const { init } = await import("../../operations/init.js");
   const { written, notIgnored, modules, setup } = init(name, target);
   const cli = modules === undefined ? "cdktf-etcd" : "npx cdktf-etcd";
+
   printLine(written.length === 0 ? "all files already exist" : `wrote ${written.join(", ")}`);
   printStep("Add these lines to your .gitignore, to keep keys, state and backups out of Git:", notIgnored);
   printStep("Prepare the project:", setup);
+
   const steps = {
     local: { "Start the cluster on this machine:": [`${cli} up`] },
     ssh: {
@@ -36,11 +38,12 @@ async function initialize(name: string, target: Target): Promise<void> {
     },
   };
   for (const [title, commands] of Object.entries(steps[target])) printStep(title, commands);
+
   if (modules !== undefined) {
     printStep("To run cdktf-etcd without npx, as the docs do:", [`export PATH="$PWD/${modules}/.bin:$PATH"`]);
   }
 }
 
 function printStep(title: string, lines: readonly string[]): void {
-  if (lines.length > 0) for (const line of ["", title, ...lines.map((each) => `  ${each}`)]) printLine(line);
+  if (lines.length > 0) for (const line of ["", title, ...lines.map((text) => `  ${text}`)]) printLine(line);
 }

@@ -27,6 +27,7 @@ anything needs a person. It does nothing while a change is running or a restore 
         const { maintain } = await import("../../operations/maintain.js");
         const io = { ...terminalIo({}, signal), onLine: printNotice, onTask: isJson ? undefined : printTask };
         const tasks = await withoutRepeatedNotices(() => maintain(options, io));
+
         if (isJson) printLine(JSON.stringify(tasks, undefined, 2));
         return tasks.some(({ outcome }) => outcome === "failed") ? EXIT.unhealthy : EXIT.ok;
       }),

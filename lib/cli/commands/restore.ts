@@ -22,6 +22,7 @@ export function declare(program: CliCommand, run: Run): void {
         const { rehearseRestore, restore } = await import("../../operations/backups.js");
         const { printOutcome, showWait } = await import("../output/verification.js");
         const io = { ...terminalIo(options, signal), showWait };
+
         if (options.dryRun !== true) {
           return printOutcome(await withoutRepeatedNotices(() => restore(options, io)));
         }

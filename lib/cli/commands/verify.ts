@@ -2,7 +2,7 @@ import { Option } from "commander";
 import { untilAborted } from "../../client";
 import { UsageError } from "../../common/errors";
 import { printLine } from "../../common/print";
-import { verifyCluster, type VerifyClusterOptions } from "../../operations/verify";
+import { verifyCluster, type Verification, type VerifyClusterOptions } from "../../operations/verify";
 import { durationMs, oneOf, splitList } from "../../project/options";
 import { TIMEOUT_VARIABLE } from "../../terraform/deploy-variables";
 import { isStep } from "../../terraform/step-error";
@@ -66,28 +66,28 @@ async function verify(options: VerifyCommandOptions, signal: AbortSignal): Promi
   if (postDeploy === true && isStep()) return EXIT.ok;
   const format = oneOf("--output", options.output, formats);
   const files = parseReportFiles(options.report ?? [], options.name);
+
   const startedAt = new Date();
-  const running = (async () =>
-    verifyCluster(
-      {
-        ...options,
-        checks: parseChecks(options),
-        skip: splitList(options.skip ?? ""),
-        waitMs: parseWait(options),
-        afterDeploy: postDeploy,
-      },
-      { signal, onLine: printLine, showWait },
-    ))();
+  const running = parseAndVerify(options, signal);
   const fail = (error: unknown): Promise<void> =>
     reportFailedRun({ error, startedAt, format, files }, options);
   // After SIGTERM, the files do not wait for a run that hangs: SIGKILL follows.
   await untilAborted(running, signal).catch(fail);
   const verification = await running;
+
   // cdktf closes its terminal shortly after Terraform fails, which cuts off the end of the output.
   const verdictFirst = postDeploy === true && !verification.isHealthy;
   const exitCode = printVerification(verification, { format, verbose, verdictFirst });
   writeReports(files, verification.report);
   return exitCode;
+}
+
+/** It is async so that an invalid option is a failed run, which also replaces the reports. */
+async function parseAndVerify(options: VerifyCommandOptions, signal: AbortSignal): Promise<Verification> {
+  const checks = parseChecks(options);
+  const skip = splitList(options.skip ?? "");
+  const parsed = { ...options, checks, skip, waitMs: parseWait(options), afterDeploy: options.postDeploy };
+  return verifyCluster(parsed, { signal, onLine: printLine, showWait });
 }
 
 function parseWait({ wait, postDeploy }: VerifyCommandOptions): VerifyClusterOptions["waitMs"] {

@@ -41,6 +41,7 @@ async function ask(
       remedy: "to continue without a question, run the same command with --yes",
     });
   }
+
   process.stderr.write(expected === undefined ? `${question} [y/N] ` : `${question} `);
   // Without an output, the terminal stays as it is: it echoes the answer, and Ctrl-C is a signal.
   const lines = createInterface({ input: process.stdin, signal });
@@ -48,10 +49,10 @@ async function ask(
   lines.close();
   signal.throwIfAborted();
   if (answer === undefined) process.stderr.write("\n");
+
   const typed = answer?.trim() ?? "";
-  if (expected === undefined ? !/^y(es)?$/i.test(typed) : typed !== expected) {
-    throw new UsageError("not confirmed");
-  }
+  const isConfirmed = expected === undefined ? /^y(es)?$/i.test(typed) : typed === expected;
+  if (!isConfirmed) throw new UsageError("not confirmed");
 }
 
 /** Actions in the order of the table: those that can interrupt members or delete data come first. */
@@ -78,18 +79,13 @@ export function renderPlan(changes: readonly PlannedChange[], color: boolean): s
         .toSorted((a, b) => a.localeCompare(b, "en", { numeric: true }));
       const shown = isDestructive ? names : names.slice(0, MAX_NAMES);
       const hidden = names.length - shown.length;
-      return {
-        isDestructive,
-        cells: [label, type, `${shown.join(", ")}${hidden === 0 ? "" : ` and ${counted(hidden, "other")}`}`],
-      };
+      const others = hidden === 0 ? "" : ` and ${counted(hidden, "other")}`;
+      return { isDestructive, cells: [label, type, `${shown.join(", ")}${others}`] };
     });
   });
-  const [head = "", ...lines] = renderColumns(
-    ["ACTION", "RESOURCE TYPE", "NAMES"],
-    rows.map(({ cells }) => cells),
-  ).split("\n");
-  return [
-    bold(head),
-    ...lines.map((line, index) => (rows[index]?.isDestructive === true ? bold(red(line)) : line)),
-  ].join("\n");
+
+  const cells = rows.map((row) => row.cells);
+  const [head = "", ...lines] = renderColumns(["ACTION", "RESOURCE TYPE", "NAMES"], cells).split("\n");
+  const styled = lines.map((line, index) => (rows[index]?.isDestructive === true ? bold(red(line)) : line));
+  return [bold(head), ...styled].join("\n");
 }

@@ -31,6 +31,7 @@ export function parseReportFiles(texts: readonly string[], clusterName?: string)
     checkWritable(path);
     return { format, path, clusterName };
   });
+
   const paths = files.map(({ path }) => resolve(path));
   const twice = files.find((_, index) => paths.indexOf(paths[index] ?? "") < index);
   if (twice !== undefined) throw new UsageError(`--report names ${twice.path} twice`);
@@ -79,6 +80,7 @@ export async function reportFailedRun(
   options: EndpointOptions,
 ): Promise<void> {
   if (files.length === 0 && format !== "prometheus") return;
+
   const result = {
     outcome: "failed",
     member: undefined,
@@ -96,6 +98,7 @@ export async function reportFailedRun(
     startedAt,
     tookMs,
   };
+
   if (format === "prometheus") printStyled(printers.prometheus(report));
   try {
     writeReports(files, report);

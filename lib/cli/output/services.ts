@@ -106,26 +106,31 @@ function instanceJson(instance: ServiceInstance): object {
 export function logRegistration(registration: Registration): void {
   const loggedProblems = new Set<string>();
   let hasBeenRegistered = false;
+
   registration.on("state", ({ state, reason }) => {
     if (state === "registered") {
       loggedProblems.clear();
-      log(`registered ${hasBeenRegistered ? "again " : ""}as ${registration.key}`);
+      const event = hasBeenRegistered ? "registered again" : "registered";
+      log(`${event} as ${registration.key}`);
       hasBeenRegistered = true;
     } else if (state === "recovering") {
       log(`registration interrupted: ${reason ?? "no member responds"}; retrying`);
     } else if (state === "replaced") log(`another process has taken over ${registration.key}`);
   });
+
   // Each member can fail for a different reason. Each reason is logged once.
   registration.on("problem", ({ kind, message, remedy }) => {
     if (registration.state === "registered" || loggedProblems.has(message)) return;
     loggedProblems.add(message);
+
     const { key } = registration;
     const isDenied = kind === "permission-denied";
-    log(`not registered: ${message}${isDenied ? ` for ${key}` : ""}; retrying`);
+    const reason = isDenied ? `${message} for ${key}` : message;
+    log(`not registered: ${reason}; retrying`);
+
     const prefix = quoteForShell(key.slice(0, key.lastIndexOf("/") + 1));
-    const advice = isDenied
-      ? `the user must be allowed to read and write below ${prefix}: see \`cdktf-etcd grant --help\``
-      : remedy;
+    const needsGrant = `the user must be allowed to read and write below ${prefix}: see \`cdktf-etcd grant --help\``;
+    const advice = isDenied ? needsGrant : remedy;
     if (advice !== undefined && !hasBeenRegistered) log(advice, "  ");
   });
 }

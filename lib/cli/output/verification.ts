@@ -33,6 +33,7 @@ export function printVerification(
   const advice =
     notVerified && [`error: ${notVerified.message}`, notVerified.remedy].join("\n").replaceAll("\n", "\n  ");
   if (advice !== undefined && verdictFirst === true) printLine(`${advice}\n`);
+
   printStyled(printers[format](report, { color, columns, verbose, verdictFirst }));
   // One command per line, so that it can be copied.
   if (format === "table" && consoleCommands.length > 0) {
@@ -44,6 +45,7 @@ export function printVerification(
         `  To finish, run ${quotedCommand("roll")}.`,
     );
   }
+
   if (advice !== undefined && verdictFirst !== true) printLine(`\n${advice}`);
   if (isHealthy) return EXIT.ok;
   return report.verdict === "unreachable" ? EXIT.unreachable : EXIT.unhealthy;

@@ -13,23 +13,14 @@ const FRAME_MS = 80;
 export function showWait(connection: ClusterConnection, waitMs: number): WaitDisplay {
   const stream = process.stderr;
   const terminal = terminalOf(stream);
-  if (!terminal.canRedraw) {
-    const reported = new Set<string>();
-    return {
-      onProgress: (event) => {
-        // A member that is healthy at once needs no line.
-        if (event.healthy && !reported.has(event.endpoint)) return;
-        reported.add(event.endpoint);
-        stream.write(`${renderProgress(event)}\n`);
-      },
-      end: () => undefined,
-    };
-  }
+  if (!terminal.canRedraw) return logChanges(stream);
+
   // Endpoints without a member name are added by their first event.
   const names = connection.expectation?.members.map(({ name }) => name) ?? [];
   const board = new MemberBoard(names, waitMs, terminal.color);
   const live = new LiveLines(stream);
   const redraw = (): void => live.draw(board.lines(performance.now()));
+
   redraw();
   const timer = setInterval(redraw, FRAME_MS);
   return {
@@ -41,6 +32,19 @@ export function showWait(connection: ClusterConnection, waitMs: number): WaitDis
       clearInterval(timer);
       live.clear();
     },
+  };
+}
+
+function logChanges(stream: NodeJS.WriteStream): WaitDisplay {
+  const reported = new Set<string>();
+  return {
+    onProgress: (event) => {
+      // A member that is healthy at once needs no line.
+      if (event.healthy && !reported.has(event.endpoint)) return;
+      reported.add(event.endpoint);
+      stream.write(`${renderProgress(event)}\n`);
+    },
+    end: () => undefined,
   };
 }
 

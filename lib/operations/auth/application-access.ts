@@ -1,9 +1,12 @@
 /** The configuration of Kubernetes or Patroni, and what it still needs before it can use the cluster. */
 import { existsSync } from "node:fs";
 import { ROOT } from "../../client";
+import { listMembers } from "../../client/member-status";
+import type { Cluster } from "../../cluster/cluster";
+import type { ClusterOutputs } from "../../cluster/outputs";
 import { checkClientNames, OPERATOR, pkiLayout } from "../../cluster/pki-layout";
 import { AS_OPERATOR, commandFor, quotedCommand } from "../../common/advice";
-import { CdktfEtcdError, ExternalError, UsageError } from "../../common/errors";
+import { CdktfEtcdError, ExternalError, UsageError, type Diagnostic } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
 import { printWarning } from "../../common/print";
 import { clientConfiguration, type ClientConfiguration } from "../../connection/client-configuration";
@@ -13,13 +16,20 @@ import type { EndpointOptions } from "../../connection/endpoint-options";
 import { clientLeaf } from "../../pki/inventory";
 import type { LeafPlan } from "../../pki/plan";
 import { definitionOf } from "../../project/definition-file";
-import { listMembers } from "../../client/member-status";
 import { usersWithPassword } from "./authentication";
 import { listPermissions, passwordCommands, passwordFileOf, prefixOf } from "./grant";
 
 export interface ApplicationConfiguration extends ClientConfiguration {
   /** The prefixes that its user can read and write. @default - unknown */
   readonly prefixes?: readonly string[] | undefined;
+}
+
+type Application = "kube-apiserver" | "k3s" | "patroni";
+
+/** Something that an application lacks, and the commands that provide it. */
+interface Need {
+  readonly what: string;
+  readonly commands: string[];
 }
 
 /**
@@ -30,64 +40,73 @@ export interface ApplicationConfiguration extends ClientConfiguration {
  * @throws {ExternalError} if its certificate has to be issued; the remedy has all missing commands
  */
 export async function applicationConfiguration(
-  application: "kube-apiserver" | "k3s" | "patroni",
+  application: Application,
   given: EndpointOptions,
   signal: AbortSignal,
 ): Promise<ApplicationConfiguration> {
   if (given.endpoints !== undefined) return clientConfiguration(given);
+
   const isPatroni = application === "patroni";
   const deployed = await deployedOutputs(given);
   const options = { ...given, deployed };
-  const { tls } = deployed;
   const cluster = await definitionOf(deployed, given);
-  if (isPatroni && !(cluster?.etcd.settings.enableGrpcGateway ?? tls !== undefined)) {
-    printWarning({
-      message: "Patroni needs etcd's HTTP gateway, which is off",
-      remedy: `set etcd.settings.enableGrpcGateway: true, and run ${quotedCommand("up")}`,
-    });
-  }
-  if (tls === undefined || given.cert !== undefined) return clientConfiguration(options);
-  const layout = pkiLayout(deployed);
+  if (isPatroni) warnIfGatewayIsOff(cluster, deployed);
+  if (deployed.tls === undefined || given.cert !== undefined) return clientConfiguration(options);
+
   const { client = OPERATOR, user = client } = given;
-  const isManaged = tls.caFile === layout.clientCa.certFile;
+  const leaf = applicationLeaf(application, client, user, deployed);
+  const asOperator = { cluster: given.cluster, stack: given.stack, deployed };
+  const found = await readUser(user, isPatroni, asOperator, signal);
+
+  const hasAuth = found?.isAuthEnabled === true || cluster?.auth === true;
+  const needsPassword = isPatroni && (hasAuth || !leaf.hasCommonName);
+  const certificate = missingCertificate(client, leaf, needsPassword);
+  const access = missingAccess(found, leaf, { hasAuth, needsPassword });
+  if (certificate !== undefined) {
+    const { message, remedy } = describeNeeds(client, [certificate, ...access], "  ");
+    throw new ExternalError(message, { remedy });
+  }
+
+  const configuration = await clientConfiguration(needsPassword ? { ...options, user } : options);
+  if (access.length > 0) printWarning(describeNeeds(client, access, "    "));
+  return { ...configuration, prefixes: found?.prefixes };
+}
+
+function warnIfGatewayIsOff(cluster: Cluster | undefined, { tls }: ClusterOutputs): void {
+  if (cluster?.etcd.settings.enableGrpcGateway ?? tls !== undefined) return;
+  printWarning({
+    message: "Patroni needs etcd's HTTP gateway, which is off",
+    remedy: `set etcd.settings.enableGrpcGateway: true, and run ${quotedCommand("up")}`,
+  });
+}
+
+/** @throws {UsageError} unless the application has its own certificate and user, with which it can log in */
+function applicationLeaf(application: Application, client: string, user: string, deployed: ClusterOutputs) {
+  const layout = pkiLayout(deployed);
+  const isManaged = deployed.tls?.caFile === layout.clientCa.certFile;
   const reserved = [OPERATOR, ROOT, ...deployed.members.map(({ name }) => name)];
   if (reserved.includes(client) || reserved.includes(user) || !isManaged) {
     throw new UsageError(`${application} needs its own certificate and user`, {
       remedy: isManaged ? `use --client ${application}` : "use --cert and --key",
     });
   }
+
   checkClientNames([client]);
   const leaf = clientLeaf({ layout, projectDir: "." }, client);
-  if (!isPatroni && !leaf.hasCommonName) {
+  if (application !== "patroni" && !leaf.hasCommonName) {
     throw new UsageError(`${leaf.certFile} has no common name, so ${application} cannot log in with it`, {
       remedy:
         "use a different --client; or if no application uses this certificate, delete it, and run this command again",
     });
   }
+  return leaf;
+}
 
-  const found = await readUser(
-    user,
-    isPatroni,
-    { cluster: given.cluster, stack: given.stack, deployed },
-    signal,
-  );
-  const hasAuth = found?.isAuthEnabled === true || cluster?.auth === true;
-  const needsPassword = isPatroni && (hasAuth || !leaf.hasCommonName);
-  const isIssued = existsSync(leaf.certFile) && existsSync(leaf.keyFile);
-  const missing = found && (hasAuth || needsPassword) ? missingAccess(found, leaf, needsPassword) : [];
-  const mustIssue = !isIssued || (needsPassword && leaf.hasCommonName);
-  if (mustIssue) {
-    missing.unshift({
-      what: needsPassword ? "a certificate without a common name" : "a certificate",
-      commands: [`${commandFor("pki issue")} --client ${client}${needsPassword ? " --no-common-name" : ""}`],
-    });
-  }
-  const message = `${client} needs ${joinAnd(missing.map(({ what }) => what))}`;
-  const remedy = ["run:", ...missing.flatMap(({ commands }) => commands)].join(mustIssue ? "\n  " : "\n    ");
-  if (mustIssue) throw new ExternalError(message, { remedy });
-  const configuration = await clientConfiguration(needsPassword ? { ...options, user } : options);
-  if (missing.length > 0) printWarning({ message, remedy });
-  return { ...configuration, prefixes: found?.prefixes };
+function describeNeeds(client: string, needs: readonly Need[], indent: string): Diagnostic {
+  return {
+    message: `${client} needs ${joinAnd(needs.map(({ what }) => what))}`,
+    remedy: ["run:", ...needs.flatMap(({ commands }) => commands)].join(`\n${indent}`),
+  };
 }
 
 interface FoundUser {
@@ -109,9 +128,10 @@ function readUser(
 ): Promise<FoundUser | undefined> {
   return withMembers(options, signal, async (client) => {
     const { isAuthEnabled, users } = await listPermissions(client, undefined, signal);
-    const { user, roles = [] } = users.find((one) => one.user === name) ?? {};
+    const { user, roles = [] } = users.find((entry) => entry.user === name) ?? {};
     const exists = user !== undefined;
     const { member } = await client.hedged(listMembers, { signal });
+
     return {
       name,
       isAuthEnabled,
@@ -120,7 +140,8 @@ function readUser(
       lacksPassword: isPatroni && exists && (await usersWithPassword(member, [name], signal)).length === 0,
       prefixes: roles
         .flatMap(({ permissions }) => permissions)
-        .flatMap((one) => (one.canRead && one.canWrite ? (prefixOf(one)?.toString() ?? []) : [])),
+        .filter(({ canRead, canWrite }) => canRead && canWrite)
+        .flatMap((permission) => prefixOf(permission)?.toString() ?? []),
     };
   }).catch((error: unknown) => {
     if (!(error instanceof CdktfEtcdError)) throw error;
@@ -129,29 +150,41 @@ function readUser(
   });
 }
 
+function missingCertificate(client: string, leaf: LeafPlan, needsPassword: boolean): Need | undefined {
+  const isIssued = existsSync(leaf.certFile) && existsSync(leaf.keyFile);
+  if (isIssued && !(needsPassword && leaf.hasCommonName)) return undefined;
+
+  const issue = `${commandFor("pki issue")} --client ${client}`;
+  if (!needsPassword) return { what: "a certificate", commands: [issue] };
+  return { what: "a certificate without a common name", commands: [`${issue} --no-common-name`] };
+}
+
 function missingAccess(
-  { name, isAuthEnabled, exists, isRoot, lacksPassword, prefixes }: FoundUser,
+  found: FoundUser | undefined,
   leaf: LeafPlan,
-  needsPassword: boolean,
-): { what: string; commands: string[] }[] {
+  { hasAuth, needsPassword }: { hasAuth: boolean; needsPassword: boolean },
+): Need[] {
+  if (found === undefined || (!hasAuth && !needsPassword)) return [];
+
+  const { name, isAuthEnabled, exists, isRoot, lacksPassword, prefixes } = found;
   const grant = `${commandFor("grant", AS_OPERATOR)} ${quoteForShell(name)}`;
   if (!needsPassword) {
     return isRoot ? [] : [{ what: "a user with the role root", commands: [`${grant} --root`] }];
   }
+
   const access = `--prefix ${quoteForShell(prefixes[0] || "/service/SCOPE/")} --read --write`;
   const hasKeys = isRoot || prefixes.length > 0;
-  const keys = hasKeys
-    ? []
-    : [{ what: "access to its keys (SCOPE is the scope in patroni.yml)", commands: [] }];
+  const keys = hasKeys ? [] : ["access to its keys (SCOPE is the scope in patroni.yml)"];
   const login = isAuthEnabled ? "" : ` --password-file ${passwordFileOf(leaf.keyFile)}`;
   if (exists && !lacksPassword) {
-    return keys.map(({ what }) => ({ what, commands: [`${grant} ${access}${login}`] }));
+    return keys.map((what) => ({ what, commands: [`${grant} ${access}${login}`] }));
   }
+
   if (isRoot) {
     throw new UsageError(`${name} has the role root and no password, so it is not Patroni's user`, {
       remedy: "use a different name",
     });
   }
   const commands = passwordCommands({ name, exists, access }, leaf.keyFile);
-  return [{ what: "a user with a password", commands }, ...keys];
+  return [{ what: "a user with a password", commands }, ...keys.map((what) => ({ what, commands: [] }))];
 }

@@ -34,6 +34,9 @@ export const lockedOut = (
 export const lockoutWarning = (leaves: readonly LeafPlan[]): string =>
   `warning: applications that cannot log in will be locked out: ${joinAnd(leaves.map(({ owner }) => owner))}`;
 
+/** The list goes through the Raft log, so the member is up to date afterwards. */
+export const listUsers = (member: MemberClient) => member.call(({ auth }, call) => auth.userList(call));
+
 /**
  * Compares the cluster with `auth`, which must be set. Changes nothing.
  *
@@ -43,24 +46,23 @@ export const lockoutWarning = (leaves: readonly LeafPlan[]): string =>
  */
 export async function planAuth(client: ClusterClient, cluster: Cluster, context: Progress, force = false) {
   const { signal, onLine } = context;
-  // The list goes through the Raft log, so the member is up to date afterwards.
-  const { member, value } = await client.hedged((one) => one.call(({ auth }, call) => auth.userList(call)), {
-    signal,
-  });
+  const { member, value } = await client.hedged(listUsers, { signal });
   const { users } = value;
   const isEnabled = await isAuthEnabled(member);
+
   const managed = managedUsers(cluster);
   const existing = managed.filter((name) => users.includes(name));
   const enables = cluster.auth === true && !isEnabled;
-  const gatewayUsers = (enables ? lockedOut(cluster, users, []) : []).flatMap(({ owner }) =>
-    users.includes(owner) ? owner : [],
-  );
+  const applications = enables ? lockedOut(cluster, users, []) : [];
+  const gatewayUsers = applications.map(({ owner }) => owner).filter((owner) => users.includes(owner));
   const withPassword = await usersWithPassword(member, [...existing, ...gatewayUsers], signal, onLine);
   const roles = await Promise.all(existing.map((name) => rolesOf(member, name)));
+
   const conflicts = existing.flatMap((name, index) =>
     conflictOf(name, roles[index]!, withPassword.includes(name)).map((reason) => ({ name, reason })),
   );
   if (conflicts.length > 0 && !(force && enables)) throw conflictError(conflicts, isEnabled);
+
   const missing = managed.filter((name) => roles[existing.indexOf(name)]?.includes(ROOT) !== true);
   const switches = isEnabled !== cluster.auth;
   const summary = missing.length === 0 ? [] : [`grant the role root to ${joinAnd(missing)}`];
@@ -90,6 +92,7 @@ export async function usersWithPassword(
     const answers = await Promise.all(names.map((name) => hasPassword(member, name)));
     return names.filter((_, index) => answers[index]);
   }
+
   const saved = await withTemporaryFolder((folder) =>
     presentAuthentication({ client: member, hasQuorum: true }, { folder, signal, onLine }),
   );
@@ -107,17 +110,17 @@ function conflictError(
   // etcd does not delete root while authentication is enabled, and without its user, the operator is locked out.
   const disable = isEnabled && (names.includes(ROOT) || names.includes(OPERATOR)) ? ["auth disable"] : [];
   const commands = [...disable, ...names.map((name) => `user delete ${name}`)];
-  return new UsageError(
-    `auth: true does not accept users that an application may have created: ${joinAnd(conflicts.map(({ reason }) => reason))}`,
-    {
-      remedy: [
-        "to keep these users, remove auth: true; authentication then stays as it is",
-        `to replace them${disable.length > 0 ? " (meanwhile, every client has full access)" : ""}, run:`,
-        ...commands.map((words) => `  ${commandFor("etcdctl")} ${words}`),
-        `  ${commandFor("up")}`,
-      ].join("\n"),
-    },
-  );
+
+  const reasons = joinAnd(conflicts.map(({ reason }) => reason));
+  const risk = disable.length > 0 ? " (meanwhile, every client has full access)" : "";
+  return new UsageError(`auth: true does not accept users that an application may have created: ${reasons}`, {
+    remedy: [
+      "to keep these users, remove auth: true; authentication then stays as it is",
+      `to replace them${risk}, run:`,
+      ...commands.map((words) => `  ${commandFor("etcdctl")} ${words}`),
+      `  ${commandFor("up")}`,
+    ].join("\n"),
+  });
 }
 
 /**
@@ -139,6 +142,7 @@ export function applyAuth(
     for (const name of missing) await grantRoot(member, name, !users.includes(name));
     if (missing.length > 0) context.onLine(`granted the role root to ${joinAnd(missing)}`);
     if (!switches) return;
+
     await member.call(({ auth }, call) =>
       verb === "enable" ? auth.authEnable(call) : auth.authDisable(call),
     );

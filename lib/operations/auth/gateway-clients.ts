@@ -33,6 +33,7 @@ export async function issueWithoutCommonName(
   if (names.includes(OPERATOR) || names.includes(ROOT)) {
     throw new UsageError(`${OPERATOR} and ${ROOT} log in with the common name of their certificates`);
   }
+
   const { state } = await targetOf(cluster);
   await requireOutput(cluster, state, "--no-common-name has to check the running members");
   const unsafe = await unconfirmedMembers(cluster, options, io);
@@ -42,11 +43,9 @@ export async function issueWithoutCommonName(
       { remedy: `run ${quotedCommand("up")} with etcd 3.5 or newer, then this command again` },
     );
   }
-  await issueLeaves(
-    pki,
-    [...new Set(names)].map((name) => clientPlan(pki.layout, name, false)),
-    io,
-  );
+
+  const leaves = [...new Set(names)].map((name) => clientPlan(pki.layout, name, false));
+  await issueLeaves(pki, leaves, io);
 }
 
 async function unconfirmedMembers(cluster: Cluster, options: DefinitionOptions, io: Io): Promise<string[]> {
@@ -58,8 +57,10 @@ async function unconfirmedMembers(cluster: Cluster, options: DefinitionOptions, 
     ({ outcome, kind }) => outcome === "failed" || (outcome === "warned" && kind !== "unfinished"),
   );
   if (open.length > 0) return open.map(({ endpoint = "" }) => endpoint);
+
   const isTested = results.every(({ kind }) => kind === "gateway-rejects-anonymous");
   if (verdict === "healthy" && isTested && cluster.learners.length === 0) return [];
+
   // Without authentication, no request shows the gateway's user, but the members' settings do.
   const settings = openOptions(options, io, TRAITS[cluster.target].stepTimeoutMs);
   const quiet = { ...io, onLine: () => undefined };
@@ -68,14 +69,12 @@ async function unconfirmedMembers(cluster: Cluster, options: DefinitionOptions, 
     const request = { command: "up", restart: [], dryRun: true, plannedCertificates: [] } as const;
     const { clusterState, machines } = await deployment.survey(request);
     const members = machines && clusterState.hasQuorum ? clusterState.listed : undefined;
+    if (members === undefined) return ["a cluster that does not respond"];
+
     const isSafe = (name: string): boolean =>
       clusterState.actual.some(
-        (one) => one.name === name && one.isRunning && GATEWAY_CERTIFICATE in one.settings,
+        (member) => member.name === name && member.isRunning && GATEWAY_CERTIFICATE in member.settings,
       );
-    return (
-      members?.flatMap(({ name, id }) => (isSafe(name) ? [] : name || id)) ?? [
-        "a cluster that does not respond",
-      ]
-    );
+    return members.filter(({ name }) => !isSafe(name)).map(({ name, id }) => name || id);
   });
 }

@@ -74,7 +74,8 @@ export async function changePermissions(
   signal: AbortSignal,
 ): Promise<GrantReport> {
   const { name, kind, password } = request;
-  const { member, value: before } = await client.hedged((each) => readUser(each, name), { signal });
+  const { member, value: before } = await client.hedged((peer) => readUser(peer, name), { signal });
+
   if (kind === "revoke" && !before.isUser && !before.isRole) {
     throw new ExternalError(`user ${name} not found`, {
       remedy: `to list all users, run ${quotedCommand("grant")}`,
@@ -88,6 +89,7 @@ export async function changePermissions(
   }
   if (kind === "grant" && before.isRole && request.isRoot !== true) await refuseSharedRole(member, name);
   if (kind === "grant" && before.isUser) await checkPassword(member, before, request, signal);
+
   const steps = planSteps(before, request);
   for (const step of steps) {
     signal.throwIfAborted();
@@ -102,6 +104,7 @@ async function refuseSharedRole(member: MemberClient, role: string): Promise<voi
   const roles = await Promise.all(others.map((user) => rolesOf(member, user)));
   const holders = others.filter((_, index) => roles[index]?.includes(role));
   if (holders.length === 0) return;
+
   const commands = holders.map((user) => `\n  ${userCommand("revoke-role", user, role)}`);
   throw new UsageError(
     `the role ${role} would also give this access to ${joinAnd(holders.map(quoteForShell))}`,
@@ -126,6 +129,7 @@ async function checkPassword(
       remedy,
     });
   }
+
   const becomesRoot = isRoot === true && !roles.some((role) => role.name === ROOT);
   if (hasPassword && (isAuthEnabled ? becomesRoot : password === undefined)) {
     throw new UsageError(`the user ${name} already has a password, which an application may have set`, {
@@ -187,7 +191,9 @@ export function grantOptionsFor(roles: readonly Role[]): string[] {
     .map((permission) => {
       const prefix = prefixOf(permission)?.toString() ?? "PREFIX";
       const keys = prefix === "" ? "--all-keys" : `--prefix ${quoteForShell(prefix)}`;
-      return `${keys}${permission.canRead ? " --read" : ""}${permission.canWrite ? " --write" : ""}`;
+      const read = permission.canRead ? " --read" : "";
+      const write = permission.canWrite ? " --write" : "";
+      return `${keys}${read}${write}`;
     });
   return known.length > 0 ? known : ["--prefix PREFIX --read --write"];
 }
@@ -205,16 +211,15 @@ export function passwordCommands(
   keyFile: string,
 ): string[] {
   const file = passwordFileOf(keyFile);
-  return [
-    ...(existsSync(file) ? [] : [`(umask 077; openssl rand -hex 24 > ${file})`]),
-    // etcd cannot add a password to a user that was created without one.
-    ...(exists ? [`${commandFor("etcdctl", AS_OPERATOR)} user delete ${quoteForShell(name)}`] : []),
-    `${commandFor("grant", AS_OPERATOR)} ${quoteForShell(name)} ${access} --password-file ${file}`,
-  ];
+  const user = quoteForShell(name);
+
+  const commands = existsSync(file) ? [] : [`(umask 077; openssl rand -hex 24 > ${file})`];
+  // etcd cannot add a password to a user that was created without one.
+  if (exists) commands.push(`${commandFor("etcdctl", AS_OPERATOR)} user delete ${user}`);
+  return [...commands, `${commandFor("grant", AS_OPERATOR)} ${user} ${access} --password-file ${file}`];
 }
 
-const isSameRange = (one: KeyRange, other: KeyRange): boolean =>
-  one.key.equals(other.key) && endOf(one).equals(endOf(other));
+const isSameRange = (a: KeyRange, b: KeyRange): boolean => a.key.equals(b.key) && endOf(a).equals(endOf(b));
 const endOf = ({ range_end }: KeyRange): Buffer => range_end ?? Buffer.alloc(0);
 
 interface AuthNames {
@@ -291,15 +296,22 @@ function planSteps(state: UserState, request: GrantRequest): GrantStep[] {
     return { kind, isNeeded, requested, result };
   });
   if (kind === "revoke") return changes;
+
   const role = isRoot ? ROOT : name;
   const setsPassword = state.isUser && !state.isAuthEnabled && password !== undefined;
-  return [
-    ...(setsPassword ? [{ kind: "password", isNeeded: true, password } as const] : []),
-    ...(isRoot ? [] : [{ kind: "role", isNeeded: !state.isRole } as const]),
-    ...changes,
-    ...(setsPassword ? [] : [{ kind: "user", isNeeded: !state.isUser, password } as const]),
-    { kind: "user-role", role, isNeeded: !state.roles.some((one) => one.name === role) },
-  ];
+  const steps: GrantStep[] = [];
+  if (setsPassword) steps.push({ kind: "password", isNeeded: true, password });
+  if (!isRoot) steps.push({ kind: "role", isNeeded: !state.isRole });
+  steps.push(...changes);
+  if (!setsPassword) steps.push({ kind: "user", isNeeded: !state.isUser, password });
+  steps.push({ kind: "user-role", role, isNeeded: !state.roles.some((held) => held.name === role) });
+  return steps;
+}
+
+/** etcd's name for an access that allows reading, writing or both. */
+export function permissionType({ canRead, canWrite }: Access): "Read" | "Write" | "Readwrite" {
+  if (!canRead) return "Write";
+  return canWrite ? "Readwrite" : "Read";
 }
 
 /** Other tools can create several permissions for the same keys, which add up. */
@@ -331,6 +343,7 @@ async function applyStep(member: MemberClient, name: string, step: GrantStep): P
     case "revoke": {
       const { canRead, canWrite } = step.result;
       const { key, range_end = Buffer.alloc(0) } = step.requested;
+
       // etcd may add a permission with less access instead of replacing the old one: `RoleGrantPermission` in etcd's
       // auth/store.go.
       if (step.kind === "revoke") {
@@ -338,9 +351,9 @@ async function applyStep(member: MemberClient, name: string, step: GrantStep): P
           auth.roleRevokePermission({ role: name, key, range_end }, options),
         );
       }
+
       if (!canRead && !canWrite) return undefined;
-      const permType = canRead ? (canWrite ? "Readwrite" : "Read") : "Write";
-      const perm = { permType, key, range_end } as const;
+      const perm = { permType: permissionType(step.result), key, range_end };
       return member.call(({ auth }, options) => auth.roleGrantPermission({ name, perm }, options));
     }
   }

@@ -6,8 +6,8 @@ import { prefixOf, type Access, type GrantReport, type Role } from "./grant";
 /** Names are quoted, so that one user cannot look like another. */
 export function permissionTable(users: GrantReport["users"]): string {
   const rows = users.flatMap(({ user, roles }) => {
-    const own = roles.flatMap((role) => rowsOf(role).map((row) => [quoteForShell(role.name), ...row]));
-    return (own.length === 0 ? [["", "none", ""]] : own).map((row) => [quoteForShell(user), ...row]);
+    const cells = roles.flatMap((role) => rowsOf(role).map((row) => [quoteForShell(role.name), ...row]));
+    return (cells.length === 0 ? [["", "none", ""]] : cells).map((row) => [quoteForShell(user), ...row]);
   });
   return renderColumns(["USER", "ROLE", "ACCESS", "KEYS"], rows);
 }

@@ -16,9 +16,10 @@ import { OPERATOR } from "../../cluster/pki-layout";
 import { AS_OPERATOR, commandFor, quotedCommand } from "../../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
+import type { LeafPlan } from "../../pki/plan";
 import { ignoreOwnError } from "../../project/definition-file";
 import { applyAuth, lockedOut, lockoutWarning } from "./authentication";
-import { grantOptionsFor, listPermissions, passwordCommands, userCommand } from "./grant";
+import { grantOptionsFor, listPermissions, passwordCommands, userCommand, type GrantReport } from "./grant";
 
 /**
  * A token contains a Raft index, for which a member waits, and a restore resets the index: `isValidSimpleToken` in
@@ -44,6 +45,7 @@ function reportChanges(
     managedUsers(cluster).includes(name) || isDeepStrictEqual(user, backup.users.get(name)) ? [] : name,
   );
   const roles = [...now.roles].flatMap(([name, role]) => (role === backup.roles.get(name) ? [] : name));
+
   const changed = [
     ...users.map((name) => `user ${quoteForShell(name)}`),
     ...roles.map((name) => `role ${quoteForShell(name)}`),
@@ -53,6 +55,7 @@ function reportChanges(
       `warning: a client changed ${joinAnd(changed)} before authentication was enabled; review them with ${quotedCommand("grant", AS_OPERATOR)}`,
     );
   }
+
   const roots = users.filter((name) => isRootIn(now, name));
   if (roots.length === 0) return undefined;
   const commands = roots.map((name) => `\n  ${userCommand("revoke-role", name, ROOT)}`);
@@ -67,75 +70,41 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
   let returningRoots: string[] = [];
   let hasPasswords = false;
   let inBackup: Authentication | undefined;
+
   return {
     async review({ file }, before) {
-      const { isEnabled, users } = (inBackup = await readAuthentication(file));
-      const conflicts = managedUsers(cluster).flatMap((name) =>
-        conflictOf(name, users.get(name)?.roles ?? [], Boolean(users.get(name)?.passwordHash)),
-      );
-      if (conflicts.length > 0) {
-        throw new UsageError(
-          `auth: true does not accept users in this backup that an application may have created: ${joinAnd(conflicts)}`,
-          { remedy: `remove auth: true for the restore; then set it again, and run ${quotedCommand("up")}` },
-        );
-      }
+      inBackup = await readAuthentication(file);
+      const { isEnabled, users } = inBackup;
+      refuseConflicts(inBackup, cluster);
+
       const applications = lockedOut(cluster, [], []).map(({ owner }) => owner);
       const known = [ROOT, OPERATOR, ...applications, ...cluster.members.map(({ name }) => name)];
       returningRoots = [...users.keys()].filter(
         (name) => isRootIn(inBackup, name) && !isRootIn(before, name) && !known.includes(name),
       );
+
       if (!isEnabled && cluster.auth !== true) return;
       if (!isEnabled) {
         onLine("this backup has no authentication; it is enabled when the members have started");
       }
+
       const withPassword = [...users].flatMap(([name, { passwordHash }]) => (passwordHash ? name : []));
       const leaves = lockedOut(cluster, [...users.keys()], withPassword);
       hasPasswords = leaves.some(({ hasCommonName }) => !hasCommonName);
       if (withPassword.length > 0 || hasPasswords) onLine(RESTART_WARNING);
       if (cluster.auth === false) onLine(`to apply auth: false, run ${quotedCommand("up")} afterwards`);
       if (leaves.length === 0) return;
+
       onLine(lockoutWarning(leaves));
       // Without a quorum, the commands have placeholders for the present permissions.
       const present = await withClient((client) => listPermissions(client, undefined, signal)).catch(
         ignoreOwnError,
       );
-      commands = leaves.flatMap(({ owner: name, hasCommonName, keyFile }) =>
-        grantOptionsFor(present?.users.find(({ user }) => user === name)?.roles ?? []).flatMap(
-          (access, index) =>
-            hasCommonName || index > 0
-              ? `${commandFor("grant", AS_OPERATOR)} ${name} ${access}`
-              : passwordCommands({ name, exists: users.has(name), access }, keyFile),
-        ),
-      );
+      commands = leaves.flatMap((leaf) => grantCommands(leaf, users.has(leaf.owner), present));
     },
-    async apply() {
-      if (cluster.auth !== true) return;
-      let conflict: UsageError | undefined;
-      const now = await withClient(async (client) => {
-        await applyAuth(client, cluster, context, true).catch((error: unknown) => {
-          if (!(error instanceof UsageError)) throw error;
-          conflict = error;
-        });
-        if (inBackup?.isEnabled !== false) return undefined;
-        return presentAuthentication((await sourceMembers(client))[0], context);
-      }).catch((cause: unknown) => {
-        if (!(cause instanceof CdktfEtcdError)) throw cause;
-        // The advice of the cause may be to repeat the command, which would restore again.
-        throw new ExternalError(`the data is restored, but auth: true may not be applied: ${cause.message}`, {
-          remedy: `do not restore again; run ${quotedCommand("up")}`,
-          cause,
-        });
-      });
-      const errors = [
-        (inBackup && now && reportChanges(inBackup, now, cluster, context)) ?? [],
-        conflict ?? [],
-      ].flat();
-      if (errors.length > 0) {
-        throw new ExternalError(errors.map(({ message }) => message).join("; "), {
-          remedy: [FINISHED, ...errors.map(({ remedy }) => remedy)].join("\n"),
-        });
-      }
-    },
+
+    apply: () => applyToRestored(inBackup, cluster, context),
+
     advise() {
       for (const name of returningRoots) {
         onLine(
@@ -143,9 +112,67 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
         );
         onLine(`  ${userCommand("delete", name)}`);
       }
+
       if (commands.length > 0) onLine("to give the applications their access back, run:");
       commands.forEach((line) => onLine(`  ${line}`));
       if (hasPasswords) onLine("the password in each file must match the configuration of its application");
     },
   };
+}
+
+function refuseConflicts({ users }: Authentication, cluster: Cluster): void {
+  const conflicts = managedUsers(cluster).flatMap((name) =>
+    conflictOf(name, users.get(name)?.roles ?? [], Boolean(users.get(name)?.passwordHash)),
+  );
+  if (conflicts.length > 0) {
+    throw new UsageError(
+      `auth: true does not accept users in this backup that an application may have created: ${joinAnd(conflicts)}`,
+      { remedy: `remove auth: true for the restore; then set it again, and run ${quotedCommand("up")}` },
+    );
+  }
+}
+
+/**
+ * The commands that give an application its present access back.
+ *
+ * @param exists whether the backup has its user
+ */
+function grantCommands(leaf: LeafPlan, exists: boolean, present: GrantReport | undefined): string[] {
+  const { owner: name, hasCommonName, keyFile } = leaf;
+  const roles = present?.users.find(({ user }) => user === name)?.roles ?? [];
+  return grantOptionsFor(roles).flatMap((access, index) => {
+    if (index === 0 && !hasCommonName) return passwordCommands({ name, exists, access }, keyFile);
+    return `${commandFor("grant", AS_OPERATOR)} ${name} ${access}`;
+  });
+}
+
+/** Applies `auth: true` after a restore, and reports what clients changed before that. */
+async function applyToRestored(backup: Authentication | undefined, cluster: Cluster, context: BackupContext) {
+  const { withClient } = context;
+  if (cluster.auth !== true) return;
+
+  let conflict: UsageError | undefined;
+  const now = await withClient(async (client) => {
+    await applyAuth(client, cluster, context, true).catch((error: unknown) => {
+      if (!(error instanceof UsageError)) throw error;
+      conflict = error;
+    });
+    if (backup?.isEnabled !== false) return undefined;
+    return presentAuthentication((await sourceMembers(client))[0], context);
+  }).catch((cause: unknown) => {
+    if (!(cause instanceof CdktfEtcdError)) throw cause;
+    // The advice of the cause may be to repeat the command, which would restore again.
+    throw new ExternalError(`the data is restored, but auth: true may not be applied: ${cause.message}`, {
+      remedy: `do not restore again; run ${quotedCommand("up")}`,
+      cause,
+    });
+  });
+
+  const newRoots = backup && now && reportChanges(backup, now, cluster, context);
+  const errors = [newRoots, conflict].filter((error) => error !== undefined);
+  if (errors.length > 0) {
+    throw new ExternalError(errors.map(({ message }) => message).join("; "), {
+      remedy: [FINISHED, ...errors.map(({ remedy }) => remedy)].join("\n"),
+    });
+  }
 }

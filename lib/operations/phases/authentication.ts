@@ -1,15 +1,15 @@
 import { listOf } from "../../backups/authentication";
+import { votersOf } from "../../changes/cluster-state";
 import type { Machines } from "../../changes/machines";
 import { managedUsers } from "../../changes/member-users";
 import { untilAccepted } from "../../changes/membership";
-import { votersOf } from "../../changes/cluster-state";
 import { settle, type ClusterClient } from "../../client";
 import { labelOf } from "../../cluster/traits";
 import { withMembers } from "../../connection/connect";
 import { applyQuestion } from "../../project/io";
 import { NO_WORK } from "../../targets/target";
 import { isRunByTerraform } from "../../terraform/deploy-variables";
-import { applyAuth, planAuth, usersWithPassword } from "../auth/authentication";
+import { applyAuth, listUsers, planAuth, usersWithPassword } from "../auth/authentication";
 import { listPermissions } from "../auth/grant";
 import { permissionTable } from "../auth/permission-table";
 import { verifyCluster } from "../verify";
@@ -25,12 +25,14 @@ export const authentication: Phase = async ({ scope, machines, clusterState }, c
   }
   // Under `cdktf deploy`, there is no terminal for the question.
   if (isRunByTerraform()) return NO_WORK;
+
   if (!clusterState.hasQuorum) return planLater(machines, context);
   const plan = await settle(
     machines.etcd.withClient(votersOf(clusterState.listed), (client) => planWithUsers(client, context)),
   );
   // Members that do not respond must not prevent the steps that repair them.
   if (!plan.ok) return planLater(machines, context);
+
   const { summary, switches } = plan.value;
   const run = withQuorum(machines, async (client) => {
     if (summary.length > 0) await applyAsShown(summary, client, context);
@@ -55,12 +57,12 @@ async function enableAfterBoot({ outcome }: RunState, context: ChangeContext): P
   const { outputs: deployed } = outcome;
   outcome.isAuthPending = true;
   if (deployed === undefined) return;
+
   const connection = { cluster: options.cluster, deployed, afterDeploy: true };
-  const { report } = await verifyCluster(
-    { ...connection, checks: ["one-leader"], waitMs: options.timeoutMs },
-    io,
-  );
+  const untilLeader = { ...connection, checks: ["one-leader"], waitMs: options.timeoutMs };
+  const { report } = await verifyCluster(untilLeader, io);
   if (!report.endpoints.some(({ status }) => status?.isLeader)) return;
+
   await withMembers(connection, io.signal, (client) => applyAsShown([], client, context));
   outcome.isAuthPending = false;
 }
@@ -90,9 +92,10 @@ async function otherUsers(client: ClusterClient, { cluster, io }: ChangeContext)
   const { isAuthEnabled, users } = await listPermissions(client, undefined, io.signal);
   const others = users.filter(({ user }) => !managedUsers(cluster).includes(user));
   if (isAuthEnabled || cluster.auth !== true || others.length === 0) return [];
+
   const table = permissionTable(others).replace(/^/gm, "  ").split("\n");
   const names = others.map(({ user }) => user);
-  const { member } = await client.hedged((one) => one.call(({ auth }, call) => auth.userList(call)), io);
+  const { member } = await client.hedged(listUsers, io);
   const withPassword = await usersWithPassword(member, names, io.signal, io.onLine);
   if (withPassword.length > 0) {
     table.push(`  any client could have set the password of ${listOf(withPassword)}`);

@@ -1,15 +1,16 @@
 import type { BackupKind } from "../../backups/backup";
-import { isUpgrade } from "../../changes/releases";
 import type { ClusterState } from "../../changes/cluster-state";
+import { isUpgrade } from "../../changes/releases";
 import { hasUnreachable } from "../../changes/unreachable";
 import { NO_WORK } from "../../targets/target";
-import type { Phase, PhaseWork } from "./phase";
 import { releaseChangeOf } from "./etcd-version";
+import type { Phase, PhaseWork } from "./phase";
 
 /** Takes a backup before changes that only a restore could undo. */
 export const backupFirst: Phase = (survey, { backUp }) => {
   const { scope, machines, clusterState, steps } = survey;
   if (scope === "infrastructure") return NO_WORK;
+
   const backUpNow = (kind: BackupKind): PhaseWork => ({
     ...NO_WORK,
     summary: ["take a backup"],
@@ -17,6 +18,7 @@ export const backupFirst: Phase = (survey, { backUp }) => {
       outcome.backup = await backUp(kind, machines.etcd, clusterState);
     },
   });
+
   if (!clusterState.hasQuorum) {
     const restarts = !hasUnreachable(clusterState) && steps.some(({ kind }) => kind === "restart");
     return restarts && isUpgrade(clusterState) ? BACK_UP_LATER : NO_WORK;

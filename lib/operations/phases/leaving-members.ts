@@ -12,6 +12,7 @@ import type { Phase, RunState } from "./phase";
  */
 export const leavingMembers: Phase = ({ scope, machines, leaving, users }, { options, io }) => {
   if (scope === "infrastructure" || leaving.length === 0) return NO_WORK;
+
   const run = async ({ clusterState: { compared } }: RunState): Promise<void> => {
     requireRemainingQuorum(await machines.observe(), leaving);
     const removals = { ...options, allowDowntime: false, onlyRemovals: true, planned: { compared } };
@@ -31,6 +32,7 @@ function requireRemainingQuorum(
       remedy: "put the removed members back in the definition, and repair the cluster first",
     });
   }
+
   const voters = votersOf(listed);
   const remaining = voters.filter(({ name }) => !leaving.includes(name));
   if (remaining.length < quorum(Math.min(voters.length, wanted.length))) {

@@ -21,6 +21,7 @@ export const members: Phase = (survey, { cluster, options, io, backUp }) => {
       await machines.etcd.updateUsers(listed, { wanted: users.wanted, former });
     }
   };
+
   const run = async (state: RunState): Promise<void> => {
     const beforeSteps = async (now: ClusterState): Promise<void> => {
       if (state.isBackupDue && now.hasQuorum) {
@@ -33,10 +34,12 @@ export const members: Phase = (survey, { cluster, options, io, backUp }) => {
       planned: state.clusterState,
       beforeSteps,
     };
+
     // Members may need their users to join, and lose them only after they have left.
     if (steps.length > 0) await updateUsers(state.clusterState, []);
     if (state.hasChanges) state.clusterState = await applyChanges(machines, apply, io);
     await updateUsers(state.clusterState, users?.former ?? []);
+
     state.outcome.hasChangedMembers = steps.some(({ kind }) => kind !== "create");
     if (steps.length > 0) state.outcome.databaseBytes = largestDatabaseBytes(state.clusterState);
   };

@@ -1,8 +1,8 @@
 /** What the phases in `../sequence.ts` get, and what they return. */
 import type { Backup, BackupKind } from "../../backups/backup";
+import type { ClusterState } from "../../changes/cluster-state";
 import type { Step } from "../../changes/compare";
 import type { EtcdApi } from "../../changes/etcd-api";
-import type { ClusterState } from "../../changes/cluster-state";
 import type { TimeLimit } from "../../changes/time-limit";
 import type { Cluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";

@@ -34,6 +34,7 @@ export function showPlan({ survey, phases, changes }: ChangePlan, { dryRun }: Ch
   if (dryRun || steps.some(({ kind }) => kind !== "create")) {
     steps.forEach((step) => io.onLine(survey.preparation.describe(step)));
   }
+
   const hasNews =
     notes.length > 0 || hasUnreachable(survey.clusterState) || (dryRun && certificates.length > 0);
   if (isEmpty(changes) && !hasNews) io.onLine("no changes");
@@ -43,7 +44,7 @@ export function showPlan({ survey, phases, changes }: ChangePlan, { dryRun }: Ch
 export const isEmpty = ({ steps, work, resources }: Changes): boolean =>
   steps.length + work.length + resources.length === 0;
 
-export const needsConsent = ({ phases }: ChangePlan, { target }: Cluster): boolean =>
-  phases.some(
-    (one) => one.needsConsent ?? (TRAITS[target].asks && one.summary.length + one.resources.length > 0),
-  );
+export function needsConsent({ phases }: ChangePlan, { target }: Cluster): boolean {
+  const hasWork = ({ summary, resources }: PhaseWork): boolean => summary.length + resources.length > 0;
+  return phases.some((phase) => phase.needsConsent ?? (TRAITS[target].asks && hasWork(phase)));
+}

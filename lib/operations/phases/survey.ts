@@ -23,11 +23,13 @@ export async function surveyCluster(
     plannedCertificates: options.dryRun ? certificates : [],
   });
   const { scope, machines } = survey;
+
   const restart = new Set(selectMembers({ members: survey.clusterState.wanted }, options.restart));
   const findings =
     known ?? (machines && (await inspectData({ ...survey.clusterState, restart }, machines.etcd)));
   const clusterState = { ...survey.clusterState, restart, ...findings };
   const steps = possibleSteps(clusterState, { ...options, onlyRemovals: scope === "removals" });
+
   // A dry run shows the outage, and members that cannot be reached are not restarted.
   const allowDowntime = options.allowDowntime || options.dryRun || scope === "infrastructure";
   await withRestoreAdvice(deployment, survey, options, () =>

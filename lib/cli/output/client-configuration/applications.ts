@@ -68,13 +68,12 @@ function patroni(configuration: Configuration): string {
   const { ca, cert, key, comments } = copied(configuration, pathsIn("/etc/patroni/etcd"), "Patroni node");
   const hosts = endpoints.map((endpoint) => endpoint.replace(/^https?:\/\//, ""));
   const etcd3 = { hosts, protocol: tls ? "https" : "http", cacert: ca, cert, key, username, password };
+
   const isLimited = prefixes.length > 0 && !prefixes.includes("");
-  return [
-    ...comments,
-    `# For patroni.yml${isLimited ? `, whose /NAMESPACE/SCOPE/ must start with ${oneLine(joinOr(prefixes))}` : ":"}`,
-    yaml({ etcd3 }),
-    ...(username !== undefined && password === undefined
-      ? ["  # password: add it here, or print it with --password-file FILE"]
-      : []),
-  ].join("\n");
+  const scope = isLimited ? `, whose /NAMESPACE/SCOPE/ must start with ${oneLine(joinOr(prefixes))}` : ":";
+  const lines = [...comments, `# For patroni.yml${scope}`, yaml({ etcd3 })];
+  if (username !== undefined && password === undefined) {
+    lines.push("  # password: add it here, or print it with --password-file FILE");
+  }
+  return lines.join("\n");
 }
