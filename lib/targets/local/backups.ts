@@ -36,9 +36,8 @@ export class LocalBackupStore implements BackupStore {
       names.flatMap((name) => {
         const [facts, id] = [parseBackupName(name), join(this.location, name)];
         const found = lstatSync(id, { throwIfNoEntry: false });
-        return facts === undefined || found?.isFile() !== true
-          ? []
-          : [{ ...facts, id, sizeBytes: found.size }];
+        if (facts === undefined || found?.isFile() !== true) return [];
+        return [{ ...facts, id, sizeBytes: found.size }];
       }),
     );
   }
@@ -50,6 +49,7 @@ export class LocalBackupStore implements BackupStore {
   async add(file: string, facts: BackupFacts): Promise<Backup> {
     makePrivateFolder(dirname(this.location));
     makePrivateFolder(this.location);
+
     const id = join(this.location, backupName(facts));
     const part = `${id}.${randomBytes(6).toString("hex")}.part`;
     try {

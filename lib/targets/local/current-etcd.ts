@@ -32,9 +32,11 @@ export function currentEtcd(cluster: LocalCluster, stateDir: string): CurrentEtc
   const runs = [...new Set([...names, ...cluster.members.map(({ name }) => name)])].map((name) =>
     lastRunOf(memberFolder(stateDir, name)),
   );
+
   const known = runs.filter((run) => run !== undefined).sort((a, b) => compareReleases(a.release, b.release));
   const [oldest] = known;
   if (oldest === undefined) return undefined;
+
   const running = known.filter((run) => run.startedAt !== undefined);
   const { release, etcd, startedAt } = running[0] ?? oldest;
   return {
@@ -42,8 +44,13 @@ export function currentEtcd(cluster: LocalCluster, stateDir: string): CurrentEtc
     etcd,
     isUnchanged: startedAt !== undefined && changedAtMs(etcd) < Date.parse(startedAt),
     dataRelease: oldest.release,
-    running: running.length === 0 ? "none" : running.length === runs.length ? "all" : "some",
+    running: shareOf(running.length, runs.length),
   };
+}
+
+function shareOf(count: number, total: number): CurrentEtcd["running"] {
+  if (count === 0) return "none";
+  return count === total ? "all" : "some";
 }
 
 /** @returns Infinity if there is no such file */

@@ -1,9 +1,8 @@
 import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { relative } from "node:path";
 import type { BackupStore, Restore, RestoreMachines } from "../../backups/backup";
-import { readPemFile, tlsProblems } from "../../x509/files";
-import { describeStep, isWanted, type Step } from "../../changes/compare";
 import type { ClusterState } from "../../changes/cluster-state";
+import { describeStep, isWanted, type Step } from "../../changes/compare";
 import { tlsFilesOf, type LocalCluster } from "../../cluster/cluster";
 import { evenCountWarning } from "../../cluster/members";
 import { outputsOf } from "../../cluster/outputs";
@@ -14,6 +13,7 @@ import { memberProcesses } from "../../common/process-identity";
 import { backupsDirOf, stateDirOf } from "../../project/folders";
 import { outputsFile, readLocalRecord } from "../../project/local-record";
 import { TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
+import { readPemFile, tlsProblems } from "../../x509/files";
 import {
   NO_WORK,
   type Deployment,
@@ -68,12 +68,8 @@ export class LocalDeployment implements Deployment {
 
     const { pkiFolder, client } = cluster.tls ?? {};
     const isPlainHttp = savedMembers.some(({ peerUrls }) => peerUrls[0]?.startsWith("http:"));
-    if (
-      !isPlainHttp &&
-      pkiFolder !== undefined &&
-      !existsSync(client?.caFile ?? "") &&
-      currentEtcd(cluster, stateDir) !== undefined
-    ) {
+    const getsNewCas = !isPlainHttp && pkiFolder !== undefined && !existsSync(client?.caFile ?? "");
+    if (getsNewCas && currentEtcd(cluster, stateDir) !== undefined) {
       onLine(
         `warning: cluster ${cluster.name} gets new CAs, so its clients need new certificates. To keep the old ones, replace ${pkiFolder} with your copy of the old folder, and run this command again.`,
       );
@@ -87,6 +83,7 @@ export class LocalDeployment implements Deployment {
     const current = currentEtcd(cluster, stateDir);
     const etcd = await findEtcd(cluster, { current, signal, onProgress: onLine });
     onLine(etcd.detail);
+
     const machines = new LocalMachines(cluster, { ...this.options, etcd }, this.io);
     const clusterState = await machines.look();
     return {
@@ -111,10 +108,12 @@ export class LocalDeployment implements Deployment {
   ): Promise<Preparation> {
     const { cluster, stateDir } = this;
     if (steps.length > 0) await checkPorts(stateDir, cluster.members, "one at a time");
+
     const begin = (): void => {
       discardPrepared(stateDir);
       machines.save(clusterState.listed);
     };
+
     const summary = leftovers(clusterState).map(
       (name) => `${name}: stop, and move its data aside; it is not a member`,
     );
@@ -126,6 +125,7 @@ export class LocalDeployment implements Deployment {
       const trigger = process.env[TRIGGER_VARIABLE];
       machines.save(last.listed, trigger === undefined ? {} : { trigger: JSON.parse(trigger) as string });
     };
+
     return {
       infrastructure: { ...NO_WORK, run: begin },
       cleanUp: { ...NO_WORK, summary, run: finish },
@@ -155,22 +155,27 @@ export class LocalDeployment implements Deployment {
     const { cluster, stateDir } = this;
     const { onLine } = this.io;
     const folder = backupsDirOf(stateDir);
+
     const run = async (): Promise<void> => {
-      await stopMembers(cluster, (name, { message, data }) =>
-        onLine(`${name}: ${message}${deleteData || data === undefined ? "" : `, ${data}`}`),
-      );
+      await stopMembers(cluster, (name, { message, data }) => {
+        const keptData = deleteData || data === undefined ? "" : `, ${data}`;
+        onLine(`${name}: ${message}${keptData}`);
+      });
       for (const lost of memberProcesses(membersFolder(stateDir))) {
         onLine(`process ${lost.pid} ${await stopProcess(lost)}; its files were deleted`);
       }
+
       rmSync(outputsFile(stateDir), { force: true });
       if (deleteData && readdirSync(stateDir).some((name) => name !== LOCK_FILE)) {
         rmSync(stateDir, { recursive: true });
         onLine(`deleted ${stateDir}`);
       }
+
       if (!existsSync(folder)) return;
       if (deleteBackups) rmSync(folder, { recursive: true });
-      onLine(`${deleteBackups ? "deleted" : "kept"} the backups in ${folder}`);
+      onLine(deleteBackups ? `deleted the backups in ${folder}` : `kept the backups in ${folder}`);
     };
+
     return Promise.resolve({ ...NO_WORK, isDeployed: existsSync(outputsFile(stateDir)), run });
   }
 }
@@ -178,8 +183,8 @@ export class LocalDeployment implements Deployment {
 /** A wrong file would look like a new CA, for which all members restart together. etcd checks the rest. */
 function checkOwnFiles({ tls, members }: LocalCluster): void {
   if (tls === undefined || tls.pkiFolder !== undefined) return;
-  const own = members.flatMap(({ name }) => [tlsFilesOf(tls.client, name), tlsFilesOf(tls.peer, name)]);
-  const [problem] = [...own, tls.operator].flatMap(({ caFile, certFile, keyFile }) =>
+  const files = members.flatMap(({ name }) => [tlsFilesOf(tls.client, name), tlsFilesOf(tls.peer, name)]);
+  const [problem] = [...files, tls.operator].flatMap(({ caFile, certFile, keyFile }) =>
     tlsProblems({ ca: readPemFile(caFile), cert: readPemFile(certFile), key: readPemFile(keyFile) }),
   );
   if (problem !== undefined) throw new ExternalError(problem.message, problem);
@@ -191,5 +196,5 @@ function leftovers(clusterState: ClusterState): string[] {
   return actual
     .filter(({ isRunning, data }) => hasQuorum && (isRunning || data === "kept"))
     .map(({ name }) => name)
-    .filter((name) => !isWanted(name, clusterState) && !listed.some((one) => one.name === name));
+    .filter((name) => !isWanted(name, clusterState) && !listed.some((member) => member.name === name));
 }

@@ -25,8 +25,9 @@ interface FindEtcdOptions extends Pick<ResolveEtcdOptions, "offline" | "signal" 
 export async function findEtcd(cluster: LocalCluster, options: FindEtcdOptions): Promise<FoundEtcd> {
   const { current, ...search } = options;
   const { release, sha256, downloadBaseUrl } = cluster.etcd;
-  // Before the download.
+  // A refusal should come before the download.
   if (release !== undefined) checkReleaseChange(current, release);
+
   const found = await resolveEtcd({
     release,
     sha256,
@@ -40,6 +41,7 @@ export async function findEtcd(cluster: LocalCluster, options: FindEtcdOptions):
     },
     ...search,
   });
+
   checkReleaseChange(current, found.release);
   checkSettings(cluster, found.release);
   return found;

@@ -1,8 +1,8 @@
 import { Annotations } from "cdktf";
 import { Construct } from "constructs";
 import type { LocalCluster as ResolvedCluster } from "../../cluster/cluster";
-import { outputsOf } from "../../cluster/outputs";
 import { evenCountWarning } from "../../cluster/members";
+import { outputsOf } from "../../cluster/outputs";
 import { plainHttpWarning } from "../../cluster/plain-http";
 import { cliCommand } from "../../constructs/cli-command";
 import { addOutputs, CLUSTER_ID, EtcdStack } from "../../constructs/etcd-stack";

@@ -20,8 +20,10 @@ export async function* readLog(
       remedy: "the member has not run in this folder; for a different cluster, use --cluster FILE",
     });
   }
+
   try {
     if (since !== undefined && existsSync(`${file}.1`)) yield* createReadStream(`${file}.1`);
+
     let { ino } = statSync(file);
     let start = since === undefined ? await startOfLast(lastLines, file) : 0;
     do {

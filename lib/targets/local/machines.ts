@@ -1,18 +1,19 @@
 import { readFileSync, statSync } from "node:fs";
 import { relative } from "node:path";
 import type { FoundEtcd } from "../../binaries/etcd-source";
-import type { Step } from "../../changes/compare";
-import { etcdApi, type Credentials, type EtcdApi } from "../../changes/etcd-api";
-import type { Machines, StartOptions } from "../../changes/machines";
-import { askMembers } from "../../changes/membership";
 import {
   membershipOf,
   unaskedMember,
   type ActualMember,
   type ClusterState,
 } from "../../changes/cluster-state";
+import type { Step } from "../../changes/compare";
+import { etcdApi, type Credentials, type EtcdApi } from "../../changes/etcd-api";
+import type { Machines, StartOptions } from "../../changes/machines";
+import { askMembers } from "../../changes/membership";
 import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
 import { addressOf } from "../../client";
+import type { ListedMember } from "../../client/member-status";
 import type { LocalCluster, Member } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
 import { namedSettings } from "../../cluster/settings/named";
@@ -28,7 +29,6 @@ import {
 import { keepsTrust, checkOperatorKey, operatorTls, trustOf, withAbsoluteTls } from "../../project/trust";
 import { renderEnvFile } from "../../rendering/env-file";
 import { parseEnvFile, readEnvFile } from "../../rendering/parse-env-file";
-import type { ListedMember } from "../../client/member-status";
 import type { OpenOptions } from "../target";
 import { lastRunOf } from "./current-etcd";
 import {
@@ -82,17 +82,22 @@ export class LocalMachines implements Machines {
       running.map(({ clientUrl }) => clientUrl),
       this.credentials,
     );
+
     const record = readLocalRecord(stateDir);
     // A member's whole folder may be lost.
     const names = [...cluster.members, ...(record?.indexes ?? [])].map(({ name }) => name);
     const actual = [...new Set([...readRecords(stateDir).keys(), ...names])].map((name) =>
       this.actualMember(name, (record?.members.length ?? 0) === 0),
     );
+
     // etcd lists a new member without its name until the member has published it.
-    const listed = answer?.listed.map((one) => {
-      const machine = actual.find(({ peerUrl = "" }) => one.name === "" && one.peerUrls.includes(peerUrl));
-      return { ...one, name: machine?.name ?? one.name };
+    const listed = answer?.listed.map((member) => {
+      if (member.name !== "") return member;
+      const machine = actual.find(({ peerUrl = "" }) => member.peerUrls.includes(peerUrl));
+      return { ...member, name: machine?.name ?? "" };
     });
+    const namedAnswer = answer && listed && { ...answer, listed };
+
     return {
       wanted: cluster.members.map((member) => ({
         name: member.name,
@@ -100,14 +105,10 @@ export class LocalMachines implements Machines {
         settings: this.wantedSettings(member),
       })),
       actual,
-      ...membershipOf(
-        actual,
-        answer && listed && { ...answer, listed },
-        this.recordedMembers(record, actual),
-      ),
+      ...membershipOf(actual, namedAnswer, this.recordedMembers(record, actual)),
       learners: cluster.learners,
       mustRestartTogether: running.some(
-        // It is unknown for a member that was only started to leave.
+        // The trust is unknown for a member that was only started to leave.
         ({ member, trust }) => trust !== "" && !keepsTrust(trust, trustOf(cluster.tls, member) ?? trust),
       ),
     };
@@ -120,18 +121,18 @@ export class LocalMachines implements Machines {
     if (record !== undefined && (record.members.length > 0 || actual.every(({ data }) => data !== "lost"))) {
       return record.members;
     }
+
     // Files were deleted. So each member that has started, and each peer that it knew, may have had a vote.
     const started = actual.filter(({ data }) => data !== "none");
+    const mayHaveVoted = (name: string): boolean =>
+      started.some((member) => member.name === name || `,${member.initialCluster}`.includes(`,${name}=`));
     return actual.flatMap(({ name, peerUrl = this.memberNamed(name)?.peerUrl }) =>
-      peerUrl !== undefined &&
-      started.some((one) => one.name === name || `,${one.initialCluster}`.includes(`,${name}=`))
-        ? unaskedMember(name, peerUrl)
-        : [],
+      peerUrl !== undefined && mayHaveVoted(name) ? unaskedMember(name, peerUrl) : [],
     );
   }
 
   private memberNamed(name: string): Member | undefined {
-    return this.cluster.members.find((one) => one.name === name);
+    return this.cluster.members.find((member) => member.name === name);
   }
 
   /** @param readsLog only matters without a saved member list */
@@ -143,6 +144,7 @@ export class LocalMachines implements Machines {
     const release = lastRunOf(folder)?.release;
     const data = dataStateOf(folder, isRunning);
     const lastPeerUrl = isRunning ? state.record.peerUrl : variables.get("ETCD_INITIAL_ADVERTISE_PEER_URLS");
+
     return {
       name,
       // A new member may have the ports of a former one.
@@ -180,10 +182,12 @@ export class LocalMachines implements Machines {
     const { signal, onLine } = this.io;
     const onProgress = (line: string): void => onLine(`${name}: ${line}`);
     const folder = memberFolder(stateDir, name);
+
     // It may have voted, so it must not start without its data under the same ID.
     if (kind !== "create" && kind !== "add" && !hasLog(folder)) {
       throw new ExternalError(`${name} has just lost its data`, { remedy: "run the same command again" });
     }
+
     const member = this.memberNamed(name);
     const common = { folder, signal, onProgress, timeoutMs, skipCorruptCheck };
     if (member === undefined) {
@@ -195,6 +199,7 @@ export class LocalMachines implements Machines {
       await startMember({ ...common, ...last, env, trust: "" });
       return;
     }
+
     const { etcd, release } = this.options.etcd;
     const env = this.envFor(member, existingCluster);
     await startMember({ ...common, etcd, release, env, trust: trustOf(cluster.tls, name) ?? "" });
@@ -221,19 +226,19 @@ export class LocalMachines implements Machines {
   save(members: readonly ListedMember[], changes: Pick<LocalRecord, "trigger"> = {}): void {
     const { cluster, stateDir } = this;
     const last = readLocalRecord(stateDir);
+
     // Members that leave keep their ports until they have left, and their data is moved aside.
-    const leaving = (last?.indexes ?? []).filter(
-      ({ name }) =>
-        this.memberNamed(name) === undefined &&
-        (members.some((one) => [name, ""].includes(one.name)) || hasData(memberFolder(stateDir, name))),
-    );
+    const mayBeListed = (name: string): boolean => members.some((member) => [name, ""].includes(member.name));
+    const leaving = (last?.indexes ?? [])
+      .filter(({ name }) => this.memberNamed(name) === undefined)
+      .filter(({ name }) => mayBeListed(name) || hasData(memberFolder(stateDir, name)));
     const indexes = [...cluster.members, ...leaving].map(({ name, index }) => ({ name, index }));
     writeLocalRecord(stateDir, { ...last, members, indexes, ...changes });
-    const others = members.flatMap(({ name, peerUrls: [peerUrl = ""], clientUrls: [endpoint] }) =>
-      endpoint !== undefined && leaving.some((one) => one.name === name)
-        ? { name, peerUrl, endpoint, address: addressOf(endpoint).host }
-        : [],
-    );
+
+    const others = members.flatMap(({ name, peerUrls: [peerUrl = ""], clientUrls: [endpoint] }) => {
+      if (endpoint === undefined || !leaving.some((member) => member.name === name)) return [];
+      return { name, peerUrl, endpoint, address: addressOf(endpoint).host };
+    });
     const outputs = outputsOf(cluster);
     writeOutputs(stateDir, { ...outputs, members: [...outputs.members, ...others] });
   }
@@ -248,6 +253,7 @@ export async function stopMembers(
   const records = [...readRecords(stateDir)].filter(([, { kind }]) => kind !== "none");
   const running = new Map(runningMembers(stateDir).map(({ clientUrl, member }) => [clientUrl, member]));
   const leader = await findLeader([...running.keys()], { tls: operatorTls(cluster) });
+
   const stop = async (memberName: string): Promise<void> =>
     onStopped(memberName, await stopMember(memberFolder(stateDir, memberName)));
   const names = records.map(([name]) => name);
@@ -271,6 +277,7 @@ function settingsOf(
     ...namedSettings(variables),
     "etcd.release": release,
   };
+
   return {
     "project folder": projectFolder,
     ...Object.fromEntries(

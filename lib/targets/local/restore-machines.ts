@@ -61,16 +61,14 @@ export class LocalRestoreMachines implements RestoreMachines {
     const { cluster, stateDir, io } = this;
     discardPrepared(this.stateDir);
     await checkPorts(stateDir, cluster.members, "all at once");
+
     const folder = join(this.staging, restore.token);
     try {
       makePrivateFolder(folder);
       for (const member of cluster.members) {
         const { name } = member;
-        const args = [
-          snapshot.file,
-          `--data-dir=${join(folder, name)}`,
-          ...restoreFlags(member, cluster.members, restore),
-        ];
+        const flags = restoreFlags(member, cluster.members, restore);
+        const args = [snapshot.file, `--data-dir=${join(folder, name)}`, ...flags];
         await createDataDir(name, args, { tools: await this.tools(), signal: io.signal });
         io.onLine(`${name}: prepared the restored data`);
       }
@@ -118,16 +116,19 @@ export class LocalRestoreMachines implements RestoreMachines {
     const [machines, tools] = [await this.machines(), await this.tools()];
     const names = cluster.members.map(({ name }) => name);
     const prepared = (name: string): string => join(this.staging, token, name);
+
     const missing = names.filter(
       (name) => !existsSync(prepared(name)) && !hasLog(memberFolder(stateDir, name)),
     );
     if (missing.length > 0) throw new ExternalError(`the restored data of ${joinAnd(missing)} is missing`);
+
     for (const [name, { kind }] of readRecords(stateDir)) {
       if (!names.includes(name) && kind !== "running") {
         machines.setDataAside(name, this.oldDataDir(name, token));
       }
     }
-    for (const name of names.filter((one) => existsSync(prepared(one)))) {
+
+    for (const name of names.filter((member) => existsSync(prepared(member)))) {
       const folder = memberFolder(stateDir, name);
       makePrivateFolder(folder.path);
       machines.setDataAside(name, this.oldDataDir(name, token));
@@ -135,6 +136,7 @@ export class LocalRestoreMachines implements RestoreMachines {
       renameSync(prepared(name), folder.dataDir);
       flushToDisk(folder.path);
     }
+
     machines.save(cluster.members.map(({ name, peerUrl }) => unaskedMember(name, peerUrl)));
     await allDone(
       names.map((member) =>

@@ -40,12 +40,14 @@ function problemOf({
     remedy: `On ${name}, read its output with \`sudo journalctl -u etcd-backup-copy\`, fix the cause, and retry with ${RETRY}.`,
     isFailure: true,
   });
+
   if (Number(result) > 0) return failure(`failed with exit code ${result}`);
   if (isRunning) return result === "retried" ? failure("has failed, and is running again") : undefined;
   if (result !== "0") return failure("was killed, or timed out");
   if (copyUnit.includes("failed")) return failure("could not be started");
-  const own = backups.filter((one) => one.kind === "regular" && one.member === name && !isInFuture(one));
-  const waiting = own.filter((one) => backupName(one) > copied);
+
+  const regular = backups.filter(({ kind, member }) => kind === "regular" && member === name);
+  const waiting = regular.filter((backup) => !isInFuture(backup) && backupName(backup) > copied);
   if (waiting.length === 0) return undefined;
   return {
     isFailure: waiting.some(({ time }) => Date.now() - Date.parse(time) > MAX_WAIT_MS),

@@ -7,17 +7,17 @@ import {
   type BackupProblem,
   type BackupStore,
 } from "../../backups/backup";
+import { sha256OfFile } from "../../binaries/tarball";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { joinAnd, joinOr } from "../../common/messages";
 import { printNotice, type Progress } from "../../common/print";
-import { sha256OfFile } from "../../binaries/tarball";
-import { backupFolderOf } from "../../rendering/backup-files";
 import { ignoreOwnError } from "../../project/definition-file";
+import { backupFolderOf } from "../../rendering/backup-files";
 import type { OpenOptions } from "../target";
 import { copyProblems } from "./backup-copy";
 import type { Fleet } from "./fleet";
-import type { Facts, Host } from "./host";
+import type { Call, Facts, Host } from "./host";
 import { startCopy } from "./installation";
 import { problemTable, unusable } from "./preflight";
 
@@ -81,23 +81,25 @@ export class SshBackupStore implements BackupStore {
     const copies = (await this.read())
       .filter(({ host }) => machine === undefined || [host.label, host.machine.address].includes(machine))
       .flatMap(({ host, backups }) =>
-        backups.filter((one) => one.id === id).map((one) => ({ ...one, host })),
+        backups.filter((copy) => copy.id === id).map((copy) => ({ ...copy, host })),
       );
     if (copies.length === 0) {
-      throw new ExternalError(
-        `${id} not found in ${machine === undefined ? this.location : `${this.folder} on ${machine}`}`,
-      );
+      const location = machine === undefined ? this.location : `${this.folder} on ${machine}`;
+      throw new ExternalError(`${id} not found in ${location}`);
     }
+
     const path = `${this.folder}/${id}`;
     // `verify` reads only the end of a large backup, and must not make the machines read all of it.
     if (copies.length === 1 || offsetBytes !== 0) {
-      const { host } = copies.find((one) => one.sizeBytes === sizeBytes) ?? copies[0]!;
+      const { host } = copies.find((copy) => copy.sizeBytes === sizeBytes) ?? copies[0]!;
       return host.download(path, file, offsetBytes);
     }
+
     const hosts = copies.map(({ host }) => host);
     const valid = await this.validCopies(id, hosts);
     // The caller reports the damage.
     if (valid.length === 0) return hosts[0]!.download(path, file);
+
     for (const { host, sha256 } of valid) {
       await host.download(path, file);
       if ((await sha256OfFile(file)) === sha256) return;
@@ -118,12 +120,15 @@ export class SshBackupStore implements BackupStore {
       }
       return { host, sha256 };
     };
+
     const valid = (await Promise.all(hosts.map(hash))).filter(({ sha256 }) => sha256 !== undefined);
     if (valid.every(({ sha256 }) => sha256 === valid[0]!.sha256)) return valid;
+
     const names = valid.map(({ host, sha256 }) => `${host.label} (SHA-256 ${sha256?.slice(0, 16)})`);
-    const options = valid.map(
-      ({ host }) => `--machine ${this.fleet.wanted.includes(host) ? host.label : host.machine.address}`,
+    const machines = valid.map(({ host }) =>
+      this.fleet.wanted.includes(host) ? host.label : host.machine.address,
     );
+    const options = machines.map((machine) => `--machine ${machine}`);
     throw new ExternalError(`the copies of ${id} on ${joinAnd(names)} differ`, {
       remedy: `one may be forged; to choose the machine that you trust, run ${quotedCommand("restore")}, \`backup get\` or \`backup drill\` with ${joinOr(options)}`,
     });
@@ -134,25 +139,20 @@ export class SshBackupStore implements BackupStore {
     const backup = { ...facts, id: backupName(facts), sizeBytes: statSync(file).size };
     // Backups of the other kinds are the first step of a recovery.
     const leavesReserve = this.options.leavesReserve === true && facts.kind === "regular";
+    const store: Call = ["store_backup", this.folder, backup.id, backup.sizeBytes, String(leavesReserve)];
+
     // A former machine without a record may have a new owner.
-    const { wanted, own } = this.fleet;
-    const hosts = this.hosts.filter((host) => wanted.includes(host) || own.includes(host));
+    const { wanted, own: installed } = this.fleet;
+    const hosts = this.hosts.filter((host) => wanted.includes(host) || installed.includes(host));
     const errors: ExternalError[] = [];
     this.listings = undefined;
     for (const host of hosts) {
-      await host
-        .run(
-          [
-            ["store_backup", this.folder, backup.id, backup.sizeBytes, String(leavesReserve)],
-            ...startCopy(this.fleet.cluster),
-          ],
-          file,
-        )
-        .catch((error: unknown) => {
-          if (!(error instanceof ExternalError)) throw error;
-          errors.push(error);
-        });
+      await host.run([store, ...startCopy(this.fleet.cluster)], file).catch((error: unknown) => {
+        if (!(error instanceof ExternalError)) throw error;
+        errors.push(error);
+      });
     }
+
     if (errors.length === hosts.length) {
       throw errors[0] ?? new ExternalError("cannot use any machine of this cluster");
     }
@@ -170,6 +170,7 @@ export class SshBackupStore implements BackupStore {
         ),
       );
     }
+
     const names = listings.flatMap(({ host, isShare }) => (isShare ? [] : host.label));
     if (names.length === 0) return [];
     const message = `${this.folder} is on a local disk of ${joinAnd(names)}: losing the machines loses the backups`;

@@ -2,9 +2,6 @@
 import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
-import { beginOf, endOf, endsSoon, lifetimeOf, namesOf } from "../../x509/facts";
-import { isPemFile, readPemFile, tlsProblems } from "../../x509/files";
-import { certificatesIn } from "../../x509/pem";
 import { MACHINE_TLS_FOLDER, MEMBER_CERTIFICATES, pkiLayout } from "../../cluster/pki-layout";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError, type Diagnostic } from "../../common/errors";
@@ -13,6 +10,9 @@ import { UPDATE_PKI } from "../../pki/advice";
 import { PLANES } from "../../pki/plan";
 import { refuseOutdatedFolder, type DeployedCertificate } from "../../project/outdated-pki";
 import { hashOf, isAcceptedBy, keepsTrust } from "../../project/trust";
+import { beginOf, endOf, endsSoon, lifetimeOf, namesOf } from "../../x509/facts";
+import { isPemFile, readPemFile, tlsProblems } from "../../x509/files";
+import { certificatesIn } from "../../x509/pem";
 import type { MemberCertificates, OpenOptions } from "../target";
 import type { Fleet } from "./fleet";
 import type { Host } from "./host";
@@ -34,20 +34,20 @@ function checkCas(
 ): void {
   const { tls } = fleet.cluster;
   if (tls?.pkiFolder === undefined) return;
+
   const wanted = wantedTrust(fleet.cluster) ?? "";
-  const installed = fleet.own.map((host) => fleet.installedOn(host));
-  if (
-    installed.every(({ trust, data }) => trust === undefined || data !== "kept" || keepsTrust(trust, wanted))
-  ) {
-    return;
-  }
+  const withData = fleet.own.map((host) => fleet.installedOn(host)).filter(({ data }) => data === "kept");
+  if (withData.every(({ trust }) => trust === undefined || keepsTrust(trust, wanted))) return;
+
   const message = `${tls.pkiFolder} does not contain the CAs that the members use`;
   if (allowDowntime && wanted !== "") {
     onLine(`warning: ${message}; all clients will need new certificates`);
     return;
   }
+
+  const retry = allowDowntime ? command : `${command} with --allow-downtime`;
   throw new UsageError(message, {
-    remedy: `${UPDATE_PKI}\nor copy ${tls.pkiFolder} from your backup\nif it is lost, run ${quotedCommand("pki init")}, then ${command}${allowDowntime ? "" : " with --allow-downtime"}: all members restart at once, and all clients need new certificates`,
+    remedy: `${UPDATE_PKI}\nor copy ${tls.pkiFolder} from your backup\nif it is lost, run ${quotedCommand("pki init")}, then ${retry}: all members restart at once, and all clients need new certificates`,
   });
 }
 
@@ -57,6 +57,7 @@ function installedCertificates(fleet: Fleet): DeployedCertificate[] {
   return fleet.own.flatMap((host) => {
     const { trust, certificates } = fleet.installedOn(host);
     if (trust === undefined) return [];
+
     const hasOtherCa = trust.split(/[ ,]/).some((hash) => !wanted.includes(hash));
     const trusts = (ca: X509Certificate): boolean => trust.includes(hashOf(ca));
     return MEMBER_CERTIFICATES.flatMap(({ purpose }) => {
@@ -84,12 +85,14 @@ export function changedPairs(fleet: Fleet, host: Host, name: string, members: re
     const files = [cert, key]
       .filter(isPemFile)
       .map(({ path, content }) => [basename(path), String(content)] as const);
+
     const isSame = files.every(([file, text]) =>
       hasFile(fleet.installedOn(host), `${MACHINE_TLS_FOLDER}/${file}`, text),
     );
     if (isPemFile(cert) && isSame) return [];
+
     const loaded = members.map(
-      (one) => fleet.installedOn(one).trust?.split(" ")[PLANES.indexOf(plane)] ?? "",
+      (member) => fleet.installedOn(member).trust?.split(" ")[PLANES.indexOf(plane)] ?? "",
     );
     const isUsable = tlsProblems({ cert, key }).length === 0 && isAcceptedBy(loaded, certFile, caFile);
     return { purpose, certFile, caFile, files, isUsable };
@@ -107,6 +110,7 @@ export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progr
     const host = fleet.hosts.find(({ machine }) => machine.address === address);
     return host !== undefined && fleet.isRecordedMember(host) ? { name, host } : [];
   });
+
   return {
     members: members.map(({ name }) => name),
     async install() {
@@ -134,13 +138,15 @@ export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progr
 function renewedPairs(fleet: Fleet, host: Host, name: string): Pair[] {
   const { failure } = host;
   if (failure !== undefined) throw new ExternalError(`${name}: ${failure.message}`, failure);
-  const members = fleet.own.filter((one) => fleet.installedOn(one).trust !== undefined);
+
+  const members = fleet.own.filter((member) => fleet.installedOn(member).trust !== undefined);
   return changedPairs(fleet, host, name, members).filter(({ purpose, certFile, caFile, isUsable }) => {
     const [ours] = isUsable ? certificatesIn(readFileSync(certFile)) : [];
     const [theirs] = certificatesIn(Buffer.from(fleet.installedOn(host).certificates[purpose]));
     if (theirs === undefined) return false;
     if (ours !== undefined && isRenewal(ours, theirs, caFile)) return true;
     if (!endsSoon(theirs, new Date())) return false;
+
     throw new ExternalError(
       `${name}: its ${purpose} certificate is due, but ${certFile} has different names or a different lifetime, or cannot be used`,
       { remedy: `run ${quotedCommand("up")}, which also applies any edits of the definition` },

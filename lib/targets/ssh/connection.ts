@@ -6,13 +6,13 @@ import { connect, createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
+import type { Address } from "../../client";
 import { urlHost } from "../../cluster/addresses";
 import type { SshLogin, SshMachine } from "../../cluster/cluster";
 import { sshDestination } from "../../cluster/outputs";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { findOnPath } from "../../common/run-program";
-import type { Address } from "../../client";
 import type { TunnelFailure } from "../../verification/options";
 
 /** Everything else comes from the user's configuration. A connection counts as lost after 20 s without a response. */
@@ -84,14 +84,17 @@ export class SshConnection {
     if (findOnPath("ssh").length === 0) {
       throw new ExternalError("ssh not found in PATH", { remedy: "install the OpenSSH client" });
     }
+
     const { all } = SshConnection;
     if (all.size === 0) process.once("exit", () => all.forEach((connection) => connection.close()));
     setMaxListeners(0, signal);
+
     const connections = machines
       .filter(({ address }) => !all.has(address))
       .map((machine) => new SshConnection(machine, login));
     for (const connection of connections) all.set(connection.machine.address, connection);
     await Promise.all(connections.map((connection) => connection.open(false, signal)));
+
     for (const connection of connections) {
       const canAsk = /Permission denied|Host key verification failed/.test(connection.errors);
       if (connection.failure !== undefined && canAsk && process.stdin.isTTY) {
@@ -102,35 +105,36 @@ export class SshConnection {
   }
 
   private async open(mayAsk: boolean, signal: AbortSignal): Promise<void> {
-    const { hostKey } = this.machine;
-    const knownHosts = join(this.folder, "known_hosts");
-    if (hostKey !== undefined) writeFileSync(knownHosts, `member ${hostKey}\n`);
-    const options = asOptions([
-      ...MASTER_OPTIONS,
-      `BatchMode=${mayAsk ? "no" : "yes"}`,
-      `StrictHostKeyChecking=${mayAsk && hostKey === undefined ? "ask" : "yes"}`,
-      ...(hostKey === undefined
-        ? []
-        : ["HostKeyAlias=member", `UserKnownHostsFile="${knownHosts}"`, "GlobalKnownHostsFile=/dev/null"]),
-    ]);
+    const options = asOptions([...MASTER_OPTIONS, ...this.prepareLogin(mayAsk)]);
+    const destination = this.destination.toSpliced(-1, 0, "--");
+    const args = ["-T", "-S", this.socket, ...options, ...destination, MASTER_COMMAND];
+
     this.errors = "";
     // Detached, it has no terminal, on which the `ssh` for a jump host would ask despite BatchMode.
-    const args = [
-      "-T",
-      "-S",
-      this.socket,
-      ...options,
-      ...this.destination.toSpliced(-1, 0, "--"),
-      MASTER_COMMAND,
-    ];
     const master = (this.master = spawn("ssh", args, { detached: !mayAsk }));
     master.stderr
       .setEncoding("utf8")
       .on("data", (text: string) => (this.errors = (this.errors + text).slice(-8000)));
+
     const user = await untilPrinted(master, new RegExp(`${USER_TAG} (\\d+)\n`), signal);
     this.failure = user === undefined ? this.explain() : undefined;
     this.isRoot = user?.[1] === "0";
     master.once("exit", () => (this.failure ??= LOST));
+  }
+
+  /** Writes a pinned host key to a file, and returns the options for prompts and host keys. */
+  private prepareLogin(mayAsk: boolean): string[] {
+    const { hostKey } = this.machine;
+    const batchMode = mayAsk ? "no" : "yes";
+    const checking = mayAsk && hostKey === undefined ? "ask" : "yes";
+    const options = [`BatchMode=${batchMode}`, `StrictHostKeyChecking=${checking}`];
+
+    if (hostKey !== undefined) {
+      const file = join(this.folder, "known_hosts");
+      writeFileSync(file, `member ${hostKey}\n`);
+      options.push("HostKeyAlias=member", `UserKnownHostsFile="${file}"`, "GlobalKnownHostsFile=/dev/null");
+    }
+    return options;
   }
 
   /** Starts a command in the login shell. It exits with 255 if the connection is lost. */
@@ -160,6 +164,7 @@ export class SshConnection {
       pipeline(far, near, () => undefined);
     }).listen(0, "127.0.0.1"));
     await once(server, "listening");
+
     // The banner and the output of login scripts must not count as errors of the tunnel.
     this.errors = "";
     await once(this.client(["-O", "forward", "-L", `${file}:${urlHost(host)}:${port}`]), "exit");
@@ -190,6 +195,7 @@ export class SshConnection {
     const { command, machine } = this;
     // Only the last line is certain to come from `ssh`. The others may be the machine's banner.
     const errors = /^.*: Permission denied \(.*\)\.\s*$(?![^])/m.exec(this.errors)?.[0] ?? this.errors;
+
     const accept = `run \`${command}\`, and compare the fingerprint`;
     if (/Host key for member has changed|host key is known for member /.test(errors)) {
       return {
@@ -205,6 +211,7 @@ export class SshConnection {
     if (errors.includes("Host key verification failed")) {
       return { message: "its host key is unknown", remedy: accept };
     }
+
     const lines = errors.split(/[\r\n]+/).filter((line) => line !== "");
     const reason =
       lines.findLast((line) => /^ssh:|denied|open failed/.test(line)) ?? lines.at(-1) ?? "no shell";
@@ -214,6 +221,7 @@ export class SshConnection {
         remedy: `check ssh.user and your key with \`${command}\``,
       };
     }
+
     this.unreachableCause = reason.split(": ").at(-1);
     return {
       message: `not reachable: ${this.unreachableCause}`,

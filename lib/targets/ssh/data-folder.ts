@@ -4,7 +4,7 @@ import { UsageError } from "../../common/errors";
 import { quoteForShell } from "../../common/messages";
 import { backupFolderOf } from "../../rendering/backup-files";
 import type { Fleet } from "./fleet";
-import type { Facts, Host, Problem } from "./host";
+import { lines, type Facts, type Host, type Problem } from "./host";
 
 /** In another folder, the members' data would seem lost, and `down` would delete the wrong files. */
 export function refuseOtherDataFolder(fleet: Fleet): void {
@@ -23,18 +23,19 @@ export function refuseOtherDataFolder(fleet: Fleet): void {
 export function* dataFolderProblems(
   fleet: Fleet,
   host: Host,
-  { openDataFolder, closedFolders = "", dataEntries = "" }: Facts,
+  { openDataFolder, closedFolders, dataEntries }: Facts,
   isNew: boolean,
 ): Iterable<Problem> {
   const { dataDir } = fleet.cluster;
   const backups = `${backupFolderOf(fleet.cluster).folder}/`;
-  const foreign = dataEntries.split("\n").find((path) => path !== "" && !backups.startsWith(`${path}/`));
+  const foreign = lines(dataEntries).find((path) => !backups.startsWith(`${path}/`));
   if (foreign !== undefined && !fleet.isOwn(host)) {
     yield {
       message: `${dataDir} is not an empty folder: found ${foreign}`,
       remedy: "move that away, or set etcd.dataDir to a new folder",
     };
   }
+
   if (openDataFolder !== undefined) {
     yield {
       message: `${openDataFolder} must belong to root, and others must not be able to write to it`,
@@ -42,8 +43,9 @@ export function* dataFolderProblems(
       isWarning: !isNew,
     };
   }
+
   // Even for a running member, this is not just a warning: it would not start again.
-  for (const folder of closedFolders.split("\n").filter(Boolean)) {
+  for (const folder of lines(closedFolders)) {
     yield {
       message: `the user etcd cannot enter ${folder}`,
       remedy: `check that no secret in it is world-readable, then run \`sudo chmod o+x ${quoteForShell(folder)}\``,

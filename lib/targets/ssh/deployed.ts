@@ -10,6 +10,7 @@ export const deployed: DeployedTarget = {
       if ((await Promise.all(addresses.map(isDirectlyReachable))).includes(true)) return undefined;
       printNotice("no client port is reachable from here; connecting through SSH");
     }
+
     const connections = await SshConnection.to(members, ssh, signal);
     await Promise.all(connections.map((connection, index) => connection.openTunnel(addresses[index]!)));
     const byEndpoint = new Map(members.map(({ endpoint }, index) => [endpoint, connections[index]]));

@@ -1,9 +1,9 @@
 import type { Restore, RestoreMachines } from "../../backups/backup";
-import { planSteps, describeStep, type Step } from "../../changes/compare";
 import type { ClusterState, UnreachableMember } from "../../changes/cluster-state";
+import { planSteps, describeStep, type Step } from "../../changes/compare";
 import { urlHost } from "../../cluster/addresses";
-import { outputsOf } from "../../cluster/outputs";
 import { evenCountWarning } from "../../cluster/members";
+import { outputsOf } from "../../cluster/outputs";
 import { plainHttpWarning } from "../../cluster/plain-http";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
@@ -24,6 +24,7 @@ import {
 import { SshBackupStore } from "./backups";
 import { checkPki, memberCertificates } from "./certificates";
 import type { Fleet } from "./fleet";
+import type { Host } from "./host";
 import { SshMachines } from "./machines";
 import { refuseMovedClients, refuseMovedPeers, refuseOtherAddress } from "./network";
 import { preflight, problemTable, unusable } from "./preflight";
@@ -74,9 +75,11 @@ export class SshDeployment implements Deployment {
     await fleet.inspect();
     refuseOtherAddress(fleet);
     refuseMovedClients(fleet);
+
     const clusterState = await machines.clusterState();
     refuseMovedPeers(fleet, clusterState);
     refuseUnconfirmedMembers(fleet, clusterState);
+
     return {
       scope: "all",
       clusterState,
@@ -94,37 +97,16 @@ export class SshDeployment implements Deployment {
     planned: readonly string[],
   ): Preparation {
     const { fleet, machines } = this;
-    const waiting = planSteps(clusterState).filter(
-      ({ member }) => !steps.some((one) => one.member === member),
-    );
-    const updates = [...machines.installations].flatMap(([host, installation]) => {
-      const installed = fleet.installedOn(host);
-      const kind = steps.find(({ member }) => member === host.label)?.kind;
-      if (waiting.some(({ member }) => member === host.label)) {
-        return machines.renewals.some(([one]) => one === host) ||
-          (installed.isRunning && installation.isPlanned(planned))
-          ? `${host.label}: update its certificates without a restart`
-          : [];
-      }
-      // A new member gets all files with its step.
-      if (kind !== undefined && kind !== "start" && kind !== "restart") return [];
-      const outdated = installation.outdated(installed, planned);
-      if (outdated === undefined || (kind !== undefined && outdated === "files")) return [];
-      return `${host.label}: update its ${outdated}${kind === undefined ? " without a restart" : ""}`;
-    });
-    for (const [host, installation] of machines.installations) {
-      if (!waiting.some(({ member }) => member === host.label)) {
-        updates.push(...installation.copyCommandChange(fleet.installedOn(host)));
-      }
-    }
-    const cleanUps = fleet.former.map((host) =>
-      fleet.isOwn(host)
-        ? `${host.label}: uninstall etcd on ${host.machine.address}, and keep its data`
-        : `${host.label}: forget ${host.machine.address}, ${host.failure?.message ?? "which no longer has this cluster"}`,
-    );
+    const waiting = planSteps(clusterState)
+      .map(({ member }) => member)
+      .filter((name) => !steps.some(({ member }) => member === name));
+    const updates = this.describeUpdates(steps, waiting, planned);
+    const cleanUps = fleet.former.map((host) => describeCleanUp(fleet, host));
+
     const receivers = machines.unstaged.map(([{ label }]) => label);
     const notes =
       receivers.length === 0 ? [] : [`copy etcd ${fleet.cluster.etcd.release} to ${joinAnd(receivers)}`];
+
     const run = async (): Promise<void> => {
       await machines.renewCertificates();
       await machines.stageEtcd();
@@ -132,12 +114,45 @@ export class SshDeployment implements Deployment {
     };
     const finish = (last: ClusterState) =>
       machines.finish(fleet.unreachable.length > 0 ? planSteps(last) : []);
+
     return {
       infrastructure: { ...NO_WORK, notes, run },
       cleanUp: { ...NO_WORK, summary: [...updates, ...cleanUps], run: finish },
       describe: describeStep,
       outputs: () => outputsOf(fleet.cluster),
     };
+  }
+
+  /**
+   * The lines of the plan for changed files that no step mentions.
+   *
+   * @param waiting the members whose steps are left for a later run
+   */
+  private describeUpdates(steps: readonly Step[], waiting: string[], planned: readonly string[]): string[] {
+    const { fleet, machines } = this;
+    const updates = [...machines.installations].flatMap(([host, installation]) => {
+      const installed = fleet.installedOn(host);
+      if (waiting.includes(host.label)) {
+        const isRenewed = machines.renewals.some(([renewed]) => renewed === host);
+        const getsCertificates = isRenewed || (installed.isRunning && installation.isPlanned(planned));
+        return getsCertificates ? `${host.label}: update its certificates without a restart` : [];
+      }
+
+      const kind = steps.find(({ member }) => member === host.label)?.kind;
+      // A new member gets all files with its step.
+      if (kind !== undefined && kind !== "start" && kind !== "restart") return [];
+
+      const outdated = installation.outdated(installed, planned);
+      if (outdated === undefined) return [];
+      if (kind === undefined) return `${host.label}: update its ${outdated} without a restart`;
+      return outdated === "files" ? [] : `${host.label}: update its ${outdated}`;
+    });
+
+    for (const [host, installation] of machines.installations) {
+      if (waiting.includes(host.label)) continue;
+      updates.push(...installation.copyCommandChange(fleet.installedOn(host)));
+    }
+    return updates;
   }
 
   certificates(): MemberCertificates {
@@ -160,10 +175,11 @@ export class SshDeployment implements Deployment {
   teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {
     const { fleet, machines } = this;
     const { onLine } = this.io;
-    const { own } = fleet;
+    const hosts = fleet.own;
     const problems = unusable(fleet.hosts);
     const backups = this.backups();
     const action = deleteData ? "uninstall etcd, and DELETE its data" : "stop etcd, and keep its data";
+
     const run = async (): Promise<void> => {
       await machines.stopAll(({ label }) => {
         if (!deleteData) {
@@ -172,25 +188,30 @@ export class SshDeployment implements Deployment {
       });
       if (deleteData) {
         await Promise.all(
-          own.map(async (host) => {
+          hosts.map(async (host) => {
             await fleet.uninstall(host, "delete_data");
             onLine(`${host.label}: uninstalled etcd, and deleted its data`);
           }),
         );
       }
-      if (deleteBackups) await backups.deleteAll();
-      if (deleteBackups || own.length > 0) {
-        onLine(`${deleteBackups ? "deleted" : "kept"} the backups in ${backups.location}`);
+
+      if (deleteBackups) {
+        await backups.deleteAll();
+        onLine(`deleted the backups in ${backups.location}`);
+      } else if (hosts.length > 0) {
+        onLine(`kept the backups in ${backups.location}`);
       }
+
       if (deleteData && unusable(fleet.wanted).length === 0) fleet.forget();
       if (problems.length > 0) {
         throw new ExternalError(`skipped ${counted(problems.length, "machine")}\n${problemTable(problems)}`);
       }
     };
+
     return Promise.resolve({
-      isDeployed: own.length > 0 || problems.length > 0,
+      isDeployed: hosts.length > 0 || problems.length > 0,
       summary: [
-        ...own.map(({ label, machine }) => `${label}: ${action} on ${machine.address}`),
+        ...hosts.map(({ label, machine }) => `${label}: ${action} on ${machine.address}`),
         ...(deleteBackups ? [`DELETE the backups in ${backups.location}`] : []),
       ],
       notes: problems.map(({ host, message }) => `${host.label}: skip, ${message}`),
@@ -198,6 +219,13 @@ export class SshDeployment implements Deployment {
       run,
     });
   }
+}
+
+function describeCleanUp(fleet: Fleet, host: Host): string {
+  if (fleet.isOwn(host)) return `${host.label}: uninstall etcd on ${host.machine.address}, and keep its data`;
+
+  const reason = host.failure?.message ?? "which no longer has this cluster";
+  return `${host.label}: forget ${host.machine.address}, ${reason}`;
 }
 
 /** `up` would take them for members that were added by hand, and forget their machines. */

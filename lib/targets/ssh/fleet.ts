@@ -14,7 +14,7 @@ import { sshRecordFile } from "../../project/folders";
 import { MACHINE } from "../../rendering/machine-layout";
 import { lockedBy, runName } from "../lock";
 import { SshConnection } from "./connection";
-import { HOLD_SECONDS, Host, HostLockedError, type Facts, type Held } from "./host";
+import { HOLD_SECONDS, Host, HostLockedError, type Call, type Facts, type Held } from "./host";
 import { BACKUP_TIMER, installedPaths, parseInstalled, tlsSources, type Installed } from "./installation";
 import { chooseRecord, emptyRecord, parseRecord, recordSchema, type SshRecord } from "./record";
 import { sudoPassword } from "./sudo-password";
@@ -60,6 +60,7 @@ export class Fleet {
       const file = sshRecordFile(cluster.name);
       const local = existsSync(file) ? parseRecord(readFileSync(file, "utf8")) : undefined;
       fleet.readRecord(fleet.wanted, local);
+
       const isUnknown = ({ address }: SshMachine): boolean =>
         !fleet.hosts.some(({ machine }) => machine.address === address);
       // Former machines have a later record if a different computer has changed the cluster.
@@ -68,6 +69,7 @@ export class Fleet {
         fleet.readRecord(fleet.own, local);
       }
       fleet.previousNames = fleet.record.machines.map(({ name }) => name);
+
       return await use(fleet);
     } finally {
       // Not awaited, because a lost connection takes long to fail.
@@ -113,17 +115,15 @@ export class Fleet {
   get warnings(): string[] {
     const { record } = this;
     const ignored = this.own.flatMap((host) => {
-      const own = this.recordOn(host)!;
+      const copy = this.recordOn(host)!;
       const start = `warning: ${host.label}: ignoring ${MACHINE.recordFile}`;
-      if (own.serial === 0) return `${start}, which is invalid`;
-      const isSame = isDeepStrictEqual(
-        own,
-        this.unconfirmed.length > 0 ? { ...record, machines: own.machines } : record,
-      );
-      return isSame || own.serial < record.serial
-        ? []
-        : `${start}, which the other machines do not confirm; unless a run was interrupted, check who changed it`;
+      if (copy.serial === 0) return `${start}, which is invalid`;
+
+      const expected = this.unconfirmed.length > 0 ? { ...record, machines: copy.machines } : record;
+      if (isDeepStrictEqual(copy, expected) || copy.serial < record.serial) return [];
+      return `${start}, which the other machines do not confirm; unless a run was interrupted, check who changed it`;
     });
+
     const outside = this.unconfirmed.map(
       ({ name, address }) =>
         `warning: ignoring ${name} (${address}): it is not in the definition, and only one machine names it`,
@@ -146,7 +146,7 @@ export class Fleet {
 
   async inspect(hosts: readonly Host[] = this.own): Promise<void> {
     const tls = tlsSources(this.cluster, "").map(([name]) => `${MACHINE.tlsFolder}/${name}`);
-    const call = ["inspect", ...installedPaths(this.cluster), ...tls];
+    const call: Call = ["inspect", ...installedPaths(this.cluster), ...tls];
     await Promise.all(hosts.map(async (host) => this.facts.set(host, await host.run([call]))));
   }
 
@@ -161,10 +161,12 @@ export class Fleet {
     });
     if (JSON.stringify(record) !== JSON.stringify(this.record)) record.serial += 1;
     this.record = record;
+
     const text = JSON.stringify(record, undefined, 2);
     const file = sshRecordFile(record.name);
     makePrivateFolder(dirname(file));
     replaceFile(file, text);
+
     await Promise.all(
       [...new Set([...this.wanted, ...this.own])].map(async (host) => {
         if (host.connection.unreachableCause !== undefined || this.facts.get(host)?.["record"] === text) {
@@ -214,6 +216,7 @@ export class Fleet {
       return new Host(label, connection, this.cluster.dataDir, signal);
     });
     await Promise.all(hosts.map((host) => host.becomeRoot(() => sudoPassword(signal))));
+
     const usable = hosts.filter(({ failure }) => failure === undefined);
     if (!withoutLock) {
       // All runs lock the same machine first, so that two cannot block each other.
@@ -223,6 +226,7 @@ export class Fleet {
       if (first !== undefined) await this.lock(first);
       await Promise.all(others.map((host) => this.lock(host)));
     }
+
     await this.inspect(usable);
     return hosts;
   }
@@ -241,6 +245,7 @@ export class Fleet {
         });
       }
       if (waitSeconds > HOLD_SECONDS) throw lockedBy(holder);
+
       if (holder !== RUN_NAME) this.options.onLine(`${error.message}; checking whether that run has ended`);
       await this.lock(host, HOLD_SECONDS + 5);
     }
@@ -248,7 +253,7 @@ export class Fleet {
 
   private readRecord(hosts: readonly Host[], local: SshRecord | undefined): void {
     const { name } = this.cluster;
-    const found = hosts.flatMap((host) => this.recordOn(host) ?? []).filter((one) => one.name === name);
+    const found = hosts.flatMap((host) => this.recordOn(host) ?? []).filter((copy) => copy.name === name);
     const addresses = this.hosts.map(({ machine }) => machine.address);
     const chosen = chooseRecord(found, local?.name === name ? local : undefined, addresses);
     this.record = chosen?.record ?? this.record;

@@ -13,11 +13,60 @@ import { renderTemplate } from "../../rendering/template";
 import type { TunnelFailure } from "../../verification/options";
 import { LOST, untilPrinted, type SshConnection } from "./connection";
 
-/** A function of `templates/scripts/ssh-*.bash.hbs`, and its arguments. */
-export type Call = readonly (string | number)[];
+/** A function of `templates/scripts/ssh-machine.bash.hbs`. */
+type MachineFunction =
+  | "begin"
+  | "check_data_folder"
+  | "closed_folders"
+  | "delete_data"
+  | "enable_units"
+  | "inspect"
+  | "install_binaries"
+  | "listen"
+  | "listeners"
+  | "lock"
+  | "log_files"
+  | "look_up"
+  | "measure_disk"
+  | "prepare"
+  | "put"
+  | "put_tls"
+  | "reach"
+  | "send"
+  | "send_log"
+  | "set_data_aside"
+  | "skip_corrupt_check"
+  | "stage"
+  | "start_etcd"
+  | "stop_etcd"
+  | "stop_units"
+  | "survey"
+  | "uninstall";
+
+/** A function of `templates/scripts/ssh-backups.bash.hbs`. */
+type BackupFunction =
+  | "check_backup_folder"
+  | "database_revision"
+  | "delete_backups"
+  | "discard_restore"
+  | "hash_backup"
+  | "inspect_copy"
+  | "list_backups"
+  | "prepare_restore"
+  | "reset_copy"
+  | "send_old_database"
+  | "start_copy"
+  | "store_backup"
+  | "switch_data";
+
+/** A shell function or a program, and its arguments. */
+export type Call = readonly [MachineFunction | BackupFunction | "rm" | "systemctl", ...(string | number)[]];
 
 /** What the functions have reported with `fact`. */
 export type Facts = Readonly<Partial<Record<string, string>>>;
+
+/** The entries of a fact that is a list. */
+export const lines = (fact = ""): string[] => fact.split("\n").filter((line) => line !== "");
 
 /** How long the lock of a run that has lost its connection blocks the next one. */
 export const HOLD_SECONDS = 30;
@@ -75,6 +124,7 @@ export class Host {
   /** @param askPassword resolves with undefined if there is no terminal */
   async becomeRoot(askPassword: () => Promise<string | undefined>): Promise<void> {
     if (this.failure !== undefined || this.connection.isRoot) return;
+
     const attempt = (): ReturnType<Host["result"]> => {
       const child = this.shell();
       child.stdin.end();
@@ -86,6 +136,7 @@ export class Host {
       if (this.password !== undefined) ({ code, stderr } = await attempt());
     }
     if (code === 0) return;
+
     const reason = lastLine(stderr).replace(/^sudo(-rs)?: /, "");
     this.sudoFailure =
       code === SSH_FAILED
@@ -105,8 +156,10 @@ export class Host {
         .on("error", () => child.kill())
         .pipe(child.stdin);
     }
+
     const { code, stdout, stderr } = await this.result(child);
     if (code !== 0) throw this.error(code, stderr);
+
     const facts = [...stdout.matchAll(new RegExp(`${TAG} (\\w+) ([^\\0]*)\\0`, "g"))];
     return Object.fromEntries(facts.map(([, name = "", value = ""]) => [name, value]));
   }
@@ -159,6 +212,7 @@ export class Host {
         ? new HostLockedError(this.label, lastLine(await stderr))
         : this.error(child.exitCode, await stderr);
     }
+
     const heartbeat = setInterval(() => child.stdin.write("\n"), HEARTBEAT_MS).unref();
     const ended = stderr.then(() => clearInterval(heartbeat));
     return {
@@ -173,6 +227,7 @@ export class Host {
   private start(calls: readonly Call[]): Child {
     this.signal.throwIfAborted();
     if (this.lock?.isHeld() === false) throw this.error(SSH_FAILED, "");
+
     const values = {
       ...dataPaths(this.dataDir),
       packageFolder: DEFAULT_DATA_DIR,
@@ -182,12 +237,12 @@ export class Host {
     };
     const functions =
       renderTemplate("scripts/ssh-machine.bash", values) + renderTemplate("scripts/ssh-backups.bash", values);
+    const commands = calls.map((call) => call.map(String).map(singleQuoted).join(" "));
+
     const child = this.shell();
     if (this.password !== undefined) delayInput(child);
     // Bash runs nothing before it has read the closing brace, and leaves the input after it to the calls.
-    child.stdin.write(
-      `{\n${functions}\n${calls.map((call) => call.map(String).map(singleQuoted).join(" ")).join("\n")}\nexit\n}\n`,
-    );
+    child.stdin.write(`{\n${functions}\n${commands.join("\n")}\nexit\n}\n`);
     return child;
   }
 

@@ -44,24 +44,14 @@ export interface Installed extends Omit<ActualMember, "name" | "peerUrl"> {
 
 /** @param facts those of `inspect` */
 export function parseInstalled(facts: Facts, dataFolder: string): Installed {
-  const {
-    unit = "",
-    env = "",
-    files = "",
-    logs = "0",
-    logStart = "",
-    databaseBytes = "",
-    started,
-    release,
-    binary,
-    trust,
-  } = facts;
+  const { unit = "", env = "", files = "", logStart = "", started, release, binary, trust } = facts;
   const variables = variablesIn(env);
   const build = binary === undefined ? undefined : release;
   const unitChecksum = files.split("\n").find((line) => line.endsWith(UNIT_FILE));
   const [dataRelease = ""] = (started ?? "").split(" ");
   // A member that fails at each start has a process for a part of the time.
   const isFailing = /^SubState=start$/m.test(unit) && /^NRestarts=[1-9]/m.test(unit);
+
   return {
     isRunning: /^MainPID=[1-9]/m.test(unit) && !isFailing,
     hasPreparedRestore: Boolean(facts["prepared"]),
@@ -69,13 +59,13 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
     isEnabled: /^UnitFileState=enabled$/m.test(unit),
     takesBackups: facts["timer"] === "enabled",
     copyProgram: facts["copyProgram"],
-    data: logs !== "0" ? "kept" : started === undefined ? "none" : "lost",
+    data: dataStateOf(facts),
     settings: settingsOf(variables, build, trust, unitChecksum),
     variables,
     build,
     dataRelease: parseRelease(dataRelease) && dataRelease,
     wasReady: started !== undefined,
-    databaseBytes: Number(databaseBytes),
+    databaseBytes: Number(facts["databaseBytes"] ?? 0),
     dataDir: dataPaths(dataFolder).dataDir,
     // After a power cut, a log can be empty or all zeros.
     dataId: /[1-9a-f]/.test(logStart) ? logStart : undefined,
@@ -88,6 +78,11 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
     },
     checksums: files,
   };
+}
+
+function dataStateOf({ logs = "0", started }: Facts): Installed["data"] {
+  if (logs !== "0") return "kept";
+  return started === undefined ? "none" : "lost";
 }
 
 /** A line that was edited by hand must not hide the others. */
@@ -124,9 +119,8 @@ export function tlsSources(cluster: SshCluster, memberName: string): [string, st
 /** Hashes of the CAs in `pki/`; undefined if there are none. */
 export function wantedTrust(cluster: SshCluster): string | undefined {
   const { clientCa, peerCa } = pkiLayout(cluster);
-  return cluster.tls?.pkiFolder === undefined
-    ? undefined
-    : trustInFiles([clientCa.certFile, peerCa.certFile]);
+  if (cluster.tls?.pkiFolder === undefined) return undefined;
+  return trustInFiles([clientCa.certFile, peerCa.certFile]);
 }
 
 /** Paths of the configuration files, which are the same on all machines. */
@@ -165,7 +159,7 @@ export class Installation {
   install(installed: Installed, existingCluster?: string): Call[] {
     return [
       ["prepare"],
-      ...(installed.build === this.build ? [] : [["install_binaries", this.build]]),
+      ...(installed.build === this.build ? [] : [["install_binaries", this.build] as const]),
       ...this.writeTls(installed),
       ...this.write(installed, this.files(existingCluster)),
       ...this.enable(),
@@ -190,7 +184,10 @@ export class Installation {
     const programs = [copyProgram, this.files().find(({ path }) => path === MACHINE.copyProgram)?.content];
     const [old, wanted] = programs.map((text = "") => /^COMMAND=(.*)^FOLDER=/ms.exec(text)?.[1]);
     if (copyProgram === undefined || old === wanted) return [];
-    const verb = wanted === undefined ? "remove" : old === undefined ? "set" : "change";
+
+    let verb = "change";
+    if (old === undefined) verb = "set";
+    if (wanted === undefined) verb = "remove";
     return [`${this.member.name}: ${verb} etcd.backup.copyCommand, which runs as root`];
   }
 
@@ -226,6 +223,7 @@ export class Installation {
     const { trust } = installed;
     const wanted = wantedTrust(this.cluster);
     if (wanted === undefined) return trust === undefined ? [] : [["rm", `${MACHINE.tlsFolder}/trust`]];
+
     const tls = tlsSources(this.cluster, this.member.name).map(
       ([name, file]) => [name, readFileSync(file, "utf8")] as const,
     );
@@ -236,9 +234,10 @@ export class Installation {
   }
 
   private write(installed: Installed, files: readonly MachineFile[]): Call[] {
-    return files.flatMap(({ path, mode, content }) => {
+    return files.flatMap(({ path, mode, content }): Call[] => {
       if (hasFile(installed, path, content)) return [];
-      return [...(path === MACHINE.copyProgram ? [["reset_copy"]] : []), ["put", path, mode, content]];
+      const put: Call = ["put", path, mode, content];
+      return path === MACHINE.copyProgram ? [["reset_copy"], put] : [put];
     });
   }
 

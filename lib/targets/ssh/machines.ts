@@ -1,4 +1,5 @@
 import { downloadTarball } from "../../binaries/fetch-tarball";
+import { membershipOf, type ClusterState } from "../../changes/cluster-state";
 import type { Step } from "../../changes/compare";
 import { etcdApi, type Credentials, type EtcdApi } from "../../changes/etcd-api";
 import { errorsIn, exitCauseIn } from "../../changes/log-errors";
@@ -10,10 +11,10 @@ import {
 } from "../../changes/machines";
 import { memberUsers, type MemberUsers } from "../../changes/member-users";
 import { askMembers } from "../../changes/membership";
-import { membershipOf, type ClusterState } from "../../changes/cluster-state";
 import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
 import { WAIT_LONGER } from "../../changes/time-limit";
 import { addressOf, pause } from "../../client";
+import type { ListedMember } from "../../client/member-status";
 import { failureTolerance, hasManagedPki } from "../../cluster/cluster";
 import { tarballUrl, type Architecture } from "../../cluster/etcd-release";
 import { commandFor, quotedCommand } from "../../common/advice";
@@ -21,12 +22,11 @@ import { ExternalError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
 import type { Progress } from "../../common/print";
 import { keepsTrust, checkOperatorKey, operatorTls } from "../../project/trust";
-import type { ListedMember } from "../../client/member-status";
 import type { OpenOptions } from "../target";
 import { changedPairs, installPairs, type Pair } from "./certificates";
 import { isDirectlyReachable } from "./connection";
 import type { Fleet } from "./fleet";
-import type { Facts, Host } from "./host";
+import type { Call, Facts, Host } from "./host";
 import { Installation, wantedTrust } from "./installation";
 import { clientUrlOf } from "./network";
 
@@ -56,15 +56,15 @@ export class SshMachines implements Machines {
   ) {
     const { cluster, wanted } = fleet;
     this.etcd = etcdApi(() => this.connection, io);
+
     this.emptied = wanted.filter(
       (host) => host.failure === undefined && !fleet.isOwn(host) && fleet.isRecordedMember(host),
     );
     this.installations = new Map(
       wanted.flatMap((host, index) => {
         const architecture = architectures.get(host);
-        return architecture === undefined
-          ? []
-          : [[host, new Installation(cluster, cluster.members[index]!, architecture, host.resolved)]];
+        if (architecture === undefined) return [];
+        return [[host, new Installation(cluster, cluster.members[index]!, architecture, host.resolved)]];
       }),
     );
   }
@@ -117,6 +117,7 @@ export class SshMachines implements Machines {
     const { running } = fleet;
     await Promise.all(running.map((host) => this.findWay(host)));
     if (running.length > 0) checkOperatorKey(fleet.cluster);
+
     const answer = await askMembers(this.endpoints, this.connection);
     for (const { label, connection } of running.filter((host) => !this.direct.has(host))) {
       const { tunnelFailure } = connection;
@@ -124,6 +125,7 @@ export class SshMachines implements Machines {
         throw new ExternalError(`${label}: ${tunnelFailure.message}`, tunnelFailure);
       }
     }
+
     const known = (answer?.listed ?? fleet.record.members).map((member) => this.identify(member));
     const actual = fleet.hosts.map((host) => ({
       ...fleet.installedOn(host),
@@ -132,16 +134,16 @@ export class SshMachines implements Machines {
     }));
     const membership = membershipOf(actual, answer && { ...answer, listed: known }, known);
     this.hasQuorum = membership.hasQuorum;
+
     const trust = wantedTrust(fleet.cluster);
     const { unreachable } = fleet;
-    const unavailable = fleet.cluster.members.filter(({ name }) =>
-      unreachable.some((one) => one.name === name),
-    );
+    const unavailable = fleet.cluster.members
+      .filter(({ name }) => unreachable.some((member) => member.name === name))
+      .map((member) => ({ member, settings: {} }));
+    const wanted = [...this.installations.values(), ...unavailable];
+
     return {
-      wanted: [
-        ...this.installations.values(),
-        ...unavailable.map((member) => ({ member, settings: {} })),
-      ].map(({ member: { name, peerUrl }, settings }) => ({ name, peerUrl, settings })),
+      wanted: wanted.map(({ member: { name, peerUrl }, settings }) => ({ name, peerUrl, settings })),
       unreachable,
       actual,
       ...membership,
@@ -205,6 +207,7 @@ export class SshMachines implements Machines {
   async stageEtcd(): Promise<void> {
     const { fleet, io, unstaged } = this;
     if (unstaged.length === 0) return;
+
     const files = await this.downloadEtcd();
     // From here on, `down` finds what is on the machines.
     await fleet.save();
@@ -225,28 +228,21 @@ export class SshMachines implements Machines {
     const { onLine, signal } = this.io;
     const host = fleet.hosts.find(({ label }) => label === name)!;
     const installed = fleet.installedOn(host);
-    const start = [
-      "start_etcd",
-      Math.ceil(timeoutMs / 1000),
-      ...(kind === "create" || kind === "add" ? ["first"] : []),
-    ];
-    onLine(`${name}: ${kind === "restart" ? "restarting" : "starting"}`);
-    // One call, so that a lost connection does not leave the member stopped.
+    const isFirst = kind === "create" || kind === "add";
+    const start: Call = ["start_etcd", Math.ceil(timeoutMs / 1000), ...(isFirst ? ["first"] : [])];
+
+    onLine(kind === "restart" ? `${name}: restarting` : `${name}: starting`);
     const install = this.installations.get(host)?.install(installed, existingCluster) ?? [];
-    let result = await host.change(
-      ["stop_etcd"],
-      ...install,
-      ...(withAllOthers ? [["skip_corrupt_check"]] : []),
-      start,
-    );
-    for (
-      let attempt = 1;
-      kind === "add" && attempt < JOIN_ATTEMPTS && result["status"] === "1";
-      attempt += 1
-    ) {
+    const skipCheck: Call[] = withAllOthers ? [["skip_corrupt_check"]] : [];
+    // This is one call, so that a lost connection does not leave the member stopped.
+    let result = await host.change(["stop_etcd"], ...install, ...skipCheck, start);
+
+    const attempts = kind === "add" ? JOIN_ATTEMPTS : 1;
+    for (let attempt = 1; attempt < attempts && result["status"] === "1"; attempt += 1) {
       await pause(JOIN_RETRY_MS, signal);
       result = await host.change(["stop_etcd"], start);
     }
+
     if (result["status"] !== "0") throw this.startError(host, result, timeoutMs);
     onLine(`${name}: started`);
   }
@@ -257,10 +253,12 @@ export class SshMachines implements Machines {
     const what =
       status === TIMED_OUT ? `etcd has no leader after ${timeoutMs / 1000} s` : "etcd did not start";
     const message = `${host.label}: ${what}${errors.map((line) => `\n    ${line}`).join("")}`;
+
     const logs = this.fleet.wanted.includes(host)
       ? commandFor(`logs ${host.label}`)
       : `${host.connection.command} sudo journalctl -u etcd`;
     const remedy = `see \`${logs}\`; fix the cause or undo the change in the definition, then run the same command again`;
+
     if (exitCauseIn(errors) === "removed") return new RemovedMemberError(message, { remedy });
     if (status === TIMED_OUT) return new ExternalError(message, { remedy: `${remedy}\n${WAIT_LONGER}` });
     const isDamaged = dataRelease === this.fleet.cluster.etcd.release && exitCauseIn(errors) === "damage";
@@ -319,20 +317,24 @@ export class SshMachines implements Machines {
       onLine(`${host.label}: updated its ${outdated} without a restart`);
     }
     if (!this.hasQuorum) return;
+
     const gone = fleet.former.filter((host) => !fleet.isRecordedMember(host));
     const lost = gone.filter((host) => !fleet.isOwn(host));
-    for (const host of gone.filter((one) => fleet.isOwn(one))) {
+    for (const host of gone.filter((machine) => fleet.isOwn(machine))) {
       await fleet.unlessBroken(host, fleet.uninstall(host, "set_data_aside"));
       if (fleet.isOwn(host)) lost.push(host);
       else onLine(`${host.label}: uninstalled etcd, and kept its data in ${fleet.cluster.dataDir}`);
     }
+
     const installed = lost.filter((host) => host.failure !== undefined || fleet.isOwn(host));
     if (installed.length > 0) {
+      const addresses = joinAnd(installed.map(({ machine }) => machine.address));
       onLine(
-        `warning: etcd, its data and its keys remain on ${joinAnd(installed.map(({ machine }) => machine.address))}: see docs/ssh.md#clean-up-a-former-machine`,
+        `warning: etcd, its data and its keys remain on ${addresses}: see docs/ssh.md#clean-up-a-former-machine`,
       );
     }
     this.warnAboutKeys([...this.emptied, ...lost]);
+
     fleet.former = fleet.former.filter((host) => !gone.includes(host));
     await fleet.save();
   }
@@ -341,15 +343,16 @@ export class SshMachines implements Machines {
   private warnAboutKeys(lost: readonly Host[]): void {
     const { tls, members } = this.fleet.cluster;
     if (tls === undefined || lost.length === 0) return;
+
     const { onLine } = this.io;
     for (const { name, address } of lost.map(({ machine }) => machine)) {
-      const role = members.some((member) => member.name === name)
-        ? " (with authentication, the role root)"
-        : "";
+      const isMember = members.some((member) => member.name === name);
+      const role = isMember ? " (with authentication, the role root)" : "";
       onLine(
         `warning: the key of the old machine of ${name} (${address}) keeps its access${role} until its certificate expires`,
       );
     }
+
     const flag = failureTolerance(members.length) === 0 ? " --allow-downtime" : "";
     const remedy =
       tls.pkiFolder === undefined

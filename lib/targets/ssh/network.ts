@@ -1,7 +1,7 @@
 /** Checks the addresses and ports of the machines. */
 import { isIP } from "node:net";
-import { movedPeerError } from "../../changes/guards";
 import { votersOf, type ClusterState } from "../../changes/cluster-state";
+import { movedPeerError } from "../../changes/guards";
 import { addressOf } from "../../client";
 import { memberAddress, urlHost, urlOf } from "../../cluster/addresses";
 import { quorum, type SshCluster } from "../../cluster/cluster";
@@ -25,6 +25,12 @@ const addressesOf = ({ members }: SshCluster): string[] => [
   ...new Set(members.flatMap(({ address, clientAddress = address }) => [address, clientAddress])),
 ];
 
+export const portsOf = ({ members, ports }: SshCluster): (string | number)[] => [
+  ports.client,
+  ports.peer,
+  ...(members[0]!.metricsUrl?.split(":").slice(-1) ?? []),
+];
+
 export const lookUp = (cluster: SshCluster): Call => ["look_up", ...addressesOf(cluster)];
 
 function lookedUp(cluster: SshCluster, facts: Facts, address: string): string[] {
@@ -35,10 +41,10 @@ function lookedUp(cluster: SshCluster, facts: Facts, address: string): string[] 
 /** The machine's own IP addresses for the member's `address` and `clientAddress`. */
 export function resolveOwn(cluster: SshCluster, { machine }: Host, facts: Facts): Map<string, string[]> {
   // The kernel writes IPv6 addresses without colons.
-  const own = ipAddressesIn(words(facts["addresses"]).map((word) => word.replace(/\w{4}(?=\w)/g, "$&:")));
+  const ownIps = ipAddressesIn(words(facts["addresses"]).map((word) => word.replace(/\w{4}(?=\w)/g, "$&:")));
   return new Map(
     [machine.address, machine.clientAddress ?? machine.address].map((address) => {
-      const found = ipAddressesIn(lookedUp(cluster, facts, address)).filter((one) => own.includes(one));
+      const found = ipAddressesIn(lookedUp(cluster, facts, address)).filter((ip) => ownIps.includes(ip));
       return [address, [...new Set(found)].sort()];
     }),
   );
@@ -50,13 +56,14 @@ const installedUrl = (fleet: Fleet, host: Host, variable: string): string | unde
 };
 const PEER_URL = "ETCD_INITIAL_ADVERTISE_PEER_URLS";
 
-export function* addressProblems(fleet: Fleet, host: Host, facts: Facts, isNew: boolean): Iterable<Problem> {
-  const { cluster } = fleet;
+/** Checks that the member can listen on its addresses. */
+export function* addressProblems({ cluster }: Fleet, host: Host, facts: Facts): Iterable<Problem> {
   const { address: peerAddress, sshHost = peerAddress } = host.machine;
-  for (const [address, own] of host.resolved) {
+  for (const [address, ownIps] of host.resolved) {
     const key = address === peerAddress ? "address" : "clientAddress";
     const found = lookedUp(cluster, facts, address);
     const loopback = found.find(isLoopback);
+
     if (loopback === address) {
       yield {
         message: `${address} is a loopback address`,
@@ -72,17 +79,31 @@ export function* addressProblems(fleet: Fleet, host: Host, facts: Facts, isNew: 
         message: `cannot resolve ${address}`,
         remedy: "add it to DNS, or to /etc/hosts on all machines",
       };
-    } else if (own.length === 0) {
+    } else if (ownIps.length === 0) {
+      const resolved = found[0] === address ? "" : ` (${found[0]})`;
+      const andSshHost = key === "address" ? `, and sshHost to ${sshHost}` : "";
       yield {
-        message: `${address}${found[0] === address ? "" : ` (${found[0]})`} is not an address of this machine`,
-        remedy: `set ${key} to one that \`ip address\` shows there${key === "address" ? `, and sshHost to ${sshHost}` : ""}`,
+        message: `${address}${resolved} is not an address of this machine`,
+        remedy: `set ${key} to one that \`ip address\` shows there${andSshHost}`,
       };
     }
   }
-  const own = [...host.resolved.values()].flat();
-  for (const { name, address } of cluster.members.filter((member) => member.address !== peerAddress)) {
+}
+
+/** Checks the routes from a machine to the other members. */
+export function* routeProblems(
+  { cluster }: Fleet,
+  host: Host,
+  facts: Facts,
+  isNew: boolean,
+): Iterable<Problem> {
+  const ownIps = [...host.resolved.values()].flat();
+  const others = cluster.members.filter(({ address }) => address !== host.machine.address);
+
+  for (const { name, address } of others) {
     const route = facts[`route${addressesOf(cluster).indexOf(address)}`] ?? "";
     const [source] = ipAddressesIn(words(/ src (\S+)/.exec(route)?.[1]));
+
     if (lookedUp(cluster, facts, address).length === 0) {
       yield {
         message: `cannot resolve ${address}, the address of ${name}`,
@@ -91,22 +112,23 @@ export function* addressProblems(fleet: Fleet, host: Host, facts: Facts, isNew: 
       };
     }
     // See `checkCertSAN` in https://github.com/etcd-io/etcd/blob/release-3.6/client/pkg/transport/listener_tls.go.
-    else if (isNew && cluster.tls !== undefined && own.length > 0 && source && !own.includes(source)) {
+    else if (isNew && cluster.tls !== undefined && ownIps.length > 0 && source && !ownIps.includes(source)) {
       yield {
         message: `connects to ${name} from ${source}, which etcd rejects unless the peer certificate names it`,
-        remedy: `set address to ${source}, or give the route to ${address} the source ${own[0]}`,
+        remedy: `set address to ${source}, or give the route to ${address} the source ${ownIps[0]}`,
         isWarning: true,
       };
     }
   }
 }
 
-/** It would count as a new machine, and its data would be set aside while the quorum still depends on it. */
+/** A machine with a changed address would count as new, and have its data set aside while the quorum needs it. */
 export function refuseOtherAddress(fleet: Fleet): void {
   const { members } = fleet.record;
-  for (const host of fleet.wanted.filter((one) => fleet.installedOn(one).data === "kept")) {
+  for (const host of fleet.wanted.filter((machine) => fleet.installedOn(machine).data === "kept")) {
     const url = installedUrl(fleet, host, PEER_URL);
     if (url === undefined || addressOf(url).host === host.machine.address) continue;
+
     if (members.length === 0 || members.some(({ peerUrls }) => peerUrls.includes(url))) {
       throw new UsageError(
         `${host.label} has the data of the member at ${addressOf(url).host}, whose address cannot be changed`,
@@ -130,23 +152,22 @@ export function refuseMovedClients(fleet: Fleet): void {
   const { running } = fleet;
   const moved = running.flatMap((host) => {
     const wanted = clientUrlOf(fleet.cluster, host);
-    const [old, now] = [
-      addressOf(installedUrl(fleet, host, "ETCD_ADVERTISE_CLIENT_URLS") ?? wanted),
-      addressOf(wanted),
-    ];
+    const old = addressOf(installedUrl(fleet, host, "ETCD_ADVERTISE_CLIENT_URLS") ?? wanted);
+    const now = addressOf(wanted);
     if (old.host === now.host && old.port === now.port) return [];
     return { host, old, key: old.port === now.port ? "clientAddress" : "etcd.clientPort" };
   });
   if (moved[0] === undefined) return;
+
   const { host, old, key } = moved[0];
-  const stops = moved.map((one) => `\`${one.host.connection.command} sudo systemctl stop etcd\``);
+  const stops = moved.map((member) => `\`${member.host.connection.command} sudo systemctl stop etcd\``);
+  const keepsQuorum = running.length - moved.length >= quorum(votersOf(fleet.record.members).length);
   throw new UsageError(
     `${key} cannot be changed while ${host.label} runs: its clients use ${urlHost(old.host)}:${old.port}`,
     {
-      remedy:
-        running.length - moved.length >= quorum(votersOf(fleet.record.members).length)
-          ? `the others are a quorum: run ${joinAnd(stops)}, then the same command again`
-          : `undo the change, or accept an outage: run ${quotedCommand("down")}, then ${quotedCommand("up")}`,
+      remedy: keepsQuorum
+        ? `the others are a quorum: run ${joinAnd(stops)}, then the same command again`
+        : `undo the change, or accept an outage: run ${quotedCommand("down")}, then ${quotedCommand("up")}`,
     },
   );
 }

@@ -1,28 +1,34 @@
 /** Finds all problems of the machines before anything is changed. */
 import { urlHost } from "../../cluster/addresses";
-import { tlsFilesOf, type SshCluster } from "../../cluster/cluster";
+import type { SshCluster } from "../../cluster/cluster";
 import { checksumsUrl, type Architecture } from "../../cluster/etcd-release";
 import { neededDiskSpace } from "../../cluster/rules/sizing";
-import { quotedCommand } from "../../common/advice";
 import { renderColumns } from "../../common/columns";
 import { ExternalError } from "../../common/errors";
 import { counted, DELETE_OLD_DATA, joinAnd } from "../../common/messages";
-import { sshRecordFile } from "../../project/folders";
 import { backupFolderOf } from "../../rendering/backup-files";
-import { dataPaths, MACHINE } from "../../rendering/machine-layout";
+import { MACHINE } from "../../rendering/machine-layout";
+import { conflicts, givenCertificates } from "./conflicts";
 import { dataFolderProblems } from "./data-folder";
 import type { Fleet } from "./fleet";
-import type { Facts, Host, Problem } from "./host";
+import { lines, type Facts, type Host, type Problem } from "./host";
 import { installedPaths, type Installed } from "./installation";
-import { addressProblems, lookUp, resolveOwn } from "./network";
-import { oldEtcdProblem, oldPackageProblems } from "./old-package";
+import { addressProblems, lookUp, portsOf, resolveOwn, routeProblems } from "./network";
 
 export interface HostProblem extends Problem {
   readonly host: Host;
 }
 
+interface HostSurvey {
+  readonly host: Host;
+  readonly facts: Facts;
+  /** Bounds for how far its clock is ahead of this computer's. */
+  readonly minAheadMs: number;
+  readonly maxAheadMs: number;
+}
+
 const ARCHITECTURES: Readonly<Record<string, Architecture>> = { x86_64: "amd64", aarch64: "arm64" };
-/** The first with `SystemCallFilter=@system-service`. */
+/** The first version with `SystemCallFilter=@system-service`. */
 const OLDEST_SYSTEMD = 239;
 const MIB = 2 ** 20;
 /** Room for etcd's five log files of 64 MB and a small database, and for two releases. */
@@ -53,60 +59,70 @@ export async function preflight(
   const { cluster, wanted } = fleet;
   const usable = wanted.filter(({ failure }) => failure === undefined);
   const isNew = (host: Host): boolean => fleet.installedOn(host).data !== "kept";
-  const surveys = await Promise.all(
-    usable.map(async (host) => {
-      const paths = [...ownPaths(cluster), ...givenCertificates(cluster, host)];
-      const sentAt = Date.now();
-      const facts = await host.run([
-        ["survey", ...paths],
-        lookUp(cluster),
-        ["check_data_folder"],
-        ["closed_folders", ...givenCertificates(cluster, host)],
-        ["listeners", ...portsOf(cluster)],
-        ["check_backup_folder", backupFolderOf(cluster).folder],
-        ...(isNew(host) ? [["measure_disk", DISK_WRITES]] : []),
-      ]);
-      host.resolved = resolveOwn(cluster, host, facts);
-      const clockMs = Number(facts["seconds"]) * 1000;
-      return { host, facts, minAheadMs: clockMs - Date.now(), maxAheadMs: clockMs + 1000 - sentAt };
-    }),
-  );
+  const surveys = await Promise.all(usable.map((host) => surveyHost(cluster, host, isNew(host))));
+
   const problems = [
-    ...unusable(wanted.filter((host) => !fleet.unreachable.some((one) => one.host === host))),
-    ...surveys.flatMap(({ host, facts }) => {
-      const found = [...conflicts(fleet, host, facts)];
-      const hasConflict = found.some(({ isWarning }) => isWarning !== true);
-      // The advice for another etcd also covers its folder, but a rehearsal names all that is in the way.
-      const ofFolder =
-        hasConflict && !isRehearsal ? [] : [...dataFolderProblems(fleet, host, facts, isNew(host))];
-      return [
-        ...systemProblems(cluster, host, facts),
-        ...addressProblems(fleet, host, facts, isNew(host)),
-        ...found,
-        ...ofFolder.map((problem) => (hasConflict ? { ...problem, isWarning: true } : problem)),
-        ...backupFolderProblems(cluster, facts),
-        ...capacityProblems(cluster, facts, fleet.installedOn(host), isNew(host)),
-      ].map((problem) => ({
-        host,
-        ...problem,
-        ...(isRehearsal && problem.isOldEtcd === true && { isWarning: true }),
-      }));
-    }),
+    ...unusable(wanted.filter((host) => !fleet.unreachable.some((member) => member.host === host))),
+    ...surveys.flatMap((survey) => hostProblems(fleet, survey, isNew(survey.host), isRehearsal)),
     ...clockProblems(surveys).map((problem) => ({ ...problem, isWarning: !isNew(problem.host) })),
     ...(await firewallProblems(surveys, isNew, cluster.ports.peer)),
   ].sort((a, b) => wanted.indexOf(a.host) - wanted.indexOf(b.host));
+
   const count = problems.filter(({ isWarning }) => isWarning !== true).length;
   if (count > 0) {
     throw new ExternalError(`found ${counted(count, "problem")}\n${problemTable(problems)}`, {
       remedy: deadMachineAdvice(fleet),
     });
   }
+
   for (const { host, message, remedy, isOldEtcd = false } of problems) {
-    onLine(`warning: ${host.label}: ${message}; ${isOldEtcd ? "the takeover must remove it" : remedy}`);
+    const advice = isOldEtcd ? "the takeover must remove it" : remedy;
+    onLine(`warning: ${host.label}: ${message}; ${advice}`);
   }
   return new Map(
     surveys.map(({ host, facts: { architecture = "" } }) => [host, ARCHITECTURES[architecture]!]),
   );
+}
+
+async function surveyHost(cluster: SshCluster, host: Host, isNew: boolean): Promise<HostSurvey> {
+  const paths = [...ownPaths(cluster), ...givenCertificates(cluster, host)];
+  const sentAt = Date.now();
+  const facts = await host.run([
+    ["survey", ...paths],
+    lookUp(cluster),
+    ["check_data_folder"],
+    ["closed_folders", ...givenCertificates(cluster, host)],
+    ["listeners", ...portsOf(cluster)],
+    ["check_backup_folder", backupFolderOf(cluster).folder],
+    ...(isNew ? [["measure_disk", DISK_WRITES] as const] : []),
+  ]);
+  host.resolved = resolveOwn(cluster, host, facts);
+
+  const clockMs = Number(facts["seconds"]) * 1000;
+  return { host, facts, minAheadMs: clockMs - Date.now(), maxAheadMs: clockMs + 1000 - sentAt };
+}
+
+function hostProblems(fleet: Fleet, survey: HostSurvey, isNew: boolean, isRehearsal: boolean): HostProblem[] {
+  const { host, facts } = survey;
+  const found = conflicts(fleet, host, facts);
+  const hasConflict = found.some(({ isWarning }) => isWarning !== true);
+  // The advice for another etcd also covers its folder, but a rehearsal names all that is in the way.
+  const ofFolder = hasConflict && !isRehearsal ? [] : [...dataFolderProblems(fleet, host, facts, isNew)];
+
+  const problems = [
+    ...systemProblems(fleet.cluster, host, facts),
+    ...addressProblems(fleet, host, facts),
+    ...routeProblems(fleet, host, facts, isNew),
+    ...found,
+    ...ofFolder.map((problem) => (hasConflict ? { ...problem, isWarning: true } : problem)),
+    ...backupFolderProblems(fleet.cluster, facts),
+    ...capacityProblems(fleet.cluster, facts, fleet.installedOn(host), isNew),
+  ];
+
+  return problems.map((problem) => {
+    const isExpected = isRehearsal && problem.isOldEtcd === true;
+    return { host, ...problem, ...(isExpected && { isWarning: true }) };
+  });
 }
 
 /** The usual advice for a dead machine would create an empty cluster, or remove the machine that has replaced it. */
@@ -115,6 +131,7 @@ function deadMachineAdvice({ wanted, former, running }: Fleet): string | undefin
   if (dead.length === wanted.length && running.length === 0) {
     return "if a cluster has lost all machines, see docs/recovery.md#all-machines-are-lost";
   }
+
   const others = former
     .filter(({ connection }) => connection.unreachableCause === undefined)
     .map(({ machine }) => machine.address);
@@ -130,33 +147,20 @@ export const problemTable = (problems: readonly HostProblem[]): string =>
     ["MACHINE", "PROBLEM", "FIX"],
     problems.map(({ host, message, remedy, isWarning = false }) => [
       host.label,
-      `${isWarning ? "warning: " : ""}${message}`,
+      isWarning ? `warning: ${message}` : message,
       remedy,
     ]),
   );
-
-const lines = (text = ""): string[] => text.split("\n").filter((line) => line !== "");
 
 const ownPaths = (cluster: SshCluster): string[] => [
   ...installedPaths(cluster),
   ...(cluster.tls?.pkiFolder === undefined ? [] : [MACHINE.tlsFolder]),
 ];
 
-const portsOf = ({ members, ports }: SshCluster): (string | number)[] => [
-  ports.client,
-  ports.peer,
-  ...(members[0]!.metricsUrl?.split(":").slice(-1) ?? []),
-];
-
-function givenCertificates({ tls }: SshCluster, { machine }: Host): string[] {
-  if (tls === undefined || tls.pkiFolder !== undefined) return [];
-  const planes = [tls.client, tls.peer].map((plane) => tlsFilesOf(plane, machine.name));
-  return [...new Set(planes.flatMap(({ caFile, certFile, keyFile }) => [caFile, certFile, keyFile]))];
-}
-
 function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterable<Problem> {
   const { architecture: reported = "", systemd = "", missing, existing, selinux } = facts;
   const { release, sha256, downloadBaseUrl } = cluster.etcd;
+
   const architecture = ARCHITECTURES[reported];
   if (architecture === undefined) {
     yield {
@@ -169,6 +173,7 @@ function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterabl
       remedy: `set etcd.sha256.${architecture} from ${checksumsUrl(release, downloadBaseUrl)}`,
     };
   }
+
   const version = Number(/\d+/.exec(systemd)?.[0] ?? 0);
   if (version < OLDEST_SYSTEMD) {
     yield {
@@ -176,6 +181,7 @@ function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterabl
       remedy: `use a distribution with systemd ${OLDEST_SYSTEMD} or later`,
     };
   }
+
   for (const program of lines(missing)) yield { message: `${program} not found`, remedy: "install it" };
   for (const file of givenCertificates(cluster, host)) {
     if (!lines(existing).includes(file)) {
@@ -185,6 +191,7 @@ function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterabl
       };
     }
   }
+
   if (facts["userNamespaces"] === "0") {
     yield {
       message: "user namespaces are turned off",
@@ -201,85 +208,12 @@ function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterabl
   }
 }
 
-function* conflicts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
-  const { existing, ports, tlsLink, mainPid } = facts;
-  const { cluster } = fleet;
-  const record = fleet.recordOn(host);
-  if (fleet.hasInvalidRecord(host)) {
-    yield {
-      message: `${MACHINE.recordFile} is invalid`,
-      remedy: `if the machine belongs to this cluster, replace the file with that of another member, or with ${sshRecordFile(cluster.name)}`,
-    };
-    return;
-  }
-  if (record !== undefined && !fleet.isOwn(host)) {
-    const mayBeRenamed = record.name !== cluster.name && fleet.own.length === 0;
-    yield {
-      message: `belongs to another etcd cluster, named ${record.name}`,
-      remedy: `use another machine${mayBeRenamed ? `, or set name: ${record.name} if it is this cluster` : ""}`,
-    };
-    return;
-  }
-  const given = givenCertificates(cluster, host);
-  const foreign = lines(existing).filter(
-    (path) => !given.includes(path) && !path.startsWith(dataPaths(cluster.dataDir).oldDataPrefix),
-  );
-  const packages = oldPackageProblems(facts, record !== undefined);
-  yield* packages;
-  if (record === undefined && foreign.length > 0 && packages.length === 0) {
-    yield oldEtcdProblem(
-      `another etcd is installed: ${foreign.join(", ")}`,
-      "if it is unused, move its data away, then uninstall it",
-    );
-  }
-  const hasOwnTls = record !== undefined && tlsLink === "" && lines(existing).includes(MACHINE.tlsFolder);
-  if (hasOwnTls) {
-    yield {
-      message: `${MACHINE.tlsFolder} has your own certificates`,
-      remedy: `set tls again; to replace them, run ${quotedCommand("down")} and move that folder away`,
-    };
-  }
-  const { isRunning, variables, restoreToken } = fleet.installedOn(host);
-  const { restore, serial } = fleet.record;
-  // Such machines can have a quorum of their own, which `up` would take for the cluster.
-  if (isRunning && !fleet.isRecordedMember(host) && record?.restore?.token !== restore?.token) {
-    yield {
-      message: "runs etcd with the data from before the last restore",
-      remedy: `run \`${host.connection.command} sudo systemctl disable --now etcd\``,
-    };
-  }
-  // Its record was outvoted, but the majority may be the machines that missed the restore.
-  if (
-    restoreToken !== undefined &&
-    restoreToken !== restore?.token &&
-    restoreToken === record?.restore?.token &&
-    record.serial > serial
-  ) {
-    yield {
-      message: "has the data of a restore that the other machines do not know",
-      remedy: `if they missed it, run ${quotedCommand("up")} without them in the definition, then add them again; otherwise, replace this machine`,
-    };
-  }
-  const urls = [...variables].flatMap(([name, value]) => (name.startsWith("ETCD_LISTEN") ? [value] : []));
-  for (const port of portsOf(cluster)) {
-    // The name of a process has up to 15 bytes of any kind.
-    const [, name, pid] = /\(\("(.{0,15})",pid=(\d+),/s.exec(facts[`listener${port}`] ?? "") ?? [];
-    // systemd may have started the member since it was inspected.
-    const isOwn = (isRunning || pid === mainPid) && urls.some((url) => url.endsWith(`:${port}`));
-    if (isOwn || !lines(ports).includes(String(port))) continue;
-    const message = `port ${port} is in use${name === undefined ? "" : ` by ${name} (pid ${pid})`}`;
-    // Without `ss`, the name is unknown.
-    yield record === undefined && (name === undefined ? foreign.length > 0 : name === "etcd")
-      ? oldEtcdProblem(message)
-      : { message, remedy: "stop that program, or use another machine" };
-  }
-}
-
 /** From the facts of `check_backup_folder`. */
 function* backupFolderProblems(cluster: SshCluster, facts: Facts): Iterable<Problem> {
   const hasCopy = cluster.etcd.backup?.copyCommand !== undefined;
   const openFolder = facts[hasCopy ? "openCopyFolder" : "openFolder"];
   const risk = hasCopy ? "make etcd.backup.copyCommand copy any file" : "delete or replace backups";
+
   if (facts["linkedFolder"] !== undefined) {
     yield {
       message: `${backupFolderOf(cluster).folder} is a link, so backups are not stored there`,
@@ -287,10 +221,12 @@ function* backupFolderProblems(cluster: SshCluster, facts: Facts): Iterable<Prob
       isWarning: true,
     };
   }
+
   if (openFolder !== undefined) {
+    const remedy = "set etcd.backup.folder to a folder that only root can change, including its parents";
     yield {
       message: `users other than root can write to ${openFolder}, and so ${risk}`,
-      remedy: `${hasCopy ? "remove copyCommand for now, or " : ""}set etcd.backup.folder to a folder that only root can change, including its parents`,
+      remedy: hasCopy ? `remove copyCommand for now, or ${remedy}` : remedy,
       isWarning: !hasCopy,
     };
   }
@@ -325,10 +261,12 @@ function* capacityProblems(
         isWarning: true,
       };
     }
+
     if (path === MACHINE.binFolder && options.split(",").includes("noexec")) {
       yield { message: `${path} is mounted with noexec`, remedy: "mount it without noexec" };
     }
   }
+
   const memoryMiB = Math.round(Number(/\d+/.exec(memory)?.[0]) / 1024);
   if (memoryMiB < MIN_MEMORY_MIB) {
     yield {
@@ -337,6 +275,7 @@ function* capacityProblems(
       isWarning: !isNew,
     };
   }
+
   const writeMs = (Number(/copied, ([\d.]+) s/.exec(dd)?.[1]) * 1000) / DISK_WRITES;
   if (writeMs > SLOW_DISK_MS) {
     yield {
@@ -347,26 +286,18 @@ function* capacityProblems(
   }
 }
 
-interface HostSurvey {
-  readonly host: Host;
-  readonly facts: Facts;
-  /** Bounds for how far its clock is ahead of this computer's. */
-  readonly minAheadMs: number;
-  readonly maxAheadMs: number;
-}
-
 function clockProblems(surveys: readonly HostSurvey[]): HostProblem[] {
   const [best] = surveys.toSorted((a, b) => Math.abs(a.maxAheadMs) - Math.abs(b.maxAheadMs));
   const remedy = "turn on time synchronization: `sudo timedatectl set-ntp true`";
+
   return surveys.flatMap(({ host, minAheadMs, maxAheadMs }) => {
     const [aheadMs, behindMs] = [minAheadMs - best!.maxAheadMs, best!.minAheadMs - maxAheadMs];
-    const off = (ms: number, other: string): HostProblem[] => [
-      {
-        host,
-        message: `its clock is ${Math.round(Math.abs(ms) / 1000)} s ${ms > 0 ? "ahead of" : "behind"} ${other}`,
-        remedy,
-      },
-    ];
+    const off = (ms: number, other: string): HostProblem[] => {
+      const seconds = Math.round(Math.abs(ms) / 1000);
+      const direction = ms > 0 ? "ahead of" : "behind";
+      return [{ host, message: `its clock is ${seconds} s ${direction} ${other}`, remedy }];
+    };
+
     if (Math.max(aheadMs, behindMs) > MAX_CLOCK_DIFFERENCE_MS) {
       return off(maxAheadMs - best!.maxAheadMs, best!.host.label);
     }
@@ -381,6 +312,7 @@ async function firewallProblems(
   port: number,
 ): Promise<HostProblem[]> {
   if (surveys.length < 2 || !surveys.some(({ host }) => isNew(host))) return [];
+
   const listening = surveys.flatMap(({ host, facts }) =>
     lines(facts["ports"]).includes(String(port)) ? [host] : [],
   );
@@ -394,19 +326,19 @@ async function firewallProblems(
       })),
   );
   const started = listeners.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+  const targets = [...listening, ...started.map(({ host }) => host)];
+
   try {
     const problems = surveys.map(async ({ host }) => {
-      const peers = [...listening, ...started.map((one) => one.host)].filter(
-        (peer) => peer !== host && (isNew(peer) || isNew(host)),
-      );
+      const peers = targets.filter((peer) => peer !== host && (isNew(peer) || isNew(host)));
       const { blocked } = await host.run([["reach", port, ...peers.map(({ machine }) => machine.address)]]);
       const names = peers
         .filter(({ machine }) => lines(blocked).includes(machine.address))
         .map(({ label }) => label);
+      if (names.length === 0) return [];
+
       const remedy = `allow TCP port ${port} from ${host.machine.address} in the firewall`;
-      return names.length === 0
-        ? []
-        : [{ host, message: `cannot reach port ${port} of ${joinAnd(names)}`, remedy }];
+      return [{ host, message: `cannot reach port ${port} of ${joinAnd(names)}`, remedy }];
     });
     return (await Promise.all(problems)).flat();
   } finally {

@@ -116,27 +116,31 @@ export function chooseRecord(
 ): ChosenRecord | undefined {
   // If machines belong to different clusters of this name, the known one or the one with the most machines is meant.
   const weight = ({ id }: SshRecord): number =>
-    id === local?.id ? found.length + 1 : found.filter((one) => one.id === id).length;
+    id === local?.id ? found.length + 1 : found.filter((copy) => copy.id === id).length;
   const identity = found.toSorted((a, b) => weight(b) - weight(a))[0] ?? local;
   if (identity === undefined) return undefined;
+
   const known = local?.id === identity.id ? local : undefined;
   const records = found
     .filter(({ id, serial }) => id === identity.id && serial > 0)
     .sort((a, b) => a.serial - b.serial);
+
   const hasMajority = (agrees: (record: SshRecord) => boolean): boolean =>
     records.filter(agrees).length >= Math.max(2, quorum(records.length));
   const isConfirmed = (record: SshRecord): boolean =>
     isDeepStrictEqual(record, known) || hasMajority((other) => isDeepStrictEqual(other, record));
   const record = records.findLast(isConfirmed) ?? records[0] ?? known ?? emptyRecord(identity);
+
   const unconfirmed: ChosenRecord["unconfirmed"] = [];
   const machines = record.machines.flatMap((machine) => {
     const isNamed = (other: SshRecord): boolean =>
-      other.machines.some((one) => isDeepStrictEqual(one, machine));
+      other.machines.some((entry) => isDeepStrictEqual(entry, machine));
     if (defined.includes(machine.address) || hasMajority(isNamed)) return machine;
     // The local entry is used, because a forged sshHost would lead to a different machine.
     const entry = known?.machines.find(({ address }) => address === machine.address);
     if (entry === undefined) unconfirmed.push(machine);
     return entry ?? [];
   });
+
   return { record: { ...record, machines }, unconfirmed };
 }

@@ -55,6 +55,7 @@ export class SshRestore implements RestoreMachines {
   async prepare(restore: Restore, { file: snapshot }: Snapshot): Promise<void> {
     const { machines, fleet, io } = this;
     await machines.stageEtcd();
+
     const steps = [...machines.installations].map(async ([host, { member, build }]) => {
       const folder = fleet.installedOn(host).build === build ? MACHINE.binFolder : MACHINE.stageFolder;
       const flags = restoreFlags(member, fleet.cluster.members, restore);
@@ -64,6 +65,7 @@ export class SshRestore implements RestoreMachines {
       );
       io.onLine(`${member.name}: prepared the restored data`);
     });
+
     // The running members need the disk space.
     if ((await Promise.allSettled(steps)).some(({ status }) => status === "rejected")) {
       await Promise.allSettled(fleet.wanted.map((host) => host.change(["discard_restore"])));
@@ -99,6 +101,7 @@ export class SshRestore implements RestoreMachines {
   async start({ token }: Restore, timeoutMs: number): Promise<void> {
     const { machines, fleet, io } = this;
     await machines.stageEtcd();
+
     // No member starts before all have the new data.
     await Promise.all(
       fleet.own.map(async (host) => {
@@ -107,6 +110,7 @@ export class SshRestore implements RestoreMachines {
         if (moved !== undefined) io.onLine(`${host.label}: moved its data to ${moved}`);
       }),
     );
+
     const members = fleet.cluster.members.map(({ name, peerUrl }) => unaskedMember(name, peerUrl));
     await fleet.save({ members });
     await Promise.all(

@@ -63,6 +63,7 @@ export class SshTarget implements DeploymentTarget {
       since === undefined
         ? [`--lines=${lastLines}`]
         : ["--lines=all", `--since=@${Math.floor(+since / 1000)}`];
+
     return Promise.all(
       (await SshConnection.to(machines, ssh, signal)).map(async (connection) => {
         const host = new Host(connection.machine.name, connection, dataDir, signal);

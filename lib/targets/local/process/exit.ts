@@ -50,12 +50,14 @@ export function exitError(folder: MemberFolder, { how, release, logOffset }: Exi
   const log = `see ${quotedCommand(`logs ${folder.memberName}`)}`;
   const previous = upgradedFrom(folder, release);
   const message = `member "${folder.memberName}": etcd exited ${how}${errors.map((line) => `\n    ${line}`).join("")}`;
+
   const cause = exitCauseIn(errors);
   if (previous !== undefined && errors.length > 0 && (cause ?? "damage") === "damage") {
     return new ExternalError(message, {
       remedy: `etcd ${release} cannot start with the data of etcd ${previous}. The data is kept: to return to the old release, set etcd.release to ${previous} and run ${quotedCommand("up")}\n${log}`,
     });
   }
+
   const remedy = cause === undefined ? log : `${ADVICE[cause](folder)}\n${log}`;
   if (cause === "removed") return new RemovedMemberError(message, { remedy });
   return new (cause === "damage" ? DamagedDataError : ExternalError)(message, { remedy });

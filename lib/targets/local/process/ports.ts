@@ -27,9 +27,11 @@ export async function checkPorts(
         readEnvFile(memberFolder(stateDir, record.member).envFile)?.get("ETCD_LISTEN_METRICS_URLS"),
       ])
       .map((url) => url && new URL(url).host);
+
     const urls = { "local.clientPort": clientUrl, "local.peerPort": peerUrl, "etcd.metricsPort": metricsUrl };
     for (const [key, url] of Object.entries(urls)) {
       if (url === undefined || freed.includes(new URL(url).host)) continue;
+
       const error = await listenError(new URL(url));
       if (error?.code === "EADDRINUSE") {
         throw new ExternalError(`${name}: port ${new URL(url).port} is in use`, {

@@ -3,9 +3,9 @@ import { readdirSync, readFileSync, rmSync } from "node:fs";
 import * as z from "zod";
 import { orUndefined } from "../../../common/errors";
 import { jsonIn } from "../../../common/parse-json";
+import { startTimeOf } from "../../../common/process-identity";
 import { replaceFile } from "../../../common/replace-file";
 import { memberFolder, membersFolder, type MemberFolder } from "./member-folder";
-import { startTimeOf } from "../../../common/process-identity";
 
 const recordSchema = z.object({
   member: z.string(),

@@ -25,11 +25,11 @@ import { getVersion, type VersionOptions } from "../../../common/etcd-version";
 import { explainSystemError } from "../../../common/messages";
 import { pollUntil } from "../../../common/poll";
 import { makePrivateFolder } from "../../../common/private-folder";
+import { startTimeOf } from "../../../common/process-identity";
 import { MACHINE } from "../../../rendering/machine-layout";
 import { parseEnvFile } from "../../../rendering/parse-env-file";
 import { exitError, upgradedFrom } from "./exit";
 import { hasData, hasLog, writeDataRelease, type MemberFolder } from "./member-folder";
-import { startTimeOf } from "../../../common/process-identity";
 import { isRunning, readRecord, removeRecord, writeRecord, type ProcessRecord } from "./record";
 import { stopProcess } from "./stop";
 
@@ -66,6 +66,7 @@ export async function startMember(options: ProcessOptions): Promise<ProcessRecor
   const state = readRecord(folder);
   if (state.kind === "running") return state.record;
   if (state.kind === "unknown") onProgress?.(`${state.problem}; replacing it`);
+
   try {
     makePrivateFolder(folder.path);
     const record = await startProcess(options);
@@ -82,9 +83,11 @@ async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
   const member = folder.memberName;
   const hadData = hasData(folder);
   const lastEnv = hadData && existsSync(folder.envFile) ? readFileSync(folder.envFile) : undefined;
+
   const environment = writeEnvironment(options);
   const logOffset = prepareLog(folder.logFile);
   const child = launch(options, environment);
+
   try {
     if (child.pid === undefined) await once(child, "spawn");
     const pid = child.pid!;
@@ -95,6 +98,7 @@ async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
     const peerUrl = environment.get("ETCD_INITIAL_ADVERTISE_PEER_URLS") ?? "";
     const record = { member, pid, startTime, etcd, release, trust, logOffset, startedAt, clientUrl, peerUrl };
     writeRecord(folder, record);
+
     child.stdin?.on("error", () => undefined).end("\n");
     await waitUntilServing(record, child, options);
     if (upgradedFrom(folder, release) !== undefined) {
@@ -102,11 +106,13 @@ async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
       await sleep(REPLAY_MS);
       await waitUntilServing(record, child, options);
     }
+
     child.unref();
     return record;
   } catch (error) {
     await endChild(child);
     removeRecord(folder);
+
     // Until it was interrupted, it may have accepted writes, or upgraded the data.
     if (options.signal?.aborted === true && hasLog(folder)) writeDataRelease(folder, options);
     else if (!hadData) rmSync(folder.dataDir, { recursive: true, force: true });
@@ -150,6 +156,7 @@ function launch(options: ProcessOptions, environment: Map<string, string>): Chil
     const { code = "EACCES" } = cause as NodeJS.ErrnoException;
     throw new ExternalError(`member "${folder.memberName}": cannot start ${etcd} (${code})`, { cause });
   }
+
   const log = openSync(folder.logFile, "a");
   try {
     return spawn("/bin/sh", ["-c", 'read -r _ && unset PWD SHLVL _ && exec "$0" </dev/null', etcd], {
@@ -185,6 +192,7 @@ async function waitUntilServing(
     return (await getVersion(addressOf(record.peerUrl), VERSION_TIMEOUT_MS, connection)) === "etcd";
   };
   if (await pollUntil(isServing, { timeoutMs, intervalMs: POLL_MS })) return;
+
   const reasons = lastErrors(folder.logFile, record.logOffset).map((line) => `\n    ${line}`);
   throw new ExternalError(
     `member "${folder.memberName}": etcd does not respond on ${record.peerUrl} after ${timeoutMs / 1000} s${reasons.join("")}`,
@@ -213,7 +221,7 @@ function peerConnection(peerUrl: string, { env, folder }: ProcessOptions): Versi
     const file = variables.get(`ETCD_PEER_${name}`);
     return file === undefined ? undefined : readFileSync(file);
   });
-  return new URL(peerUrl).protocol === "https:"
-    ? { tls: secureContextOf({ ca, cert, key }), localAddress: new URL(peerUrl).hostname }
-    : {};
+
+  const { protocol, hostname } = new URL(peerUrl);
+  return protocol === "https:" ? { tls: secureContextOf({ ca, cert, key }), localAddress: hostname } : {};
 }

@@ -38,6 +38,7 @@ export async function stopMember(folder: MemberFolder, timeoutMs?: number): Prom
     });
   }
   if (state.kind === "none") return { message: "not running", data: await dataOf(folder) };
+
   const outcome = state.kind === "stale" ? "was not running" : await stopProcess(state.record, timeoutMs);
   removeRecord(folder);
   const how = outcome === "killed" ? "killed, because it did not exit after SIGTERM" : outcome;
@@ -51,10 +52,12 @@ export async function stopProcess(
 ): Promise<"stopped" | "killed"> {
   const exitsWithin = (ms: number): Promise<boolean> =>
     pollUntil(() => !isRunning(record), { timeoutMs: ms, intervalMs: POLL_MS });
+
   signalProcess(record, "SIGTERM");
   // A paused process cannot handle the signal.
   signalProcess(record, "SIGCONT");
   if (await exitsWithin(timeoutMs)) return "stopped";
+
   signalProcess(record, "SIGKILL");
   if (await exitsWithin(KILL_TIMEOUT_MS)) return "killed";
   throw new ExternalError(`process ${record.pid} did not exit after SIGKILL`, {
