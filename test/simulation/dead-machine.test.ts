@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { ExternalError, UsageError } from "../../lib/common/errors";
-import { useSimulatedClock } from "./model/clock";
+import { resetClock, useSimulatedClock } from "./model/clock";
 import { RELEASES } from "./model/cluster";
 import { editOf, firstDefinition, withSetting } from "./model/edits";
 import { faultOf } from "./model/faults";
@@ -67,4 +67,20 @@ test("up: keeps the data and the quorum while machines are off, and finishes whe
   });
 
   expect(waited).toBeGreaterThan(0);
+});
+
+test("up: removes a dead machine while another one is off, and keeps a healthy member until that one returns", async () => {
+  resetClock();
+  const simulation = new Simulation(firstDefinition(5, RELEASES[1]), [], new Set());
+  const { network, project } = simulation;
+  await simulation.up();
+  for (const name of ["d", "e"]) Object.assign(network.host(name), { isOff: true, process: undefined });
+  project.definition = { ...project.definition, members: ["a", "b", "d"] };
+
+  expect((await simulation.up())?.message).toContain("d is not reachable");
+
+  expect(network.current?.entries.map(({ host }) => host)).toEqual(["a", "b", "c", "d"]);
+  network.host("d").isOff = false;
+  expect(await simulation.up()).toBeUndefined();
+  expect(network.current?.entries.map(({ host }) => host)).toEqual(["a", "b", "d"]);
 });

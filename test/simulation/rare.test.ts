@@ -152,6 +152,29 @@ test("up: ends if the members stop while one is corrupt", async () => {
   expect(error?.message).toContain("no quorum");
 });
 
+test.each([3, 4, 5])(
+  "up: does not spread the data that a new member has copied from the corrupt leader of %i",
+  async (size) => {
+    let copies = 0;
+    for (let at = 0, isInjected = true; isInjected; at += 1) {
+      resetClock();
+      const trace: string[] = [];
+      const simulation = new Simulation(firstDefinition(size, V3_6), trace, new Set());
+      await simulation.up();
+      simulation.project.definition = firstDefinition(size + 1, V3_6);
+
+      await simulation.up({ at, fault: { fault: "corrupt the data", machine: 0 } });
+      isInjected = trace.some((line) => line.endsWith("corrupt the data"));
+      if (simulation.network.running.filter(({ disk }) => disk?.isCorrupt).length > 1) copies += 1;
+
+      await simulation.repair().catch((cause: unknown) => {
+        throw new Error(`${String(cause)}\n${trace.join("\n")}`, { cause });
+      });
+    }
+    expect(copies).toBeGreaterThan(0);
+  },
+);
+
 test("up: replaces a dead member before a running learner, which waits for healthy members", async () => {
   resetClock();
   const simulation = new Simulation(firstDefinition(5, V3_6), [], new Set());

@@ -1,7 +1,7 @@
 /** A user with a project, who runs the real commands against the model. */
 import { expect } from "vitest";
 import { CdktfEtcdError } from "../../lib/common/errors";
-import { minorOf, Violation, type Network } from "./model/cluster";
+import { majorityOf, minorOf, Violation, type Network } from "./model/cluster";
 import { applyEdits, formatDefinition, type Edit } from "./model/edits";
 import { inject, type Fault } from "./model/faults";
 import { Project, type Definition } from "./model/machines";
@@ -20,8 +20,11 @@ export class Simulation implements User {
   readonly network: Network;
   allowsDowntime = false;
   private readonly history: Definition[];
-  /** The leader became corrupt between the health check and a join. Then `up` must be safe, but need not repair it. */
-  private hasCopiedCorruption = false;
+  /**
+   * The leader became corrupt between the health check and a join, and forms a majority with its copies. No comparison
+   * can show which data is sound, so `up` must be safe, but need not repair it.
+   */
+  private hasCorruptMajority = false;
 
   /** @param covered collects the kinds of steps and refusals of all sequences */
   constructor(
@@ -65,8 +68,7 @@ export class Simulation implements User {
     if (error instanceof CdktfEtcdError && error.changed === "nothing") expect(run.changes).toEqual([]);
     run.changes.forEach((change) => this.covered.add(change.replace(/ (to )?\S+$/, "")));
     network.settle();
-    const corrupt = network.running.filter(({ process }) => process!.data.isCorrupt);
-    this.hasCopiedCorruption ||= fault?.fault === "corrupt the data" && corrupt.length > 1;
+    this.hasCorruptMajority ||= fault?.fault === "corrupt the data" && isMajorityCorrupt(network);
     return error;
   }
 
@@ -87,7 +89,7 @@ export class Simulation implements User {
         this.project.savedMembers.every((one) => one.id !== id || !one.isLearner),
       );
       const error = await this.up();
-      if (this.hasCopiedCorruption) return;
+      if (this.hasCorruptMajority) return;
       // In a first deploy, or after an interrupted removal, `up` cannot count on a quorum, and only reports damaged
       // data. Once the others serve, the next run replaces it.
       const hasFormed = !wasServing && knewVoters !== true && isServing(this.project);
@@ -120,6 +122,12 @@ export class Simulation implements User {
     }
     throw new Violation("the advice does not help");
   }
+}
+
+function isMajorityCorrupt(network: Network): boolean {
+  const voters = network.current?.voters ?? [];
+  const corrupt = voters.filter((one) => network.processOf(one)?.data.isCorrupt);
+  return corrupt.length > 1 && corrupt.length >= majorityOf(voters.length);
 }
 
 function expectAsDefined({ network, definition: { members, settings } }: Project): void {
