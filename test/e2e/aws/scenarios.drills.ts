@@ -1,6 +1,9 @@
 /**
  * Edits, refusals and restores on one cluster with authentication. All targets share the guards, so this has only those
- * cases of `../scenarios` in which Terraform or the machines' own programs play a part. Each test also runs alone.
+ * cases in which Terraform or the machines' own programs play a part. Each test also runs alone.
+ *
+ * Only the tests at the end are rows of the scenario table. Those for 3 → 5 → 3 members, the users, the lost majority,
+ * the undone edit and the quota resemble rows, but have steps of their own for this shared cluster.
  */
 import { beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { MACHINE } from "../../../lib/rendering/machine-layout";
@@ -10,6 +13,8 @@ import { Testbed } from "../../support/testbed";
 import { etcdBinaries } from "../../support/etcd";
 import { expectRestored, hourlyBackup } from "../../support/lab/backups";
 import { Lab } from "../../support/lab/lab";
+import { rowsOn } from "../scenarios/scenario";
+import { SCENARIOS } from "../scenarios/table";
 import { grownAndShrunk } from "./faults/changes";
 import {
   etcdctl,
@@ -168,13 +173,12 @@ describe("scenarios on AWS", IN_LAB, () => {
     expect(await bed.refuses(bed.up)).toMatch(/quotaBackendBytes is .*, but the database of \S+ is larger/);
   });
 
-  // This is last, because it leaves different members.
-  test("up: puts a new member in the place of one that is frozen", async () => {
-    onTestFinished(() => bed.stopWriting());
-    await bed.startWriting();
-    await bed.driver.freeze("c");
-    await bed.edit({ members: ["a", "b", "d"] });
-    await bed.converges();
-    expect(lab.unsafeStops).toEqual([]);
-  });
+  // The rows are last, because they may leave different members.
+  for (const scenario of rowsOn("aws", "drills", SCENARIOS))
+    test(scenario.title, async () => {
+      onTestFinished(() => bed.stopWriting());
+      await bed.startWriting();
+      await scenario.run(bed);
+      expect(lab.unsafeStops).toEqual([]);
+    });
 });

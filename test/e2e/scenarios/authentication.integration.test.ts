@@ -2,8 +2,8 @@
 import { describe } from "vitest";
 import { AUTHENTICATION } from "./authentication";
 import { localDriver } from "../../support/drivers/local";
-import { testScenarios } from "./scenario";
+import { rowsOn, testScenarios } from "./scenario";
 
 describe("local target", () => {
-  testScenarios("local", AUTHENTICATION, localDriver);
+  testScenarios(rowsOn("local", "integration", AUTHENTICATION), localDriver);
 });

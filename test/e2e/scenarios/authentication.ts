@@ -13,9 +13,9 @@ const withoutYes = (bed: Testbed): string[] => bed.up.filter((word) => word !== 
 export const AUTHENTICATION: readonly Scenario[] = [
   {
     title: "auth: a new cluster has authentication, and a gateway without permissions",
+    on: { local: "drills", ssh: ["three members", 1] },
     from: { members: ["a", "b", "c"], auth: true },
     isNew: true,
-    isSlow: true,
     async run(bed) {
       expect(await bed.converges()).toContain("enabled authentication");
       const { driver } = bed;
@@ -40,6 +40,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
   },
   {
     title: "auth: asks on a running cluster, refuses an application's user, and is on after a restore",
+    on: { local: "integration", ssh: ["one member", 6] },
     from: { members: ["a"] },
     async run(bed) {
       await run(bed, "pki issue --client shop");
@@ -74,8 +75,8 @@ export const AUTHENTICATION: readonly Scenario[] = [
   },
   {
     title: "auth: a restore that was killed continues, and names a user that was created meanwhile",
+    on: { local: "drills" },
     from: { members: ["a"] },
-    isSlow: true,
     async run(bed) {
       await bed.stopWriting();
       await run(bed, "backup take --call-timeout 60s");
@@ -88,8 +89,8 @@ export const AUTHENTICATION: readonly Scenario[] = [
   },
   {
     title: "auth: a restore finishes and then fails if a client got the role root meanwhile",
+    on: { local: "drills" },
     from: { members: ["a"] },
-    isSlow: true,
     async run(bed) {
       await bed.stopWriting();
       await run(bed, "grant shop --prefix /shop/ --read");
@@ -111,8 +112,8 @@ export const AUTHENTICATION: readonly Scenario[] = [
   },
   {
     title: "auth: shows a user that was created after the plan",
+    on: { local: "drills" },
     from: { members: ["a", "b", "c"] },
-    isSlow: true,
     async run(bed) {
       await bed.edit({ auth: true });
       // Where the target asks, `during` holds the command at its question.
@@ -123,8 +124,8 @@ export const AUTHENTICATION: readonly Scenario[] = [
   },
   {
     title: "auth: after the loss of pki/, a member's certificate is enough to replace the CAs",
+    on: { local: "drills" },
     from: { members: ["a", "b", "c"] },
-    isSlow: true,
     async run(bed) {
       await bed.stopWriting();
       await bed.edit({ auth: true });
@@ -142,7 +143,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
   },
   {
     title: "auth: continues after a kill, stays on without the line, and is turned off after a question",
-    isSlow: true,
+    on: { local: "drills" },
     from: { members: ["a"] },
     async run(bed) {
       await bed.edit({ auth: true });

@@ -1,9 +1,9 @@
 /** Commands that must change nothing, on the local target. The parts of the table run in parallel. */
 import { describe } from "vitest";
 import { localDriver } from "../../support/drivers/local";
-import { testScenarios } from "./scenario";
+import { rowsOn, testScenarios } from "./scenario";
 import { REFUSALS } from "./table";
 
 describe("local target", () => {
-  testScenarios("local", REFUSALS, localDriver);
+  testScenarios(rowsOn("local", "integration", REFUSALS), localDriver);
 });

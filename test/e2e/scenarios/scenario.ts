@@ -1,39 +1,55 @@
 import { onTestFinished, test } from "vitest";
 import type { Target } from "../../../lib/cluster/cluster";
-import { areAllRun } from "../../support/skip";
 import { etcdBinaries } from "../../support/etcd";
 import type { Driver } from "../../support/drivers/driver";
 import { Testbed, type Edit } from "../../support/testbed";
 
+type Tier = "integration" | "drills";
+
+/** The drills over SSH have one lab for each chain. A row starts with the cluster that the previous one left. */
+export const SSH_CHAINS = ["one member", "three members"] as const;
+type SshChain = (typeof SSH_CHAINS)[number];
+
+/** The targets on which a row runs, each with its tier or its chain. */
+interface Placement {
+  readonly local?: Tier;
+  /** In the integration tests, a row shares three members with other tests, and must leave them as they were. */
+  readonly ssh?: "integration" | readonly [chain: SshChain, position: number];
+  /** The row runs on a deployed cluster with authentication, so it must start from the members a, b and c. */
+  readonly aws?: "drills";
+}
+
 /** A row of the table. */
 export interface Scenario {
   readonly title: string;
+  readonly on: Placement;
   /** The definition at the start. */
   readonly from: Edit;
   /** Whether the scenario starts before the first `up`. Otherwise, the cluster runs, and a client writes. */
   readonly isNew?: true;
-  /** The targets on which this cannot occur, each with the reason. */
-  readonly notOn?: Partial<Record<Target, string>>;
-  /** Whether it only runs in the drills, even locally. */
-  readonly isSlow?: true;
   run(bed: Testbed): Promise<void>;
+}
+
+/** The rows that run in this place: by their position in a chain, and otherwise in the order of the table. */
+export function rowsOn(target: Target, place: Tier | SshChain, scenarios: readonly Scenario[]): Scenario[] {
+  const placed = scenarios.flatMap((scenario) => {
+    const value = scenario.on[target];
+    const [name, position] = typeof value === "object" ? value : [value, 0];
+    return name === place ? [{ scenario, position }] : [];
+  });
+  return placed.sort((a, b) => a.position - b.position).map(({ scenario }) => scenario);
 }
 
 /** For tests that hang. */
 const SCENARIO_MS = 3_600_000;
 
 /**
- * Declares a test for each scenario that can occur on the target.
+ * Declares a test for each scenario.
  *
  * @param open returns an empty project, or that of other tests if the scenarios share a cluster
  */
-export function testScenarios(
-  target: Target,
-  scenarios: readonly Scenario[],
-  open: () => Promise<Driver> | Driver,
-): void {
-  const possible = scenarios.filter(({ notOn }) => notOn?.[target] === undefined);
-  for (const scenario of possible.filter(({ isSlow }) => areAllRun || isSlow !== true))
+export function testScenarios(scenarios: readonly Scenario[], open: () => Promise<Driver> | Driver): void {
+  for (const scenario of scenarios)
     test(scenario.title, { timeout: SCENARIO_MS }, async () => {
       const bed = new Testbed(await open(), await etcdBinaries());
       onTestFinished(() => bed.stopWriting());

@@ -1,4 +1,7 @@
-/** What must hold on every target: for edits, for commands that must refuse, and after failures and interruptions. */
+/**
+ * Edits, commands that must refuse, and repairs. All targets share the guards, so most rows only run locally. The field
+ * `on` decides where a row runs.
+ */
 import { expect } from "vitest";
 import { TRAITS } from "../../../lib/cluster/traits";
 import { AUTHENTICATION } from "./authentication";
@@ -20,9 +23,6 @@ const MOVED = "addresses have changed";
 const LOCKED = /is being changed by/;
 const TOO_LARGE = /quotaBackendBytes is .*, but the database of \S+ is larger/;
 
-const NO_NEW_MAJORITY = "members leave before new ones join, so all of them cannot be replaced in one edit";
-const DOWN_DELETES = "`down` deletes the data";
-
 const stepsFor = ({ driver }: Testbed, kind: string, ...members: Member[]): string[] =>
   members.map((member) => `${kind} ${driver.nameOf(member)}`);
 
@@ -34,6 +34,7 @@ const fill = (bed: Testbed, megabytes: number): Promise<string> =>
 export const EDITS: readonly Scenario[] = [
   {
     title: "up: changes nothing if the definition is the same",
+    on: { local: "integration" },
     from: THREE,
     async run(bed) {
       const output = await bed.changesNothing(() => bed.converges());
@@ -43,7 +44,7 @@ export const EDITS: readonly Scenario[] = [
   },
   {
     title: "up: changes a setting",
-    isSlow: true,
+    on: { local: "drills" },
     from: THREE,
     async run(bed) {
       await bed.edit({ settings: { quotaBackendBytes: "64MiB" } });
@@ -54,7 +55,7 @@ export const EDITS: readonly Scenario[] = [
   },
   {
     title: "up: changes 1 → 3 members",
-    isSlow: true,
+    on: { local: "drills" },
     from: ONE,
     async run(bed) {
       await bed.edit(THREE);
@@ -64,7 +65,7 @@ export const EDITS: readonly Scenario[] = [
   },
   {
     title: "up: changes 3 → 1 members",
-    isSlow: true,
+    on: { local: "drills" },
     from: THREE,
     async run(bed) {
       await bed.edit(ONE);
@@ -74,17 +75,17 @@ export const EDITS: readonly Scenario[] = [
   },
   {
     title: "up: gives a member a new name",
+    on: { local: "integration" },
     from: THREE,
     async run(bed) {
       await bed.edit({ members: ["a", "b", "c2"] });
-      const asNewMember = [...stepsFor(bed, "add", "c2"), ...stepsFor(bed, "remove", "c")];
-      const expected = { local: asNewMember, aws: asNewMember, ssh: stepsFor(bed, "restart", "c2") };
-      expect(await bed.steps()).toEqual(expected[bed.driver.target]);
-      expect((await bed.converges()).includes(MOVED)).toBe(bed.driver.target !== "ssh");
+      expect(await bed.steps()).toEqual([...stepsFor(bed, "add", "c2"), ...stepsFor(bed, "remove", "c")]);
+      expect(await bed.converges()).toContain(MOVED);
     },
   },
   {
     title: "up: takes a backup before an upgrade, which `backup` lists",
+    on: { local: "integration" },
     from: { ...ONE, release: "3.5" },
     async run(bed) {
       await bed.edit({ release: "3.6" });
@@ -98,6 +99,7 @@ export const EDITS: readonly Scenario[] = [
 export const REFUSALS: readonly Scenario[] = [
   {
     title: "up: refuses a quota below the size of the database",
+    on: { local: "integration", ssh: ["three members", 4] },
     from: THREE,
     async run(bed) {
       await fill(bed, 20);
@@ -109,9 +111,8 @@ export const REFUSALS: readonly Scenario[] = [
   },
   {
     title: "up: refuses the default quota if the key is deleted, and the database is larger",
+    on: { local: "drills" },
     from: { ...ONE, settings: { quotaBackendBytes: "4GiB" } },
-    notOn: { ssh: "the lab's disks are too small", aws: "the lab's disks are too small" },
-    isSlow: true,
     async run(bed) {
       await fill(bed, 2200);
       await bed.edit({ settings: {} });
@@ -122,6 +123,7 @@ export const REFUSALS: readonly Scenario[] = [
   },
   {
     title: "roll: restarts a member, and meanwhile restore, defrag and pki rotate-ca are refused",
+    on: { local: "integration", ssh: "integration" },
     from: THREE,
     async run(bed) {
       const { driver } = bed;
@@ -140,9 +142,8 @@ export const REFUSALS: readonly Scenario[] = [
   },
   {
     title: "up: changes 4 → 2 → 1 members; with two, each outage needs --allow-downtime",
+    on: { local: "drills" },
     from: { members: ["a", "b", "c", "d"] },
-    notOn: { aws: "members leave before others are replaced, so the first edit is an outage, too" },
-    isSlow: true,
     async run(bed) {
       await bed.edit({ members: ["a", "b"], settings: { snapshotCount: 5000 } });
       const output = await bed.converges();
@@ -166,6 +167,7 @@ export const REFUSALS: readonly Scenario[] = [
   },
   {
     title: "up --dry-run: leaves nothing behind in a new folder",
+    on: { local: "integration", ssh: ["one member", 1] },
     from: ONE,
     isNew: true,
     async run(bed) {
@@ -176,8 +178,9 @@ export const REFUSALS: readonly Scenario[] = [
   },
   {
     title: "up: lists renewed certificates in its plan, and asks before it installs them",
+    // Locally, members read their certificates from the project's folder.
+    on: { ssh: ["three members", 2] },
     from: THREE,
-    notOn: { local: "members read their certificates from the project's folder" },
     async run(bed) {
       await bed.succeeds(["pki", "renew", bed.driver.nameOf("a")]);
       const { work, resources } = await bed.changesNothing(() => bed.plan());
@@ -188,18 +191,20 @@ export const REFUSALS: readonly Scenario[] = [
   },
   {
     title: "pki rotate-ca: reports what it has changed if the machines are unreachable",
+    // Locally, the members are on the operator's machine.
+    on: { ssh: ["three members", 3] },
     from: THREE,
-    notOn: { local: "the members are on the operator's machine" },
     async run(bed) {
       const rotate = ["pki", "rotate-ca", "--yes"];
-      await bed.driver.setReachable(false);
+      await bed.driver.setReachable!(false);
       await bed.refuses(rotate);
-      await bed.driver.setReachable(true);
+      await bed.driver.setReachable!(true);
       await bed.expectAsDefined();
     },
   },
   {
     title: "up: refuses to replace members if the others have no quorum",
+    on: { local: "integration", ssh: ["three members", 6] },
     from: THREE,
     async run(bed) {
       for (const member of ["b", "c"] as const) await bed.driver.damage(member, DELETE_DATA);
@@ -210,7 +215,7 @@ export const REFUSALS: readonly Scenario[] = [
   },
   {
     title: "up: refuses etcd 3.5 → 3.7, even if all members get new names",
-    isSlow: true,
+    on: { local: "drills" },
     from: { ...ONE, release: "3.5" },
     async run(bed) {
       for (const members of [["a"], ["a2"]] as const) {
@@ -225,7 +230,11 @@ export const REFUSALS: readonly Scenario[] = [
 ];
 
 /** An edit with which new members cannot start. */
-const undoneEdit = (title: string, from: readonly Member[], members: readonly Member[]): Scenario => ({
+const undoneEdit = (
+  title: string,
+  from: readonly Member[],
+  members: readonly Member[],
+): Omit<Scenario, "on"> => ({
   title: `up: repairs the cluster after ${title} failed, and the edit was undone`,
   from: { members: from },
   async run(bed) {
@@ -237,7 +246,7 @@ const undoneEdit = (title: string, from: readonly Member[], members: readonly Me
   },
 });
 
-const replacedMember = (title: string, fault: (bed: Testbed) => Promise<void>): Scenario => ({
+const replacedMember = (title: string, fault: (bed: Testbed) => Promise<void>): Omit<Scenario, "on"> => ({
   title: `up: puts a new member in the place of one that ${title}`,
   from: THREE,
   async run(bed) {
@@ -248,16 +257,20 @@ const replacedMember = (title: string, fault: (bed: Testbed) => Promise<void>): 
 });
 
 export const REPAIRS: readonly Scenario[] = [
-  { ...undoneEdit("3 → 5 members", THREE.members, ["a", "b", "c", "d", "e"]), isSlow: true },
-  { ...undoneEdit("a new name for the only member", ["a"], ["a2"]), notOn: { aws: NO_NEW_MAJORITY } },
+  { ...undoneEdit("3 → 5 members", THREE.members, ["a", "b", "c", "d", "e"]), on: { local: "drills" } },
+  {
+    ...undoneEdit("a new name for the only member", ["a"], ["a2"]),
+    on: { local: "integration", ssh: ["one member", 3] },
+  },
   {
     ...undoneEdit("a new machine for the only member", ["a"], ["b"]),
-    notOn: { aws: NO_NEW_MAJORITY, local: "this is the same as a new name" },
+    // Locally, this is the same as a new name.
+    on: { ssh: ["one member", 4] },
   },
   {
     title: "up: starts the last member after 3 → 1 was interrupted, and the cluster was stopped",
+    on: { local: "integration" },
     from: THREE,
-    notOn: { aws: DOWN_DELETES },
     async run(bed) {
       await bed.edit(ONE);
       await bed.interrupt(bed.up, "SIGINT", /(removed from the member list[^]*){2}/);
@@ -267,9 +280,9 @@ export const REPAIRS: readonly Scenario[] = [
   },
   ...(["up", "down"] as const).map((command): Scenario => ({
     title: `${command}: finds the member that a killed command had just spawned`,
+    on: { local: "integration" },
     from: ONE,
     isNew: true,
-    notOn: { ssh: "systemd starts the members", aws: "systemd starts the members" },
     async run(bed) {
       await bed.interrupt(bed.up, "SIGKILL", "spawn");
       if (command === "down") {
@@ -281,9 +294,9 @@ export const REPAIRS: readonly Scenario[] = [
   })),
   {
     title: "up: keeps the data of a first deploy that was killed, if the member gets a new name",
+    on: { local: "integration", ssh: ["one member", 2] },
     from: ONE,
     isNew: true,
-    notOn: { aws: DOWN_DELETES },
     async run(bed) {
       await bed.interrupt(bed.up, "SIGKILL", /: started/);
       await bed.startWriting();
@@ -294,28 +307,33 @@ export const REPAIRS: readonly Scenario[] = [
   },
   {
     title: "up: starts no empty members if the first deploy was killed, and a majority loses its files",
+    on: { local: "integration" },
     from: THREE,
     isNew: true,
-    notOn: {
-      ssh: "the lab cannot wipe a running machine",
-      aws: "the members form the cluster by themselves",
-    },
     async run(bed) {
       await bed.interrupt(bed.up, "SIGKILL", /(: started[^]*){3}/);
       await bed.startWriting();
       await bed.stopWriting();
-      for (const member of ["b", "c"] as const) await bed.driver.destroy(member);
+      for (const member of ["b", "c"] as const) await bed.driver.destroy!(member);
       expect(await bed.refuses(bed.up)).toMatch(/data of .* is missing/);
     },
   },
-  replacedMember("has lost its data", ({ driver }) => driver.damage("c", DELETE_DATA)),
-  { ...replacedMember("has lost all its files", ({ driver }) => driver.destroy("c")), isSlow: true },
-  { ...replacedMember("is frozen", ({ driver }) => driver.freeze("c")), isSlow: true },
+  {
+    ...replacedMember("has lost its data", ({ driver }) => driver.damage("c", DELETE_DATA)),
+    on: { local: "integration" },
+  },
+  {
+    ...replacedMember("has lost all its files", ({ driver }) => driver.destroy!("c")),
+    on: { local: "drills" },
+  },
+  {
+    ...replacedMember("is frozen", ({ driver }) => driver.freeze("c")),
+    on: { local: "drills", ssh: ["three members", 5], aws: "drills" },
+  },
   {
     title: "up: cancels a downgrade that was killed and undone; until then, verify reports it",
-    isSlow: true,
+    on: { local: "drills" },
     from: THREE,
-    notOn: { aws: "downgrades are refused" },
     async run(bed) {
       const isEnabled = async () => (await bed.statuses()).some((one) => one.downgradeInfo?.enabled);
       await bed.edit({ release: "3.5" });
@@ -330,7 +348,7 @@ export const REPAIRS: readonly Scenario[] = [
   },
   {
     title: "up: waits for the first leader of a cluster with slow elections",
-    isSlow: true,
+    on: { local: "drills" },
     from: {
       ...THREE,
       settings: { electionTimeout: "5s", heartbeatInterval: "1s", initialElectionTickAdvance: false },
@@ -342,6 +360,7 @@ export const REPAIRS: readonly Scenario[] = [
   },
   {
     title: "up: names the latest backup if the only member's database is empty",
+    on: { local: "integration", ssh: ["one member", 5] },
     // Without a snapshot of its log, etcd would build the database again.
     from: { ...ONE, settings: { snapshotCount: 1 } },
     async run(bed) {
@@ -364,7 +383,3 @@ export const REPAIRS: readonly Scenario[] = [
 ];
 
 export const SCENARIOS: readonly Scenario[] = [...EDITS, ...REFUSALS, ...REPAIRS, ...AUTHENTICATION];
-
-/** For each text, the row whose title contains it. */
-export const rows = (...texts: readonly string[]): Scenario[] =>
-  texts.map((text) => SCENARIOS.find(({ title }) => title.includes(text)) ?? expect.fail(`no row "${text}"`));

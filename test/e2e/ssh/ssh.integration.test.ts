@@ -2,8 +2,8 @@
 import * as faults from "../../support/lab/ssh/faults";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { sshDriver } from "../../support/drivers/ssh";
-import { testScenarios } from "../scenarios/scenario";
-import { rows } from "../scenarios/table";
+import { rowsOn, testScenarios } from "../scenarios/scenario";
+import { SCENARIOS } from "../scenarios/table";
 import { ENDPOINT_STATUS, parseEndpointStatus } from "../../support/endpoint-status";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { HANG_MS } from "../../support/lab/hypervisor/machine";
@@ -199,7 +199,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     expect(await etcdctl(lab, "get", "greeting"), "lost write").toBe("greeting\nhello\n");
   });
 
-  testScenarios("ssh", rows("roll: restarts a member"), () => sshDriver(lab, THREE));
+  testScenarios(rowsOn("ssh", "integration", SCENARIOS), () => sshDriver(lab, THREE));
 
   test("down: stops the members only with confirmation, and keeps the data for the next up", async () => {
     expect(await refuses(lab, ["down"])).toContain("--yes");

@@ -4,21 +4,21 @@ import { boundaryArn } from "../aws/deploy-policy";
 import { HANG_MS } from "../lab/hypervisor/machine";
 import type { Lab } from "../lab/lab";
 import { labDefinition } from "../lab/lab-definition";
-import { indexOf, isRenamed, type Driver, type Member } from "./driver";
+import { indexOf, type Driver, type Member } from "./driver";
 import { systemdDriver } from "./systemd";
 
 const ZONES = 3;
 
-const nameOf = (member: Member): string => `etcd-${indexOf(member)}${isRenamed(member) ? "-new" : ""}`;
+const nameOf = (member: Member): string => `etcd-${indexOf(member)}`;
 
-/** The default address of this position. A new name is a new member, which needs an address of its own. */
+/** The default address of this position. */
 function addressOf(member: Member): string {
   const index = indexOf(member);
-  return `10.40.${index % ZONES}.${(isRenamed(member) ? 20 : 10) + Math.floor(index / ZONES)}`;
+  return `10.40.${index % ZONES}.${10 + Math.floor(index / ZONES)}`;
 }
 
 export function awsDriver(lab: Lab): Driver {
-  const { project, mirror, network } = lab;
+  const { project, mirror } = lab;
   const checksums = new Map([[mirror.release, mirror.sha256]]);
   return {
     ...systemdDriver(
@@ -59,10 +59,6 @@ export function awsDriver(lab: Lab): Driver {
         [...instances, ...volumes, ...vpcs].map(({ id }) => id),
         [...buckets, ...roles].map(({ name }) => name),
       ];
-    },
-    async setReachable(isReachable) {
-      for (const { name } of lab.machines)
-        await (isReachable ? network.plugCable(name) : network.pullCable(name));
     },
   };
 }

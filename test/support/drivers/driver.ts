@@ -5,7 +5,7 @@ import type { Wrap } from "../load/json-program";
 import type { RunningCli } from "../captured-program";
 import type { TestEtcd } from "../etcd";
 
-/** Each letter has its own machine. `a2` is a new name for `a`, on the same machine if the target allows this. */
+/** Each letter has its own machine. `a2` is a new name for `a`, on the same machine. The AWS driver cannot rename. */
 export type Member = `${"a" | "b" | "c" | "d" | "e" | "f"}${"" | "2"}`;
 
 export const indexOf = (member: Member): number => "abcdef".indexOf(member.charAt(0));
@@ -43,9 +43,9 @@ export interface Driver {
   fingerprint(): Promise<unknown>;
   /** Stops a member, and runs shell commands in its data folder. */
   damage(member: Member, commands: string): Promise<void>;
-  /** Destroys a member with all its files. */
-  destroy(member: Member): Promise<void>;
+  /** Destroys a member with all its files. Only the local driver has this. */
+  destroy?(member: Member): Promise<void>;
   freeze(member: Member): Promise<void>;
-  /** Separates all machines from the operator, or connects them again. */
-  setReachable(isReachable: boolean): Promise<void>;
+  /** Separates all machines from the operator, or connects them again. Only the SSH driver has this. */
+  setReachable?(isReachable: boolean): Promise<void>;
 }

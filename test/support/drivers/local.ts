@@ -57,7 +57,6 @@ export async function localDriver(): Promise<Driver> {
       rmSync(project.memberFolder(nameOf(member)).path, { recursive: true });
     },
     freeze: (member) => project.signal(nameOf(member), "SIGSTOP"),
-    setReachable: () => Promise.reject(new Error("local members are always reachable")),
   };
 }
 

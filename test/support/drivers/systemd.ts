@@ -6,7 +6,7 @@ import type { Driver, Member } from "./driver";
 export function systemdDriver(
   machineOf: (member: Member) => Machine,
   machines: () => readonly Machine[],
-): Pick<Driver, "endpoints" | "countProcesses" | "damage" | "destroy" | "freeze"> {
+): Pick<Driver, "endpoints" | "countProcesses" | "damage" | "freeze"> {
   const run = async (member: Member, commands: string): Promise<void> => {
     await machineOf(member).run(["/bin/sh", "-euc", commands]);
   };
@@ -18,7 +18,6 @@ export function systemdDriver(
       return found.filter(({ exitCode }) => exitCode === 0).length;
     },
     damage: (member, commands) => run(member, `systemctl stop etcd; cd ${MACHINE.dataDir}; ${commands}`),
-    destroy: (member) => machineOf(member).cutPower(),
     freeze: (member) => run(member, "systemctl kill --signal=STOP etcd"),
   };
 }
