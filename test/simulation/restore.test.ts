@@ -83,9 +83,9 @@ test("restore: keeps an undo, never mixes old and new data, and finishes after a
 
             const { revision = 0, token } = restores.replaced[unfinishedSince] ?? {};
             const hasOldData = undos.some((one) => one.revision >= revision && one.revision < revision + 1e6);
-            // A disk can fail after the first member has moved its data.
+            // A disk can fail after the first member has moved its data. A learner at revision 0 has no writes to lose.
             const existing = [...restores.oldData.values()].some(
-              (data) => data.revision === revision && !data.isDamaged,
+              (data) => revision > 0 && data.revision === revision && !data.isDamaged,
             );
             expect(hasOldData || !existing, `lost write: no printed undo has the data before ${token}`).toBe(
               true,
