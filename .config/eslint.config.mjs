@@ -275,6 +275,10 @@ export default tseslint.config(
   // Applications use lib/client, and have no options of the CLI.
   { files: ["lib/client/*.ts"], rules: { "no-restricted-syntax": ["error", directWrite] } },
   {
+    files: ["lib/**/*.ts", "bin/*.{ts,js}"],
+    rules: { curly: ["error", "multi-line"], "no-nested-ternary": "error", complexity: ["error", 20] },
+  },
+  {
     files: ["test/**/*.ts"],
     rules: {
       // expect.objectContaining and similar matchers have the type any.
