@@ -1,15 +1,15 @@
+import type { ListedMember } from "../client/member-status";
 import { failureTolerance } from "../cluster/cluster";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import type { Progress } from "../common/print";
-import type { ListedMember } from "../client/member-status";
+import { votersOf, type ClusterState } from "./cluster-state";
 import { planSteps, describeStep, isCorrupt, isWanted, restartCostsQuorum, type Step } from "./compare";
 import { inspectData, presentVoters } from "./data-guard";
 import { downtimeError } from "./guards";
 import type { WaitOptions } from "./health";
 import { DamagedDataError, LostDataError, StateChangedError, type Machines } from "./machines";
 import { abandonedDowngradeIn } from "./releases";
-import { votersOf, type ClusterState } from "./cluster-state";
 import { carryOut, discardFirstAttempt, noQuorum, setDamagedDataAside, untilObserved } from "./steps";
 import type { StepContext } from "./steps";
 import { largestDatabaseBytes, timeLimitMs, type TimeLimit } from "./time-limit";
@@ -52,6 +52,7 @@ export async function applyChanges(
     const state = await rollout.observe();
     const steps = possibleSteps(state, options);
     const due = rollout.dueSteps(steps, state);
+
     // Without a quorum, the removals are not known.
     if (options.onlyRemovals && !state.hasQuorum) await rollout.requireQuorum();
     else if (due.length > 0) await rollout.carryOut(due, state);
@@ -67,7 +68,7 @@ class Rollout {
   private readonly restart: Set<string>;
   private corruption: ClusterState["corruption"];
   private compared: ClusterState["compared"];
-  /** For example because the project's folder was moved, so that members no longer find their certificates. */
+  /** Whether no leader was elected in time, e.g. because the members' certificates were moved with the project. */
   private cannotElect = false;
 
   constructor(
@@ -90,6 +91,7 @@ class Rollout {
       await this.machines.etcd.cancelDowngrade(observed.listed);
       this.wait.onLine(`canceled the unfinished downgrade to etcd ${downgrade}`);
     }
+
     if (observed.hasQuorum) this.cannotElect = false;
     const mustRestartTogether = observed.mustRestartTogether === true || this.cannotElect;
     const { restart, corruption, compared } = this;
@@ -101,7 +103,7 @@ class Rollout {
     // If it is back in the definition, only the saved list shows this, where it is a learner.
     const mayBeRemoved = (name: string): boolean =>
       !isWanted(name, state) ||
-      (!state.hasQuorum && state.listed.some((one) => one.name === name && one.isLearner));
+      (!state.hasQuorum && state.listed.some((entry) => entry.name === name && entry.isLearner));
     return nextSteps(steps, state).filter(
       (step) => step.kind !== "start" || !mayBeRemoved(step.member) || !this.done.has(describeStep(step)),
     );
@@ -112,12 +114,14 @@ class Rollout {
     if (!options.allowDowntime) refuseOutage(steps, state);
     await machines.checkLock();
     await options.beforeSteps?.(state);
+
     const repeated = steps.find((step) => done.has(describeStep(step)));
     if (repeated !== undefined) {
       throw new ExternalError(`${describeStep(repeated)}: this has been done, but is needed again`, {
         remedy: `see ${quotedCommand("logs")}`,
       });
     }
+
     try {
       const requireCompared = (): Promise<void> => this.compareLateMembers(steps[0]!, state);
       await carryOutAll(steps, { ...this.wait, state, machines, requireCompared });
@@ -126,6 +130,7 @@ class Rollout {
       if (this.cannotElect) throw noQuorum();
       return;
     }
+
     for (const step of steps) {
       done.set(describeStep(step), step);
       this.restart.delete(step.member);
@@ -156,7 +161,7 @@ class Rollout {
     this.compared = findings.compared;
     const isLeaving = ({ name }: ListedMember): boolean => step.kind !== "restart" && name === step.member;
     const corrupt = present.find(
-      (one) => isCorrupt(one, findings) && !isCorrupt(one, now) && !isLeaving(one),
+      (voter) => isCorrupt(voter, findings) && !isCorrupt(voter, now) && !isLeaving(voter),
     );
     if (corrupt === undefined) throw new StateChangedError();
 
@@ -227,8 +232,10 @@ async function carryOutAll(steps: readonly Step[], options: StepContext): Promis
     steps.length > 1 &&
     state.actual.every(({ name, isRunning }) => !isRunning || steps.some(({ member }) => member === name));
   const context = { ...options, withAllOthers };
+
   for (const step of steps) await discardFirstAttempt(step, context);
   const results = await Promise.allSettled(steps.map((step) => carryOut(step, context)));
+
   const errors: unknown[] = [];
   for (const [index, result] of results.entries()) {
     if (result.status === "fulfilled") continue;
@@ -238,14 +245,19 @@ async function carryOutAll(steps: readonly Step[], options: StepContext): Promis
       await setDamagedDataAside(member, result.reason, context).catch((error: unknown) => errors.push(error));
     } else errors.push(result.reason);
   }
+  throwCombined(errors, state);
+}
+
+/** Throws the errors of steps that ran together as one error, if there are any. */
+function throwCombined(errors: readonly unknown[], { listed }: ClusterState): void {
   const [first, ...others] = errors;
   if (first === undefined) return;
   if (others.length === 0 || !errors.every((error) => error instanceof ExternalError)) throw first as Error;
-  const isLost =
-    errors.filter((error) => error instanceof DamagedDataError).length >
-    failureTolerance(votersOf(state.listed).length);
-  const Combined = isLost ? LostDataError : ExternalError;
-  throw new Combined(errors.map(({ message }) => message).join("\n"), {
-    remedy: isLost ? undefined : [...new Set(errors.flatMap(({ remedy }) => remedy ?? []))].join("\n"),
-  });
+
+  const message = errors.map((error) => error.message).join("\n");
+  const damaged = errors.filter((error) => error instanceof DamagedDataError);
+  if (damaged.length > failureTolerance(votersOf(listed).length)) throw new LostDataError(message);
+
+  const remedies = new Set(errors.flatMap(({ remedy }) => remedy ?? []));
+  throw new ExternalError(message, { remedy: [...remedies].join("\n") });
 }

@@ -1,6 +1,6 @@
 /** What a target observes of a cluster. Each machine has one name here: the target matches it by a key of its own. */
-import { quorum } from "../cluster/cluster";
 import type { ListedMember, MemberStatus } from "../client/member-status";
+import { quorum } from "../cluster/cluster";
 
 /** A member as it should run. */
 export interface WantedMember {
@@ -77,6 +77,9 @@ export interface MembersAnswer {
   readonly statuses: readonly MemberStatus[];
 }
 
+export const findByName = <T extends { name: string }>(members: readonly T[], name: string): T | undefined =>
+  members.find((member) => member.name === name);
+
 export const votersOf = (listed: readonly ListedMember[]): ListedMember[] =>
   listed.filter(({ isLearner }) => !isLearner);
 
@@ -93,6 +96,7 @@ export function membershipOf(
   if (answer === undefined) {
     return { listed: recorded.length > 0 ? recorded : initialMembers(actual), hasQuorum: false };
   }
+
   const { leaderId, listed, statuses } = answer;
   const voters = votersOf(listed);
   // After a leader has failed, the others name it until the next election. Members that were added by hand cannot be
@@ -109,15 +113,17 @@ export function membershipOf(
 /** If the first deploy was interrupted, a quorum of its members may have accepted writes after that. */
 function initialMembers(actual: readonly ActualMember[]): ListedMember[] {
   const started = actual.filter(({ data }) => data !== "none");
-  const formed = started.find(
-    ({ initialCluster: text, wasReady = false }) =>
-      text !== undefined &&
-      (wasReady ||
-        started.filter((one) => one.initialCluster === text).length >= quorum(text.split(",").length)),
-  )?.initialCluster;
-  return (formed?.split(",") ?? []).map((entry) => {
+  const isQuorumStarted = (peers: string): boolean =>
+    started.filter(({ initialCluster }) => initialCluster === peers).length >=
+    quorum(peers.split(",").length);
+  const founder = started.find(
+    ({ initialCluster: peers, wasReady = false }) =>
+      peers !== undefined && (wasReady || isQuorumStarted(peers)),
+  );
+
+  return (founder?.initialCluster?.split(",") ?? []).map((entry) => {
     const [name = "", peerUrl = ""] = entry.split("=");
-    return unaskedMember(actual.find((one) => one.peerUrl === peerUrl)?.name ?? name, peerUrl);
+    return unaskedMember(actual.find((machine) => machine.peerUrl === peerUrl)?.name ?? name, peerUrl);
   });
 }
 
@@ -131,18 +137,19 @@ export const unaskedMember = (name: string, peerUrl: string): ListedMember => ({
 });
 
 export const isRunning = (name: string, { actual }: ClusterState): boolean =>
-  actual.some((one) => one.name === name && one.isRunning);
+  actual.some((machine) => machine.name === name && machine.isRunning);
 
 export const isUnreachable = (name: string, { unreachable = [] }: ClusterState): boolean =>
-  unreachable.some((one) => one.name === name);
+  unreachable.some((member) => member.name === name);
 
 /** Whether the quorum does not depend on this member, because it is stopped, frozen or cut off. */
 export function isUnavailable(name: string, state: ClusterState): boolean {
   const { listed, statuses, leaderId } = state;
   if (!isRunning(name, state)) return true;
-  const own = votersOf(listed).find((one) => one.name === name);
-  if (own === undefined || statuses === undefined || leaderId === undefined) return false;
-  return !statuses.some((status) => status.memberId === own.id && status.leaderId === leaderId);
+
+  const voter = findByName(votersOf(listed), name);
+  if (voter === undefined || statuses === undefined || leaderId === undefined) return false;
+  return !statuses.some((status) => status.memberId === voter.id && status.leaderId === leaderId);
 }
 
 /** What `up` can repair, because a majority has the same data. */

@@ -1,7 +1,9 @@
-import { failureTolerance, initialCluster } from "../cluster/cluster";
+/** Compares the definition (`wanted`) with the machines (`actual`) and with etcd's member list (`listed`). */
 import type { ListedMember } from "../client/member-status";
+import { failureTolerance, initialCluster } from "../cluster/cluster";
 import { USER_DATA } from "../cluster/settings/named";
 import {
+  findByName,
   isUnavailable,
   isUnreachable,
   votersOf,
@@ -31,161 +33,206 @@ export interface Step {
 
 export const describeStep = ({ member, kind, reason }: Step): string => `${member}: ${kind}, ${reason}`;
 
-/**
- * Repairs come first, because every other step needs healthy members. Members are added before a running one is taken
- * unavailable, so that the quorum does not get smaller with each step. etcd allows one learner at a time, so the one in the
- * member list is first. Corrupt members leave before any is added, because a corrupt leader would pass on its data.
- */
-const ORDER = [
-  "create",
-  "start",
-  "replace unavailable",
-  "remove unavailable",
-  "learner",
-  "corrupt",
-  "disarm",
-  "add listed",
-  "add",
-  "replace",
-  "remove lost",
-  "restart",
-  "remove",
-] as const;
-
 /** The steps that lead from the actual members to the wanted ones, in order. Without I/O, and without side effects. */
 export function planSteps(state: ClusterState): Step[] {
-  const { wanted, actual, listed, hasQuorum, leaderId, learners, mustRestartTogether = false } = state;
-  const pairs = wanted.map((member) => ({ member, own: ownEntry(member, state) }));
-  const steps = pairs.flatMap(({ member, own }) => {
-    const step = isUnreachable(member.name, state) ? undefined : stepFor(member, own, state);
-    if (step === undefined) return [];
-    const isLeader = own !== undefined && own.id === leaderId;
-    return [{ step, isLeader }];
-  });
-  const staying = new Set(pairs.map(({ own }) => own));
-  const leaving = listed
-    .filter((one) => !staying.has(one) && !learners.includes(one.name))
-    .flatMap((one) => {
-      // An interrupted run has added it, and the definition was changed back.
-      const isOurs =
-        actual.some(({ peerUrl = "" }) => one.peerUrls.includes(peerUrl)) ||
-        (one.isLearner && wanted.some(({ peerUrl }) => isSameHost(peerUrl, one)));
-      if (one.name === "" && isOurs) return [{ step: removalOf(one.peerUrls[0] ?? one.id), isLeader: false }];
-      // Members that were added by hand are on other machines.
-      const machine = actual.find(({ name }) => name === one.name);
-      if (machine === undefined) return [];
-      const { name, isRunning, data } = machine;
-      const needsIt = !hasQuorum && !isRunning && data === "kept";
-      const step: Step = needsIt
-        ? {
-            kind: "start",
-            member: name,
-            reason: "not in the definition, but needed for the quorum until it is removed",
-          }
-        : removalOf(name);
-      return [{ step, isLeader: one.id === leaderId }];
-    });
-  if ((state.corruption?.alarms.length ?? 0) > 0) steps.push({ step: DISARM, isLeader: false });
-  const rank = ({ kind, member }: Step): number => {
-    // A learner has no vote, and keeps others from joining. While it runs, it only leaves if they are healthy.
-    const isLearner = listed.some((one) => one.name === member && one.isLearner);
-    if ((isLearner || isUnavailable(member, state)) && (kind === "replace" || kind === "remove")) {
-      return ORDER.indexOf(isUnavailable(member, state) ? `${kind} unavailable` : "learner");
-    }
-    if (listed.some((one) => one.name === member && isCorrupt(one, state))) return ORDER.indexOf("corrupt");
-    // A member that runs with deleted files cannot start again, so the quorum must not come to depend on it.
-    if (kind === "remove" && actual.some(({ name, data }) => name === member && data === "lost")) {
-      return ORDER.indexOf("remove lost");
-    }
-    const isListed = pairs.some((pair) => pair.member.name === member && pair.own !== undefined);
-    return ORDER.indexOf(kind === "add" && isListed ? "add listed" : kind);
-  };
-  const isOutage = mustRestartTogether || restartCostsQuorum(state);
-  return [...steps, ...leaving]
-    .sort((a, b) => rank(a.step) - rank(b.step) || Number(a.isLeader) - Number(b.isLeader))
-    .map(({ step, isLeader }, index, sorted) => {
-      const isLast = sorted.slice(index + 1).every((next) => next.step.kind !== "restart");
-      if (step.kind !== "restart" || !((isLeader && isLast) || isOutage)) return step;
-      const note = isOutage ? "the cluster is down during the restart" : "leader, last";
-      return { ...step, reason: `${step.reason} (${note})` };
-    });
+  const steps = [...stepsForWanted(state), ...disarmSteps(state), ...stepsForLeaving(state)];
+  return withRestartNotes(steps.toSorted(bySafeOrder(state)), state);
 }
 
-/** Members are added before others restart, and removed after that, unless they are unavailable or lack sound data. */
-export function restartCostsQuorum(state: ClusterState): boolean {
-  const { wanted, actual, listed, hasQuorum } = state;
-  const others = votersOf(listed).filter((one) => {
-    const machine = actual.find(({ name }) => name === one.name);
-    if (wanted.some((member) => ownEntry(member, state) === one) || isCorrupt(one, state)) return false;
-    return (
-      machine === undefined || (machine.data === "kept" && !(hasQuorum && isUnavailable(one.name, state)))
-    );
-  });
-  const { unreachable = [] } = state;
-  // While a machine is not reachable, new members wait.
-  const staying = wanted.filter(
-    (one) => unreachable.length === 0 || ownEntry(one, state)?.isLearner === false,
-  );
-  return failureTolerance(staying.length + others.length) <= unreachable.length;
+interface PlannedStep extends Step {
+  readonly isLeader: boolean;
 }
 
-const DISARM: Step = { kind: "disarm", member: "alarm CORRUPT", reason: "a majority has the same data" };
+/** At most one step for each member of the definition. */
+function stepsForWanted(state: ClusterState): PlannedStep[] {
+  return state.wanted.flatMap((member) => {
+    if (isUnreachable(member.name, state)) return [];
 
-export const isCorrupt = ({ id }: ListedMember, { corruption }: Pick<ClusterState, "corruption">): boolean =>
-  corruption?.memberIds.includes(id) === true;
+    const entry = entryOf(member, state);
+    const step = state.listed.length === 0 ? createStep(member, state) : updateStep(member, entry, state);
+    return step ? { ...step, isLeader: entry !== undefined && entry.id === state.leaderId } : [];
+  });
+}
 
-export const isWanted = (name: string, { wanted }: ClusterState): boolean =>
-  wanted.some((one) => one.name === name);
+/** In a new cluster, every member starts, unless it is already waiting for the right peers. */
+function createStep({ name }: WantedMember, { wanted, actual }: ClusterState): Step | undefined {
+  const machine = findByName(actual, name);
+  const isWaiting = machine?.isRunning === true && machine.initialCluster === initialCluster(wanted);
+  return isWaiting ? undefined : { kind: "create", member: name, reason: "new cluster" };
+}
 
-const removalOf = (member: string): Step => ({ kind: "remove", member, reason: "not in the definition" });
-
-const isSameHost = (peerUrl: string, { peerUrls }: ListedMember): boolean =>
-  peerUrls.some((url) => new URL(url).hostname === new URL(peerUrl).hostname);
-
-/** A member has no name in the list until it has started. */
-const ownEntry = ({ name, peerUrl }: WantedMember, { listed }: ClusterState): ListedMember | undefined =>
-  listed.find((one) => one.name === name) ??
-  listed.find((one) => one.name === "" && one.peerUrls.includes(peerUrl));
-
-function stepFor(
+/**
+ * In an existing cluster, a member needs an entry in the list, sound data, a running etcd, a vote, and the wanted
+ * settings. Its step provides the first of these that is missing.
+ */
+function updateStep(
   { name: member, settings }: WantedMember,
-  own: ListedMember | undefined,
-  { wanted, actual, listed, learners, restart, corruption }: ClusterState,
+  entry: ListedMember | undefined,
+  { actual, learners, restart, corruption }: ClusterState,
 ): Step | undefined {
-  const machine = actual.find(({ name }) => name === member);
-  if (listed.length === 0) {
-    const isWaiting = machine?.isRunning === true && machine.initialCluster === initialCluster(wanted);
-    return isWaiting ? undefined : { kind: "create", member, reason: "new cluster" };
-  }
-  if (own === undefined) return { kind: "add", member, reason: "new member" };
-  if (own.name === "") return { kind: "add", member, reason: "has not started yet" };
+  if (entry === undefined) return { kind: "add", member, reason: "new member" };
+  if (entry.name === "") return { kind: "add", member, reason: "has not started yet" };
+
+  const machine = findByName(actual, member);
   // It may have voted, so it must not start without its data under the same ID.
   if (machine?.data !== "kept") {
-    const hasStarted = own.clientUrls.length > 0 || machine?.data === "lost";
+    const hasStarted = entry.clientUrls.length > 0 || machine?.data === "lost";
     return { kind: "replace", member, reason: hasStarted ? "has lost its data" : "has no data" };
   }
-  if (isCorrupt(own, { corruption })) return { kind: "replace", member, reason: "its data is corrupt" };
+  if (isCorrupt(entry, { corruption })) return { kind: "replace", member, reason: "its data is corrupt" };
+
   const changes = describeChanges(machine.settings, settings);
   if (!machine.isRunning) {
     const release = changes.filter((change) => /^etcd\.release \d/.test(change));
     return { kind: "start", member, reason: ["not running", ...release].join(", ") };
   }
-  if (own.isLearner && !learners.includes(member)) return { kind: "add", member, reason: "still a learner" };
+
+  const needsVote = entry.isLearner && !learners.includes(member);
+  if (needsVote) return { kind: "add", member, reason: "still a learner" };
+
   if (changes.length === 0 && restart?.has(member) !== true) return undefined;
   return { kind: "restart", member, reason: changes.join(", ") || "as requested" };
 }
 
+function disarmSteps({ corruption }: ClusterState): PlannedStep[] {
+  if (corruption === undefined || corruption.alarms.length === 0) return [];
+  return [
+    { kind: "disarm", member: "alarm CORRUPT", reason: "a majority has the same data", isLeader: false },
+  ];
+}
+
+/** At most one step for each listed member that is not in the definition. */
+function stepsForLeaving(state: ClusterState): PlannedStep[] {
+  const removal = { kind: "remove", reason: "not in the definition" } as const;
+
+  return state.listed.flatMap((entry) => {
+    if (isWantedEntry(entry, state) || state.learners.includes(entry.name)) return [];
+    if (isAbandoned(entry, state)) {
+      return { ...removal, member: entry.peerUrls[0] ?? entry.id, isLeader: false };
+    }
+
+    // A member without one of our machines was added by hand, and stays.
+    const machine = findByName(state.actual, entry.name);
+    if (machine === undefined) return [];
+
+    const isLeader = entry.id === state.leaderId;
+    if (!state.hasQuorum && !machine.isRunning && machine.data === "kept") {
+      const reason = "not in the definition, but needed for the quorum until it is removed";
+      return { kind: "start", member: entry.name, reason, isLeader };
+    }
+    return { ...removal, member: entry.name, isLeader };
+  });
+}
+
+/** Whether an interrupted run added this unwanted entry, and the definition was changed back before it started. */
+function isAbandoned(entry: ListedMember, { wanted, actual }: ClusterState): boolean {
+  const isOurs =
+    actual.some(({ peerUrl = "" }) => entry.peerUrls.includes(peerUrl)) ||
+    (entry.isLearner && wanted.some(({ peerUrl }) => isSameHost(peerUrl, entry)));
+  return entry.name === "" && isOurs;
+}
+
+/** Steps run in the order of these stages. */
+const STAGES = [
+  // Repairs come first, because every other step needs healthy members.
+  "create",
+  "start",
+  "replace unavailable",
+  "remove unavailable",
+  // A learner has no vote, and keeps others from joining. While it runs, it only leaves if they are healthy.
+  "learner leaves",
+  // Corrupt members leave before any is added, because a corrupt leader would pass on its data.
+  "corrupt",
+  "disarm",
+  // etcd allows one learner at a time, so the one in the member list is first.
+  "add listed",
+  // Members are added before a running one stops, so that the quorum does not get smaller with each step.
+  "add",
+  "replace",
+  // A member that runs with deleted files cannot start again, so the quorum must not come to depend on it.
+  "remove lost",
+  "restart",
+  "remove",
+] as const;
+
+/** Sorts by stage. Within a stage, the leader is last. */
+function bySafeOrder(state: ClusterState): (a: PlannedStep, b: PlannedStep) => number {
+  const rank = (step: Step): number => STAGES.indexOf(stageOf(step, state));
+  return (a, b) => rank(a) - rank(b) || Number(a.isLeader) - Number(b.isLeader);
+}
+
+function stageOf({ kind, member: name }: Step, state: ClusterState): (typeof STAGES)[number] {
+  const entries = state.listed.filter((entry) => entry.name === name);
+  if (kind === "replace" || kind === "remove") {
+    if (isUnavailable(name, state)) return `${kind} unavailable`;
+    if (entries.some(({ isLearner }) => isLearner)) return "learner leaves";
+  }
+  if (entries.some((entry) => isCorrupt(entry, state))) return "corrupt";
+
+  const hasLostData = state.actual.some((machine) => machine.name === name && machine.data === "lost");
+  if (kind === "remove" && hasLostData) return "remove lost";
+
+  const isListed = state.wanted.some((member) => member.name === name && entryOf(member, state));
+  return kind === "add" && isListed ? "add listed" : kind;
+}
+
+/** Adds to the reason of a restart that it causes an outage, or else that the leader is last. */
+function withRestartNotes(steps: readonly PlannedStep[], state: ClusterState): Step[] {
+  const isOutage = state.mustRestartTogether === true || restartCostsQuorum(state);
+  const note = isOutage ? "the cluster is down during the restart" : "leader, last";
+  const lastRestart = steps.findLastIndex(({ kind }) => kind === "restart");
+
+  return steps.map(({ kind, member, reason, isLeader }, index) => {
+    const hasNote = isOutage ? kind === "restart" : isLeader && index === lastRestart;
+    return { kind, member, reason: hasNote ? `${reason} (${note})` : reason };
+  });
+}
+
+/** Whether the cluster cannot spare a member. It counts the voters that there will be when the restarts begin. */
+export function restartCostsQuorum(state: ClusterState): boolean {
+  const { wanted, actual, listed, hasQuorum, unreachable = [] } = state;
+
+  // New members have joined by then, unless they have to wait for a machine that is not reachable.
+  const isVoter = (member: WantedMember): boolean => entryOf(member, state)?.isLearner === false;
+  const wantedVoters = unreachable.length === 0 ? wanted : wanted.filter(isVoter);
+
+  // The others are removed after the restarts, unless they are unavailable or lack sound data.
+  const otherVoters = votersOf(listed).filter((entry) => {
+    if (isWantedEntry(entry, state) || isCorrupt(entry, state)) return false;
+    const machine = findByName(actual, entry.name);
+    if (machine === undefined) return true;
+    return machine.data === "kept" && !(hasQuorum && isUnavailable(entry.name, state));
+  });
+
+  return failureTolerance(wantedVoters.length + otherVoters.length) <= unreachable.length;
+}
+
+export const isCorrupt = ({ id }: ListedMember, { corruption }: Pick<ClusterState, "corruption">): boolean =>
+  corruption?.memberIds.includes(id) === true;
+
+export const isWanted = (name: string, { wanted }: ClusterState): boolean =>
+  wanted.some((member) => member.name === name);
+
+const isWantedEntry = (entry: ListedMember, state: ClusterState): boolean =>
+  state.wanted.some((member) => entryOf(member, state) === entry);
+
+/** A member has no name in the list until it has started. */
+const entryOf = ({ name, peerUrl }: WantedMember, { listed }: ClusterState): ListedMember | undefined =>
+  findByName(listed, name) ?? listed.find((entry) => entry.name === "" && entry.peerUrls.includes(peerUrl));
+
+const isSameHost = (peerUrl: string, { peerUrls }: ListedMember): boolean =>
+  peerUrls.some((url) => new URL(url).hostname === new URL(peerUrl).hostname);
+
 /** For example `quotaBackendBytes 2GiB → 4GiB`. */
 function describeChanges(old: WantedMember["settings"], wanted: WantedMember["settings"]): string[] {
-  return (
-    [...new Set([...Object.keys(old), ...Object.keys(wanted)])]
-      .filter((key) => old[key] !== wanted[key])
-      // Another release is always another file.
-      .filter((key, _, keys) => key !== "etcd binary" || !keys.includes("etcd.release"))
-      .filter((key, _, keys) => key !== USER_DATA || keys.length === 1)
-      .map(
-        (key) =>
-          `${key.replace("etcd.settings.", "")} ${old[key] ?? "default"} → ${wanted[key] ?? "default"}`,
-      )
+  const keys = [...Object.keys(old), ...Object.keys(wanted)];
+  const changed = new Set(keys.filter((key) => old[key] !== wanted[key]));
+
+  // These two are left out if a different change explains them.
+  if (changed.has("etcd.release")) changed.delete("etcd binary");
+  if (changed.size > 1) changed.delete(USER_DATA);
+
+  return [...changed].map(
+    (key) => `${key.replace("etcd.settings.", "")} ${old[key] ?? "default"} → ${wanted[key] ?? "default"}`,
   );
 }

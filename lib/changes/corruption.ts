@@ -1,5 +1,6 @@
 /** Finds members with corrupt data. Pages of the database have no checksums, so only a comparison shows the damage. */
 import { pause, settle, type MemberClient } from "../client";
+import { getStatus, listMembers } from "../client/member-status";
 import { quorum } from "../cluster/cluster";
 import { largestGroup } from "../verification/group-by";
 import {
@@ -10,7 +11,6 @@ import {
   type HashedMember,
   type HashOptions,
 } from "../verification/probes/hashes";
-import { getStatus, listMembers } from "../client/member-status";
 import type { Corruption } from "./cluster-state";
 
 const HASH_TIMEOUT_MS = 30_000;
@@ -43,6 +43,7 @@ export async function compareData(
     const found = answers.flatMap((answer, index) =>
       answer.ok ? [{ client: clients[index]!, status: answer.value[0], listed: answer.value[1] }] : [],
     );
+
     const { listed = [] } = found.find(({ status }) => status.isLeader) ?? found[0] ?? {};
     const voterIds = listed.flatMap(({ id, isLearner }) => (isLearner ? [] : id));
     const voters = voterIds.flatMap((id) => found.find(({ status }) => status.memberId === id) ?? []);
@@ -88,6 +89,7 @@ export const isUndecided = ({ differ, majority, members }: DataComparison): bool
 export function repairOf({ members, majority, alarms, voterIds }: DataComparison): Corruption | undefined {
   const isAlone = voterIds.length === 1 && voterIds.some((id) => alarms.includes(id));
   if (majority.length === 0 || isAlone) return undefined;
+
   const memberIds = voterIds.filter((id) => {
     const member = members.find(({ status }) => status.memberId === id);
     if (member !== undefined && majority.includes(member)) return false;

@@ -1,15 +1,15 @@
 /** Compares the members' data before steps copy or discard any of it. */
+import type { ListedMember } from "../client/member-status";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { printNotice } from "../common/print";
 import { noMajorityRemedy } from "../verification/checks/same-data";
 import { isCostlyToHash } from "../verification/probes/hashes";
-import type { ListedMember } from "../client/member-status";
+import { findByName, isUnavailable, votersOf, type ClusterState } from "./cluster-state";
 import { planSteps, isCorrupt, type Step } from "./compare";
 import { isUndecided, repairOf, type DataComparison } from "./corruption";
 import type { EtcdApi } from "./etcd-api";
-import { isUnavailable, votersOf, type ClusterState } from "./cluster-state";
 
 export type DataFindings = Pick<ClusterState, "corruption" | "compared">;
 
@@ -32,10 +32,9 @@ export async function inspectData(
   etcd: EtcdApi,
   { evenIfLarge = false } = {},
 ): Promise<DataFindings> {
-  const present = state.listed.filter(
-    ({ name, clientUrls }) =>
-      clientUrls.length > 0 && !(state.actual.some((one) => one.name === name) && isUnavailable(name, state)),
-  );
+  const isDown = (name: string): boolean =>
+    findByName(state.actual, name) !== undefined && isUnavailable(name, state);
+  const present = state.listed.filter(({ name, clientUrls }) => clientUrls.length > 0 && !isDown(name));
   if (!state.hasQuorum || present.length === 0) return {};
 
   const comparison = await etcd.compareData(present, { evenIfLarge });
@@ -60,7 +59,7 @@ export async function inspectData(
     if (evenIfLarge) printNotice(`warning: cannot compare the data of ${names}`);
   }
 
-  const compared = present.filter((one) => !unknown.includes(one) && !isCorrupt(one, { corruption }));
+  const compared = present.filter((entry) => !unknown.includes(entry) && !isCorrupt(entry, { corruption }));
   return { corruption, compared: compared.map(({ name }) => name) };
 }
 
@@ -69,10 +68,11 @@ export async function inspectData(
  * sound one.
  */
 function undecidedError({ kind, member }: Step, { members }: DataComparison): ExternalError {
+  const started = kind === "restart" ? "restarted" : "started";
   const message =
     kind === "remove"
       ? `${member} is not removed, because the running members have different data, and it could have the sound copy`
-      : `${member} is not ${kind === "restart" ? "restarted" : "started"}, because the running members have different data, and it could get a corrupt copy`;
+      : `${member} is not ${started}, because the running members have different data, and it could get a corrupt copy`;
   return new ExternalError(message, { remedy: noMajorityRemedy(isCostlyToHash(members)) });
 }
 

@@ -1,15 +1,15 @@
 import { EndpointProblem, type ClusterClient, type MemberClient } from "../client";
+import { getStatus, listMembers, type ListedMember, type MemberStatus } from "../client/member-status";
 import { failureTolerance } from "../cluster/cluster";
 import { ExternalError } from "../common/errors";
 import { DELETE_OLD_DATA, humanizeBytes, joinAnd, quoteForShell } from "../common/messages";
 import { humanizeDuration } from "../common/time";
 import type { ClusterConnection } from "../verification";
 import { haveSameAddress } from "../verification/addresses";
-import { getStatus, listMembers, type ListedMember, type MemberStatus } from "../client/member-status";
+import { votersOf } from "./cluster-state";
 import { downtimeError } from "./guards";
 import { untilHealthy, type WaitOptions } from "./health";
 import { decimal } from "./membership";
-import { votersOf } from "./cluster-state";
 
 export interface DefragmentedMember {
   readonly name: string;
@@ -45,11 +45,11 @@ export async function defragment(
   connection: ClusterConnection,
   { signal, onLine, timeoutMs, allowDowntime, isWorthIt = hasFreeSpace }: DefragmentOptions,
 ): Promise<DefragmentedMember[]> {
-  const results: DefragmentedMember[] = [];
   const problem = "members can only be defragmented while all of them are healthy";
   const untilAllHealthy = (): Promise<void> =>
     untilHealthy(connection, { signal, onLine, timeoutMs, problem });
   await untilAllHealthy();
+
   const listed = (await client.hedged(listMembers)).value;
   if (failureTolerance(votersOf(listed).length) === 0) {
     const outage =
@@ -57,17 +57,21 @@ export async function defragment(
     if (!allowDowntime) throw downtimeError(`${outage}; nothing was changed`);
     onLine(outage);
   }
+
   const names = new Map(listed.map(({ id, name }) => [id, name]));
   const members = await Promise.all(
     client.all.map(async (member) => ({ member, isLeader: (await getStatus(member)).isLeader })),
   );
+  const leaderLast = members.toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader));
+
+  const results: DefragmentedMember[] = [];
   /** The endpoint at which each member was reached, by its ID. */
   const reached = new Map<string, string>();
-  for (const { member } of members.sort((a, b) => Number(a.isLeader) - Number(b.isLeader))) {
+  for (const { member } of leaderLast) {
     const before = await getStatus(member);
     if (reached.has(before.memberId)) continue;
     reached.set(before.memberId, member.endpoint.url);
-    const size = humanizeBytes(before.dbSizeBytes);
+
     const name = names.get(before.memberId) ?? member.endpoint.url;
     const skipped = reasonToSkip(before, isWorthIt);
     if (skipped !== undefined) {
@@ -75,6 +79,7 @@ export async function defragment(
       results.push({ name, bytesBefore: before.dbSizeBytes, bytesAfter: before.dbSizeBytes, skipped });
       continue;
     }
+
     if (before.isLeader) await handOver(member, client, listed);
     const startedAt = performance.now();
     await member
@@ -84,11 +89,13 @@ export async function defragment(
       })
       .catch((error: unknown) => explainFullDisk(error, name, before));
     const took = humanizeDuration(performance.now() - startedAt);
+
     const { dbSizeBytes } = await getStatus(member);
-    onLine(`${name}: ${size} → ${humanizeBytes(dbSizeBytes)} in ${took}`);
+    onLine(`${name}: ${humanizeBytes(before.dbSizeBytes)} → ${humanizeBytes(dbSizeBytes)} in ${took}`);
     results.push({ name, bytesBefore: before.dbSizeBytes, bytesAfter: dbSizeBytes });
     await untilAllHealthy();
   }
+
   reportMissed(listed, reached, onLine);
   return results;
 }
@@ -98,6 +105,7 @@ function explainFullDisk(cause: unknown, name: string, status: MemberStatus): ne
   if (!(cause instanceof EndpointProblem) || !/no space left|disk quota exceeded/.test(cause.detail)) {
     throw cause;
   }
+
   const [, file = "member/snap/db.tmp.* in its data directory"] =
     /^write (.*\/db\.tmp\.\d+): /.exec(cause.message) ?? [];
   const needed = humanizeBytes((status.dbSizeInUseBytes ?? status.dbSizeBytes) + LOG_FILE_BYTES);
@@ -119,18 +127,21 @@ function reportMissed(
   const voters = listed.filter(({ isLearner, name }) => !isLearner && name !== "");
   const missed = voters.filter(({ id }) => !reached.has(id));
   if (missed.length === 0) return;
-  const message = `${joinAnd(missed.map(({ name }) => name))} ${missed.length === 1 ? "was" : "were"} not defragmented`;
+
+  const were = missed.length === 1 ? "was" : "were";
+  const message = `${joinAnd(missed.map(({ name }) => name))} ${were} not defragmented`;
+
   const ownersOf = (endpoint: string): string[] =>
     listed
       .filter(({ clientUrls }) => clientUrls.some((url) => haveSameAddress(url, endpoint)))
       .map(({ id }) => id);
   const [, indirect] = [...reached].find(([id, endpoint]) => ownersOf(endpoint).join() !== id) ?? [];
   if (indirect === undefined) {
-    onLine(
-      `warning: ${message}: the endpoints lead to only ${voters.length - missed.length} of ${voters.length} members`,
-    );
+    const count = voters.length - missed.length;
+    onLine(`warning: ${message}: the endpoints lead to only ${count} of ${voters.length} members`);
     return;
   }
+
   const urls = new Set(voters.flatMap(({ clientUrls }) => clientUrls.slice(0, 1)));
   const example = urls.size === voters.length ? `: --endpoints ${quoteForShell([...urls].join(","))}` : "";
   throw new ExternalError(
@@ -171,6 +182,7 @@ async function handOver(
     .filter(({ id, isLearner }) => id !== memberId && !isLearner)
     .toSorted((a, b) => Number(checked.includes(b.id)) - Number(checked.includes(a.id)))[0];
   if (next === undefined) return;
+
   try {
     await leader.call((etcd, call) => etcd.maintenance.moveLeader({ targetID: decimal(next.id) }, call));
   } catch (error) {

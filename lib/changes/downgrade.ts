@@ -1,7 +1,7 @@
 import { settle, type ClusterClient } from "../client";
+import { getStatus, type MemberStatus } from "../client/member-status";
 import { ExternalError } from "../common/errors";
 import { pollUntil } from "../common/poll";
-import { getStatus } from "../client/member-status";
 import type { WaitOptions } from "./health";
 import { send, type EtcdRequest } from "./membership";
 
@@ -35,17 +35,16 @@ export async function prepareDowngrade(
     // canceled downgrade. So this is repeated until the members report the downgrade.
     done: /downgrade job in progress|invalid downgrade target version/,
   };
+
   const isWanted = (reported = ""): boolean => reported.startsWith(`${version}.`);
+  const hasWantedFormat = (status: MemberStatus): boolean =>
+    isWanted(status.version) || (isWanted(status.downgradeTarget) && isWanted(status.storageVersion));
   const isPrepared = async (): Promise<boolean> => {
     await send(client, enable, signal);
     const answers = await Promise.all(client.all.map((member) => settle(getStatus(member))));
-    return answers.every(
-      (answer) =>
-        answer.ok &&
-        (isWanted(answer.value.version) ||
-          (isWanted(answer.value.downgradeTarget) && isWanted(answer.value.storageVersion))),
-    );
+    return answers.every((answer) => answer.ok && hasWantedFormat(answer.value));
   };
+
   if (!(await pollUntil(isPrepared, { signal, timeoutMs, intervalMs: POLL_MS }))) {
     throw new ExternalError(`not all members have prepared their data for etcd ${version}`, {
       remedy:

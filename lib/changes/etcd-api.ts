@@ -1,8 +1,8 @@
 /** The requests with which a change talks to etcd. A simulation replaces them with a model. */
 import { ClusterClient, untilAborted } from "../client";
+import type { ListedMember } from "../client/member-status";
 import type { Progress } from "../common/print";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
-import type { ListedMember } from "../client/member-status";
 import { compareData, type DataComparison } from "./corruption";
 import { CANCEL_DOWNGRADE, prepareDowngrade } from "./downgrade";
 import { untilHealthy, type HealthOptions } from "./health";
@@ -44,6 +44,7 @@ export function etcdApi(credentials: () => Credentials, { signal, onLine }: Prog
     withClient(via, async (client) => {
       for (const request of requests) await send(client, request, signal);
     });
+
   return {
     withClient,
     addLearner: (via, member) => withClient(via, (client) => addLearner(client, member, signal)),

@@ -5,10 +5,10 @@ import { formatSize } from "../cluster/units";
 import { changeByRestore, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
+import { isRunning, isUnreachable, votersOf, type ActualMember, type ClusterState } from "./cluster-state";
 import { describeStep, isWanted, restartCostsQuorum, type Step } from "./compare";
 import { LostDataError } from "./machines";
 import { dataReleasesIn, releaseRefusal, wantedReleaseIn } from "./releases";
-import { isRunning, isUnreachable, votersOf, type ActualMember, type ClusterState } from "./cluster-state";
 import { QUOTA, quotaIn } from "./time-limit";
 import { otherMinorRelease, unreachableMajorityError } from "./unreachable";
 
@@ -49,12 +49,11 @@ function otherScheme({ state: { wanted, listed } }: GuardContext): UsageError | 
   const old = schemes(listed.flatMap(({ peerUrls }) => peerUrls));
   const isSame = [...schemes(wanted.map(({ peerUrl }) => peerUrl))].every((scheme) => old.has(scheme));
   if (old.size === 0 || isSame) return undefined;
-  const hasTls = old.has("https:");
-  return needsRestore(
-    `the cluster was created ${hasTls ? "with" : "without"} TLS, which cannot be changed`,
-    // Without TLS, users who have only a certificate cannot log in.
-    hasTls ? "deploy auth: false if authentication is on, " : "",
-  );
+
+  if (!old.has("https:")) return needsRestore("the cluster was created without TLS, which cannot be changed");
+  // Without TLS, users who have only a certificate cannot log in.
+  const firstStep = "deploy auth: false if authentication is on, ";
+  return needsRestore("the cluster was created with TLS, which cannot be changed", firstStep);
 }
 
 const needsRestore = (message: string, firstStep = ""): UsageError =>
@@ -90,6 +89,7 @@ function joinDuringDowngrade({ state, steps }: GuardContext): UsageError | undef
   if (joining === undefined || from === undefined || to === undefined || !canDowngrade(from, to)) {
     return undefined;
   }
+
   return new UsageError(`${joining.member} cannot join during a downgrade from etcd ${from} to ${to}`, {
     remedy: `set etcd.release to ${from}, run ${quotedCommand("up")}, and then change the release`,
   });
@@ -98,15 +98,15 @@ function joinDuringDowngrade({ state, steps }: GuardContext): UsageError | undef
 /** When the last member with the old release leaves, etcd completes the upgrade, and rejects that release. */
 function removalOfOldRelease({ state, steps }: GuardContext): UsageError | undefined {
   const to = wantedReleaseIn(state);
-  const staying = state.actual.filter(
-    ({ name }) =>
-      isWanted(name, state) && !steps.some((one) => one.member === name && one.kind === "replace"),
-  );
+  const replaced = steps.filter(({ kind }) => kind === "replace").map(({ member }) => member);
+  const staying = state.actual.filter(({ name }) => isWanted(name, state) && !replaced.includes(name));
   const [releases, kept] = [dataReleasesIn(state), dataReleasesIn({ ...state, actual: staying })];
+
   const isNewer = (release: string): boolean =>
     compareReleases(minorVersion(release), minorVersion(to ?? release)) > 0;
   const from = releases.findLast(isNewer);
   if (from === undefined || releases.every(isNewer) || !kept.every(isNewer)) return undefined;
+
   return new UsageError(
     `the cluster cannot return to etcd ${to} while the last member with that version leaves`,
     {
@@ -118,8 +118,9 @@ function removalOfOldRelease({ state, steps }: GuardContext): UsageError | undef
 /** The others would look for the member at its old peer URL. */
 function movedPeers({ state: { wanted, actual, listed } }: GuardContext): UsageError | undefined {
   for (const { name, peerUrl } of wanted) {
-    const known = listed.find((one) => one.name === name)?.peerUrls;
-    const isMoved = actual.some((one) => one.name === name && one.data !== "none" && one.peerUrl !== peerUrl);
+    const known = listed.find((entry) => entry.name === name)?.peerUrls;
+    const withData = actual.filter((machine) => machine.name === name && machine.data !== "none");
+    const isMoved = withData.some((machine) => machine.peerUrl !== peerUrl);
     if (isMoved && known?.includes(peerUrl) === false) return movedPeerError(known.join());
   }
   return undefined;
@@ -149,14 +150,16 @@ function smallQuota({ state }: GuardContext): UsageError | undefined {
   const text = wanted[0]?.settings[QUOTA];
   const quotaBytes = quotaIn(state);
   const tooLarge = actual.find(({ name, settings, databaseBytes = 0 }) => {
-    const id = listed.find((one) => one.name === name)?.id;
+    const id = listed.find((entry) => entry.name === name)?.id;
     const status = statuses?.find(({ memberId }) => memberId === id);
     const sizeBytes = status?.dbSizeBytes ?? databaseBytes - PREALLOCATED_BYTES;
     return id !== undefined && settings[QUOTA] !== text && sizeBytes >= quotaBytes;
   });
   if (tooLarge === undefined) return undefined;
+
+  const byDefault = text === undefined ? " by default" : "";
   return new UsageError(
-    `${QUOTA} is ${formatSize(quotaBytes)}${text === undefined ? " by default" : ""}, but the database of ${tooLarge.name} is larger: etcd would reject all writes`,
+    `${QUOTA} is ${formatSize(quotaBytes)}${byDefault}, but the database of ${tooLarge.name} is larger: etcd would reject all writes`,
     { remedy: `set a higher quota, or delete keys, compact the history, and run ${quotedCommand("defrag")}` },
   );
 }
@@ -165,9 +168,9 @@ function smallQuota({ state }: GuardContext): UsageError | undefined {
 function copiedData({ state }: GuardContext): ExternalError | undefined {
   const members = state.actual
     .filter(({ name, dataId }) => dataId !== undefined && isWanted(name, state))
-    .sort((one, other) => Number(other.isRunning) - Number(one.isRunning));
+    .sort((a, b) => Number(b.isRunning) - Number(a.isRunning));
   for (const { name, dataId, dataDir } of members) {
-    const owner = members.find((one) => one.dataId === dataId)?.name;
+    const owner = members.find((machine) => machine.dataId === dataId)?.name;
     if (owner !== name) {
       return new ExternalError(`${owner} and ${name} have the same data: one is a copy of the other`, {
         remedy: `members cannot share data. If ${name} has the copy, move it away and run the same command again; ${name} then gets the data from the others:\n  mv ${dataDir} ${dataDir}-copy`,
@@ -183,25 +186,25 @@ function lostData({ state }: GuardContext): ExternalError | undefined {
   const voters = votersOf(listed);
   // Members that run with deleted files can be replaced one after another.
   if (hasQuorum && voters.length > 1) return undefined;
+
   const lostOf = (members: ClusterState["listed"]): ActualMember[] =>
-    actual.filter(({ name, data }) => data !== "kept" && members.some((one) => one.name === name));
+    actual.filter(({ name, data }) => data !== "kept" && members.some((entry) => entry.name === name));
   const lost = lostOf(voters);
   // A member that is saved as a learner may have a vote, if its promotion or its removal was interrupted.
   const canElect = [voters, listed].some((all) => all.length - lostOf(all).length >= quorum(all.length));
   if (lost.length === 0 || canElect) return undefined;
   if (lost.every(({ name }) => isUnreachable(name, state))) return unreachableMajorityError(state);
+
   const names = (members: readonly ActualMember[]): string =>
     joinAnd(members.map(({ name }) => name).toSorted());
-  const running = lost.filter((one) => one.isRunning);
-  return new LostDataError(
-    `the data of ${names(lost)} is missing or not reachable, and the cluster has no quorum without it`,
-    {
-      remedy:
-        running.length > 0
-          ? `${names(running)} still ${running.length === 1 ? "runs" : "run"} with the deleted files: before you stop anything, save the data with ${quotedCommand("backup take")}`
-          : `check that the machines are running, and that the disk for ${lost[0]?.dataDir ?? "the data"} is mounted`,
-    },
-  );
+  const running = lost.filter((machine) => machine.isRunning);
+  const run = running.length === 1 ? "runs" : "run";
+  const message = `the data of ${names(lost)} is missing or not reachable, and the cluster has no quorum without it`;
+  const remedy =
+    running.length > 0
+      ? `${names(running)} still ${run} with the deleted files: before you stop anything, save the data with ${quotedCommand("backup take")}`
+      : `check that the machines are running, and that the disk for ${lost[0]?.dataDir ?? "the data"} is mounted`;
+  return new LostDataError(message, { remedy });
 }
 
 function downtime({ state, steps, allowDowntime }: GuardContext): UsageError | undefined {

@@ -59,9 +59,10 @@ export function reasonIn(line: string): string | undefined {
 function messageIn(entry: Record<string, unknown> | undefined): string | undefined {
   if (entry === undefined) return undefined;
   const { msg, error } = entry;
-  return error === undefined
-    ? String(msg)
-    : `${String(msg)}: ${typeof error === "string" ? error : JSON.stringify(error)}`;
+  if (error === undefined) return String(msg);
+
+  const cause = typeof error === "string" ? error : JSON.stringify(error);
+  return `${String(msg)}: ${cause}`;
 }
 
 /** Parses a line in one of the formats of `etcd.settings.logFormat`. */
@@ -70,7 +71,7 @@ function parseEntry(line: string): Record<string, unknown> | undefined {
   if (rest === undefined) return parseJson(line);
   const [msg, fields] = rest.split("\t").slice(-2);
   const { error } = parseJson(fields ?? "") ?? {};
-  return { level, ...(fields?.startsWith("{") ? { msg, error } : { msg: fields ?? msg }) };
+  return fields?.startsWith("{") ? { level, msg, error } : { level, msg: fields ?? msg };
 }
 
 function parseJson(line: string): Record<string, unknown> | undefined {

@@ -115,7 +115,7 @@ async function deleteMemberUsers(
   signal: AbortSignal,
 ): Promise<void> {
   const { member, value: users = [] } = await client.hedged(listUsers, { signal });
-  for (const name of names.filter((one) => users.includes(one))) {
+  for (const name of names.filter((user) => users.includes(user))) {
     if (!(await hasPassword(member, name))) {
       await member.call(({ auth }, call) => auth.userDelete({ name }, call));
     }

@@ -1,9 +1,9 @@
 /** Changes of etcd's member list. Each request can be repeated. */
 import { ClusterClient, EndpointProblem, isAboutUser, pause, settle, type MemberRequest } from "../client";
+import { getStatus, listMembers } from "../client/member-status";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
-import { getStatus, listMembers } from "../client/member-status";
 import type { MembersAnswer, WantedMember } from "./cluster-state";
 import { WAIT_LONGER } from "./time-limit";
 
@@ -40,16 +40,19 @@ export async function askMembers(
   { tls, user, connectTo }: Pick<ClusterConnection, "tls" | "user" | "connectTo">,
 ): Promise<MembersAnswer | undefined> {
   if (endpoints.length === 0) return undefined;
+
   const options = { endpoints, tls, user, connectTo, callTimeoutMs: defaultCallTimeoutMs };
   return ClusterClient.with(options, async (client) => {
     const answers = await Promise.all(client.all.map((member) => settle(getStatus(member))));
     const denied = answers.find((answer) => !answer.ok && isAboutUser(answer.problem.kind));
     if (denied?.ok === false) throw new ExternalError(denied.problem.message, { remedy: needsRoot() });
+
     const statuses = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
     // Followers may not have applied the last change yet.
     const best =
-      statuses.find(({ isLeader }) => isLeader) ?? statuses.find((one) => one.leaderId !== undefined);
+      statuses.find(({ isLeader }) => isLeader) ?? statuses.find(({ leaderId }) => leaderId !== undefined);
     if (best?.leaderId === undefined) return undefined;
+
     const first = client.all[answers.findIndex((answer) => answer.ok && answer.value === best)];
     const list = await settle(client.hedged(listMembers, { first }));
     return list.ok ? { leaderId: best.leaderId, listed: list.value.value, statuses } : undefined;
@@ -77,16 +80,15 @@ export async function addLearner(
     );
     return added.members;
   });
+
   // While a member moves to another machine, two have its name. etcd would merge their entries.
   const names = [name, ...members.map((member) => member.name)];
-  const isUnique = (one: string): boolean => one !== "" && names.indexOf(one) === names.lastIndexOf(one);
-  return members
-    .flatMap((member) =>
-      member.peerURLs.map(
-        (url) => `${url === peerUrl ? name : isUnique(member.name) ? member.name : member.ID}=${url}`,
-      ),
-    )
-    .join(",");
+  const entries = members.flatMap((member) => {
+    const isUnique = member.name !== "" && names.indexOf(member.name) === names.lastIndexOf(member.name);
+    const label = isUnique ? member.name : member.ID;
+    return member.peerURLs.map((url) => (url === peerUrl ? `${name}=${url}` : `${label}=${url}`));
+  });
+  return entries.join(",");
 }
 
 /** Sends a request until the members accept it, or report that it is done. */

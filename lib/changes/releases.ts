@@ -8,9 +8,9 @@ import {
 } from "../cluster/etcd-release";
 import { quotedCommand } from "../common/advice";
 import { UsageError } from "../common/errors";
+import { isUnavailable, type ClusterState } from "./cluster-state";
 import type { EtcdApi } from "./etcd-api";
 import type { WaitOptions } from "./health";
-import { isUnavailable, type ClusterState } from "./cluster-state";
 
 /** The oldest release among the members determines the format of the data. Undefined for a new cluster. */
 export const dataReleaseIn = (state: ClusterState): string | undefined => dataReleasesIn(state)[0];
@@ -18,7 +18,7 @@ export const dataReleaseIn = (state: ClusterState): string | undefined => dataRe
 /** The oldest first. */
 export function dataReleasesIn({ actual, listed }: ClusterState): string[] {
   return actual
-    .filter(({ name }) => listed.some((one) => one.name === name))
+    .filter(({ name }) => listed.some((entry) => entry.name === name))
     .filter(({ data, isRunning }) => data === "kept" || isRunning)
     .flatMap(({ dataRelease }) => dataRelease ?? [])
     .sort(compareReleases);
@@ -34,18 +34,19 @@ export function releaseRefusal(
   isRunning: boolean,
 ): UsageError | undefined {
   if (canDowngrade(dataRelease, release)) {
-    return isRunning
-      ? undefined
-      : new UsageError(`only a running cluster can return from etcd ${dataRelease} to ${release}`, {
-          remedy: `set etcd.release to ${dataRelease}, run ${quotedCommand("up")}, and then change the release`,
-        });
+    if (isRunning) return undefined;
+    return new UsageError(`only a running cluster can return from etcd ${dataRelease} to ${release}`, {
+      remedy: `set etcd.release to ${dataRelease}, run ${quotedCommand("up")}, and then change the release`,
+    });
   }
-  const previous = PINNED_RELEASES.find((one) => canDowngrade(dataRelease, one));
+
+  const previous = PINNED_RELEASES.find((pinned) => canDowngrade(dataRelease, pinned));
   if (previous !== undefined && canDowngrade(previous, release)) {
     return new UsageError(`the cluster cannot return from etcd ${dataRelease} to ${release} directly`, {
       remedy: `return in steps: set etcd.release to ${previous}, run ${quotedCommand("up")}, and then set it to ${release}`,
     });
   }
+
   const problem = releaseChangeProblem(dataRelease, release);
   return problem && new UsageError(problem.message, { remedy: problem.remedy });
 }
@@ -77,10 +78,12 @@ export function isUpgrade(state: ClusterState): boolean {
 export function planReleaseChange(state: ClusterState): ReleaseChange | undefined {
   const [from, to] = [dataReleaseIn(state), wantedReleaseIn(state)];
   if (from === undefined || to === undefined || !state.hasQuorum) return undefined;
+
   const version = minorVersion(to);
   const direction = compareReleases(version, minorVersion(from));
   // An interrupted downgrade may have stopped a member. etcd itself changes the format only while all members respond.
   const members = state.listed.filter(({ name }) => !isUnavailable(name, state));
+
   if (direction < 0) {
     return {
       summary: [`prepare the data for etcd ${version}`],
@@ -91,6 +94,7 @@ export function planReleaseChange(state: ClusterState): ReleaseChange | undefine
       },
     };
   }
+
   const abandoned = abandonedDowngradeIn(state);
   if (direction === 0 && abandoned === undefined) return undefined;
   return {

@@ -1,11 +1,12 @@
 /** How each kind of step is carried out. A run can be killed between any two calls. */
+import type { ListedMember } from "../client/member-status";
 import { failureTolerance, initialCluster, quorum } from "../cluster/cluster";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { pollUntil } from "../common/poll";
 import { noMajorityRemedy } from "../verification/checks/same-data";
 import { isCostlyToHash } from "../verification/probes/hashes";
-import type { ListedMember } from "../client/member-status";
+import { findByName, isUnavailable, isUnreachable, votersOf, type ClusterState } from "./cluster-state";
 import { isCorrupt, isWanted, type Step } from "./compare";
 import { notComparedError } from "./data-guard";
 import type { WaitOptions } from "./health";
@@ -17,7 +18,6 @@ import {
   type Machines,
   type StartOptions,
 } from "./machines";
-import { isUnavailable, isUnreachable, votersOf, type ClusterState } from "./cluster-state";
 import { WAIT_LONGER } from "./time-limit";
 
 export interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOthers"> {
@@ -59,7 +59,7 @@ export async function discardFirstAttempt(
   { kind, member }: Step,
   { state, machines }: StepContext,
 ): Promise<void> {
-  const machine = state.actual.find(({ name }) => name === member);
+  const machine = findByName(state.actual, member);
   if (kind !== "create" || machine?.data !== "kept") return;
   if (machine.initialCluster !== initialCluster(state.wanted)) await stopAndSetAside(member, machines);
 }
@@ -96,6 +96,7 @@ export async function setDamagedDataAside(
   const others = votersOf(othersThan(name, listed));
   const needed = quorum(votersOf(listed).length);
   if (others.length < needed) throw new LostDataError(error.message, { cause: error });
+
   // If it was the leader, the others may still be electing a new one.
   const canElect = actual.filter(({ isRunning }) => isRunning).length >= needed;
   if (!canElect || !(await untilObserved(machines, context, ({ hasQuorum }) => hasQuorum))) throw error;
@@ -140,8 +141,9 @@ async function add(step: Step, context: StepContext): Promise<void> {
   const { state, machines, timeoutMs, onLine } = context;
   const { member: name } = step;
   const [peerUrl, others] = [peerUrlOf(name, state), othersThan(name, state.listed)];
+
   if (machines.untilJoined !== undefined) await machines.untilJoined(step, timeoutMs);
-  else if (!state.listed.some((one) => one.name === name)) {
+  else if (findByName(state.listed, name) === undefined) {
     await untilOthersHealthy(name, context);
     // A learner gets entries before it publishes its name. Without them, it would panic under the same ID.
     const earlier = entryOf(peerUrl, state);
@@ -152,9 +154,10 @@ async function add(step: Step, context: StepContext): Promise<void> {
       timeoutMs,
     });
   }
-  const own = (await machines.observe()).listed.find(({ peerUrls }) => peerUrls.includes(peerUrl));
-  if (own?.isLearner !== true) return;
-  await machines.etcd.promote(others, { ...own, name }, timeoutMs, async () => {
+
+  const entry = (await machines.observe()).listed.find(({ peerUrls }) => peerUrls.includes(peerUrl));
+  if (entry?.isLearner !== true) return;
+  await machines.etcd.promote(others, { ...entry, name }, timeoutMs, async () => {
     if (isUnavailable(name, await machines.observe())) throw new StateChangedError();
   });
   onLine(`${name}: promoted to a voting member`);
@@ -162,21 +165,25 @@ async function add(step: Step, context: StepContext): Promise<void> {
 
 async function remove({ member: name }: Step, context: StepContext): Promise<void> {
   const { state, machines, onLine } = context;
-  const own = entryOf(name, state);
-  if (own !== undefined) {
+  const entry = entryOf(name, state);
+  if (entry !== undefined) {
     // While it still runs, its vote counts for its own removal.
     if (isUnavailable(name, state)) await context.requireCompared();
     else await untilOthersHealthy(name, context);
+
     // If the run is killed, the next one must not count on its vote.
-    await machines.save(state.listed.map((one) => (one === own ? { ...own, isLearner: true } : one)));
-    await machines.etcd.remove(othersThan(name, state.listed), own);
+    const asLearner = { ...entry, isLearner: true };
+    await machines.save(state.listed.map((other) => (other === entry ? asLearner : other)));
+    await machines.etcd.remove(othersThan(name, state.listed), entry);
     onLine(`${name}: removed from the member list`);
     await machines.stop(name);
+
     // While the saved member list has it, a start without a quorum may need its data.
     const isSaved = ({ hasQuorum, listed }: ClusterState): boolean =>
-      hasQuorum && !listed.some(({ id }) => id === own.id);
+      hasQuorum && !listed.some(({ id }) => id === entry.id);
     if (!(await untilObserved(machines, context, isSaved))) throw noQuorum();
   }
+
   await stopAndSetAside(name, machines);
 }
 
@@ -192,13 +199,12 @@ async function stopAndSetAside(name: string, machines: Machines): Promise<void> 
 
 /** A member that has never started has no name, so its steps have its peer URL. */
 const entryOf = (name: string, { listed }: ClusterState): ListedMember | undefined =>
-  listed.find((one) => one.name === name || one.peerUrls.includes(name));
+  listed.find((entry) => entry.name === name || entry.peerUrls.includes(name));
 
-const peerUrlOf = (name: string, { wanted }: ClusterState): string =>
-  wanted.find((one) => one.name === name)?.peerUrl ?? "";
+const peerUrlOf = (name: string, { wanted }: ClusterState): string => findByName(wanted, name)?.peerUrl ?? "";
 
 const othersThan = (name: string, listed: readonly ListedMember[]): ListedMember[] =>
-  listed.filter((one) => one.name !== name);
+  listed.filter((entry) => entry.name !== name);
 
 /** A voter counts for the quorum at once, but has no client URL to check until it has joined the others. */
 async function refuseUnstartedVoter(memberName: string, context: StepContext): Promise<void> {
@@ -206,11 +212,13 @@ async function refuseUnstartedVoter(memberName: string, context: StepContext): P
   const unstarted = othersThan(memberName, voters).filter(({ clientUrls }) => clientUrls.length === 0);
   const [first] = unstarted;
   if (first === undefined || unstarted.length < failureTolerance(voters.length)) return;
+
   // One that was added by hand has no name. This run may have just started any other.
   const hasJoined = (now: ClusterState): boolean => entryOf(first.name, now)?.clientUrls[0] !== undefined;
   if (first.name !== "" && (await untilObserved(context.machines, context, hasJoined))) {
     throw new StateChangedError();
   }
+
   throw new ExternalError(
     `${memberName} is not restarted, because the cluster would lose its quorum: the member at ${first.peerUrls.join()} has never joined`,
     {
@@ -219,24 +227,24 @@ async function refuseUnstartedVoter(memberName: string, context: StepContext): P
   );
 }
 
-/** So that two members are never unavailable at once. */
+/** Waits for the other voters, so that two members are never unavailable at once. */
 async function untilOthersHealthy(
   name: string,
   { state, machines, timeoutMs, requireCompared }: StepContext,
 ): Promise<void> {
   const others = votersOf(othersThan(name, state.listed)).filter(
-    (one) => one.clientUrls.length > 0 && !isCorrupt(one, state) && !isUnreachable(one.name, state),
+    (voter) => voter.clientUrls.length > 0 && !isCorrupt(voter, state) && !isUnreachable(voter.name, state),
   );
   if (others.length === 0) return;
+
   await machines.etcd.untilHealthy(others, {
     timeoutMs,
     problem: `the other members are not healthy, so ${name} is not changed`,
     isRepair: state.corruption !== undefined,
     onUnhealthy: async () => {
       const stopped = (await machines.observe()).actual.filter(({ isRunning }) => !isRunning);
-      if (state.actual.some((one) => one.isRunning && stopped.some((now) => now.name === one.name))) {
-        throw new StateChangedError();
-      }
+      const hasStopped = state.actual.some((before) => before.isRunning && findByName(stopped, before.name));
+      if (hasStopped) throw new StateChangedError();
     },
   });
   await requireCompared();

@@ -2,10 +2,10 @@
 import { minorVersion } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
 import { joinAnd } from "../common/messages";
+import { isUnavailable, type ClusterState, type UnreachableMember } from "./cluster-state";
 import { planSteps, describeStep, type Step } from "./compare";
 import { LostDataError } from "./machines";
 import { dataReleasesIn, wantedReleaseIn } from "./releases";
-import { isUnavailable, type ClusterState, type UnreachableMember } from "./cluster-state";
 
 export const hasUnreachable = ({ unreachable = [] }: ClusterState): boolean => unreachable.length > 0;
 
@@ -50,6 +50,7 @@ export function unreachableMajorityError({ unreachable = [], statuses = [] }: Cl
 export function requireReachable(state: ClusterState, allowDowntime: boolean): void {
   const { unreachable = [] } = state;
   if (unreachable.length === 0) return;
+
   const waiting = planSteps(state).filter((step) => mustWait(step, state, allowDowntime));
   const canRestart = waiting.some((step) => !mustWait(step, state, true));
   const steps = waiting.map((step) => `\n    ${describeStep(step)}`).join("");
