@@ -93,11 +93,12 @@ export interface PlacedMember extends NamedMember {
 export function placedMembers(definition: ParsedDefinition, aws: ParsedAws): PlacedMember[] {
   const subnets = awsSubnets(aws);
   return namedMembers(definition).flatMap((member, index) => {
-    const subnet =
-      subnets.find((one) => isInSubnet(member.address, one)) ?? subnets[index % Math.max(1, subnets.length)];
+    const inTurn = subnets[index % Math.max(1, subnets.length)];
+    const subnet = subnets.find((candidate) => isInSubnet(member.address, candidate)) ?? inTurn;
     // The default subnets of a VPC that is too small are invalid.
     const range = subnet === undefined ? undefined : parseCidr(subnet.cidr);
     if (subnet === undefined || range?.ok !== true) return [];
+
     const firstHost = isSmall(range.value) ? FIRST_HOST_OF_A_SMALL_SUBNET : FIRST_HOST;
     const counted = range.value.first + firstHost + Math.floor(index / subnets.length);
     return [
@@ -166,8 +167,9 @@ export type MemberIndex = Pick<Member, "name" | "index">;
 export function localIndexes(names: readonly string[], known: readonly MemberIndex[]): number[] {
   const used = new Set(known.map(({ index }) => index));
   return names.map((name) => {
-    const own = known.find((one) => one.name === name);
-    if (own !== undefined) return own.index;
+    const existing = known.find((member) => member.name === name);
+    if (existing !== undefined) return existing.index;
+
     let free = 0;
     while (used.has(free)) free += 1;
     used.add(free);

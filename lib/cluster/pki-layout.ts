@@ -55,7 +55,7 @@ type PkiOwner = Pick<Cluster, "name" | "target">;
 
 /** A local cluster never shares a CA with a real one. Names of clusters do not contain a dot. */
 export function pkiLayout({ name, target }: PkiOwner): PkiLayout {
-  const folder = `${PKI_ROOT}/${name}${target === "local" ? ".local" : ""}`;
+  const folder = target === "local" ? `${PKI_ROOT}/${name}.local` : `${PKI_ROOT}/${name}`;
   const pair = (path: string): KeyPairFiles => ({
     certFile: `${folder}/${path}.crt`,
     keyFile: `${folder}/${path}.key`,

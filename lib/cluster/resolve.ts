@@ -38,6 +38,7 @@ export function resolve(definition: ParsedDefinition, localMembers: KnownMembers
   const { target, etcd, learners, auth, postDeployCheck } = definition;
   const common = { name: definition.name, learners, tls, auth, postDeployCheck };
   const scheme = tls === undefined ? "http" : "https";
+
   if (target === "local") {
     const names = namedMembers(definition).map(({ name }) => name);
     const indexes = localIndexes(names, localMembers(definition.name));
@@ -53,21 +54,22 @@ export function resolve(definition: ParsedDefinition, localMembers: KnownMembers
       local: { etcdPath: definition.local.etcdPath },
     };
   }
+
   const ports = { clientPort: etcd.clientPort, peerPort: etcd.peerPort, metricsPort: etcd.metricsPort };
   const release = etcd.release ?? DEFAULT_RELEASE;
   if (target === "ssh") {
-    const { members, ssh: { user, port } = {} } = definition;
+    const { user, port } = definition.ssh ?? {};
+    const machines = Array.isArray(definition.members) ? definition.members : [];
+    const members = machines.map(({ name, address = "", clientAddress, sshHost, hostKey }, index) => ({
+      ...member(index, name, scheme, { ...ports, address, clientAddress }),
+      clientAddress,
+      sshHost,
+      hostKey: hostKey?.trim(),
+    }));
     return {
       ...common,
       target,
-      members: (Array.isArray(members) ? members : []).map(
-        ({ name, address = "", clientAddress, sshHost, hostKey }, index) => ({
-          ...member(index, name, scheme, { ...ports, address, clientAddress }),
-          clientAddress,
-          sshHost,
-          hostKey: hostKey?.trim(),
-        }),
-      ),
+      members,
       etcd: { ...resolveEtcdConfig(definition, release), release },
       ssh: { user, port },
       ports: { client: etcd.clientPort, peer: etcd.peerPort },
@@ -75,6 +77,7 @@ export function resolve(definition: ParsedDefinition, localMembers: KnownMembers
       dataDir: etcd.dataDir.replace(/\/$/, ""),
     };
   }
+
   const aws = definition.aws;
   if (aws === undefined) {
     throw new TypeError("the rule targetAwsNeedsAws should have rejected a definition without aws");
@@ -127,6 +130,7 @@ function resolveAws(clusterName: string, aws: ParsedAws): Aws {
   const isDefault = (aws.clientAccess.cidrs ?? aws.clientAccess.securityGroupIds) === undefined;
   const cidrs = aws.clientAccess.cidrs ?? (isDefault && cidr !== undefined ? [cidr] : []);
   const { size, ...volume } = aws.dataVolume;
+
   return {
     ...aws,
     architecture: aws.architecture ?? defaultArchitecture(aws.instanceType),

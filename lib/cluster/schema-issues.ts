@@ -70,7 +70,7 @@ function adviceForText(schema: z.ZodType, path: Path, text: string): string | un
     (inner, key) => (typeof key === "number" ? [inner] : { [key]: inner }),
     text,
   );
-  const issue = schemaIssues(schema, input).find((one) => placeOf(one.path) === placeOf(path));
+  const issue = schemaIssues(schema, input).find((found) => placeOf(found.path) === placeOf(path));
   return issue === undefined ? `write it in quotes: "${text}"` : issue.remedy;
 }
 
@@ -132,17 +132,20 @@ function nearestKey(key: string, known: readonly string[]): string | undefined {
   const [nearest] = known
     .map((candidate) => ({ candidate, difference: distance(comparable(key), comparable(candidate)) }))
     .toSorted((a, b) => a.difference - b.difference);
-  return nearest !== undefined &&
-    nearest.difference <= Math.max(1, Math.floor(nearest.candidate.length * 0.4))
-    ? nearest.candidate
-    : undefined;
+  if (nearest === undefined) return undefined;
+
+  const maxDifference = Math.max(1, Math.floor(nearest.candidate.length * 0.4));
+  return nearest.difference <= maxDifference ? nearest.candidate : undefined;
 }
 
 function similarKey(key: string, known: readonly string[], valid: typeof VALID_KEYS): string | undefined {
   const nearest = nearestKey(key, known);
   if (nearest !== undefined) return `did you mean ${quote(nearest)}?`;
+
   const home = [...valid].find(([, keys]) => keys.includes(key))?.[0];
-  if (home !== undefined) return `it belongs ${home === "" ? "at the top level" : `under ${home}`}`;
+  if (home === "") return "it belongs at the top level";
+  if (home !== undefined) return `it belongs under ${home}`;
+
   const setting = SETTING_KEYS.find((name) =>
     etcdNames(name).some((etcdName) => comparable(etcdName) === comparable(key)),
   );
@@ -173,9 +176,8 @@ export function formatPath(path: Path): string {
 
 /** The path without list indexes: `members[].name`. */
 export function placeOf(path: Path): string {
-  return path.reduce<string>(
-    (text, key) =>
-      typeof key === "number" ? `${text}[]` : text === "" ? String(key) : `${text}.${String(key)}`,
-    "",
-  );
+  return path.reduce<string>((text, key) => {
+    if (typeof key === "number") return `${text}[]`;
+    return text === "" ? String(key) : `${text}.${String(key)}`;
+  }, "");
 }

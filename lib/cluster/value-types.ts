@@ -53,7 +53,8 @@ export interface Range {
 export const boolean = () => z.boolean("must be true or false");
 
 export function integer({ min = 0, max }: Range = {}) {
-  const error = `must be a whole number${max === undefined ? `, at least ${min}` : ` from ${min} to ${max}`}`;
+  const range = max === undefined ? `, at least ${min}` : ` from ${min} to ${max}`;
+  const error = `must be a whole number${range}`;
   const schema = z.int({ error, abort: true }).min(min, error);
   return max === undefined ? schema : schema.max(max, error);
 }

@@ -8,7 +8,7 @@ import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { planPki, type Pki } from "../pki/plan";
 import { endRotation, hasExpiredCa, nextStep, rotateCas } from "../pki/rotate";
-import { rotationOf, type Rotation } from "../pki/rotation-state";
+import { rotationOf, STEP, type Rotation } from "../pki/rotation-state";
 import { loadForPki } from "../project/certificates";
 import type { Io } from "../project/io";
 import { requireOutput } from "../project/not-deployed";
@@ -37,6 +37,7 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
       remedy: `to accept this, run ${quotedCommand(rotateCommand(true))}`,
     });
   }
+
   const traits = TRAITS[cluster.target];
   let isQuiet = false;
   const quietIo = { ...io, onLine: (line: string) => isQuiet || io.onLine(line) };
@@ -49,6 +50,7 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
         "with fewer than three members, the cluster is down while one restarts with new CAs",
       );
     }
+
     const dryRun = { ...context, options: { ...context.options, dryRun: true } };
     const hasPendingMembers = async (): Promise<boolean> => {
       isQuiet = true;
@@ -79,17 +81,22 @@ async function rotate(
   // A run that fails after the last member has not told the user what applications need before the next step.
   const doneFile = join(folder, "finished-rotation-step");
   const done = existsSync(doneFile) ? Number(readFileSync(doneFile, "utf8")) : undefined;
+
   // Problems must show before the files are written. A plan needs valid certificates.
   const canPlan = !isExpired && rotation?.isWritten !== false;
   if (!canPlan) await deployment.preflight();
   const isPending = !canPlan || (await hasPendingMembers());
   const isUnfinished = !isExpired && rotation !== undefined && (isPending || rotation.step !== done);
-  const step = isUnfinished ? rotation.step : isExpired ? 3 : nextStep(rotation);
+  const newStep = isExpired ? STEP.removeOld : nextStep(rotation);
+  const step = isUnfinished ? rotation.step : newStep;
+
   const again = `run ${quotedCommand(rotateCommand(options.allowDowntime))} again`;
   const isAtOnce = isExpired || (isUnfinished && hasSkippedSteps(rotation, pki));
   const { title, question, next } = stepTexts(pki, labelOf(cluster), again)[isAtOnce ? "expired" : step];
-  onLine(`${isUnfinished ? "continuing " : ""}step ${step} of 3: ${title}`);
+  const heading = `step ${step} of 3: ${title}`;
+  onLine(isUnfinished ? `continuing ${heading}` : heading);
   if (!isUnfinished) await ask(question);
+
   onChange("certificates");
   await rotateCas(cluster, { step, signal });
   onLine(`updated ${folder}; if the deploy does not finish, ${again}`);
@@ -102,37 +109,35 @@ async function rotate(
       remedy: `${again} on a machine that can reach them`,
     });
   }
+
   rmSync(doneFile, { force: true });
-  if (step === 3) endRotation(pki);
+  if (step === STEP.removeOld) endRotation(pki);
   else writeFileSync(doneFile, `${step}\n`);
   return { step, verification, next };
 }
 
 /** Whether the CA files went from the old CAs directly to the new ones. */
 function hasSkippedSteps({ step, newCas }: Rotation, { layout: { previousCasFile } }: Pki): boolean {
-  return (
-    step === 3 &&
-    existsSync(previousCasFile) &&
-    !readFileSync(previousCasFile, "utf8").includes(newCas.peer.toString())
-  );
+  if (step !== STEP.removeOld || !existsSync(previousCasFile)) return false;
+  return !readFileSync(previousCasFile, "utf8").includes(newCas.peer.toString());
 }
 
 const rotateCommand = (allowDowntime = false): string =>
-  `pki rotate-ca${allowDowntime ? " --allow-downtime" : ""}`;
+  allowDowntime ? "pki rotate-ca --allow-downtime" : "pki rotate-ca";
 
 function stepTexts({ layout: { folder, clientCa } }: Pki, label: string, again: string) {
   return {
-    1: {
+    [STEP.trustBoth]: {
       title: "create new CAs, and trust both the old and the new ones",
       question: `Start replacing the CAs of ${label}?`,
       next: `back up ${folder}, give all applications the new ${clientCa.certFile}, then ${again}`,
     },
-    2: {
+    [STEP.reissue]: {
       title: "issue all certificates with the new CAs",
       question: `Do all applications of ${label} use the new ${clientCa.certFile}?`,
       next: `back up ${folder}, give all applications their new certificates and keys from ${folder}/clients, then ${again}`,
     },
-    3: {
+    [STEP.removeOld]: {
       title: "remove the old CAs",
       question: `The members of ${label} will reject the old certificates. Do all clients use new ones?`,
       next: `back up ${folder}, and give all applications ${clientCa.certFile}, which no longer contains the old CA`,

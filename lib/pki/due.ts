@@ -1,8 +1,8 @@
 /** What is due for renewal in `pki/`, for runs without a person. */
+import { OPERATOR } from "../cluster/pki-layout";
 import { type Diagnostic } from "../common/errors";
 import { formatDay } from "../common/time";
 import { endsSoon, isSignedByAny, lifetimeOf, namesOf } from "../x509/facts";
-import { OPERATOR } from "../cluster/pki-layout";
 import { endsWithItsCa, examineLeaf } from "./examine";
 import { authoritiesOf, type ListedCertificate } from "./inventory";
 import { clientPlan, memberPlans, type LeafPlan, type Pki } from "./plan";
@@ -33,9 +33,11 @@ export function dueForPerson(listed: readonly ListedCertificate[], { advice, now
       return { message: problems[0]?.message ?? certFile, remedy };
     }
     if (certificate?.endsSoon !== true) return [];
+
     const { notAfter, endsWithCa } = certificate;
     const isExpired = notAfter < now;
-    const message = `${certFile} ${isExpired ? "expired" : "expires"} on ${formatDay(notAfter)}`;
+    const expires = isExpired ? "expired" : "expires";
+    const message = `${certFile} ${expires} on ${formatDay(notAfter)}`;
     if (purpose.endsWith("CA")) return { message, remedy: isExpired ? advice.replaceExpired : advice.rotate };
     return isApplication && !endsWithCa ? { message, remedy } : [];
   });

@@ -1,6 +1,7 @@
 /** Certificates and keys as they are on disk, and what is wrong with them. */
 import type { X509Certificate } from "node:crypto";
 import { join } from "node:path";
+import { formatDays } from "../cluster/units";
 import { canonicalName, endOf, isSignedBy, lifetimeOf, namesOf } from "../x509/facts";
 import {
   certificateProblems,
@@ -11,7 +12,6 @@ import {
   type FileProblem,
 } from "../x509/files";
 import { certificatesIn, privateKeyIn } from "../x509/pem";
-import { formatDays } from "../cluster/units";
 import { isOpenToOthers } from "./files";
 import type { Signer } from "./make-certificate";
 import type { AuthorityPlan, LeafPlan, Pki } from "./plan";
@@ -42,10 +42,12 @@ export function examineAuthority(plan: AuthorityPlan, { projectDir, now }: Pki):
   const { certFile, keyFile } = plan;
   const [ca, keyContent] = [certFile, keyFile].map((file) => readPemFile(file, undefined, projectDir));
   const [keyProblem] = tlsProblems({ key: keyContent });
+
   const trusted = isPemFile(ca) ? certificatesIn(ca.content) : [];
   const key = isPemFile(keyContent) ? privateKeyIn(keyContent.content) : undefined;
-  const signing = key && trusted.find((each) => each.checkPrivateKey(key));
+  const signing = key && trusted.find((candidate) => candidate.checkPrivateKey(key));
   const certificate = signing ?? trusted[0];
+
   const problems = tlsProblems({ ca });
   if (keyProblem?.kind === "unreadable" || keyProblem?.kind === "unusable") problems.push(keyProblem);
   if (isPemFile(ca) && certificate !== undefined) {
@@ -58,14 +60,9 @@ export function examineAuthority(plan: AuthorityPlan, { projectDir, now }: Pki):
       problems.push(problemOf("wrong-key", keyFile, `does not belong to ${certFile}`));
     }
   }
-  return {
-    plan,
-    trusted,
-    certificate,
-    signer: signing && { certificate: signing, key },
-    problems,
-    keyProblem,
-  };
+
+  const signer = signing && { certificate: signing, key };
+  return { plan, trusted, certificate, signer, problems, keyProblem };
 }
 
 /** @param authority the CA that must have signed the certificate. Problems of the CA itself are not repeated. */
@@ -73,6 +70,7 @@ export function examineLeaf(plan: LeafPlan, authority: Authority, { projectDir, 
   const [cert, key] = [plan.certFile, plan.keyFile].map((file) => readPemFile(file, undefined, projectDir));
   const problems = tlsProblems({ cert, key });
   if (!isPemFile(cert)) return { plan, certificate: undefined, problems };
+
   const trust = { authorities: authority.trusted, title: `the CA in ${authority.plan.certFile}` };
   const requirements = {
     hosts: plan.names,
@@ -84,11 +82,9 @@ export function examineLeaf(plan: LeafPlan, authority: Authority, { projectDir, 
   if (!plan.hasCommonName && /^CN=/m.test(certificate?.subject ?? "")) {
     faults.push(problemOf("unsuitable", plan.certFile, "had a common name"));
   }
-  return {
-    plan,
-    certificate,
-    problems: [...problems, ...faults.filter(({ kind }) => kind !== "outdated-ca")],
-  };
+
+  const leafFaults = faults.filter(({ kind }) => kind !== "outdated-ca");
+  return { plan, certificate, problems: [...problems, ...leafFaults] };
 }
 
 /** The names in a server certificate that a new one would not have. */
@@ -109,14 +105,12 @@ export function withRemovedNames(leaf: Leaf): Leaf {
 export function withOtherLifetime(leaf: Leaf, authority: Authority, { lifetimeMs }: Pki): Leaf {
   const { plan, certificate, problems } = leaf;
   if (!certificate || !authority.signer || problems.length > 0) return leaf;
+
   const actualMs = lifetimeOf(certificate);
   // Certificates have no fractions of seconds.
-  if (
-    Math.abs(actualMs - lifetimeMs) < 1000 ||
-    (actualMs < lifetimeMs && endsWithItsCa(certificate, authority))
-  ) {
-    return leaf;
-  }
+  if (Math.abs(actualMs - lifetimeMs) < 1000) return leaf;
+  if (actualMs < lifetimeMs && endsWithItsCa(certificate, authority)) return leaf;
+
   const fault = `has a lifetime of ${formatDays(actualMs)}, not ${formatDays(lifetimeMs)}`;
   return { ...leaf, problems: [problemOf("unsuitable", plan.certFile, fault)] };
 }

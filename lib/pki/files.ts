@@ -45,12 +45,15 @@ export async function withPkiFolder<T>(
   });
   // A read-only folder, e.g. a mounted secret, is enough while all certificates are valid.
   if (await access(folder, constants.W_OK).catch(() => true)) return work();
+
   const lockFile = join(folder, ".lock");
-  if (!(await pollUntil(() => explained(() => tryLock(lockFile)) === undefined, { ...LOCK_WAIT, signal }))) {
+  const takeLock = (): boolean => explained(() => tryLock(lockFile)) === undefined;
+  if (!(await pollUntil(takeLock, { ...LOCK_WAIT, signal }))) {
     throw new ExternalError(`${pki.layout.folder} is being changed by another run`, {
       remedy: "wait until that run has finished, then run the same command again",
     });
   }
+
   try {
     const targetFile = join(pki.projectDir, pki.layout.targetFile);
     if (pki.target !== "local" && !existsSync(targetFile)) {

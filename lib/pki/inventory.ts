@@ -1,6 +1,9 @@
 import type { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
+import type { Cluster } from "../cluster/cluster";
+import { OPERATOR } from "../cluster/pki-layout";
+import { ExternalError } from "../common/errors";
 import {
   beginOf,
   CA_ENDS_SOON_MS,
@@ -14,9 +17,6 @@ import {
 } from "../x509/facts";
 import { isPemFile, readPemFile, type FileProblem } from "../x509/files";
 import { certificatesIn } from "../x509/pem";
-import type { Cluster } from "../cluster/cluster";
-import { OPERATOR } from "../cluster/pki-layout";
-import { ExternalError } from "../common/errors";
 import {
   endsWithItsCa,
   examineAuthority,
@@ -140,15 +140,13 @@ export function listCertificates(cluster: Cluster, options: PkiOptions = {}): Li
     certificate: certificate && factsOf(certificate, authority, pki),
     problems: [...problems, ...modeProblems(pair, pki)],
   });
-  return [
-    ...Object.values(authorities).map((authority) =>
-      listed(pki.clusterName, `${authority.plan.plane} CA`, authority, authority),
-    ),
-    ...allLeaves(pki).map((leaf) => {
-      const authority = authorities[leaf.plane];
-      return listed(leaf.owner, leaf.purpose, examineLeaf(leaf, authority, pki), authority);
-    }),
-  ];
+
+  const cas = Object.values(authorities).map((ca) => listed(pki.clusterName, `${ca.plan.plane} CA`, ca, ca));
+  const leaves = allLeaves(pki).map((leaf) => {
+    const authority = authorities[leaf.plane];
+    return listed(leaf.owner, leaf.purpose, examineLeaf(leaf, authority, pki), authority);
+  });
+  return [...cas, ...leaves];
 }
 
 function factsOf(certificate: X509Certificate, authority: Authority, { now }: Pki): CertificateFacts {

@@ -1,11 +1,11 @@
 import { X509Certificate } from "node:crypto";
 import { dirname, join } from "node:path";
-import { endOf, endsSoon } from "../x509/facts";
-import { summarize, type FileProblem } from "../x509/files";
 import type { Cluster } from "../cluster/cluster";
 import { checkClientNames, rejectSharedNames, type KeyPairFiles } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
+import { endOf, endsSoon } from "../x509/facts";
+import { summarize, type FileProblem } from "../x509/files";
 import { UPDATE_PKI } from "./advice";
 import {
   droppedNames,
@@ -38,9 +38,9 @@ import {
   planesInUse,
 } from "./inventory";
 import { createAuthority, createLeaf, validityFrom } from "./make-certificate";
-import { authorityProblems, leafProblems, otherTargetProblems } from "./validate";
 import { PLANES, planPki, type LeafPlan, type Pki, type PkiOptions, type Plane } from "./plan";
-import { rotationOf, withOldCaProblem } from "./rotation-state";
+import { rotationOf, STEP, withOldCaProblem } from "./rotation-state";
+import { authorityProblems, leafProblems, otherTargetProblems } from "./validate";
 
 /** What was done with a certificate and its key. */
 export interface PkiStep {
@@ -86,14 +86,14 @@ export function previewPki(cluster: Cluster): PkiChange[] {
       certFile: files.certFile,
       reason: undefined,
     }));
-  return [
-    ...Object.values(authorities).flatMap((one): PkiChange[] =>
-      mustCreate(one)
-        ? [{ kind: "created", certFile: one.plan.certFile, reason: undefined }]
-        : restriction(one),
-    ),
-    ...leaves.flatMap((leaf) => (mustIssue(leaf, work) ? changeOf(leaf, pki) : restriction(leaf))),
-  ];
+
+  const caChanges = Object.values(authorities).flatMap((ca): PkiChange[] =>
+    mustCreate(ca) ? [{ kind: "created", certFile: ca.plan.certFile, reason: undefined }] : restriction(ca),
+  );
+  const leafChanges = leaves.flatMap((leaf) =>
+    mustIssue(leaf, work) ? changeOf(leaf, pki) : restriction(leaf),
+  );
+  return [...caChanges, ...leafChanges];
 }
 
 export interface IssueRequest {
@@ -123,6 +123,7 @@ export async function issueCertificates(
     );
   }
   checkClientNames(clients);
+
   const leaves = [
     ...pki.leaves.filter(({ purpose, owner }) => purpose !== "client" && members.includes(owner)),
     ...[...new Set(clients)].map((name) => clientLeaf(pki, name)),
@@ -158,6 +159,7 @@ export async function renewCertificates(
 ): Promise<PkiStep[]> {
   const pki = planPki(cluster, options);
   assertNotEmpty(pki);
+
   const every = allLeaves(pki);
   const owners = [...new Set(every.map(({ owner }) => owner))];
   const unknown = names.filter((name) => !owners.includes(name));
@@ -169,9 +171,11 @@ export async function renewCertificates(
       },
     );
   }
+
   const authorities = authoritiesOf(pki);
   const expired = names.length > 0 ? [] : Object.values(authorities).filter(hasExpired);
   refuse(expired.flatMap((authority) => authorityProblems(authority, true, pki)));
+
   const endsInTime = (leaf: LeafPlan): boolean => {
     const authority = authorities[leaf.plane];
     const { certificate } = examineLeaf(leaf, authority, pki);
@@ -187,9 +191,8 @@ export async function renewCertificates(
 
 /** Replaces these certificates and their keys, even if they are valid. */
 export async function reissue(pki: Pki, leaves: LeafPlan[], options: PkiWriteOptions): Promise<PkiStep[]> {
-  return leaves.length === 0
-    ? []
-    : issueAll(pki, { leaves, replaceValid: true, authorities: false }, options);
+  if (leaves.length === 0) return [];
+  return issueAll(pki, { leaves, replaceValid: true, authorities: false }, options);
 }
 
 /** The certificates to check, and to issue if they are missing or invalid. */
@@ -209,31 +212,34 @@ interface Work {
 function examineAll(pki: Pki, work: Work) {
   refuse(otherTargetProblems(pki));
   rejectSharedNames(work.leaves.filter((leaf) => sharesName(leaf, pki)).map(({ owner }) => owner));
+
   const inUse = planesInUse(pki);
   const authorities: Record<Plane, Authority> = authoritiesOf(pki);
-  const needsNewCa = work.authorities && rotationOf(pki)?.step === 2;
+  const needsNewCa = work.authorities && rotationOf(pki)?.step === STEP.reissue;
   const leaves = work.leaves
     .map((leaf) => examineLeaf(leaf, authorities[leaf.plane], pki))
     .map((leaf) => withOtherLifetime(withRemovedNames(leaf), authorities[leaf.plan.plane], pki))
     .map((leaf) => (needsNewCa ? withOldCaProblem(leaf, authorities[leaf.plan.plane]) : leaf));
+
   const planes = PLANES.filter(
     (plane) => work.authorities || work.leaves.some((leaf) => leaf.plane === plane),
   );
   const mustCreate = (authority: Authority): boolean =>
     work.authorities && isAbsent(authority) && !inUse.includes(authority.plan.plane);
-  refuse([
-    ...planes.flatMap((plane) =>
-      mustCreate(authorities[plane]) ? [] : authorityProblems(authorities[plane], inUse.includes(plane), pki),
-    ),
-    // Such a file may belong to something else, so it is not replaced.
-    ...leaves.flatMap((leaf) => leafProblems(leaf, pki)).filter(({ kind }) => kind === "unreadable"),
-    ...planes.flatMap((plane) =>
-      missingSigner(
-        authorities[plane],
-        leaves.filter((leaf) => leaf.plan.plane === plane && mustIssue(leaf, work)),
-      ),
-    ),
-  ]);
+
+  const caProblems = planes.flatMap((plane) =>
+    mustCreate(authorities[plane]) ? [] : authorityProblems(authorities[plane], inUse.includes(plane), pki),
+  );
+  // Such a file may belong to something else, so it is not replaced.
+  const unreadable = leaves
+    .flatMap((leaf) => leafProblems(leaf, pki))
+    .filter(({ kind }) => kind === "unreadable");
+  const missingSigners = planes.flatMap((plane) => {
+    const toSign = leaves.filter((leaf) => leaf.plan.plane === plane && mustIssue(leaf, work));
+    return missingSigner(authorities[plane], toSign);
+  });
+  refuse([...caProblems, ...unreadable, ...missingSigners]);
+
   return { authorities, leaves, planes, mustCreate };
 }
 
@@ -246,12 +252,14 @@ async function issueAll(pki: Pki, work: Work, options: PkiWriteOptions): Promise
 export async function issueWithLock(pki: Pki, work: Work, options: PkiWriteOptions): Promise<PkiStep[]> {
   for (const plane of PLANES) finishAuthority(absolute(pki.authorities[plane], pki));
   const { authorities, leaves, planes, mustCreate } = examineAll(pki, work);
+  foldersOf(pki).forEach(removeAbandoned);
+
   const steps: PkiStep[] = [];
   const take = (step: PkiStep): void => {
     steps.push(step);
     options.onStep?.(step);
   };
-  foldersOf(pki).forEach(removeAbandoned);
+
   for (const plane of planes) {
     options.signal?.throwIfAborted();
     if (mustCreate(authorities[plane])) {
@@ -261,6 +269,7 @@ export async function issueWithLock(pki: Pki, work: Work, options: PkiWriteOptio
       take({ ...keep(authorities[plane], pki), kind: "created" });
     } else if (work.authorities) take(keep(authorities[plane], pki));
   }
+
   for (const leaf of leaves) {
     options.signal?.throwIfAborted();
     if (mustIssue(leaf, work)) {
@@ -295,6 +304,7 @@ function missingSigner(
   if (signer !== undefined || keyProblem === undefined || problems.length > 0 || leaves.length === 0) {
     return [];
   }
+
   const files = leaves.map(({ plan: { certFile }, problems: found }) =>
     found.length === 0 ? certFile : `${certFile} (${reasons(certFile, found)})`,
   );
@@ -318,6 +328,7 @@ function changeOf(leaf: Leaf, pki: Pki): PkiChange {
   const { certFile, keyFile } = leaf.plan;
   const isFirst = !fileExists(certFile, pki) && !fileExists(keyFile, pki);
   if (isFirst) return { kind: "created", certFile, reason: undefined };
+
   const dropped = joinAnd(droppedNames(leaf));
   const notes = [
     reasons(certFile, leaf.problems),
@@ -330,13 +341,8 @@ function changeOf(leaf: Leaf, pki: Pki): PkiChange {
 function keep({ plan, certificate }: Authority | Leaf, { projectDir }: Pki): PkiStep {
   const { certFile, keyFile } = plan;
   if (certificate === undefined) throw new TypeError(`${certFile} is missing`);
-  const isRestricted = restrictToOwner(join(projectDir, keyFile));
-  return {
-    kind: isRestricted ? "restricted" : "kept",
-    certFile,
-    reason: undefined,
-    endsAt: endOf(certificate),
-  };
+  const kind = restrictToOwner(join(projectDir, keyFile)) ? "restricted" : "kept";
+  return { kind, certFile, reason: undefined, endsAt: endOf(certificate) };
 }
 
 function foldersOf(pki: Pki): Set<string> {

@@ -1,8 +1,8 @@
 import { KeyObject, randomBytes, webcrypto, type X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { BACKDATED_MS, canonicalName, CURVES } from "../x509/facts";
 import { ExternalError } from "../common/errors";
 import { lazyRequire } from "../common/lazy-require";
+import { BACKDATED_MS, canonicalName, CURVES } from "../x509/facts";
 import type { LeafPlan } from "./plan";
 import { CA_LIFE_MS, usagesOf } from "./profile";
 
@@ -48,6 +48,11 @@ export async function createLeaf(plan: LeafPlan, validity: Validity, signer: Sig
   const x509 = loadX509();
   const keys = await newKeys();
   const authority = new x509.X509Certificate(signer.certificate.raw);
+  const names = plan.names.map((value) => ({
+    type: isIP(value) === 0 ? ("dns" as const) : ("ip" as const),
+    value: canonicalName(value),
+  }));
+
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: newSerialNumber(),
     subject: [{ [plan.hasCommonName ? "CN" : "OU"]: [plan.owner] }],
@@ -60,16 +65,7 @@ export async function createLeaf(plan: LeafPlan, validity: Validity, signer: Sig
       // keyEncipherment is for RSA keys.
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
       new x509.ExtendedKeyUsageExtension(usagesOf(plan.purpose).map((usage) => x509.ExtendedKeyUsage[usage])),
-      ...(plan.names.length === 0
-        ? []
-        : [
-            new x509.SubjectAlternativeNameExtension(
-              plan.names.map((value) => ({
-                type: isIP(value) === 0 ? ("dns" as const) : ("ip" as const),
-                value: canonicalName(value),
-              })),
-            ),
-          ]),
+      ...(names.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(names)]),
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
       await authorityKeyId(x509, authority),
     ],
@@ -120,10 +116,10 @@ async function importSigningKey(key: KeyObject): Promise<webcrypto.CryptoKey> {
 
 /** The identifier in the certificate of the CA. Other programs may have derived it from the key in a different way. */
 async function authorityKeyId(x509: X509, authority: InstanceType<X509["X509Certificate"]>) {
-  const own = authority.getExtension(x509.SubjectKeyIdentifierExtension);
-  return own === null
+  const identifier = authority.getExtension(x509.SubjectKeyIdentifierExtension);
+  return identifier === null
     ? x509.AuthorityKeyIdentifierExtension.create(authority.publicKey)
-    : new x509.AuthorityKeyIdentifierExtension(own.keyId);
+    : new x509.AuthorityKeyIdentifierExtension(identifier.keyId);
 }
 
 /**

@@ -64,6 +64,13 @@ export function planPki(cluster: Cluster, options: PkiOptions = {}): Pki {
   assertManagedPki(cluster);
   const { name: clusterName, target } = cluster;
   const layout = pkiLayout(cluster);
+
+  const memberLeaves = cluster.members.flatMap((member) => {
+    const names = subjectNames(cluster, member);
+    const serverNames = [...new Set([...names, ...(cluster.tls?.extraNames ?? [])])];
+    return memberPlans(layout, member.name, { server: serverNames, peer: names });
+  });
+
   return {
     projectDir,
     now,
@@ -77,14 +84,7 @@ export function planPki(cluster: Cluster, options: PkiOptions = {}): Pki {
       client: { ...layout.clientCa, plane: "client", commonName: `etcd client CA of ${clusterName}` },
       peer: { ...layout.peerCa, plane: "peer", commonName: `etcd peer CA of ${clusterName}` },
     },
-    leaves: [
-      ...cluster.members.flatMap((member): LeafPlan[] => {
-        const names = subjectNames(cluster, member);
-        const serverNames = [...new Set([...names, ...(cluster.tls?.extraNames ?? [])])];
-        return memberPlans(layout, member.name, { server: serverNames, peer: names });
-      }),
-      clientPlan(layout, OPERATOR),
-    ],
+    leaves: [...memberLeaves, clientPlan(layout, OPERATOR)],
   };
 }
 
@@ -125,16 +125,13 @@ function assertManagedPki(cluster: Cluster): void {
 /** The subject alternative names of a member: IP addresses first, then DNS names. */
 function subjectNames(cluster: Cluster, { name, address, clientAddress = address }: Member): string[] {
   const domain = cluster.target === "aws" ? cluster.aws.dns?.domain : undefined;
-  const names = [
-    address,
-    clientAddress,
-    // For etcd's HTTP gateway, and for users on the machine.
-    ...["127.0.0.1", "localhost", name],
-    // etcd checks the domain itself in SRV discovery.
-    ...(domain === undefined ? [] : [`${name}.${domain}`, domain]),
-  ];
+  // etcd's HTTP gateway and users on the machine need the last three.
+  const names = [address, clientAddress, "127.0.0.1", "localhost", name];
+  // etcd checks the domain itself in SRV discovery.
+  if (domain !== undefined) names.push(`${name}.${domain}`, domain);
+
   return [...new Set(names)]
-    .filter((each) => isIP(each) !== 0 || isDnsName(each))
+    .filter((host) => isIP(host) !== 0 || isDnsName(host))
     .toSorted((a, b) => Math.sign(isIP(b)) - Math.sign(isIP(a)));
 }
 

@@ -2,20 +2,20 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { endOf, isSignedBy } from "../x509/facts";
-import { problemOf } from "../x509/files";
-import { privateKeyIn } from "../x509/pem";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../common/errors";
+import { endOf, isSignedBy } from "../x509/facts";
+import { problemOf } from "../x509/files";
+import { privateKeyIn } from "../x509/pem";
 import { examineLeaf } from "./examine";
 import { replaceLeaf, replacePem, withPkiFolder } from "./files";
 import { allLeaves, assertNotEmpty, authoritiesOf, fileExists, hasExpired } from "./inventory";
 import { absolute, issueWithLock, refuse, type PkiWriteOptions } from "./issue";
 import { createAuthority, createLeaf, validityFrom, type Signer } from "./make-certificate";
-import { authorityProblems, otherTargetProblems } from "./validate";
 import { clientPlan, PLANES, planPki, type LeafPlan, type Pki, type Plane } from "./plan";
-import { rotationOf, type Rotation, type RotationStep } from "./rotation-state";
+import { rotationOf, STEP, type Rotation, type RotationStep } from "./rotation-state";
+import { authorityProblems, otherTargetProblems } from "./validate";
 
 type NewCas = Rotation["newCas"];
 
@@ -49,12 +49,14 @@ async function writeStep(pki: Pki, options: RotateOptions): Promise<RotationStep
   const rotation = rotationOf(pki);
   const isExpired = hasExpiredCa(pki);
   if (!isExpired && rotation?.isWritten === true && rotation.step === options.step) return rotation.step;
-  const step = isExpired ? 3 : nextStep(rotation);
+
+  const step = isExpired ? STEP.removeOld : nextStep(rotation);
   if (options.step !== undefined && options.step !== step) {
     throw new UsageError(`cannot write step ${options.step} of the CA rotation: step ${step} is next`, {
       remedy: `write and deploy step ${step} first`,
     });
   }
+
   const authorities = authoritiesOf(pki);
   refuse(
     PLANES.flatMap((plane) => authorityProblems(authorities[plane], true, pki)).filter(
@@ -63,34 +65,34 @@ async function writeStep(pki: Pki, options: RotateOptions): Promise<RotationStep
     ),
   );
 
-  const isNew =
-    rotation === undefined ||
-    (rotation.step === 3 && step === 1) ||
-    PLANES.some((plane) => endOf(rotation.newCas[plane]) < pki.now);
-  const newCas = isNew ? await createCas(pki) : rotation.newCas;
+  const newCas = rotation && canKeepNewCas(rotation, step, pki) ? rotation.newCas : await createCas(pki);
   // No step may continue towards CAs whose keys are lost.
   const signers = { client: newSigner("client", newCas, pki), peer: newSigner("peer", newCas, pki) };
-  if (step === 1 && authorities.client.signer === undefined) await ensureOperator(signers.client, pki);
-  if (step === 2) {
+
+  if (step === STEP.trustBoth && !authorities.client.signer) await ensureOperator(signers.client, pki);
+  if (step === STEP.reissue) {
     for (const plane of PLANES) installKey(plane, signers[plane].pem, pki);
     await issueWithLock(pki, { leaves: allLeaves(pki), replaceValid: true, authorities: false }, options);
   }
   if (isExpired) {
     for (const leaf of allLeaves(pki)) await issueWithNewCa(leaf, signers[leaf.plane], pki);
     for (const plane of PLANES) installKey(plane, signers[plane].pem, pki);
-  } else if (step === 3) refuseOldCertificates(newCas, pki);
+  } else if (step === STEP.removeOld) refuseOldCertificates(newCas, pki);
 
-  if (rotation?.isSplit !== true) {
-    const previous = PLANES.map((plane) => read(pki.authorities[plane].certFile, pki));
-    write(pki.layout.previousCasFile, Buffer.concat(previous), pki);
-  }
+  savePreviousCas(rotation, pki);
   for (const plane of PLANES) {
     const ca = newCas[plane];
     const old = authorities[plane].trusted.filter(({ raw }) => !raw.equals(ca.raw));
-    const trusted = { 1: [...old, ca], 2: [ca, ...old], 3: [ca] }[step];
-    write(pki.authorities[plane].certFile, trusted.join(""), pki);
+    const trusted = { [STEP.trustBoth]: [...old, ca], [STEP.reissue]: [ca, ...old], [STEP.removeOld]: [ca] };
+    write(pki.authorities[plane].certFile, trusted[step].join(""), pki);
   }
   return step;
+}
+
+/** Whether the step belongs to the recorded rotation, and its new CAs have not expired. */
+function canKeepNewCas(rotation: Rotation, step: RotationStep, { now }: Pki): boolean {
+  const startsAgain = rotation.step === STEP.removeOld && step === STEP.trustBoth;
+  return !startsAgain && !PLANES.some((plane) => endOf(rotation.newCas[plane]) < now);
 }
 
 export function hasExpiredCa(pki: Pki): boolean {
@@ -99,7 +101,7 @@ export function hasExpiredCa(pki: Pki): boolean {
 
 /** The step that `rotateCas` writes, unless a CA has expired. */
 export function nextStep(rotation: Rotation | undefined): RotationStep {
-  if (rotation === undefined) return 1;
+  if (rotation === undefined) return STEP.trustBoth;
   return rotation.isWritten ? (((rotation.step % 3) + 1) as RotationStep) : rotation.step;
 }
 
@@ -108,6 +110,14 @@ export function endRotation({ layout, projectDir }: Pki): void {
   for (const file of [...PLANES.map(layout.oldCaKeyFile), layout.newCasFile]) {
     rmSync(join(projectDir, file), { force: true });
   }
+}
+
+function savePreviousCas(rotation: Rotation | undefined, pki: Pki): void {
+  // An interrupted run has saved them, and has already changed one of the CA files.
+  if (rotation?.isSplit === true) return;
+
+  const previous = PLANES.map((plane) => read(pki.authorities[plane].certFile, pki));
+  write(pki.layout.previousCasFile, Buffer.concat(previous), pki);
 }
 
 async function createCas(pki: Pki): Promise<NewCas> {
@@ -125,7 +135,7 @@ async function createCas(pki: Pki): Promise<NewCas> {
 function newSigner(plane: Plane, newCas: NewCas, pki: Pki) {
   const certificate = newCas[plane];
   const files = [pki.layout.newCaKeyFile(plane), pki.authorities[plane].keyFile];
-  for (const file of files.filter((each) => fileExists(each, pki))) {
+  for (const file of files.filter((path) => fileExists(path, pki))) {
     const pem = read(file, pki);
     const key = privateKeyIn(pem);
     if (key !== undefined && certificate.checkPrivateKey(key)) return { certificate, key, pem };

@@ -11,6 +11,8 @@ import { PLANES, type Pki, type Plane } from "./plan";
 /** The CA files contain: 1, the old and the new CA; 2, the new and the old CA; 3, the new CA. */
 export type RotationStep = 1 | 2 | 3;
 
+export const STEP = { trustBoth: 1, reissue: 2, removeOld: 3 } as const;
+
 export interface Rotation {
   readonly newCas: Readonly<Record<Plane, X509Certificate>>;
   /** The last step that was started. */
@@ -27,18 +29,20 @@ export function rotationOf(pki: Pki): Rotation | undefined {
   if (!fileExists(newCasFile, pki)) return undefined;
   const [client, peer] = certificatesIn(readFileSync(join(pki.projectDir, newCasFile)));
   if (client === undefined || peer === undefined) return undefined;
+
   const newCas = { client, peer };
   const authorities = authoritiesOf(pki);
   const written = PLANES.map((plane) => {
     const { trusted } = authorities[plane];
     const index = trusted.findIndex(({ raw }) => raw.equals(newCas[plane].raw));
-    if (index === 0) return trusted.length === 1 ? 3 : 2;
-    return index === -1 ? 0 : 1;
+    if (index === 0) return trusted.length === 1 ? STEP.removeOld : STEP.reissue;
+    return index === -1 ? 0 : STEP.trustBoth;
   });
+
   // Step 2 installs the new keys before it changes any certificate.
   const hasNewKey = authorities.client.signer?.certificate.raw.equals(client.raw) === true;
-  const step = Math.max(...written, hasNewKey ? 2 : 1) as RotationStep;
-  const isWritten = written.every((each) => each === step);
+  const step = Math.max(...written, hasNewKey ? STEP.reissue : STEP.trustBoth) as RotationStep;
+  const isWritten = written.every((stepOfFile) => stepOfFile === step);
   return { newCas, step, isWritten, isSplit: written[0] !== written[1] };
 }
 

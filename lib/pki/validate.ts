@@ -1,8 +1,8 @@
+import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import { type Diagnostic } from "../common/errors";
 import { formatDay } from "../common/time";
 import { timeUntil } from "../x509/facts";
 import { isPemFile, readPemFile, type FileProblem } from "../x509/files";
-import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import { pkiAdvice, UPDATE_PKI } from "./advice";
 import { examineLeaf, modeProblems, type Authority, type Leaf } from "./examine";
 import { authoritiesOf, listCertificates, planesInUse } from "./inventory";
@@ -18,6 +18,7 @@ export function validatePki(cluster: Cluster, options: PkiOptions = {}): FilePro
   const pki = planPki(cluster, options);
   const authorities = authoritiesOf(pki);
   const inUse = planesInUse(pki);
+
   // Instances that were created with such CA files would match neither this step nor the previous one.
   const split: FileProblem = {
     kind: "unsuitable",
@@ -64,15 +65,11 @@ export function authorityProblems(
 
 /** The problems of a certificate with their remedies. */
 export function leafProblems({ problems }: Leaf, { advice }: Pki): FileProblem[] {
-  return problems.map((problem) => ({
-    ...problem,
-    remedy:
-      problem.kind === "not-yet-valid"
-        ? problem.remedy
-        : problem.kind === "unreadable"
-          ? `make it readable for the current user, or move it away and ${advice.init}`
-          : advice.init,
-  }));
+  const makeReadable = `make it readable for the current user, or move it away and ${advice.init}`;
+  return problems.map((problem) => {
+    if (problem.kind === "not-yet-valid") return problem;
+    return { ...problem, remedy: problem.kind === "unreadable" ? makeReadable : advice.init };
+  });
 }
 
 /** Valid certificates that expire soon: in the last third of their life, at most 30 days; CAs, 180 days. */
@@ -81,13 +78,13 @@ export function pkiWarnings(cluster: Cluster, options: PkiOptions = {}): Diagnos
   return listCertificates(cluster, options).flatMap(({ certificate, certFile, purpose, owner }) => {
     if (certificate?.endsSoon !== true || certificate.daysLeft < 0) return [];
     const { notAfter, endsWithCa } = certificate;
-    return {
-      message: `${certFile} expires in ${timeUntil(notAfter, options.now ?? new Date())}, on ${formatDay(notAfter)}`,
-      remedy: purpose.endsWith("CA")
-        ? `replace the CA, because its certificates expire with it: ${pkiAdvice(cluster).rotate}`
-        : endsWithCa
-          ? "its CA expires at the same time: replace the CA first"
-          : pkiAdvice(cluster).renew(owner),
-    };
+    const message = `${certFile} expires in ${timeUntil(notAfter, options.now ?? new Date())}, on ${formatDay(notAfter)}`;
+
+    if (purpose.endsWith("CA")) {
+      const remedy = `replace the CA, because its certificates expire with it: ${pkiAdvice(cluster).rotate}`;
+      return { message, remedy };
+    }
+    if (endsWithCa) return { message, remedy: "its CA expires at the same time: replace the CA first" };
+    return { message, remedy: pkiAdvice(cluster).renew(owner) };
   });
 }

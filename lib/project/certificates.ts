@@ -1,17 +1,17 @@
 import { existsSync } from "node:fs";
-import { DAY_MS, humanizeDuration } from "../common/time";
 import type { Cluster } from "../cluster/cluster";
 import { pkiLayout } from "../cluster/pki-layout";
 import { labelOf, TRAITS } from "../cluster/traits";
 import { ExternalError } from "../common/errors";
 import { counted } from "../common/messages";
 import type { Progress } from "../common/print";
+import { DAY_MS, humanizeDuration } from "../common/time";
 import { pkiAdvice } from "../pki/advice";
 import type { PkiChange } from "../pki/issue";
 import { loadCluster, type DefinitionOptions } from "./definition-file";
 import { otherClustersHint } from "./not-deployed";
 
-/** Its last third has two nights. */
+/** Certificates are renewed in the last third of their life, which must include two nightly runs. */
 const MIN_NIGHTLY_LIFETIME_MS = 6 * DAY_MS;
 
 /**
@@ -33,14 +33,16 @@ export async function ensureCertificates(
       `warning: certificates expire after ${humanizeDuration(lifetimeMs)} (tls.lifetime), so a nightly \`maintain\` is not enough`,
     );
   }
+
   const { ensurePki, previewPki } = await import("../pki/issue.js");
   const { validatePki } = await import("../pki/validate.js");
   if (isWithoutCaKeys(cluster) && validatePki(cluster).some(({ kind }) => kind === "missing")) return [];
+
   const changes = dryRun ? previewPki(cluster) : await ensurePki(cluster, { signal });
   summarize(cluster, changes, dryRun).forEach(onLine);
-  return changes.flatMap(({ kind, certFile }) =>
-    kind === "kept" ? [] : kind === "restricted" ? certFile.replace(/\.crt$/, ".key") : certFile,
-  );
+  return changes
+    .filter(({ kind }) => kind !== "kept")
+    .map(({ kind, certFile }) => (kind === "restricted" ? certFile.replace(/\.crt$/, ".key") : certFile));
 }
 
 /** Whether there are only the certificates of the CAs, e.g. in CI. */
@@ -57,21 +59,21 @@ function summarize({ target, tls }: Cluster, changes: readonly PkiChange[], dryR
   const verbs = dryRun
     ? { created: "would create", reissued: "would renew", restricted: "would restrict access to the key of" }
     : { created: "created", reissued: "renewed", restricted: "restricted access to the key of" };
+  const lines: string[] = [];
+
   const created = changes.filter(({ kind }) => kind === "created").length;
-  const backup =
-    !TRAITS[target].isOnThisMachine && !dryRun
-      ? "; back up this folder: the CA keys cannot be recreated"
-      : "";
-  return [
-    ...(created === 0
-      ? []
-      : [`${verbs.created} ${counted(created, "certificate")} in ${tls?.pkiFolder ?? ""}${backup}`]),
-    ...changes.flatMap(({ kind, certFile, reason }) =>
-      kind === "created" || kind === "kept"
-        ? []
-        : `${verbs[kind]} ${certFile}${reason === undefined ? "" : `: ${reason}`}`,
-    ),
-  ];
+  if (created > 0) {
+    const needsBackup = !TRAITS[target].isOnThisMachine && !dryRun;
+    const backup = needsBackup ? "; back up this folder: the CA keys cannot be recreated" : "";
+    lines.push(`${verbs.created} ${counted(created, "certificate")} in ${tls?.pkiFolder ?? ""}${backup}`);
+  }
+
+  for (const { kind, certFile, reason } of changes) {
+    if (kind === "created" || kind === "kept") continue;
+    const why = reason === undefined ? "" : `: ${reason}`;
+    lines.push(`${verbs[kind]} ${certFile}${why}`);
+  }
+  return lines;
 }
 
 /** Loads the cluster of a `pki` command, and prints its folder. */

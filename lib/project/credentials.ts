@@ -2,7 +2,16 @@
 import type { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { parse } from "node:path";
+import type { TlsOptions, UserCredentials } from "../client";
+import type { TlsFiles } from "../cluster/cluster";
+import type { ClusterOutputs } from "../cluster/outputs";
+import { PKI_ROOT, pkiLayout } from "../cluster/pki-layout";
+import { quotedCommand } from "../common/advice";
+import { ExternalError, UsageError } from "../common/errors";
+import { reasonOf } from "../common/messages";
+import { printWarning } from "../common/print";
 import { formatDay } from "../common/time";
+import { pkiAdvice, UPDATE_PKI } from "../pki/advice";
 import { endOf, endsSoon, timeUntil } from "../x509/facts";
 import {
   certificateProblems,
@@ -15,15 +24,6 @@ import {
   type PemFiles,
 } from "../x509/files";
 import { certificatesIn, privateKeyIn } from "../x509/pem";
-import type { TlsFiles } from "../cluster/cluster";
-import type { ClusterOutputs } from "../cluster/outputs";
-import { PKI_ROOT, pkiLayout } from "../cluster/pki-layout";
-import { quotedCommand } from "../common/advice";
-import { ExternalError, UsageError } from "../common/errors";
-import { reasonOf } from "../common/messages";
-import { printWarning } from "../common/print";
-import { pkiAdvice, UPDATE_PKI } from "../pki/advice";
-import type { TlsOptions, UserCredentials } from "../client";
 import { readInput } from "./options";
 
 /** A user from an option or variable. */
@@ -100,17 +100,19 @@ interface NamedFile {
 export function readTlsFiles(options: TlsFileOptions, fallback: TlsFileSource): TlsOptions | undefined {
   const named = selectTlsFiles(options, fallback);
   if (named.length === 0) return undefined;
+
   const [ca, cert, key] = FILE_KINDS.map((kind) => {
-    const file = named.find((each) => each.kind === kind);
+    const file = named.find((candidate) => candidate.kind === kind);
     return file && readPemFile(file.path, file.origin ?? `the ${TITLES[kind]}`);
   });
   const problems = [...pairProblems(named, cert), ...tlsProblems({ ca, cert, key })];
   if (problems.length > 0) {
-    const { message, remedy } = summarize(problems.map((each) => withPkiRemedy(each, named)));
+    const { message, remedy } = summarize(problems.map((problem) => withPkiRemedy(problem, named)));
     if (named.some(({ origin }) => origin !== undefined)) throw new UsageError(message, { remedy });
     const isMissing = problems.every(({ kind }) => kind === "missing" || kind === "unreadable");
     throw isMissing ? new MissingCredentials(message, { remedy }) : new ExternalError(message, { remedy });
   }
+
   if (isPemFile(ca)) warnAboutExpiry(ca.path, certificatesIn(ca.content), fallback);
   if (isPemFile(cert)) warnAboutClientCertificate(cert, fallback);
   return {
@@ -145,6 +147,7 @@ export function clientFiles(
   if ([options.cacert, options.cert, options.key].some((file) => file !== undefined)) {
     throw new UsageError("--client cannot be combined with --cacert, --cert and --key");
   }
+
   const layout = pkiLayout({ name: clusterName, target });
   if (operator.caFile !== layout.clientCa.certFile) {
     throw new UsageError(
@@ -152,6 +155,7 @@ export function clientFiles(
       { remedy: "use --cert and --key instead" },
     );
   }
+
   const { certFile, keyFile } = layout.client(client);
   const missing = [operator.caFile, certFile, keyFile].filter((file) => !existsSync(file));
   if (missing.length === 0) return { caFile: operator.caFile, certFile, keyFile };
@@ -167,7 +171,7 @@ function selectTlsFiles(options: TlsFileOptions, fallback: TlsFileSource): Named
   const hasPair = options.cert !== undefined || options.key !== undefined;
   return FILE_KINDS.flatMap((kind): NamedFile[] => {
     const sources = hasPair && kind !== "cacert" ? [ofOptions] : [ofOptions, fallback];
-    const source = sources.find((each) => each.files[kind] !== undefined);
+    const source = sources.find(({ files }) => files[kind] !== undefined);
     const path = source?.files[kind];
     if (path === undefined) return [];
     return [{ kind, path, origin: source?.originOf?.(kind) }];
@@ -175,20 +179,17 @@ function selectTlsFiles(options: TlsFileOptions, fallback: TlsFileSource): Named
 }
 
 function pairProblems(named: readonly NamedFile[], cert: PemFiles["cert"]): FileProblem[] {
-  const [one, other] = named.filter(({ kind }) => kind !== "cacert");
-  if (one === undefined || other !== undefined) return [];
-  const isVariable = one.origin?.startsWith("ETCDCTL_") === true;
+  const [given, other] = named.filter(({ kind }) => kind !== "cacert");
+  if (given === undefined || other !== undefined) return [];
+
+  const isVariable = given.origin?.startsWith("ETCDCTL_") === true;
   const [certOption, keyOption] = isVariable ? ["ETCDCTL_CERT", "ETCDCTL_KEY"] : ["--cert", "--key"];
   const isCombined = isPemFile(cert) && privateKeyIn(cert.content) !== undefined;
-  return [
-    {
-      kind: "missing",
-      message: `${certOption} and ${keyOption} must be used together`,
-      remedy: isCombined
-        ? `${cert.path} also contains the key: set ${keyOption} to the same file`
-        : `add ${one.kind === "cert" ? keyOption : certOption}`,
-    },
-  ];
+  const missingOption = given.kind === "cert" ? keyOption : certOption;
+  const remedy = isCombined
+    ? `${cert.path} also contains the key: set ${keyOption} to the same file`
+    : `add ${missingOption}`;
+  return [{ kind: "missing", message: `${certOption} and ${keyOption} must be used together`, remedy }];
 }
 
 function withPkiRemedy(problem: FileProblem, named: readonly NamedFile[]) {
@@ -222,6 +223,7 @@ function warnAboutExpiry(
   const now = new Date();
   const end = new Date(Math.max(...certificates.map((certificate) => endOf(certificate).getTime())));
   if (!certificates.every((certificate) => endsSoon(certificate, now))) return;
+
   const expires = end < now ? "has expired" : `expires in ${timeUntil(end, now)}`;
   const advice =
     originOf === undefined && path.startsWith(`${PKI_ROOT}/`) ? `; see ${quotedCommand("pki list")}` : "";
@@ -238,7 +240,9 @@ export function readPassword(file: string): string {
   } catch (error) {
     throw new UsageError(`--password-file: cannot read ${file}: ${reasonOf(error)}`, { cause: error });
   }
+
   const [password = ""] = text.split(/\r?\n/, 1);
   if (password !== "") return password;
-  throw new UsageError(`--password-file: ${file === "-" ? "standard input" : file} is empty`);
+  const origin = file === "-" ? "standard input" : file;
+  throw new UsageError(`--password-file: ${origin} is empty`);
 }

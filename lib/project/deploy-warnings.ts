@@ -16,7 +16,7 @@ function isInClientRange({ aws }: ClusterOutputs): boolean {
     .flatMap((range) => (range.ok && range.value.prefixLength >= MIN_PREFIX_LENGTH ? range.value : []));
   return Object.values(networkInterfaces())
     .flatMap((addresses = []) => addresses.map(({ address }) => parseIpv4(address)))
-    .some((own) => own.ok && ranges.some((range) => contains(range, own.value)));
+    .some((address) => address.ok && ranges.some((range) => contains(range, address.value)));
 }
 
 export const uncheckedWarning = (cluster: ClusterIdentity): string =>

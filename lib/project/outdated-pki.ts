@@ -1,15 +1,15 @@
 /** Detects a copy of `pki/` that is older than what the members have. */
 import type { X509Certificate } from "node:crypto";
-import { formatTime } from "../common/time";
-import { BACKDATED_MS, beginOf, endOf, isSignedBy } from "../x509/facts";
 import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import { MEMBER_CERTIFICATES, type MemberPurpose } from "../cluster/pki-layout";
 import { commandFor } from "../common/advice";
 import { UsageError } from "../common/errors";
+import { formatTime } from "../common/time";
 import { examineLeaf, type Authority } from "../pki/examine";
 import { authoritiesOf } from "../pki/inventory";
 import { planPki, type Pki, type PkiOptions } from "../pki/plan";
 import { rotationOf } from "../pki/rotation-state";
+import { BACKDATED_MS, beginOf, endOf, isSignedBy } from "../x509/facts";
 
 /** A certificate that a member has. It is untrusted input. */
 export interface DeployedCertificate {
@@ -25,7 +25,7 @@ export interface DeployedCertificate {
 /** A sign that the folder is out of date. */
 interface Finding {
   readonly member: string;
-  /** If so, a renewal brings the folder up to date. */
+  /** Whether the member and the folder have the same CA, so that a renewal brings the folder up to date. */
   readonly isSameCa: boolean;
   readonly line: string;
 }
@@ -42,6 +42,7 @@ export function refuseOutdatedFolder(
   options: PkiOptions = {},
 ): void {
   if (!hasManagedPki(cluster)) return;
+
   const pki = planPki(cluster, options);
   const authorities = authoritiesOf(pki);
   const outdated = deployed.flatMap((entry) => {
@@ -55,14 +56,11 @@ export function refuseOutdatedFolder(
   const members = [...new Set(outdated.map(({ member }) => member))].join(" ");
   const renew = commandFor(`pki renew ${members}`);
   const lines = [`${folder} is out of date`, ...outdated.map(({ line }) => line)];
-  throw new UsageError(lines.join("\n    "), {
-    remedy: [
-      `copy ${folder} from the computer that last deployed the cluster, or load it (see "Teams and CI" in docs/certificates.md)`,
-      outdated.every(({ isSameCa }) => isSameCa)
-        ? `or run \`${renew}\`; without the CA keys, see "An outdated folder" in docs/certificates.md`
-        : `if it is lost, move this copy away, and see "Restore a lost folder" in docs/certificates.md`,
-    ].join("\n"),
-  });
+  const update = `copy ${folder} from the computer that last deployed the cluster, or load it (see "Teams and CI" in docs/certificates.md)`;
+  const alternative = outdated.every(({ isSameCa }) => isSameCa)
+    ? `or run \`${renew}\`; without the CA keys, see "An outdated folder" in docs/certificates.md`
+    : `if it is lost, move this copy away, and see "Restore a lost folder" in docs/certificates.md`;
+  throw new UsageError(lines.join("\n    "), { remedy: `${update}\n${alternative}` });
 }
 
 /** Finds a CA in the folder that the member has stopped trusting. */
@@ -86,9 +84,8 @@ function retiredCa(
   if (trusted.some(trusts) || issuedAt(certificate) > pki.now) return undefined;
 
   // A CA that was issued again with the same key has a different hash, but is still in use.
-  if (!trusted.some((ca) => beginOf(ca) <= beginOf(certificate) && !isSignedBy(certificate, ca))) {
-    return undefined;
-  }
+  const isRetired = trusted.some((ca) => beginOf(ca) <= beginOf(certificate) && !isSignedBy(certificate, ca));
+  if (!isRetired) return undefined;
 
   const line = `${member} does not trust ${plan.certFile}, which is older than its ${purpose} certificate`;
   return { member, isSameCa: false, line };
@@ -101,23 +98,22 @@ function newerCertificate(
   pki: Pki,
 ): Finding | undefined {
   const plan = pki.leaves.find((leaf) => leaf.owner === member && leaf.purpose === purpose);
-  const own = plan && examineLeaf(plan, authority, pki).certificate;
-  if (!own || own.subject !== certificate.subject || !isCurrent(certificate, pki.now)) return undefined;
+  const local = plan && examineLeaf(plan, authority, pki).certificate;
+  if (!local || local.subject !== certificate.subject || !isCurrent(certificate, pki.now)) return undefined;
 
-  const [ownCa, ca] = [own, certificate].map((leaf) =>
-    authority.trusted.find((one) => isSignedBy(leaf, one)),
-  );
-  if (ownCa === undefined || (ca === undefined && !hasOtherCa)) return undefined;
+  const caOf = (leaf: X509Certificate) => authority.trusted.find((ca) => isSignedBy(leaf, ca));
+  const [localCa, deployedCa] = [caOf(local), caOf(certificate)];
+  if (localCa === undefined || (deployedCa === undefined && !hasOtherCa)) return undefined;
 
-  const isSameCa = ca === ownCa;
+  const isSameCa = deployedCa === localCa;
   // An unknown CA counts as newer if it has issued this certificate after ours was created.
-  const [ours, theirs] = isSameCa ? [own, certificate] : [ownCa, ca ?? certificate];
+  const [ours, theirs] = isSameCa ? [local, certificate] : [localCa, deployedCa ?? certificate];
   if (!(beginOf(ours) < beginOf(theirs))) return undefined;
 
-  const what = isSameCa
-    ? `that was issued later, on ${formatTime(issuedAt(certificate))}`
-    : "from a newer CA";
-  return { member, isSameCa, line: `${member} has a ${purpose} certificate ${what}` };
+  const subject = `${member} has a ${purpose} certificate`;
+  if (!isSameCa) return { member, isSameCa, line: `${subject} from a newer CA` };
+  const line = `${subject} that was issued later, on ${formatTime(issuedAt(certificate))}`;
+  return { member, isSameCa, line };
 }
 
 const issuedAt = (certificate: X509Certificate): Date =>

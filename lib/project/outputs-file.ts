@@ -16,6 +16,7 @@ export function readOutputsFile(option: string): ClusterOutputs {
   if (file === "") throw new UsageError("--outputs-file is empty", { remedy: "use --outputs-file FILE" });
   const origin = file === "-" ? "standard input" : file;
   const json = parseOutputJson(readText(file), origin, "write it with `terraform output -json`");
+
   const clusters = withUniqueNames(clustersIn(json));
   const [first, ...others] = clusters;
   if (first === undefined) {
@@ -24,12 +25,14 @@ export function readOutputsFile(option: string): ClusterOutputs {
         "write it with `terraform output -json` after the deploy, or with `cdktf deploy --outputs-file FILE --outputs-file-include-sensitive-outputs`",
     });
   }
+
   const names = joinAnd([...clusters.keys()]);
   if (name === undefined && others.length > 0) {
     throw new UsageError(`${origin} contains several clusters: ${names}`, {
       remedy: `select one, for example with --outputs-file ${first[0]}=${file}`,
     });
   }
+
   const value = name === undefined ? first[1] : clusters.get(name);
   if (value === undefined) {
     throw new UsageError(`cluster ${name} not found in ${origin}, which contains ${names}`);
@@ -51,15 +54,15 @@ export function readMembers(file: string): unknown {
       key === MEMBERS_OUTPUT ? [(value as { value?: unknown } | null)?.value ?? value] : find(value),
     );
   const found = find(parseOutputJson(readText(file, "ssh.membersFrom", remedy), file, remedy));
+
   if (found.length !== 1) {
-    throw new UsageError(
-      `${file} has ${found.length === 0 ? "no output" : "several outputs named"} ${MEMBERS_OUTPUT}`,
-      { remedy },
-    );
+    const outputs = found.length === 0 ? "no output" : "several outputs named";
+    throw new UsageError(`${file} has ${outputs} ${MEMBERS_OUTPUT}`, { remedy });
   }
   if (!Array.isArray(found[0])) {
     throw new UsageError(`${MEMBERS_OUTPUT} in ${file} is not a list`, { remedy });
   }
+
   // Terraform writes null for attributes that are not set.
   return JSON.parse(JSON.stringify(found[0]), (_, value: unknown) => value ?? undefined);
 }
@@ -100,12 +103,12 @@ function clustersIn(json: unknown, path: readonly string[] = []): FoundCluster[]
 /** By cluster name; by path if stacks have clusters of the same name. */
 function withUniqueNames(found: readonly FoundCluster[]): ReadonlyMap<string, object> {
   // A stack can repeat the output under another name.
-  const different = [...new Map(found.map((each) => [JSON.stringify(each.value), each])).values()];
+  const different = [...new Map(found.map((cluster) => [JSON.stringify(cluster.value), cluster])).values()];
   const nameOf = ({ value }: FoundCluster): string => String((value as { name?: unknown }).name);
   return new Map(
-    different.map((each) => {
-      const isUnique = different.filter((other) => nameOf(other) === nameOf(each)).length === 1;
-      return [isUnique ? nameOf(each) : each.path.join("."), each.value];
+    different.map((cluster) => {
+      const isUnique = different.filter((other) => nameOf(other) === nameOf(cluster)).length === 1;
+      return [isUnique ? nameOf(cluster) : cluster.path.join("."), cluster.value];
     }),
   );
 }

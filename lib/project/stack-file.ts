@@ -32,6 +32,7 @@ export function writeStackFile(folder: string, content: StackContent): void {
 export function readStackFile(option: string): AwsCluster {
   const { name, path: folder } = splitClusterName(option);
   const { projectFolder, clusters } = readContent(folder);
+
   // Elsewhere, `pki init` would create CAs that Terraform does not find.
   const project = resolve(realpathSync(folder), projectFolder);
   if (project !== process.cwd()) {
@@ -39,9 +40,10 @@ export function readStackFile(option: string): AwsCluster {
       remedy: "run the command in that folder",
     });
   }
+
   // Clusters in different regions can have the same name.
-  const keys = clusters.map((one) =>
-    clusters.some((other) => other !== one && other.name === one.name) ? one.stack.output : one.name,
+  const keys = clusters.map((entry) =>
+    clusters.some((other) => other !== entry && other.name === entry.name) ? entry.stack.output : entry.name,
   );
   const cluster = name === undefined && keys.length === 1 ? clusters[0] : clusters[keys.indexOf(name ?? "")];
   if (cluster !== undefined) return { ...cluster, stackOption: option };

@@ -1,5 +1,3 @@
-import { formatDay } from "../../common/time";
-import { ENDS_SOON_MS } from "../../x509/facts";
 import { isAuthEnabled, ROOT } from "../../client";
 import { parseDays } from "../../cluster/units";
 import { quotedCommand } from "../../common/advice";
@@ -7,6 +5,7 @@ import { renderColumns } from "../../common/columns";
 import { CdktfEtcdError, ExternalError, UsageError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
 import { printLine, printNotice, printWarning } from "../../common/print";
+import { formatDay } from "../../common/time";
 import { withMembers } from "../../connection/connect";
 import type { UpOptions } from "../../operations/up";
 import { reasons } from "../../pki/examine";
@@ -16,6 +15,7 @@ import { pkiWarnings } from "../../pki/validate";
 import { loadForPki, requirePkiFolder } from "../../project/certificates";
 import { explicitDefinition, type DefinitionOptions } from "../../project/definition-file";
 import { oneOf } from "../../project/options";
+import { ENDS_SOON_MS } from "../../x509/facts";
 import { repeated, type CliCommand } from "../common-options";
 import { EXIT, type ExitCode, type Run } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
@@ -98,6 +98,7 @@ async function init(options: DefinitionOptions, signal: AbortSignal): Promise<vo
   const steps = await ensurePki(cluster, { onStep: printStep, signal });
   const clients = cluster.stack?.clients ?? [];
   if (clients.length > 0) await issueCertificates(cluster, { clients }, { onStep: printStep, signal });
+
   const newCas = steps.filter(({ kind, certFile }) => kind === "created" && certFile.endsWith("-ca.crt"));
   if (newCas.length > 0) {
     const keys = joinAnd(newCas.map(({ certFile }) => certFile.replace(/\.crt$/, ".key")));
@@ -122,6 +123,7 @@ async function issue(members: readonly string[], options: IssueOptions, signal: 
     });
   }
   requirePkiFolder(cluster);
+
   const selected = explicitDefinition(options);
   const io = { ...terminalIo({}, signal), onStep: printStep };
   if (options.commonName) await issueCertificates(cluster, { members, clients }, io);
@@ -130,6 +132,7 @@ async function issue(members: readonly string[], options: IssueOptions, signal: 
     const { issueWithoutCommonName } = await import("../../operations/auth/gateway-clients.js");
     await issueWithoutCommonName(cluster, clients, selected, io);
   }
+
   pkiWarnings(cluster).forEach(printWarning);
   const applications = clients.filter((name) => name !== "operator" && name !== ROOT);
   if (applications.length > 0) await warnWithoutAuth(applications, selected, signal);
@@ -182,34 +185,40 @@ async function renew(names: readonly string[], options: RenewOptions, signal: Ab
   const withinMs = within === undefined ? undefined : parseWithin(within);
   const cluster = await loadForPki(options, printLine);
   requirePkiFolder(cluster);
+
+  const endingCas = casEndingWithin(withinMs ?? ENDS_SOON_MS, listCertificates(cluster));
   // Certificates end with their CA, so a cron job must not succeed.
-  const endingCas = listCertificates(cluster)
-    .flatMap(({ purpose, certFile, certificate }) =>
-      names.length === 0 && purpose.endsWith("CA") && certificate !== undefined
-        ? { certFile, end: certificate.notAfter, leftMs: certificate.notAfter.getTime() - Date.now() }
-        : [],
-    )
-    .filter(({ leftMs }) => leftMs <= (withinMs ?? ENDS_SOON_MS));
-  const isExpired = endingCas.some(({ leftMs }) => leftMs < 0);
-  const steps = isExpired
-    ? []
-    : await renewCertificates(cluster, { names, all, withinMs }, { onStep: printStep, signal });
-  if (endingCas.length > 0) {
-    const ends = endingCas.map(
-      ({ certFile, end, leftMs }) => `${certFile} ${leftMs < 0 ? "expired" : "expires"} on ${formatDay(end)}`,
-    );
-    throw new ExternalError(`${joinAnd(ends)}; a certificate cannot outlast its CA`, {
-      remedy: isExpired
-        ? `run ${quotedCommand("pki rotate-ca --allow-downtime")}: it replaces both CAs and all certificates, and keeps the data`
-        : `replace the CAs before then: run ${quotedCommand("pki rotate-ca")}`,
+  const mustFail = names.length === 0 && endingCas.length > 0;
+  const problem = `${joinAnd(endingCas.map(({ message }) => message))}; a certificate cannot outlast its CA`;
+  if (mustFail && endingCas.some(({ isExpired }) => isExpired)) {
+    throw new ExternalError(problem, {
+      remedy: `run ${quotedCommand("pki rotate-ca --allow-downtime")}: it replaces both CAs and all certificates, and keeps the data`,
     });
   }
-  if (steps.length === 0) {
-    printLine(
-      `nothing to renew: no certificate expires ${within === undefined ? "soon" : `within ${within}`}`,
-    );
+
+  const steps = await renewCertificates(cluster, { names, all, withinMs }, { onStep: printStep, signal });
+  if (mustFail) {
+    throw new ExternalError(problem, {
+      remedy: `replace the CAs before then: run ${quotedCommand("pki rotate-ca")}`,
+    });
   }
+
+  const when = within === undefined ? "soon" : `within ${within}`;
+  if (steps.length === 0) printLine(`nothing to renew: no certificate expires ${when}`);
   pkiWarnings(cluster).forEach(printWarning);
+}
+
+function casEndingWithin(withinMs: number, listed: readonly ListedCertificate[]) {
+  return listed.flatMap(({ purpose, certFile, certificate }) => {
+    if (!purpose.endsWith("CA") || certificate === undefined) return [];
+    const leftMs = certificate.notAfter.getTime() - Date.now();
+    const isEnding = leftMs <= withinMs;
+    if (!isEnding) return [];
+
+    const isExpired = leftMs < 0;
+    const expires = isExpired ? "expired" : "expires";
+    return { isExpired, message: `${certFile} ${expires} on ${formatDay(certificate.notAfter)}` };
+  });
 }
 
 const STEPS: Readonly<Record<PkiStep["kind"], string>> = {
@@ -231,11 +240,11 @@ function parseWithin(text: string): number {
 }
 
 function renderTable(listed: readonly ListedCertificate[]): string {
-  const rows = listed.map((each) => {
-    const { owner, purpose, certFile, certificate } = each;
+  const rows = listed.map((entry) => {
+    const { owner, purpose, certFile, certificate } = entry;
     const expires =
       certificate === undefined ? ["", ""] : [formatDay(certificate.notAfter), String(certificate.daysLeft)];
-    return [owner, purpose, certFile, ...expires, statusOf(each)];
+    return [owner, purpose, certFile, ...expires, statusOf(entry)];
   });
   return renderColumns(["OWNER", "PURPOSE", "FILE", "EXPIRES", "DAYS LEFT", "STATUS"], rows);
 }

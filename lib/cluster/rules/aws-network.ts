@@ -62,6 +62,7 @@ export const awsNetworkRules: readonly Rule[] = [
         "list existing subnets with id, cidr and availabilityZone",
       );
     }
+
     const ids = (subnets ?? []).map(({ id }) => id);
     for (const [index, id] of ids.entries()) {
       const place = `aws.network.subnets.${index}.id`;
@@ -76,6 +77,7 @@ export const awsNetworkRules: readonly Rule[] = [
         );
       }
     }
+
     for (const { index, item, first } of repeated(ids)) {
       if (item !== undefined) {
         yield issueAt(

@@ -10,9 +10,9 @@ import {
 } from "../etcd-release";
 import { defaultArchitecture } from "../instance-types";
 import { effectiveSettings, isKnownTo, releasesThatKnow, SETTING_KEYS } from "../settings";
+import { TRAITS } from "../traits";
 import { formatDuration } from "../units";
 import { issueAt, type Rule } from "./rule";
-import { TRAITS } from "../traits";
 
 const HEARTBEATS_PER_ELECTION = 5;
 
@@ -104,6 +104,7 @@ export const etcdRules: readonly Rule[] = [
   function* compactionRetentionMatchesMode({ etcd }) {
     const { autoCompactionMode: mode = "periodic", autoCompactionRetention: retention } = etcd.settings;
     const place = "etcd.settings.autoCompactionRetention";
+
     if (retention === undefined) {
       if (mode === "revision") {
         yield issueAt(
@@ -197,9 +198,10 @@ export const etcdRules: readonly Rule[] = [
   },
   function* authNeedsManagedCertificates({ auth, tls }) {
     if (auth === true && (tls === false || tls?.client !== undefined)) {
+      const cause = tls === false ? "tls: false" : "your own certificates";
       yield issueAt(
         "auth",
-        `needs the certificates of \`cdktf-etcd pki\`: with ${tls === false ? "tls: false" : "your own certificates"}, no user could log in`,
+        `needs the certificates of \`cdktf-etcd pki\`: with ${cause}, no user could log in`,
         `remove it, then create the users and run ${quotedCommand("etcdctl auth enable")}: see "Enable it by hand" in docs/applications.md`,
       );
     }
@@ -229,16 +231,12 @@ export const etcdRules: readonly Rule[] = [
   },
   function* metricsPortConflict({ etcd, aws, target }) {
     const { metricsPort: port, clientPort, peerPort } = etcd;
-    if (
-      (aws !== undefined || !TRAITS[target].isOnThisMachine) &&
-      (port === clientPort || port === peerPort)
-    ) {
-      yield issueAt(
-        "etcd.metricsPort",
-        `must not be the ${port === clientPort ? "client" : "peer"} port of the members, got ${port}`,
-        "use e.g. 2381",
-      );
-    }
+    if (aws === undefined && TRAITS[target].isOnThisMachine) return;
+    if (port !== clientPort && port !== peerPort) return;
+
+    const kind = port === clientPort ? "client" : "peer";
+    const message = `must not be the ${kind} port of the members, got ${port}`;
+    yield issueAt("etcd.metricsPort", message, "use e.g. 2381");
   },
 ];
 

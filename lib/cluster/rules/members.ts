@@ -57,22 +57,20 @@ export const memberRules: readonly Rule[] = [
       definition.aws === undefined
         ? given
         : placedMembers(definition, definition.aws).map(({ resolvedAddress }) => resolvedAddress);
+
     for (const { index, item, first } of repeated(addresses)) {
       if (item === undefined) continue;
       // If the other address is a default, report the one in the definition.
       const [at, other] = given[index] === undefined ? [first, index] : [index, first];
       const otherName = members[other]?.name;
-      yield given[other] === undefined
-        ? issueAt(
-            `members.${at}.address`,
-            `${item} is the default address of members[${other}] (${otherName})`,
-            `use another address, or also set one for ${otherName}`,
-          )
-        : issueAt(
-            `members.${at}.address`,
-            `is already used by members[${other}], got "${item}"`,
-            "use a unique address, or remove it",
-          );
+      const place = `members.${at}.address`;
+      if (given[other] === undefined) {
+        const message = `${item} is the default address of members[${other}] (${otherName})`;
+        yield issueAt(place, message, `use another address, or also set one for ${otherName}`);
+      } else {
+        const message = `is already used by members[${other}], got "${item}"`;
+        yield issueAt(place, message, "use a unique address, or remove it");
+      }
     }
   },
   function* localAddressIsLoopback({ local }) {
@@ -88,14 +86,14 @@ export const memberRules: readonly Rule[] = [
     if (definition.target !== "local") return;
     const uses = namesOf(definition).flatMap((name, index) => {
       const { clientPort, peerPort, metricsPort } = localPorts(definition, index);
-      return [
+      const ports = [
         { place: "local.clientPort", user: `${name}'s client port`, port: clientPort },
         { place: "local.peerPort", user: `${name}'s peer port`, port: peerPort },
-        ...(metricsPort === undefined
-          ? []
-          : [{ place: "etcd.metricsPort", user: `${name}'s metrics port`, port: metricsPort }]),
       ];
+      if (metricsPort === undefined) return ports;
+      return [...ports, { place: "etcd.metricsPort", user: `${name}'s metrics port`, port: metricsPort }];
     });
+
     // One conflict usually causes many, so only the first one is reported.
     const tooHigh = uses.find(({ port }) => port > LAST_PORT);
     if (tooHigh !== undefined) {
@@ -105,6 +103,7 @@ export const memberRules: readonly Rule[] = [
         "use a lower port, or a smaller local.portStep",
       );
     }
+
     const [taken] = repeated(uses.map(({ port }) => port));
     if (taken !== undefined) {
       yield issueAt(

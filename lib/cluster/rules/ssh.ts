@@ -69,9 +69,9 @@ export const sshRules: readonly Rule[] = [
     if (!Array.isArray(members)) return;
     for (const [index, { clientAddress }] of members.entries()) {
       const other = members.findIndex(
-        (one, at) =>
-          (at !== index && one.address === clientAddress) ||
-          (at < index && one.clientAddress === clientAddress),
+        (member, at) =>
+          (at !== index && member.address === clientAddress) ||
+          (at < index && member.clientAddress === clientAddress),
       );
       if (clientAddress !== undefined && other >= 0) {
         yield issueAt(

@@ -97,8 +97,9 @@ export function isKnownTo(key: SettingKey, release: string): boolean {
 /** For messages, e.g. `3.5.5 and later`. */
 export function releasesThatKnow(key: SettingKey): string {
   const { names } = SETTINGS[key];
+  const since = names[0]?.since;
   const until = names.at(-1)?.until;
-  return `${names[0]?.since} ${until === undefined ? "and later" : `to ${until}`}`;
+  return until === undefined ? `${since} and later` : `${since} to ${until}`;
 }
 
 function nameFor(key: SettingKey, release: string): EtcdName | undefined {
