@@ -205,6 +205,13 @@ export default tseslint.config(
             },
             { target: "./lib", from: "./bin", message: "bin/ has entry points only." },
             { target: ["./lib", "./bin"], from: "./test", message: "The package does not contain test/." },
+            {
+              target: "./test/support",
+              from: "./test",
+              except: ["./support"],
+              message:
+                "All tests use test/support, so it must not import from their folders (test/README.md).",
+            },
           ],
         },
       ],

@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
-import LongestFirst from "./support/longest-first.mjs";
+import LongestFirst from "./support/vitest/longest-first.mjs";
 
 const INTEGRATION = "test/**/*.integration.test.ts";
 const DRILLS = "test/**/*.drills.ts";
@@ -16,7 +16,7 @@ export default defineConfig({
           name: "quick",
           include: ["test/**/*.test.ts"],
           exclude: [INTEGRATION],
-          globalSetup: ["test/support/quick-setup.ts"],
+          globalSetup: ["test/support/vitest/quick-setup.ts"],
           // Saves a quarter of the processor time: each file would load CDKTF and etcd3 again.
           isolate: false,
         },
@@ -27,12 +27,16 @@ export default defineConfig({
           ...(areDrills
             ? { name: "drills", include: [DRILLS] }
             : { name: "integration", include: [INTEGRATION] }),
-          globalSetup: ["test/support/integration-setup.ts"],
+          globalSetup: ["test/support/vitest/integration-setup.ts"],
         },
       },
     ],
-    setupFiles: ["test/support/worker-setup.ts"],
-    reporters: ["default", "./test/support/time-reporter.mts", "./test/support/summary-reporter.mts"],
+    setupFiles: ["test/support/vitest/worker-setup.ts"],
+    reporters: [
+      "default",
+      "./test/support/vitest/time-reporter.mts",
+      "./test/support/vitest/summary-reporter.mts",
+    ],
     // Timeouts are long because they are meant for tests that hang, not for slow ones.
     testTimeout: 180_000,
     hookTimeout: 180_000,

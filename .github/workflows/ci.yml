@@ -45,5 +45,5 @@ jobs:
           path: |
             ~/.cache/cdktf-etcd
             ~/.npm
-          key: ci-${{ hashFiles('package-lock.json', 'test/support/*.ts', 'test/support/lab/image/**', 'test/support/aws/python.ts') }}
+          key: ci-${{ hashFiles('package-lock.json', 'test/support/*.ts', 'test/support/vitest/*-setup.ts', 'test/support/lab/image/**', 'test/support/aws/python.ts') }}
       - run: .ci/run

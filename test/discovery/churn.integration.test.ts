@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import type { Discovery, ServiceQuery } from "../../lib/discovery";
 import { defaultEtcd } from "../support/etcd";
-import { checkChanges } from "./fault-matrix/check-changes";
-import { Recorder } from "./fault-matrix/support/recorder";
+import { checkChanges } from "./support/check-changes";
+import { Recorder } from "./support/recorder";
 import { DiscoveryFixture, recordReports, SOON, type Reported } from "./support/discovery-fixture";
 
 let fixture: DiscoveryFixture;

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { defaultEtcd } from "../support/etcd";
-import { MemberProxy } from "../support/network/member-proxy";
+import { MemberProxy } from "./support/member-proxy";
 import { DiscoveryFixture, recordReports, names, SOON, words } from "./support/discovery-fixture";
 import { GrpcProxy } from "../support/network/grpc-proxy";
 

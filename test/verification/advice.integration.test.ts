@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { CliProject, type ProjectOptions } from "../support/cli";
 import { RawCluster } from "../support/raw-cluster";
 import { fill } from "./fault-matrix/faults/alarms";
-import { quotaBytes } from "./fault-matrix/setup";
+import { quotaBytes } from "./fault-matrix/support/setup";
 
 const LONG = { timeout: 300_000 };
 /** etcd rejects changes of the member list until all members have been connected for some seconds. */

@@ -11,9 +11,14 @@ import { listMembers } from "../../lib/client/member-status";
 import { parseExactly } from "../support/endpoint-status";
 import { etcdBinaries } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { describeFindings, matches, reportedFindings, type ReportedFinding } from "./fault-matrix/findings";
-import { ALLOWED_WHEN_HEALTHY } from "./fault-matrix/setup";
-import { writeBytes } from "./fault-matrix/support/gateway";
+import {
+  describeFindings,
+  matches,
+  reportedFindings,
+  type ReportedFinding,
+} from "./fault-matrix/support/findings";
+import { ALLOWED_WHEN_HEALTHY } from "./fault-matrix/support/setup";
+import { writeBytes } from "./support/gateway";
 import { check, failedChecks } from "./support/reports";
 
 /** Retries if the cluster changed between two requests. */

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, test } from "vitest";
 import { etcdBinaries } from "../../support/etcd";
 import { filterProblem } from "../../support/network/packet-filter";
-import { writeMeasurements } from "./record";
+import { isPageWritten } from "../../support/report-table";
+import { writeMeasurements } from "./support/record";
 import type { Measurement } from "./scenario";
 import { scenarios } from "./scenarios";
-import { Testbed, type Transport } from "./testbed";
-import { isPageWritten } from "./time-limits";
+import { Testbed, type Transport } from "./support/testbed";
 
 interface Matrix {
   readonly title: string;

@@ -1,5 +1,5 @@
-import type { Testbed } from "./testbed";
-import type { Outcome } from "./workload";
+import type { Testbed } from "./support/testbed";
+import type { Outcome } from "./support/workload";
 
 /** Measured times, in milliseconds. */
 export interface Measurement extends Partial<Outcome> {

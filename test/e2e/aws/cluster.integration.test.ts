@@ -14,10 +14,10 @@ import { lastScreen } from "../../support/aws/shared-steps";
 import { Checkout } from "../../support/team-checkout";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { testHarmfulChanges } from "./cluster/harmful-changes";
-import { ClusterLife, instanceIds, instanceOf, MEMBERS } from "./cluster/life";
+import { ClusterLife, instanceIds, instanceOf, MEMBERS } from "./support/life";
 import { testMemberAccess } from "./cluster/member-access";
-import { findPrivateKeys } from "./cluster/secrets";
-import { alarmsOf, expectedAlarms, TOPIC, watchedInstances } from "../../support/aws/alarms";
+import { findPrivateKeys } from "./support/secrets";
+import { alarmsOf, expectedAlarms, TOPIC, watchedInstances } from "./support/alarms";
 import { existingResources, type AwsState } from "../../support/aws/aws-state";
 import {
   boundaryArn,
@@ -28,8 +28,8 @@ import {
   UNTESTED_STATEMENTS,
 } from "../../support/aws/deploy-policy";
 import { ACCOUNT_ID } from "../../support/aws/emulator";
-import { evidenceOfPlan, plannedActions } from "../../support/aws/evidence";
-import type { Evidence } from "../../support/aws/private-keys";
+import { evidenceOfPlan, plannedActions } from "./support/evidence";
+import type { Evidence } from "./support/private-keys";
 
 /** For tests that hang: a deploy takes minutes on a busy machine. */
 const STEP_MS = 1_800_000;

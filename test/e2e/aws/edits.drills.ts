@@ -2,7 +2,7 @@
 import { readdir, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ClusterLife, type Changes } from "./cluster/life";
+import { ClusterLife, type Changes } from "./support/life";
 import { boundaryArn, enforceDeployPolicy } from "../../support/aws/deploy-policy";
 
 const STEP_MS = 1_800_000;

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { parse } from "yaml";
 import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
 import { PARALLEL } from "../../support/aws/aws-project";
-import { planOf } from "../../support/aws/plan";
+import { planOf } from "./support/plan";
 import type { CliResult } from "../../support/cli";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { HANG_MS } from "../../support/lab/hypervisor/machine";

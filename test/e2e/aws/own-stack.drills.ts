@@ -9,7 +9,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
 import type { VerificationJson } from "../../../lib/verification/printers/json";
 import { lastScreen, printed } from "../../support/aws/shared-steps";
-import { alarmsOf, TOPIC } from "../../support/aws/alarms";
+import { alarmsOf, TOPIC } from "./support/alarms";
 import { DEPLOY_OPTIONS, PARALLEL, useOwnStack } from "../../support/aws/aws-project";
 import { boundaryArn } from "../../support/aws/deploy-policy";
 import type { CliResult } from "../../support/cli";

@@ -11,7 +11,7 @@ import { failureAdvice } from "../../../lib/terraform/failure-advice";
 import { terraformBinary } from "../../support/terraform";
 import { AwsProject } from "../../support/aws/aws-project";
 import { existingResources } from "../../support/aws/aws-state";
-import { planOf, type Plan } from "../../support/aws/plan";
+import { planOf, type Plan } from "./support/plan";
 
 const REGION = "eu-central-1";
 const STEP_MS = 600_000;

@@ -8,7 +8,7 @@ import { useAwsStandIn } from "../../support/lab/services/session-manager";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { TYPICAL } from "../../support/definitions";
 import { AwsProject, DEPLOY_OPTIONS, SHORT_CHECK } from "../../support/aws/aws-project";
-import { planOf } from "../../support/aws/plan";
+import { planOf } from "./support/plan";
 import { releaseMirror, type ReleaseMirror } from "../../support/aws/release-mirror";
 
 const STEP_MS = 1_800_000;

@@ -16,8 +16,8 @@ import {
   enforceDeployPolicy,
   UNTESTED_STATEMENTS,
 } from "../../support/aws/deploy-policy";
-import { prepareAccount, STATES } from "../../support/aws/existing-account";
-import { planOf } from "../../support/aws/plan";
+import { prepareAccount, STATES } from "./support/existing-account";
+import { planOf } from "./support/plan";
 import { releaseMirror, type ReleaseMirror } from "../../support/aws/release-mirror";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 

@@ -2,14 +2,14 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { TOPIC } from "../../support/aws/alarms";
-import { planOf } from "../../support/aws/plan";
+import { TOPIC } from "./support/alarms";
+import { planOf } from "./support/plan";
 import { OLDEST_PROVIDER_VERSION, PROVIDER_VERSION } from "../../support/aws-provider";
 import { etcdBinaries, type TestEtcd } from "../../support/etcd";
 import { replacedWithAnEmptyDisk } from "./faults/disks";
-import { runFaults } from "./faults/fault-runner";
+import { runFaults } from "./support/fault-runner";
 import { powerCut } from "./faults/power";
-import { recordFaults } from "./faults/table";
+import { recordFaults } from "./support/fault-report";
 import { expectBooted, Lab } from "../../support/lab/lab";
 import { oneReplaced, upgradeKilled, upgradeWithSecondFailure } from "./faults/changes";
 import {

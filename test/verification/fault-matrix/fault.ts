@@ -1,5 +1,5 @@
-import type { InjectedFault } from "./findings";
-import type { FaultSetup, Transport } from "./setup";
+import type { InjectedFault } from "./support/findings";
+import type { FaultSetup, Transport } from "./support/setup";
 
 /** A fault of a real cluster, or a wrong option of `verify`. */
 export interface Fault {

@@ -4,10 +4,11 @@ import { etcdBinaries } from "../../support/etcd";
 import type { Fault } from "./fault";
 import { families } from "./faults";
 import { releaseFaults } from "./faults/releases";
-import { ALLOWED_WHEN_HEALTHY, callTimeoutMs, FaultSetup } from "./setup";
-import { expectFindings } from "./findings";
-import { FaultRecord, isPageWritten } from "./record";
+import { ALLOWED_WHEN_HEALTHY, callTimeoutMs, FaultSetup } from "./support/setup";
+import { expectFindings } from "./support/findings";
+import { FaultRecord } from "./support/record";
 import { filterProblem } from "../../support/network/packet-filter";
+import { isPageWritten } from "../../support/report-table";
 
 /** The index of etcd 3.6, which most tests use. */
 const DEFAULT_RELEASE = 1;

@@ -1,5 +1,5 @@
-import { root, prefix, type Testbed } from "../testbed";
-import { waitForLeaseExpiry, Workload } from "../workload";
+import { root, prefix, type Testbed } from "../support/testbed";
+import { waitForLeaseExpiry, Workload } from "../support/workload";
 import type { Scenario } from "../scenario";
 import { now } from "../support/protocol";
 

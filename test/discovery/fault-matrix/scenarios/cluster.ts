@@ -1,10 +1,10 @@
 import { expect } from "vitest";
-import type { Period } from "../check-changes";
-import { reasonOf } from "../reports";
+import type { Period } from "../../support/check-changes";
+import { reasonOf } from "../support/reports";
 import type { Scenario } from "../scenario";
 import { now } from "../support/protocol";
-import { expectWithin } from "../time-limits";
-import { waitForLeaseExpiry, Workload } from "../workload";
+import { expectWithin } from "../support/time-limits";
+import { waitForLeaseExpiry, Workload } from "../support/workload";
 
 /** Two checks and the timeout of a call, plus 1 s. */
 const staleWithinMs = 4000;

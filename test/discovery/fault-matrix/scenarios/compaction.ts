@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import { Workload } from "../workload";
+import { Workload } from "../support/workload";
 import type { Scenario } from "../scenario";
 import { now } from "../support/protocol";
 

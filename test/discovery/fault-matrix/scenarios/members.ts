@@ -1,9 +1,9 @@
 import type { RawMember } from "../../../support/raw-cluster";
 import type { Scenario } from "../scenario";
 import { now } from "../support/protocol";
-import type { Testbed } from "../testbed";
-import { expectWithin } from "../time-limits";
-import { expectReportedInTime, waitForLeaseExpiry, Workload } from "../workload";
+import type { Testbed } from "../support/testbed";
+import { expectWithin } from "../support/time-limits";
+import { expectReportedInTime, waitForLeaseExpiry, Workload } from "../support/workload";
 
 interface MemberFault {
   readonly what: string;

@@ -1,9 +1,9 @@
 import { expect } from "vitest";
-import type { RemoteRegistration } from "../reports";
+import type { RemoteRegistration } from "../support/reports";
 import type { Measurement, Scenario } from "../scenario";
 import { now } from "../support/protocol";
-import { expectWithin } from "../time-limits";
-import { expectReportedInTime, ttlSeconds, Workload } from "../workload";
+import { expectWithin } from "../support/time-limits";
+import { expectReportedInTime, ttlSeconds, Workload } from "../support/workload";
 
 /** All faults of registrations in a healthy cluster. They run at the same time, because each takes a whole TTL. */
 export const registrations: Scenario = {

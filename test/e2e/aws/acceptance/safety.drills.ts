@@ -19,7 +19,7 @@ import {
   OTHER_CLUSTER,
   resultsFolder,
   startAcceptance,
-} from "./in-lab";
+} from "./support/in-lab";
 import { printed } from "../../../support/aws/shared-steps";
 
 let lab: Lab;

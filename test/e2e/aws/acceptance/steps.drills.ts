@@ -1,12 +1,19 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { TOPIC } from "../../../support/aws/alarms";
+import { TOPIC } from "../support/alarms";
 import { existingResources } from "../../../support/aws/aws-state";
 import { IN_LAB, setKey, STEP_MS } from "../support/shared-lab";
 import type { Lab } from "../../../support/lab/lab";
 import type { RunningCli } from "../../../support/cli";
-import { acceptanceLab, clusterName, FOR_LAB, hasPrinted, resultsFolder, startAcceptance } from "./in-lab";
+import {
+  acceptanceLab,
+  clusterName,
+  FOR_LAB,
+  hasPrinted,
+  resultsFolder,
+  startAcceptance,
+} from "./support/in-lab";
 import { LOST_MEMBER, REBOOTED_MEMBER } from "./steps";
 
 /** The emulator neither reboots machines nor evaluates alarms, and the lab's timers are off. */

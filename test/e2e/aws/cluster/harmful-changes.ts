@@ -1,7 +1,7 @@
 /** Edits of the definition: the plan must fail for those that would harm a running cluster, and only for those. */
 import { expect, test } from "vitest";
 import type { AwsState } from "../../../support/aws/aws-state";
-import { instanceOf, MEMBERS, REGION, type Changes, type ClusterLife } from "./life";
+import { instanceOf, MEMBERS, REGION, type Changes, type ClusterLife } from "../support/life";
 
 const UNPROTECTED = { preventDestroy: false, terminationProtection: false };
 const KEY = `arn:aws:kms:${REGION}:123456789012:key/11111111-2222-3333-4444-555555555555`;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ANONYMOUS } from "../../../support/aws/boto-session";
 import { ACCOUNT_ID } from "../../../support/aws/emulator";
-import { REGION, type ClusterLife } from "./life";
+import { REGION, type ClusterLife } from "../support/life";
 
 const DAILY_BACKUP = "backups/daily/20261225T000500Z_r2_k1_v3.6.17_etcd-0.db.gz";
 

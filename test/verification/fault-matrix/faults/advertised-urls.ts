@@ -1,6 +1,6 @@
 import type { Fault } from "../fault";
-import type { InjectedFault } from "../findings";
-import type { FaultSetup } from "../setup";
+import type { InjectedFault } from "../support/findings";
+import type { FaultSetup } from "../support/setup";
 
 /** Starts a cluster in which some members advertise other URLs. */
 async function advertising(

@@ -1,6 +1,6 @@
 import type { Fault } from "../fault";
-import type { InjectedFault } from "../findings";
-import type { FaultSetup } from "../setup";
+import type { InjectedFault } from "../support/findings";
+import type { FaultSetup } from "../support/setup";
 
 const root = { name: "root", password: "root-password" };
 const asRoot = [`--user=${root.name}:${root.password}`];

@@ -5,8 +5,8 @@ import { foreignCertificate } from "../../../../lib/verification/probes/tls-hand
 import { TestAuthority, type CertificateFiles, type IssueOptions } from "../../../support/certificates";
 import type { RawCluster } from "../../../support/raw-cluster";
 import type { Fault } from "../fault";
-import type { ExpectedFinding, InjectedFault } from "../findings";
-import type { FaultSetup } from "../setup";
+import type { ExpectedFinding, InjectedFault } from "../support/findings";
+import type { FaultSetup } from "../support/setup";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 const inDays = (days: number): Date => new Date(Date.now() + days * DAY_MS);

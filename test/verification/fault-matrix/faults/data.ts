@@ -4,7 +4,7 @@ import { onTestFailed, vi } from "vitest";
 import { replaceInDatabase } from "../../../support/corruption";
 import type { RawMember } from "../../../support/raw-cluster";
 import type { Fault } from "../fault";
-import { writeBytes } from "../support/gateway";
+import { writeBytes } from "../../support/gateway";
 import { PeerProxies } from "../support/peer-proxy";
 
 const ORIGINAL = "original-data";

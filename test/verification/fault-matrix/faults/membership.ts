@@ -1,7 +1,7 @@
 import { expect, vi } from "vitest";
 import { freePorts } from "../../../support/free-ports";
 import type { Fault } from "../fault";
-import type { FaultSetup } from "../setup";
+import type { FaultSetup } from "../support/setup";
 
 const scheme = ({ isTls }: FaultSetup): string => (isTls ? "https" : "http");
 

@@ -1,7 +1,7 @@
 import type { RawMember } from "../../../support/raw-cluster";
 import type { Fault } from "../fault";
-import type { ExpectedFinding } from "../findings";
-import type { FaultSetup } from "../setup";
+import type { ExpectedFinding } from "../support/findings";
+import type { FaultSetup } from "../support/setup";
 
 /** The setup restarts members that are killed or frozen. */
 const undo = (): Promise<void> => Promise.resolve();

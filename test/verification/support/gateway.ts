@@ -1,7 +1,7 @@
 import { request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { text } from "node:stream/consumers";
-import type { TlsOptions } from "../../../../lib/verification";
+import type { TlsOptions } from "../../../lib/verification";
 
 /** Sends a request to etcd's JSON gateway: https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/ */
 export function post(

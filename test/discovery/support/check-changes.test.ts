@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { checkChanges, type TimedChange } from "./check-changes";
-import type { KeyEvent } from "./support/recorder";
+import type { KeyEvent } from "./recorder";
 
 const history: readonly KeyEvent[] = [
   { revision: 2, type: "put", key: "a", at: 200 },

@@ -1,4 +1,5 @@
 import { expect } from "vitest";
+import { isPageWritten } from "../../../support/report-table";
 
 /** Set by `npm run faults`. */
 export const isPageWritten = process.env["WRITE_FAULTS"] !== undefined;

@@ -1,4 +1,4 @@
-import { isKnownWarning, type Terraform } from "../terraform";
+import { isKnownWarning, type Terraform } from "../../../support/terraform";
 
 /** The result of `terraform plan`. */
 export interface Plan {

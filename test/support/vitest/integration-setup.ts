@@ -2,16 +2,16 @@ import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestProject } from "vitest/node" with { "resolution-mode": "import" };
-import { pythonWithMoto } from "./aws/python";
-import { ensureHostPackages, labProblem } from "./lab/image/requirements";
-import { rootFileSystem } from "./lab/image/root-file-system";
-import { PROVIDER_VERSION, providerFolder } from "./aws-provider";
-import { debianTool } from "./debian-tools";
-import { etcdBinaries, olderEtcd } from "./etcd";
+import { pythonWithMoto } from "../aws/python";
+import { ensureHostPackages, labProblem } from "../lab/image/requirements";
+import { rootFileSystem } from "../lab/image/root-file-system";
+import { PROVIDER_VERSION, providerFolder } from "../aws-provider";
+import { debianTool } from "../debian-tools";
+import { etcdBinaries, olderEtcd } from "../etcd";
 import { watchForLeftovers } from "./leftovers";
-import { Reaper } from "./reaper";
-import { areAllRun, isCi } from "./skip";
-import { terraformBinary } from "./terraform";
+import { Reaper } from "../reaper";
+import { areAllRun, isCi } from "../skip";
+import { terraformBinary } from "../terraform";
 
 declare module "vitest" {
   interface ProvidedContext {

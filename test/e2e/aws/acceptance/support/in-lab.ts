@@ -1,13 +1,13 @@
 /** Starts `npm run acceptance` in the lab's network namespace, where the only AWS is the emulator. */
 import { chmod } from "node:fs/promises";
 import { delimiter, dirname, join, resolve } from "node:path";
-import { quoteForShell } from "../../../../lib/common/messages";
-import { ACCOUNT_ID } from "../../../support/aws/emulator";
-import { pythonWith } from "../../../support/aws/python";
-import { Lab } from "../../../support/lab/lab";
-import type { RunningCli } from "../../../support/cli";
-import { defaultEtcd } from "../../../support/etcd";
-import { printed } from "../../../support/aws/shared-steps";
+import { quoteForShell } from "../../../../../lib/common/messages";
+import { ACCOUNT_ID } from "../../../../support/aws/emulator";
+import { pythonWith } from "../../../../support/aws/python";
+import { Lab } from "../../../../support/lab/lab";
+import type { RunningCli } from "../../../../support/cli";
+import { defaultEtcd } from "../../../../support/etcd";
+import { printed } from "../../../../support/aws/shared-steps";
 
 const AWS_CLI_RELEASE = "1.45.11";
 

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { packageRoot } from "../../../../lib/common/package-root";
-import type { FaultRecord } from "./fault";
+import type { FaultRecord } from "../faults/fault";
 
 const PAGE = join(packageRoot(), "test/e2e/aws/faults/README.md");
 

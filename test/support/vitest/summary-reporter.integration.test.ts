@@ -3,12 +3,12 @@ import { mkdtemp, readFile, realpath, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { runProgram } from "../../lib/common/run-program";
-import { checkWrites } from "./load/write-check";
+import { runProgram } from "../../../lib/common/run-program";
+import { checkWrites } from "../load/write-check";
 
 const CONFIG = {
   globals: true,
-  reporters: [resolve("test/support/summary-reporter.mts")],
+  reporters: [resolve("test/support/vitest/summary-reporter.mts")],
   projects: ["quick", "integration"].map((name) => ({
     extends: true,
     test: { name, include: [`*.${name}.mjs`] },

@@ -5,12 +5,12 @@ import type { AwsDefinition, ClusterDefinition } from "../../../../lib/cluster/d
 import { CLUSTER_OUTPUT, parseOutputs } from "../../../../lib/cluster/outputs";
 import type { SettingsInput } from "../../../../lib/cluster/settings";
 import type { CliResult } from "../../../support/cli";
-import { TOPIC } from "../../../support/aws/alarms";
+import { TOPIC } from "./alarms";
 import { AwsProject, DEPLOY_OPTIONS, SHORT_CHECK } from "../../../support/aws/aws-project";
 import type { AwsInstance, AwsState } from "../../../support/aws/aws-state";
-import { planOf, type Plan } from "../../../support/aws/plan";
+import { planOf, type Plan } from "./plan";
 import { releaseMirror, type ReleaseMirror } from "../../../support/aws/release-mirror";
-import type { Evidence, KnownKey } from "../../../support/aws/private-keys";
+import type { Evidence, KnownKey } from "./private-keys";
 
 export const REGION = "eu-central-1";
 export const MEMBERS = ["etcd-0", "etcd-1", "etcd-2"] as const;

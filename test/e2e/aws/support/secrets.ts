@@ -1,7 +1,7 @@
 import { expect } from "vitest";
 import type { AwsState } from "../../../support/aws/aws-state";
-import { evidenceInProject, evidenceOfUserData } from "../../../support/aws/evidence";
-import { privateKeysIn, type Evidence } from "../../../support/aws/private-keys";
+import { evidenceInProject, evidenceOfUserData } from "./evidence";
+import { privateKeysIn, type Evidence } from "./private-keys";
 import type { ClusterLife } from "./life";
 
 const KINDS = [

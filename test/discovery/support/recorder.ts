@@ -1,7 +1,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { now } from "./protocol";
+import { now } from "../fault-matrix/support/protocol";
 
 /** An event of a key in etcd. */
 export interface KeyEvent {

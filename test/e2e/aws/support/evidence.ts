@@ -1,9 +1,9 @@
 import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { runProgram } from "../../../lib/common/run-program";
-import type { Terraform } from "../terraform";
-import type { AwsState } from "./aws-state";
+import { runProgram } from "../../../../lib/common/run-program";
+import type { Terraform } from "../../../support/terraform";
+import type { AwsState } from "../../../support/aws/aws-state";
 import type { Evidence } from "./private-keys";
 
 const PLAN_AS_JSON = "plan as JSON";

@@ -3,12 +3,12 @@ import { existsSync } from "node:fs";
 import { mkdtemp, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { resolveEtcd, resolveProgram } from "../../lib/binaries/resolve-etcd";
-import { compareReleases, minorVersion } from "../../lib/cluster/etcd-release";
-import { ExternalError } from "../../lib/common/errors";
-import { defaultEtcd, QUICK_ETCD_VARIABLE, type TestEtcd } from "./etcd";
-import { Reaper } from "./reaper";
-import { isCi } from "./skip";
+import { resolveEtcd, resolveProgram } from "../../../lib/binaries/resolve-etcd";
+import { compareReleases, minorVersion } from "../../../lib/cluster/etcd-release";
+import { ExternalError } from "../../../lib/common/errors";
+import { defaultEtcd, QUICK_ETCD_VARIABLE, type TestEtcd } from "../etcd";
+import { Reaper } from "../reaper";
+import { isCi } from "../skip";
 
 /** Finds etcd before the first test, so that a download does not count against a test's time limit. */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {

@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { Reporter, SerializedError, TestModule, TestRunEndReason } from "vitest/node";
-import { areAllRun, isCi } from "./skip.js";
+import { areAllRun, isCi } from "../skip.js";
 
 /** CI systems keep only the end of a long log, and one error with a log of etcd can fill it. */
 const MAX_ERROR_LENGTH = 1500;

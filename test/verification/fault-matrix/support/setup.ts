@@ -9,15 +9,15 @@ import {
   type ClusterExpectation,
   type TlsOptions,
   type VerificationReport,
-} from "../../../lib/verification";
-import type { CertificateFiles } from "../../support/certificates";
-import type { TestEtcd } from "../../support/etcd";
+} from "../../../../lib/verification";
+import type { CertificateFiles } from "../../../support/certificates";
+import type { TestEtcd } from "../../../support/etcd";
 import {
   RawCluster,
   type MemberCertificates,
   type RawClusterOptions,
   type RawMember,
-} from "../../support/raw-cluster";
+} from "../../../support/raw-cluster";
 import {
   describeFindings,
   matches,
@@ -25,7 +25,7 @@ import {
   type ExpectedFinding,
   type VerifyOverrides,
 } from "./findings";
-import { groupOf } from "../../support/network/packet-filter";
+import { groupOf } from "../../../support/network/packet-filter";
 
 export type Transport = "plain text" | "mTLS";
 

@@ -1,5 +1,5 @@
-import { writeTable } from "../../verification/fault-matrix/record";
-import type { Measurement } from "./scenario";
+import { writeTable } from "../../../support/report-table";
+import type { Measurement } from "../scenario";
 
 const columns = {
   "end known after": "knownMs",

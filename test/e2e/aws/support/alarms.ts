@@ -1,4 +1,4 @@
-import type { Emulator } from "./emulator";
+import type { Emulator } from "../../../support/aws/emulator";
 
 /** The topic does not exist, because neither AWS nor the emulator checks it before an alarm notifies. */
 export const TOPIC = "arn:aws:sns:eu-central-1:123456789012:on-call";

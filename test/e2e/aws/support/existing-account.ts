@@ -1,5 +1,5 @@
-import type { AwsDefinition } from "../../../lib/cluster/definition";
-import type { Emulator } from "./emulator";
+import type { AwsDefinition } from "../../../../lib/cluster/definition";
+import type { Emulator } from "../../../support/aws/emulator";
 
 /** The bucket for Terraform's state. */
 export const STATES = "states-of-the-team";

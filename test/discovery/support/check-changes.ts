@@ -1,5 +1,5 @@
-import type { ReportedChange } from "./support/protocol";
-import type { KeyEvent } from "./support/recorder";
+import type { ReportedChange } from "../fault-matrix/support/protocol";
+import type { KeyEvent } from "./recorder";
 
 export type TimedChange = ReportedChange & { readonly at: number };
 

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { runProgram } from "../../lib/common/run-program";
+import { runProgram } from "../../../lib/common/run-program";
 
 /** Environment variable that identifies the processes of this test run. */
 const MARK = "CDKTF_ETCD_TEST_RUN";

@@ -1,7 +1,7 @@
 /** What registrations and watchers in client processes have reported. */
-import type { TimedChange } from "./check-changes";
-import type { ClientProcess } from "./support/client-process";
-import type { Report } from "./support/protocol";
+import type { TimedChange } from "../../support/check-changes";
+import type { ClientProcess } from "./client-process";
+import type { Report } from "./protocol";
 
 /** A registration in a client process. */
 export interface RemoteRegistration {

@@ -1,7 +1,7 @@
 import { expect } from "vitest";
-import type { ProblemKind } from "../../../lib/client";
-import type { ClusterExpectation, VerificationReport, VerifyOptions } from "../../../lib/verification";
-import type { Verdict } from "../../../lib/verification/report";
+import type { ProblemKind } from "../../../../lib/client";
+import type { ClusterExpectation, VerificationReport, VerifyOptions } from "../../../../lib/verification";
+import type { Verdict } from "../../../../lib/verification/report";
 
 export interface InjectedFault {
   /** Options for `verify`. @default - those for a healthy cluster */
