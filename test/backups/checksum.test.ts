@@ -1,17 +1,17 @@
 import * as fs from "node:fs/promises";
 import { randomBytes } from "node:crypto";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { checksumState } from "../../lib/backups/checksum";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
+import { temporaryFolder } from "../support/temporary-folder";
 
 let folder: string;
 let snapshot: Buffer;
 beforeAll(async () => {
-  folder = await fs.mkdtemp(join(tmpdir(), "cdktf-etcd-snapshots-"));
+  folder = temporaryFolder("snapshots");
   const cluster = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });
   try {
     await cluster.etcdctl(["snapshot", "save", join(folder, "original.db")]);

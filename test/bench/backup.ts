@@ -7,7 +7,6 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClusterClient } from "../../lib/client";
 import { BACKUP_MEMORY_MIB } from "../../lib/rendering/backup-files";
@@ -16,6 +15,7 @@ import { backupMachine } from "../support/backup-machine";
 import { isRoot, sh } from "../support/private-machine";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
+import { temporaryFolder } from "../support/temporary-folder";
 
 const KEYS = 1_000_000;
 const VALUE_BYTES = 1_900;
@@ -34,7 +34,7 @@ export async function benchBackup(rounds: number): Promise<string[][]> {
   const binaries = await defaultEtcd();
   const flags = ["--unsafe-no-fsync=false", `--quota-backend-bytes=${4 * 2 ** 30}`];
   const cluster = await RawCluster.start({ binaries, size: 1, flags });
-  const folder = mkdtempSync(join(tmpdir(), "cdktf-etcd-bench-"));
+  const folder = temporaryFolder("bench");
   const machine = await backupMachine(binaries, cluster, cluster.members[0]!, folder);
   const group = mkdtempSync(join(MEMORY.root, "cdktf-etcd-bench-"));
   const client = ClusterClient.open({ endpoints: cluster.endpoints, callTimeoutMs: 60_000 });

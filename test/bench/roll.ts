@@ -1,11 +1,11 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { ClusterClient } from "../../lib/client";
 import { OPERATOR, pkiLayout } from "../../lib/cluster/pki-layout";
 import { runProgram } from "../../lib/common/run-program";
 import { defaultEtcd } from "../support/etcd";
 import { freePortRange } from "../support/free-ports";
+import { temporaryFolder } from "../support/temporary-folder";
 import { median, row } from "./measure";
 
 /** A write takes a few milliseconds. */
@@ -14,7 +14,7 @@ const PAUSE_MS = 50;
 /** Measures how long no write succeeds while all members restart: one after another, and at the same time. */
 export async function benchRoll(rounds: number): Promise<string[][]> {
   const { etcd } = await defaultEtcd();
-  const cwd = mkdtempSync(join(tmpdir(), "cdktf-etcd-bench-"));
+  const cwd = temporaryFolder("bench");
   const firstPort = await freePortRange(6);
   const local = `{ clientPort: ${firstPort}, peerPort: ${firstPort + 1}, portStep: 2 }`;
   writeFileSync(join(cwd, "cluster.yaml"), `name: bench\ntarget: local\nlocal: ${local}\n`);

@@ -1,10 +1,10 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { buildApp } from "../support/build-app";
 import { parseCluster } from "../../lib/cluster/define";
 import { ensurePki } from "../../lib/pki/issue";
 import { TYPICAL } from "../support/definitions";
+import { temporaryFolder } from "../support/temporary-folder";
 import { medianTimes, row } from "./measure";
 
 const LOADER = resolve("bin/run.js");
@@ -34,7 +34,7 @@ export async function benchSynth(rounds: number): Promise<string[][]> {
   const app = resolve("bin/app.ts");
   const definition = JSON.stringify(TYPICAL);
   const home = process.cwd();
-  const folder = mkdtempSync(join(tmpdir(), "cdktf-etcd-bench-"));
+  const folder = temporaryFolder("bench");
   // The stack only reads certificates, so `ensurePki` creates them here.
   process.chdir(folder);
   try {

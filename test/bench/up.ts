@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { defaultEtcd } from "../support/etcd";
 import { freePortRange } from "../support/free-ports";
+import { temporaryFolder } from "../support/temporary-folder";
 import { median, row, time } from "./measure";
 
 /**
@@ -22,7 +22,7 @@ export async function benchUp(rounds: number): Promise<string[][]> {
   );
   for (let round = 0; round < rounds; round += 1) {
     for (const [checkout, { created, unchanged, verified }] of times) {
-      const cwd = mkdtempSync(join(tmpdir(), "cdktf-etcd-bench-"));
+      const cwd = temporaryFolder("bench");
       const firstPort = await freePortRange(6);
       const local = `{ clientPort: ${firstPort}, peerPort: ${firstPort + 1}, portStep: 2 }`;
       writeFileSync(join(cwd, "cluster.yaml"), `name: bench\ntarget: local\nlocal: ${local}\n`);

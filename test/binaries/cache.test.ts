@@ -1,13 +1,14 @@
 import { chownSync, existsSync, readdirSync, readFileSync, statSync, utimesSync } from "node:fs";
-import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
-import { homedir, tmpdir } from "node:os";
+import { mkdir, rm, writeFile } from "node:fs/promises";
+import { homedir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/binaries/cache";
+import { temporaryFolder } from "../support/temporary-folder";
 
 let folder: string;
-beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-cache-"));
+beforeEach(() => {
+  folder = temporaryFolder("cache");
 });
 afterEach(() => rm(folder, { recursive: true, force: true }));
 

@@ -1,8 +1,8 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
+import { temporaryFolder } from "../support/temporary-folder";
 
 /** Starts a command in a network that drops all packets. */
 const DROP_PACKETS = `
@@ -16,7 +16,7 @@ const DROP_PACKETS = `
   exec "$@"`;
 
 test("up: does not try all sources of etcd if the network drops packets", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-dead-"));
+  const folder = temporaryFolder("dead");
   onTestFinished(() => rm(folder, { recursive: true }));
   await writeFile(join(folder, "cluster.yaml"), "name: demo\ntarget: local\ntls: false\n");
   const PATH = `${dirname(process.execPath)}:/usr/sbin:/usr/bin:/sbin:/bin`;

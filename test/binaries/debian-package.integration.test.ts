@@ -1,17 +1,16 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rm } from "node:fs/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { resolveEtcd } from "../../lib/binaries/resolve-etcd";
 import { endOfSupport } from "../../lib/verification/checks/releases";
 import { freePortRange } from "../support/free-ports";
+import { temporaryFolder } from "../support/temporary-folder";
 
 // apt downloads package lists and packages.
 test(
   "resolveEtcd: downloads a supported release from the distribution, and caches it",
   { timeout: 240_000 },
   async () => {
-    const cacheDir = await mkdtemp(join(tmpdir(), "cdktf-etcd-package-"));
+    const cacheDir = temporaryFolder("package");
     vi.stubEnv("PATH", "/usr/bin:/bin:/usr/sbin:/sbin");
     onTestFinished(async () => {
       vi.unstubAllEnvs();

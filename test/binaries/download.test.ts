@@ -1,15 +1,15 @@
 import { createHash, randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { readFile, rm } from "node:fs/promises";
 import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import { connect, type AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { download, type DownloadOptions } from "../../lib/binaries/download";
 import { TestAuthority } from "../support/certificates";
+import { temporaryFolder } from "../support/temporary-folder";
 
 /** Small, because vitest compares buffers slowly. */
 const CONTENT = Buffer.alloc(10_000, "etcd");
@@ -20,7 +20,7 @@ let server: Server;
 let requests: number;
 let handler: RequestListener;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-download-"));
+  folder = temporaryFolder("download");
   requests = 0;
   server = createServer((request, response) => {
     requests += 1;

@@ -1,6 +1,5 @@
 import { existsSync, readdirSync } from "node:fs";
-import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { hostArchitecture, type FoundEtcd } from "../../lib/binaries/etcd-source";
@@ -8,6 +7,7 @@ import { resolveEtcd, resolveProgram, type ResolveEtcdOptions } from "../../lib/
 import { ExternalError } from "../../lib/common/errors";
 import { fakeEtcd } from "../support/fake-etcd";
 import { releaseServer, sendTarball, type ReleaseServer } from "../support/release-server";
+import { temporaryFolder } from "../support/temporary-folder";
 
 const ARCHITECTURE = hostArchitecture()!;
 const RELEASE = "3.6.17";
@@ -18,13 +18,13 @@ let cacheDir: string;
 let lines: string[];
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-release-"));
+  folder = temporaryFolder("release");
   server = await releaseServer(fakeEtcd(folder, RELEASE));
   await rm(folder, { recursive: true });
 });
 afterAll(() => server?.close());
-beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-resolve-"));
+beforeEach(() => {
+  folder = temporaryFolder("resolve");
   cacheDir = join(folder, "cache");
   lines = [];
   server.answerWith(sendTarball);

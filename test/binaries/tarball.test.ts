@@ -1,13 +1,13 @@
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
-import { mkdir, mkdtemp, readFile, rm, stat, symlink, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rm, stat, symlink, writeFile } from "node:fs/promises";
 import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { cachedTarball, tarballPath, type CachedTarball } from "../../lib/binaries/tarball";
 import { placeFile } from "../../lib/binaries/cache";
+import { temporaryFolder } from "../support/temporary-folder";
 
 /** Small, because vitest compares buffers slowly. */
 const CONTENT = Buffer.alloc(10_000, "etcd");
@@ -19,7 +19,7 @@ let requests: number;
 let handler: RequestListener;
 let lines: string[];
 beforeEach(async () => {
-  cacheDir = await mkdtemp(join(tmpdir(), "cdktf-etcd-tarballs-"));
+  cacheDir = temporaryFolder("tarballs");
   [requests, lines] = [0, []];
   handler = (_, response) => response.end(CONTENT);
   server = createServer((request, response) => {
@@ -78,7 +78,7 @@ test("placeFile: replaces the file with a hard link", async () => {
 
 test("placeFile: copies to another file system", async () => {
   const { file } = await get();
-  const elsewhere = await mkdtemp("/dev/shm/cdktf-etcd-");
+  const elsewhere = temporaryFolder("elsewhere", "/dev/shm");
   try {
     expect((await stat(elsewhere)).dev).not.toBe((await stat(file)).dev);
     await placeFile(file, join(elsewhere, "etcd.tar.gz"));

@@ -1,8 +1,7 @@
 /** Certificates, keys and CAs from files and from the system. */
 import { spawnSync } from "node:child_process";
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
@@ -11,6 +10,7 @@ import { CLI } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { cli, inEmptyFolder, type InProcessResult } from "../support/in-process";
+import { temporaryFolder } from "../support/temporary-folder";
 
 let folder: string;
 let root: TestAuthority;
@@ -18,7 +18,7 @@ let etcd: RawCluster;
 let operator: CertificateFiles;
 /** The member's certificate is signed by an intermediate CA, which the member does not send. */
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), "cdktf-etcd-certificates-"));
+  folder = temporaryFolder("certificates");
   root = await TestAuthority.create(join(folder, "root"), "root CA");
   const clientAuthority = await TestAuthority.create(join(folder, "intermediate"), "intermediate CA", {
     issuer: root,

@@ -1,6 +1,5 @@
 import { execFile } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
@@ -10,6 +9,7 @@ import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { cli, inEmptyFolder, type InProcessResult } from "../support/in-process";
+import { temporaryFolder } from "../support/temporary-folder";
 
 const APP = "/micro/user-srv/";
 /** The machine that runs the tests may be busy. */
@@ -209,7 +209,7 @@ describe("grant with passwords", () => {
   stopAfterFailure();
 
   let cluster: RawCluster;
-  const folder = mkdtempSync(join(tmpdir(), "cdktf-etcd-grant-"));
+  const folder = temporaryFolder("grant");
   const passwordFile = join(folder, "password");
   writeFileSync(passwordFile, "it's: secret \nand more\n");
   const grant = (...args: string[]): Promise<InProcessResult> =>

@@ -1,11 +1,10 @@
 /** Commands for existing clusters, with etcd releases that the other tests do not use. */
-import { mkdtemp } from "node:fs/promises";
-import { join } from "node:path";
 import { expect, inject, onTestFinished, test } from "vitest";
 import { backupMachine } from "../support/backup-machine";
 import { etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { cli, type InProcessResult } from "../support/in-process";
+import { temporaryFolder } from "../support/temporary-folder";
 
 test.each<[string, () => Promise<TestEtcd | undefined>]>([
   ["3.4", olderEtcd],
@@ -33,7 +32,7 @@ test("etcd-backup: stores a backup that etcd 3.7 can restore", async () => {
   const binaries = (await etcdBinaries())[2]!;
   const cluster = await RawCluster.start({ binaries, size: 1 });
   onTestFinished(() => cluster.stop());
-  const folder = await mkdtemp(join(inject("runFolder"), "backups-"));
+  const folder = temporaryFolder("backups", inject("runFolder"));
   const machine = await backupMachine(binaries, cluster, cluster.members[0]!, folder);
   onTestFinished(() => machine.remove());
   await cluster.etcdctl(["put", "a", "1", "--command-timeout=60s"]);

@@ -1,6 +1,5 @@
 /** The CLI with a Terraform state in S3. Terraform is real, S3 is emulated. */
-import { mkdtemp, realpath, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { ClusterOutputs } from "../../lib/cluster/outputs";
@@ -10,6 +9,7 @@ import { startCaptured, type CliResult } from "../support/captured-program";
 import { CLI, STACK } from "../support/cli";
 import { openTofuWithWarning, terraformBinary } from "../support/terraform";
 import { stopAfterFailure } from "../support/stop-after-failure";
+import { temporaryFolder } from "../support/temporary-folder";
 
 const TEST_MS = 120_000;
 const REGION = "eu-west-1";
@@ -39,7 +39,7 @@ let folder: string;
 beforeAll(async () => {
   namespace = await NetworkNamespace.create();
   emulator = await Emulator.start(namespace, REGION);
-  folder = await realpath(await mkdtemp(join(tmpdir(), "cdktf-etcd-remote-")));
+  folder = temporaryFolder("remote");
   await define("states");
   await s3("create_bucket", {
     Bucket: "states",
@@ -66,7 +66,7 @@ async function s3(operation: string, parameters: Record<string, unknown>): Promi
 
 /** Deploys a stack that only has outputs. */
 async function deploy(outputs: unknown): Promise<void> {
-  const stack = await mkdtemp(join(folder, "stack-"));
+  const stack = temporaryFolder("stack", folder);
   const backend = { s3: { bucket: "states", key: KEY, region: REGION, use_lockfile: true } };
   await writeFile(
     join(stack, "main.tf.json"),

@@ -1,11 +1,11 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { temporaryFolder } from "../support/temporary-folder";
 
 const sums = (digit: string) => ({ amd64: digit.repeat(64), arm64: digit.repeat(63).concat("0") });
 const TABLE = {
@@ -15,7 +15,7 @@ const TABLE = {
 
 /** Runs the script against a mirror with these releases, each with the HTTP status of its SHA256SUMS file. */
 async function pinReleases(published: Readonly<Record<string, number>>) {
-  const folder = mkdtempSync(join(tmpdir(), "cdktf-etcd-pin-"));
+  const folder = temporaryFolder("pin");
   const file = join(folder, "etcd-releases.json");
   writeFileSync(file, JSON.stringify(TABLE));
   const server = createServer(({ url = "" }, response) => {

@@ -1,12 +1,13 @@
-import { mkdtemp, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { homedir, tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
 import { renderUserData } from "../../lib/rendering/user-data";
 import { ALL_KEYS, aws, defaultCluster, REGION, VARIANTS } from "../support/definitions";
 import { differences } from "./support/differences";
 import { synthesize, type Synthesized } from "../support/synthesized";
+import { temporaryFolder } from "../support/temporary-folder";
 import { useProject } from "../support/use-project";
 
 useProject();
@@ -136,7 +137,7 @@ test.each(["every key", "existing VPC", "DNS names"] as const)(
   async (variant) => {
     const cluster = aws(VARIANTS[variant]);
     const { text } = await synthesize(cluster);
-    const [home, elsewhere] = [process.cwd(), await mkdtemp(join(tmpdir(), "cdktf-etcd-elsewhere-"))];
+    const [home, elsewhere] = [process.cwd(), temporaryFolder("elsewhere")];
     try {
       process.chdir(elsewhere);
       expect((await synthesize(cluster)).text).toBe(text);

@@ -1,9 +1,10 @@
-import { mkdtemp, readdir, readFile, symlink, writeFile } from "node:fs/promises";
+import { readdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { transform } from "esbuild";
 import { beforeAll, expect, inject, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
 import { BUILD_TIMEOUT_MS, installPackage, pack } from "../support/built-package";
+import { temporaryFolder } from "../support/temporary-folder";
 
 async function run(cwd: string, program: string, ...args: string[]): Promise<void> {
   const env = {
@@ -39,7 +40,7 @@ async function configurationsIn(project: string): Promise<Record<string, object>
 
 let withCdktf: string;
 beforeAll(async () => {
-  withCdktf = await mkdtemp(join(inject("runFolder"), "cdktf-"));
+  withCdktf = temporaryFolder("cdktf", inject("runFolder"));
   await installPackage(withCdktf);
   for (const stack of Object.keys(await configurationsIn(withCdktf))) {
     const args = ["pki", "init", "--stack", `cdktf.out/stacks/${stack}`];
@@ -54,7 +55,7 @@ test.each([
   'docs/cdktn.md: after "%s" and `npm ci`, the examples write the same configuration',
   { timeout: 900_000 },
   async (heading, packages) => {
-    const project = await mkdtemp(join(inject("runFolder"), "cdktn-"));
+    const project = temporaryFolder("cdktn", inject("runFolder"));
     // Without this file, npm installs packages into a folder above.
     await writeFile(join(project, "package.json"), "{}");
     // The provider's bindings are large, so only `npm ci` unpacks them.

@@ -1,13 +1,13 @@
 /** Runs the examples in a project with the installed package. */
 import { existsSync } from "node:fs";
-import { cp, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { basename, join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
 import { installPackage } from "../support/built-package";
 import { Terraform, TERRAFORM_TIMEOUT_MS } from "../support/terraform";
 import { longLines } from "../support/synthesized";
+import { temporaryFolder } from "../support/temporary-folder";
 
 const TSC = resolve("node_modules/typescript/bin/tsc");
 const PACKAGE = "node_modules/cdktf-etcd";
@@ -15,7 +15,7 @@ const PACKAGE = "node_modules/cdktf-etcd";
 let project: string;
 let examples: string[];
 beforeAll(async () => {
-  project = await mkdtemp(join(tmpdir(), "cdktf-etcd-examples-"));
+  project = temporaryFolder("examples");
   await installPackage(project);
 
   examples = (await readdir("examples")).filter((file) => file.endsWith(".ts"));

@@ -1,12 +1,12 @@
 import { existsSync, writeFileSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { LocalCluster } from "../../lib/cluster/cluster";
 import { buildApp } from "../support/build-app";
 import { defaultCluster, local } from "../support/definitions";
 import { onlyStack, Synthesized } from "../support/synthesized";
+import { temporaryFolder } from "../support/temporary-folder";
 
 async function synthesize(cluster: LocalCluster): Promise<Synthesized> {
   return Synthesized.of(onlyStack(await buildApp(cluster)));
@@ -15,9 +15,9 @@ async function synthesize(cluster: LocalCluster): Promise<Synthesized> {
 /** The state of the cluster is read from the working directory, so tests change to an empty folder. */
 let project: string;
 let home: string;
-beforeEach(async () => {
+beforeEach(() => {
   home = process.cwd();
-  project = await mkdtemp(join(tmpdir(), "cdktf-etcd-local-stack-"));
+  project = temporaryFolder("local-stack");
 });
 afterEach(async () => {
   process.chdir(home);

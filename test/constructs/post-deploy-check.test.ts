@@ -1,11 +1,12 @@
 import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
 import { App, TerraformStack } from "cdktf";
-import { mkdtempSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { EtcdCluster, type EtcdClusterProps } from "../../lib";
 import { REGION } from "../support/definitions";
 import { Synthesized, type Attributes } from "../support/synthesized";
+import { temporaryFolder } from "../support/temporary-folder";
 import { useProject } from "../support/use-project";
 
 useProject();
@@ -36,7 +37,7 @@ test("post-deploy check: is triggered by every resource of the cluster, includin
 
 /** The warnings about the check after a synthesis on a machine that only has these programs. */
 function warningsOf(etcd: EtcdCluster, programs: readonly string[] = []): string[] {
-  const folder = mkdtempSync(resolve("bin-"));
+  const folder = temporaryFolder("bin", process.cwd());
   for (const program of programs) writeFileSync(join(folder, program), "", { mode: 0o755 });
   vi.stubEnv("PATH", folder);
   onTestFinished(() => void vi.unstubAllEnvs());

@@ -1,11 +1,12 @@
 /** Records docs/demo.svg from a real cluster on the default ports: node bin/run.js test/docs/record.ts */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { homedir, tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
+import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import Handlebars from "handlebars";
 import { packageRoot } from "../../lib/common/package-root";
+import { temporaryFolder } from "../support/temporary-folder";
 
 const SCREEN_SECONDS = 7;
 const LINE_HEIGHT_PX = 19;
@@ -73,7 +74,7 @@ function toSvg(screens: readonly (readonly string[])[]): string {
   ].join("\n");
 }
 
-const screens = record(mkdtempSync(join(tmpdir(), "cdktf-etcd-demo-")));
+const screens = record(temporaryFolder("demo"));
 writeFileSync(
   join(packageRoot(), "docs", "demo.svg"),
   toSvg(screens.map((text) => text.trimEnd().split("\n"))),

@@ -4,15 +4,15 @@
  */
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { cp, mkdir, mkdtemp, readFile, realpath, rm, writeFile } from "node:fs/promises";
+import { cp, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { createServer, type AddressInfo, type Socket } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { create } from "tar";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { runProgram } from "../../lib/common/run-program";
 import { startCaptured } from "../support/captured-program";
+import { temporaryFolder } from "../support/temporary-folder";
 
 const NOTICE = "npm packages are missing or outdated: running `npm ci --include=dev`";
 const UP = "up --cluster examples/local.yaml";
@@ -41,7 +41,7 @@ async function dependOn(version: string, source = `file:${version}.tgz`): Promis
 }
 
 beforeEach(async () => {
-  folder = await realpath(await mkdtemp(join(tmpdir(), "cdktf-etcd-packages-")));
+  folder = temporaryFolder("packages");
   await cp("bin", at("bin"), { recursive: true });
   await mkdir(at("package"));
   await dependOn("1.0.0");

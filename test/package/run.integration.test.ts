@@ -1,12 +1,12 @@
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
+import { temporaryFolder } from "../support/temporary-folder";
 
 let folder: string;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-run-"));
+  folder = temporaryFolder("run");
   await writeFile(
     join(folder, "main.ts"),
     'import { word } from "./word";\nconsole.log(word as string, process.argv.slice(2));\n',

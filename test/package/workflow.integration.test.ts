@@ -1,10 +1,10 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
 import { defaultCacheDir } from "../../lib/binaries/cache";
 import { skipWithout } from "../support/skip";
+import { temporaryFolder } from "../support/temporary-folder";
 
 const RELEASE = "1.7.12";
 
@@ -17,7 +17,7 @@ test("GitHub Actions: actionlint accepts our workflows, and the one in docs/aws.
     const { exitCode, stderr } = await runProgram("micromamba", create);
     expect(exitCode, stderr).toBe(0);
   }
-  const temporary = mkdtempSync(join(tmpdir(), "cdktf-etcd-workflow-"));
+  const temporary = temporaryFolder("workflow");
   onTestFinished(() => rmSync(temporary, { recursive: true }));
   const documented = join(temporary, "plan.yml");
   writeFileSync(documented, /^name: Plan$[^`]*/m.exec(readFileSync("docs/aws.md", "utf8"))?.[0] ?? "");

@@ -1,5 +1,4 @@
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { memberPrefix } from "../../lib/cluster/bucket";
@@ -10,6 +9,7 @@ import { aws } from "../support/definitions";
 import { Ec2Surroundings } from "./support/ec2-surroundings";
 import { JoiningMember } from "./support/joining-member";
 import { isRoot } from "../support/private-machine";
+import { temporaryFolder } from "../support/temporary-folder";
 
 /** The first run on a machine downloads etcd. */
 const FIRST_RUN_MS = 300_000;
@@ -34,7 +34,7 @@ class RealCluster {
   static async create(etcd: TestEtcd): Promise<RealCluster> {
     const cluster = aws({ etcd: { release: etcd.release } });
     const surroundings = await Ec2Surroundings.create(cluster);
-    const folder = await mkdtemp(join(tmpdir(), "join-program-"));
+    const folder = temporaryFolder("join-program");
     try {
       const clientCa = await uploadCertificates(surroundings, cluster, folder);
       const create = (index: number) =>

@@ -1,6 +1,5 @@
 import { once } from "node:events";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { tarballKey } from "../../lib/cluster/bucket";
@@ -13,6 +12,7 @@ import { aws, REGION } from "../support/definitions";
 import { defaultEtcd } from "../support/etcd";
 import { Ec2Surroundings } from "./support/ec2-surroundings";
 import { isRoot, type PrivateMachine } from "../support/private-machine";
+import { temporaryFolder } from "../support/temporary-folder";
 import { packRelease } from "./support/release-tarball";
 import { traceTo, unsyncedFiles } from "./support/sync-trace";
 
@@ -34,7 +34,7 @@ describe.skipIf(!isRoot)("etcd-setup", { timeout: 120_000 }, () => {
   let machine: PrivateMachine;
 
   beforeAll(async () => {
-    folder = await mkdtemp(join(tmpdir(), "setup-script-"));
+    folder = temporaryFolder("setup-script");
     const etcd = await defaultEtcd();
     const { path, sha256 } = await packRelease(etcd, folder);
     tarball = path;

@@ -1,5 +1,4 @@
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { joinedKey } from "../../lib/cluster/bucket";
@@ -8,6 +7,7 @@ import { aws } from "../support/definitions";
 import { TestAuthority, type CertificateFiles } from "../support/certificates";
 import { Ec2Surroundings } from "./support/ec2-surroundings";
 import { isRoot, type PrivateMachine } from "../support/private-machine";
+import { temporaryFolder } from "../support/temporary-folder";
 
 const cluster = aws({ members: 1 });
 const member = cluster.members[0]!;
@@ -28,7 +28,7 @@ describe.skipIf(!isRoot)("etcd-sync", { timeout: 180_000 }, () => {
 
   beforeAll(async () => {
     surroundings = await Ec2Surroundings.create(cluster);
-    folder = await mkdtemp(join(tmpdir(), "sync-program-"));
+    folder = temporaryFolder("sync-program");
     clientCa = await TestAuthority.create(join(folder, "client"));
     peerCa = await TestAuthority.create(join(folder, "peer"));
     first = await issue("first");

@@ -1,6 +1,5 @@
 /** Checks rendered files with cloud-init, systemd, shells and Python. */
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
@@ -9,6 +8,7 @@ import { quoteValue } from "../../lib/rendering/quoting";
 import { renderMemberFiles, renderUserData } from "../../lib/rendering/user-data";
 import { debianTool } from "../support/debian-tools";
 import { aws, REGION, TLS } from "../support/definitions";
+import { temporaryFolder } from "../support/temporary-folder";
 import { NASTY_VALUES } from "./support/nasty-values";
 
 /** The first run on a machine downloads the packages. */
@@ -27,7 +27,7 @@ const files = [
 
 let folder: string;
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "rendered-"));
+  folder = temporaryFolder("rendered");
   for (const { path, content } of files) await writeFile(join(folder, basename(path)), content);
 });
 afterAll(() => rm(folder, { recursive: true, force: true }));

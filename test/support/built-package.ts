@@ -1,10 +1,11 @@
 import { existsSync } from "node:fs";
-import { cp, mkdir, mkdtemp, readdir, readFile, symlink } from "node:fs/promises";
+import { cp, mkdir, readdir, readFile, symlink } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { extract } from "tar";
 import { inject } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
 import { publishFolder } from "../../lib/binaries/cache";
+import { temporaryFolder } from "./temporary-folder";
 
 /** Time for a build on a busy machine. */
 export const BUILD_TIMEOUT_MS = 600_000;
@@ -49,7 +50,7 @@ export async function installPackage(project: string): Promise<void> {
 
 /** @returns the path of a new tarball */
 export async function pack(): Promise<string> {
-  const folder = await mkdtemp(join(inject("runFolder"), "package-"));
+  const folder = temporaryFolder("package", inject("runFolder"));
   await writeBuild(join(folder, "dist"));
   const { files } = JSON.parse(await readFile("package.json", "utf8")) as { files: string[] };
   for (const file of ["package.json", "README.md", "LICENSE", ...files.filter((one) => one !== "dist")])

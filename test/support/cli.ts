@@ -3,9 +3,8 @@
  * test, even if the test fails or is interrupted.
  */
 import type { ChildProcess } from "node:child_process";
-import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
-import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { mkdir, writeFile } from "node:fs/promises";
 import { delimiter, dirname, join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { stringify } from "yaml";
@@ -19,6 +18,7 @@ import { endGroup, startCaptured, type CliResult, type RunningCli } from "./capt
 import { defaultEtcd, type TestEtcd } from "./etcd";
 import { freePortRange } from "./free-ports";
 import { Reaper } from "./reaper";
+import { temporaryFolder } from "./temporary-folder";
 
 export type { CliResult, RunningCli } from "./captured-program";
 
@@ -83,7 +83,7 @@ export class CliProject {
   static async createKept(options: ProjectOptions = {}): Promise<CliProject> {
     const { name = "e2e", members = 3 } = options;
     const firstPort = await freePortRange(2 * Math.max(members, 5));
-    const folder = realpathSync(await mkdtemp(join(tmpdir(), "cdktf-etcd-cli-")));
+    const folder = temporaryFolder("cli");
     const project = new CliProject(folder, name, firstPort, await defaultEtcd());
     await project.define(options);
     return project;

@@ -1,12 +1,11 @@
 /** Runs the CLI inside the test process. */
-import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { onTestFinished, vi } from "vitest";
 import { runCli } from "../../lib/cli/main";
 import type { Target } from "../../lib/cluster/cluster";
 import { stateDirOf } from "../../lib/project/folders";
 import { outputsFile } from "../../lib/project/local-record";
+import { temporaryFolder } from "./temporary-folder";
 
 export interface InProcessResult {
   readonly code: number;
@@ -55,7 +54,7 @@ const VARIABLES = [
 /** Changes to an empty folder until the end of the test, and unsets the variables above. */
 export function inEmptyFolder(): string {
   const before = process.cwd();
-  const folder = realpathSync(mkdtempSync(join(tmpdir(), "cdktf-etcd-cli-")));
+  const folder = temporaryFolder("cli");
   process.chdir(folder);
   for (const name of VARIABLES) vi.stubEnv(name, undefined);
   onTestFinished(() => {

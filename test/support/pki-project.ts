@@ -1,17 +1,7 @@
 /** A project folder with a definition and certificates. */
 import "reflect-metadata";
 import { createHash, createPrivateKey, webcrypto, X509Certificate } from "node:crypto";
-import {
-  existsSync,
-  lstatSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  realpathSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, lstatSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as x509 from "@peculiar/x509";
@@ -24,6 +14,7 @@ import { ensurePki, type PkiStep, type PkiWriteOptions } from "../../lib/pki/iss
 import { createLeaf, type Validity } from "../../lib/pki/make-certificate";
 import { validatePki } from "../../lib/pki/validate";
 import type { LeafPlan, Pki } from "../../lib/pki/plan";
+import { temporaryFolder } from "./temporary-folder";
 
 export const MS_PER_DAY = 24 * 60 * 60 * 1000;
 export const REGION = { region: "eu-central-1" };
@@ -56,7 +47,7 @@ export class PkiProject {
   }
 
   static createKept(): PkiProject {
-    return new PkiProject(realpathSync(mkdtempSync(join(FOLDER, "cdktf-etcd-pki-"))));
+    return new PkiProject(temporaryFolder("pki", FOLDER));
   }
 
   dispose(): void {

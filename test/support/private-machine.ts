@@ -1,19 +1,9 @@
 import { spawn, type ChildProcess } from "node:child_process";
-import {
-  appendFile,
-  chmod,
-  copyFile,
-  mkdir,
-  mkdtemp,
-  readdir,
-  rm,
-  symlink,
-  writeFile,
-} from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { appendFile, chmod, copyFile, mkdir, readdir, rm, symlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { runProgram, type ProgramResult } from "../../lib/common/run-program";
 import type { NetworkNamespace } from "./network/network-namespace";
+import { temporaryFolder } from "./temporary-folder";
 
 /** Mounts and device nodes require root. */
 export const isRoot = process.getuid?.() === 0;
@@ -68,7 +58,7 @@ export class PrivateMachine {
   ) {}
 
   static async create({ namespace }: MachineOptions = {}): Promise<PrivateMachine> {
-    const machine = new PrivateMachine(await mkdtemp(join(tmpdir(), "private-machine-")), namespace);
+    const machine = new PrivateMachine(temporaryFolder("private-machine"), namespace);
     for (const folder of OWN_FOLDERS) await mkdir(machine.path(folder), { recursive: true });
     await mkdir(machine.path("/host-etc"));
     for (const name of await readdir("/etc")) {

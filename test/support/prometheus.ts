@@ -1,6 +1,5 @@
 /** A real Prometheus and node_exporter, which run with the files of `cdktf-etcd monitoring`. */
-import { mkdirSync, mkdtempSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { vi } from "vitest";
 import { parse, stringify } from "yaml";
@@ -8,6 +7,7 @@ import { startCaptured, type CliResult, type RunningCli } from "./captured-progr
 import { debianTool, type ToolName } from "./debian-tools";
 import { freePorts } from "./free-ports";
 import { Reaper } from "./reaper";
+import { temporaryFolder } from "./temporary-folder";
 
 const LIFETIME_MS = 3_600_000;
 const WAIT = { timeout: 120_000, interval: 250 };
@@ -63,7 +63,7 @@ export class Prometheus {
    */
   static async create(wrap?: Wrap): Promise<Prometheus> {
     const [port, exporterPort] = await freePorts(2);
-    const folder = realpathSync(mkdtempSync(join(tmpdir(), "cdktf-etcd-prometheus-")));
+    const folder = temporaryFolder("prometheus");
     return new Prometheus(folder, `127.0.0.1:${port}`, `127.0.0.1:${exporterPort}`, wrap);
   }
 

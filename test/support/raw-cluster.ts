@@ -2,8 +2,7 @@
  * etcd clusters on loopback addresses for tests. They are started with command line flags and do not use our own code.
  */
 import { execFile } from "node:child_process";
-import { copyFile, mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { copyFile, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -13,6 +12,7 @@ import { ENDPOINT_STATUS, parseEndpointStatus, type MemberStatus } from "./endpo
 import { freePorts } from "./free-ports";
 import type { TestEtcd } from "./etcd";
 import { DATA_DIR, POLL_MS, RawMember, START_DEADLINE_MS, type MemberCertificates } from "./raw-member";
+import { temporaryFolder } from "./temporary-folder";
 
 export { RawMember, type MemberCertificates } from "./raw-member";
 
@@ -72,7 +72,7 @@ export class RawCluster {
   /** Starts the members and waits until all are ready. Stops them if this fails. */
   static async start(options: RawClusterOptions): Promise<RawCluster> {
     const { binaries, size = 3, flags = [], namePrefix = "etcd" } = options;
-    const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-test-"));
+    const folder = temporaryFolder("test");
     const secrets = options.tls === undefined ? undefined : await secretsIn(folder, options.tls);
     const tls = secrets === undefined ? undefined : await tlsOptions(secrets);
     const tlsFlags = secrets === undefined ? undefined : new TlsFlags(folder, secrets, options.tls ?? {});

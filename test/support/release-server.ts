@@ -1,14 +1,14 @@
 /** A local mirror of etcd releases with a real tarball. */
 import { createHash } from "node:crypto";
-import { copyFile, mkdir, mkdtemp, readFile, rm } from "node:fs/promises";
+import { copyFile, mkdir, readFile, rm } from "node:fs/promises";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { create } from "tar";
 import { hostArchitecture } from "../../lib/binaries/etcd-source";
 import { tarballName } from "../../lib/cluster/etcd-release";
 import type { TestEtcd } from "./etcd";
+import { temporaryFolder } from "./temporary-folder";
 
 export type Answer = (request: IncomingMessage, response: ServerResponse, tarball: Buffer) => void;
 
@@ -58,7 +58,7 @@ export async function createTarball({
   etcdutl,
   architecture,
 }: TestEtcd): Promise<Buffer> {
-  const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-tarball-"));
+  const folder = temporaryFolder("tarball");
   try {
     const top = tarballName(release, architecture ?? hostArchitecture()!).replace(".tar.gz", "");
     await mkdir(join(folder, top));

@@ -1,11 +1,11 @@
 import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, readdir, symlink, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, readdir, symlink, writeFile } from "node:fs/promises";
 import { delimiter, dirname, join } from "node:path";
 import { quoteForShell } from "../../lib/common/messages";
 import { runProgram, type ProgramResult } from "../../lib/common/run-program";
 import { AWS_PROVIDER, pathInMirror, PROVIDER_VERSION, providerFolder } from "./aws-provider";
 import { Reaper } from "./reaper";
+import { temporaryFolder } from "./temporary-folder";
 
 /** A diagnostic of `terraform validate -json`. */
 export interface Diagnostic {
@@ -78,7 +78,7 @@ export class Terraform {
   ) {}
 
   static async create(place?: TerraformPlace): Promise<Terraform> {
-    const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-terraform-"));
+    const folder = temporaryFolder("terraform");
     const env: NodeJS.ProcessEnv = {
       ...(place?.env ?? process.env),
       ...NO_WAITS,
@@ -98,11 +98,11 @@ export class Terraform {
 
   /** From now on, `terraform init` finds only this version of the AWS provider. */
   async offerProvider(version: string): Promise<void> {
-    const mirror = await mkdtemp(join(this.folder, "mirror-"));
+    const mirror = temporaryFolder("mirror", this.folder);
     const link = join(mirror, pathInMirror(version));
     await mkdir(dirname(link), { recursive: true });
     // Each command of Terraform computes the checksum of the provider's folder, which takes over a second for 1.3 GB.
-    const [real, launcher] = [await providerFolder(version), await mkdtemp(join(this.folder, "launcher-"))];
+    const [real, launcher] = [await providerFolder(version), temporaryFolder("launcher", this.folder)];
     const program = (await readdir(real)).find((name) => name.startsWith("terraform-provider-aws"))!;
     await writeFile(join(launcher, program), `#!/bin/sh\nexec ${quoteForShell(join(real, program))} "$@"\n`, {
       mode: 0o755,

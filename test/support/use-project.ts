@@ -1,7 +1,6 @@
 import { afterAll, beforeAll } from "vitest";
-import { mkdtemp, realpath, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rm } from "node:fs/promises";
+import { temporaryFolder } from "./temporary-folder";
 
 /**
  * Runs the tests of a file in an empty folder, because stacks read certificates and process records from the working
@@ -10,9 +9,9 @@ import { join } from "node:path";
 export function useProject(): void {
   let home: string;
   let project: string;
-  beforeAll(async () => {
+  beforeAll(() => {
     home = process.cwd();
-    project = await realpath(await mkdtemp(join(tmpdir(), "cdktf-etcd-project-")));
+    project = temporaryFolder("project");
     process.chdir(project);
   });
   afterAll(async () => {

@@ -1,6 +1,5 @@
 /** The etcd of existing local clusters, and the checks before a member is restarted. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
@@ -12,11 +11,12 @@ import { startTimeOf } from "../../lib/common/process-identity";
 import { writeRecord } from "../../lib/targets/local/process/record";
 import { local } from "../support/definitions";
 import { fakeEtcd } from "../support/fake-etcd";
+import { temporaryFolder } from "../support/temporary-folder";
 
 let folder: string;
 let stateDir: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "cdktf-etcd-existing-"));
+  folder = temporaryFolder("existing");
   stateDir = join(folder, "state");
   vi.stubEnv("CDKTF_ETCD_CACHE_DIR", join(folder, "cache"));
   onPath();

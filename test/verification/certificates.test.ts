@@ -1,7 +1,6 @@
 /** Faults of single certificates. The fault matrix tests them with real members. */
 import { X509Certificate } from "node:crypto";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { trustOf } from "../../lib/client";
@@ -9,6 +8,7 @@ import { checkCertificate } from "../../lib/verification/checks/certificates";
 import { clientCertificateFault } from "../../lib/verification/probes/certificate-faults";
 import { foreignCertificate } from "../../lib/verification/probes/tls-handshake";
 import { TestAuthority, type IssueOptions } from "../support/certificates";
+import { temporaryFolder } from "../support/temporary-folder";
 
 const at = (text: string): Date => new Date(text.includes("T") ? `${text}Z` : `${text}T00:00:00Z`);
 const [notBefore, notAfter] = [at("2026-01-01"), at("2026-04-01")];
@@ -18,7 +18,7 @@ let authority: TestAuthority;
 let ca: Buffer;
 let otherCa: Buffer;
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-certificates-"));
+  folder = temporaryFolder("certificates");
   const validity = { notBefore: at("2020-01-01"), notAfter: at("2030-01-01") };
   authority = await TestAuthority.create(folder, "test CA", validity);
   ca = await readFile(authority.caFile);

@@ -1,7 +1,5 @@
 /** `verify` distinguishes members from proxies and other programs. */
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rm } from "node:fs/promises";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { status, verify } from "../../lib/verification";
 import { cli, inEmptyFolder } from "../support/in-process";
@@ -16,6 +14,7 @@ import {
   silentListener,
   type Listener,
 } from "../support/network/listeners";
+import { temporaryFolder } from "../support/temporary-folder";
 
 const listeners: Listener[] = [];
 let folder: string;
@@ -25,7 +24,7 @@ let plain: RawCluster;
 let metricsPort: number;
 let tlsMetricsPort: number;
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-not-etcd-"));
+  folder = temporaryFolder("not-etcd");
   foreign = await TestAuthority.create(folder);
   const binaries = await defaultEtcd();
   [metricsPort = 0, tlsMetricsPort = 0] = await freePorts(2);

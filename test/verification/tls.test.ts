@@ -1,12 +1,11 @@
 /** Healthy clusters with different TLS settings. The fault matrix has the unhealthy ones. */
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFile, rm } from "node:fs/promises";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { verify, type VerificationReport, type VerifyOptions } from "../../lib/verification";
 import { TestAuthority } from "../support/certificates";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster, type RawClusterOptions } from "../support/raw-cluster";
+import { temporaryFolder } from "../support/temporary-folder";
 import { check } from "./support/reports";
 
 const ids = ["server-certificate", "client-access", "peer-certificate", "peer-access"];
@@ -28,7 +27,7 @@ const ask = (
 let folder: string;
 let authority: TestAuthority;
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-tls-"));
+  folder = temporaryFolder("tls");
   authority = await TestAuthority.create(folder, "CA for all");
 });
 afterAll(() => rm(folder, { recursive: true, force: true }));

@@ -1,7 +1,7 @@
-import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { runProgram, type ProgramResult } from "../../../lib/common/run-program";
+import { temporaryFolder } from "../../support/temporary-folder";
 
 const LOADER = resolve("bin/run.js");
 
@@ -23,7 +23,7 @@ export class Project {
   private constructor(readonly folder: string) {}
 
   static async create(definition: string): Promise<Project> {
-    const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-project-"));
+    const folder = temporaryFolder("project");
     await writeFile(join(folder, "cluster.yaml"), definition);
     await writeFile(join(folder, "spy.cjs"), SPY);
     return new Project(folder);

@@ -1,11 +1,11 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, expect } from "vitest";
 import { runProgram, type ProgramResult } from "../../../lib/common/run-program";
 import { BUILD_TIMEOUT_MS, installPackage } from "../../support/built-package";
 import { defaultEtcd } from "../../support/etcd";
 import { RawCluster } from "../../support/raw-cluster";
+import { temporaryFolder } from "../../support/temporary-folder";
 
 export const TSC = resolve("node_modules/typescript/bin/tsc");
 
@@ -15,7 +15,7 @@ export let project: string;
 /** Installs the package in {@link project}, and runs {@link cluster}, for all tests of a file. */
 export function usePackage(): void {
   beforeAll(async () => {
-    const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-package-"));
+    const folder = temporaryFolder("package");
     project = join(folder, "project");
     await installPackage(project);
     cluster = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });

@@ -1,10 +1,9 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rm } from "node:fs/promises";
 import { onTestFinished } from "vitest";
 import { defaultEtcd, type TestEtcd } from "../../support/etcd";
 import { RawCluster, type RawClusterOptions } from "../../support/raw-cluster";
 import { backupMachine } from "../../support/backup-machine";
+import { temporaryFolder } from "../../support/temporary-folder";
 
 /** On a busy machine, members can lose their leader for a moment. */
 export const RETRY = { timeout: 120_000, interval: 200 };
@@ -17,7 +16,7 @@ case "$*" in *" -d "*) exec /bin/date -u -d "$NOW $3" "$4" ;; *) exec /bin/date 
 /** A cluster whose members have the backup program, and share its folder. */
 export async function setUp(options: Partial<RawClusterOptions> = {}) {
   const binaries: TestEtcd = options.binaries ?? (await defaultEtcd());
-  const folder = await mkdtemp(join(tmpdir(), "etcd backups $-"));
+  const folder = temporaryFolder("etcd backups $");
   onTestFinished(() => rm(folder, { recursive: true }));
   const cluster = await RawCluster.start({ size: 1, ...options, binaries });
   onTestFinished(() => cluster.stop());

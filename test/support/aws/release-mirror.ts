@@ -1,7 +1,6 @@
 /** A mirror of etcd's releases in a namespace, with real tarballs. */
 import { createHash } from "node:crypto";
-import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { hostArchitecture } from "../../../lib/binaries/etcd-source";
 import { tarballName, type Architecture } from "../../../lib/cluster/etcd-release";
@@ -10,6 +9,7 @@ import { defaultEtcd, type TestEtcd } from "../etcd";
 import { Reaper } from "../reaper";
 import { serveFolder, type FolderServer } from "./folder-server";
 import type { NetworkNamespace } from "../network/network-namespace";
+import { temporaryFolder } from "../temporary-folder";
 
 export interface ReleaseMirror {
   readonly release: string;
@@ -31,7 +31,7 @@ export async function releaseMirror(namespace: NetworkNamespace, etcd?: TestEtcd
   const architecture = etcd?.architecture ?? hostArchitecture()!;
   etcd ??= await defaultEtcd();
   const pathOf = ({ release }: TestEtcd): string => `/v${release}/${tarballName(release, architecture)}`;
-  const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-mirror-"));
+  const folder = temporaryFolder("mirror");
   const reaper = new Reaper(folder);
   const add = async (added: TestEtcd): Promise<string> => {
     const tarball = await createTarball(added);

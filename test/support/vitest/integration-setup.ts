@@ -1,6 +1,3 @@
-import { mkdtemp } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { TestProject } from "vitest/node" with { "resolution-mode": "import" };
 import { pythonWithMoto } from "../aws/python";
 import { ensureHostPackages, labProblem } from "../lab/image/requirements";
@@ -11,6 +8,7 @@ import { etcdBinaries, olderEtcd } from "../etcd";
 import { watchForLeftovers } from "./leftovers";
 import { Reaper } from "../reaper";
 import { areAllRun, isCi } from "../skip";
+import { temporaryFolder } from "../temporary-folder";
 import { terraformBinary } from "../terraform";
 
 declare module "vitest" {
@@ -39,7 +37,7 @@ export default async function setup(project: TestProject): Promise<() => Promise
   // On a developer's machine, other processes start and end during the run.
   const isAlone = isCi && labProblem() === undefined;
   const expectNothingLeft = isAlone ? await watchForLeftovers() : () => Promise.resolve();
-  const runFolder = await mkdtemp(join(tmpdir(), "cdktf-etcd-run-"));
+  const runFolder = temporaryFolder("run");
   project.provide("runFolder", runFolder);
   const reaper = new Reaper(runFolder);
   return async () => {

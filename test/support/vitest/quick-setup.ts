@@ -1,7 +1,6 @@
 import type { TestProject } from "vitest/node" with { "resolution-mode": "import" };
 import { existsSync } from "node:fs";
-import { mkdtemp, symlink } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { resolveEtcd, resolveProgram } from "../../../lib/binaries/resolve-etcd";
 import { compareReleases, minorVersion } from "../../../lib/cluster/etcd-release";
@@ -9,6 +8,7 @@ import { ExternalError } from "../../../lib/common/errors";
 import { defaultEtcd, QUICK_ETCD_VARIABLE, type TestEtcd } from "../etcd";
 import { Reaper } from "../reaper";
 import { isCi } from "../skip";
+import { temporaryFolder } from "../temporary-folder";
 
 /** Finds etcd before the first test, so that a download does not count against a test's time limit. */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
@@ -19,7 +19,7 @@ export default async function setup(project: TestProject): Promise<() => Promise
   console.error(`testing with etcd ${release}: ${programs.etcd}`);
 
   // Tests put this folder in PATH, so it must not contain other programs.
-  const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-programs-"));
+  const folder = temporaryFolder("programs");
   const reaper = new Reaper(folder);
   for (const [name, file] of Object.entries(programs))
     if (file !== undefined) await symlink(file, join(folder, name));

@@ -1,10 +1,10 @@
 /** Runs vitest with our reporter on small test files. */
-import { mkdtemp, readFile, realpath, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { runProgram } from "../../../lib/common/run-program";
 import { checkWrites } from "../load/write-check";
+import { temporaryFolder } from "../temporary-folder";
 
 const CONFIG = {
   globals: true,
@@ -25,7 +25,7 @@ const PASSES = 'test("passes", () => {});';
 const failsOnce = (statement: string): string => `test("works", () => { if (isFirstRun) ${statement}; });`;
 
 async function vitest(files: Readonly<Record<string, string>>, env: NodeJS.ProcessEnv = { CI: "true" }) {
-  const folder = await realpath(await mkdtemp(join(tmpdir(), "cdktf-etcd-reporter-")));
+  const folder = temporaryFolder("reporter");
   onTestFinished(() => rm(folder, { recursive: true }));
   await writeFile(join(folder, "runs"), "");
   await writeFile(join(folder, "vitest.config.mjs"), `export default ${JSON.stringify({ test: CONFIG })};`);

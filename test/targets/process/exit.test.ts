@@ -1,9 +1,9 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { memberFolder } from "../../../lib/targets/local/process/member-folder";
 import { exitError } from "../../../lib/targets/local/process/exit";
+import { temporaryFolder } from "../../support/temporary-folder";
 
 const json = (level: string, msg: string, error?: string): string => JSON.stringify({ level, msg, error });
 
@@ -21,7 +21,7 @@ test.each([
   ["free some disk space", json("panic", "failed to write", "no space left on device")],
   ["stop the program that uses the port", json("fatal", "listen failed", "bind: address already in use")],
 ])("exitError: advises: %s: %s", (advice, log) => {
-  const stateDir = mkdtempSync(join(tmpdir(), "cdktf-etcd-exit-"));
+  const stateDir = temporaryFolder("exit");
   onTestFinished(() => rmSync(stateDir, { recursive: true }));
   const folder = memberFolder(stateDir, "a");
   mkdirSync(folder.path, { recursive: true });

@@ -1,7 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import {
@@ -12,10 +11,11 @@ import {
 } from "../../../lib/targets/local/process/record";
 import { memberFolder } from "../../../lib/targets/local/process/member-folder";
 import { startTimeOf } from "../../../lib/common/process-identity";
+import { temporaryFolder } from "../../support/temporary-folder";
 
 let stateDir: string;
 beforeEach(() => {
-  stateDir = mkdtempSync(join(tmpdir(), "cdktf-etcd-record-"));
+  stateDir = temporaryFolder("record");
 });
 afterEach(() => rmSync(stateDir, { recursive: true, force: true }));
 

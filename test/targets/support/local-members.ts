@@ -1,13 +1,12 @@
 /** Starts real etcd members with their own folder and ports, and removes them after the test. */
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rm } from "node:fs/promises";
 import { memberFolder } from "../../../lib/targets/local/process/member-folder";
 import { readRecords, type ProcessRecord } from "../../../lib/targets/local/process/record";
 import { startMember, type ProcessOptions } from "../../../lib/targets/local/process/start";
 import { stopMember } from "../../../lib/targets/local/process/stop";
 import { defaultEtcd, type TestEtcd } from "../../support/etcd";
 import { freePorts } from "../../support/free-ports";
+import { temporaryFolder } from "../../support/temporary-folder";
 
 export interface LocalMembers {
   readonly stateDir: string;
@@ -29,7 +28,7 @@ export interface MemberChanges extends Partial<Omit<TestMember, "env">> {
 }
 
 export async function localMembers(): Promise<LocalMembers> {
-  const stateDir = await mkdtemp(join(tmpdir(), "cdktf-etcd-local-"));
+  const stateDir = temporaryFolder("local");
   const etcd = await defaultEtcd();
   return {
     stateDir,

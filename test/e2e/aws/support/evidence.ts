@@ -1,9 +1,9 @@
-import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { runProgram } from "../../../../lib/common/run-program";
 import type { Terraform } from "../../../support/terraform";
 import type { AwsState } from "../../../support/aws/aws-state";
+import { temporaryFolder } from "../../../support/temporary-folder";
 import type { Evidence } from "./private-keys";
 
 const PLAN_AS_JSON = "plan as JSON";
@@ -14,7 +14,7 @@ export async function evidenceOfPlan(
   folder: string,
   planArguments: readonly string[] = [],
 ): Promise<Evidence[]> {
-  const scratch = await mkdtemp(join(tmpdir(), "cdktf-etcd-plan-"));
+  const scratch = temporaryFolder("plan");
   try {
     const file = join(scratch, "plan");
     const commands: readonly [kind: string, args: readonly string[]][] = [

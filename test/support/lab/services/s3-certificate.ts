@@ -1,7 +1,6 @@
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFile, rm } from "node:fs/promises";
 import { TestAuthority } from "../../certificates";
+import { temporaryFolder } from "../../temporary-folder";
 import { s3HostName } from "./aws-names";
 
 export interface S3Certificate {
@@ -13,7 +12,7 @@ export interface S3Certificate {
 
 /** Creates a certificate for S3 in a region, signed by a new CA. */
 export async function s3Certificate(region: string): Promise<S3Certificate> {
-  const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-s3-"));
+  const folder = temporaryFolder("s3");
   try {
     const authority = await TestAuthority.create(folder);
     const host = s3HostName(region);

@@ -1,6 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { mkdir, mkdtemp, readFile, realpath, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { delimiter, dirname, join } from "node:path";
 import { stringify } from "yaml";
 import type { ClusterDefinition } from "../../../../lib/cluster/definition";
@@ -18,6 +17,7 @@ import { MachineHost } from "../hypervisor/machine-host";
 import { DEBIAN_12 } from "../image/debian-12";
 import { rootFileSystem } from "../image/root-file-system";
 import type { TlsFiles } from "../../load/etcd-connection";
+import { temporaryFolder } from "../../temporary-folder";
 import { FINGERPRINT, FIRST_BOOT, prepareRoot, USER, WAIT_FOR_SSHD } from "./machine-setup";
 
 export const CLUSTER_NAME = "prod";
@@ -94,7 +94,7 @@ export class SshLab {
   /** Boots empty machines, and defines a member for each. The caller must dispose of the lab. */
   static async create(names: readonly string[] = THREE, etcd?: TestEtcd): Promise<SshLab> {
     etcd ??= await defaultEtcd();
-    const folder = await realpath(await mkdtemp(join(tmpdir(), "cdktf-etcd-ssh-lab-")));
+    const folder = temporaryFolder("ssh-lab");
     const reaper = new Reaper(folder);
     const namespace = await NetworkNamespace.create();
     const host = await MachineHost.create(namespace);

@@ -1,7 +1,6 @@
 import { once } from "node:events";
-import { copyFile, mkdir, mkdtemp, rm } from "node:fs/promises";
+import { copyFile, mkdir, rm } from "node:fs/promises";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, vi } from "vitest";
 import {
@@ -26,6 +25,7 @@ import {
   type VerifyOverrides,
 } from "./findings";
 import { groupOf } from "../../../support/network/packet-filter";
+import { temporaryFolder } from "../../../support/temporary-folder";
 
 export type Transport = "plain text" | "mTLS";
 
@@ -55,7 +55,7 @@ export class FaultSetup {
   ) {}
 
   static async prepare(transport: Transport, binaries: TestEtcd): Promise<FaultSetup> {
-    const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-faults-"));
+    const folder = temporaryFolder("faults");
     const cluster = await RawCluster.start({
       binaries,
       groupOf,
