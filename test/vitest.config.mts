@@ -1,5 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
+import { TEST_MS } from "./support/timeouts.js";
 import LongestFirst from "./support/vitest/longest-first.mjs";
 
 const INTEGRATION = "test/**/*.integration.test.ts";
@@ -37,9 +38,8 @@ export default defineConfig({
       "./test/support/vitest/time-reporter.mts",
       "./test/support/vitest/summary-reporter.mts",
     ],
-    // Timeouts are long because they are meant for tests that hang, not for slow ones.
-    testTimeout: 180_000,
-    hookTimeout: 180_000,
+    testTimeout: TEST_MS,
+    hookTimeout: TEST_MS,
     teardownTimeout: 60_000,
     pool: "forks",
     // More than the two cores of the smallest machine, because slow tests mostly wait for boots, leases and elections.

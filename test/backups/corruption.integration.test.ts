@@ -3,7 +3,8 @@ import { readFileSync, renameSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { raiseCorruptAlarm, replaceInDatabase } from "../support/corruption";
-import { BackupProject, LONG_TIMEOUT, TEST_MS } from "../support/backup-project";
+import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
+import { LONG_MS } from "../support/timeouts";
 
 const [GOOD, BAD] = ["original-data", "modified-data"];
 
@@ -49,7 +50,7 @@ async function setUp(members: number) {
 
 test(
   "corrupt members: backups avoid them, and the advice repairs the cluster",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const { project, corrupt, alarm, follow, isGood } = await setUp(3);
     const advice = await corrupt(0);

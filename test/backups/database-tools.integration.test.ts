@@ -7,8 +7,9 @@ import { unpack } from "../../lib/backups/snapshot-file";
 import { ClusterClient } from "../../lib/client";
 import * as programs from "../../lib/common/run-program";
 import { renderTemplate } from "../../lib/rendering/template";
-import { BackupProject, TEST_MS } from "../support/backup-project";
+import { BackupProject } from "../support/backup-project";
 import { fill } from "../support/fill";
+import { LONG_MS } from "../support/timeouts";
 
 const { runProgram } = programs;
 
@@ -21,7 +22,7 @@ async function lastRevision(file: string): Promise<number | undefined> {
 
 test(
   "last_revision: agrees with etcd, and prints nothing for a damaged file",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const project = await BackupProject.create({ members: 1 });
     const file = join(project.cli.folder, "copy.db");

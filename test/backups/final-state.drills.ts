@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { ClusterClient } from "../../lib/client";
 import { WriteLoad } from "../support/load/write-load";
-import { BackupProject, LONG_TIMEOUT, TEST_MS, WAIT } from "../support/backup-project";
+import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
+import { LONG_MS, WAIT } from "../support/timeouts";
 
 const RESTORE = `restore --yes ${LONG_TIMEOUT}`;
 
@@ -40,11 +41,11 @@ async function busyCluster(hook: string) {
 
 test(
   "restore: serves and reports progress while it saves the final state",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const { project, load, expectOldWrites } = await busyCluster("until [ -e go ]; do sleep 0.1; done");
 
-    const running = project.cli.start(RESTORE.split(" "), { timeoutMs: TEST_MS });
+    const running = project.cli.start(RESTORE.split(" "), { timeoutMs: LONG_MS });
     await expect
       .poll(() => running.output(), WAIT)
       .toMatch(/restored cluster[^]*still checking the database of etcd-\d/);
@@ -59,7 +60,7 @@ test(
   },
 );
 
-test("restore: uses the next database if the newest is damaged", { timeout: TEST_MS }, async () => {
+test("restore: uses the next database if the newest is damaged", { timeout: LONG_MS }, async () => {
   const { project } = await busyCluster('truncate --size=8192 "$3"');
   const { output, undo } = await project.restore();
 
@@ -74,7 +75,7 @@ test.for([
   ["a failure", "kill -KILL $$", 4],
 ] as const)(
   "restore: after %s during the final state, names the undo and the later writes",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async ([, hook, code]) => {
     const { project, expectOldWrites } = await busyCluster(hook);
     const output = await project.run(RESTORE, code);
@@ -101,7 +102,7 @@ test.for([
 
 test(
   "restore: checks TMPDIR first, and needs no more space than it asks for",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const project = await BackupProject.create({ members: 1, tls: false });
     const { cli, temporaryFolder } = project;

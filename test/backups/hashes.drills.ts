@@ -2,10 +2,11 @@
 import { readFileSync, rmSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { LONG_TIMEOUT, TEST_MS, WAIT } from "../support/backup-project";
+import { LONG_TIMEOUT } from "../support/backup-project";
+import { LONG_MS, WAIT } from "../support/timeouts";
 import { BAD, hashedCluster } from "./support/hashed-cluster";
 
-const OPTIONS = { timeout: TEST_MS };
+const OPTIONS = { timeout: LONG_MS };
 
 test("single member: is never hashed", OPTIONS, async () => {
   const { project, hashes } = await hashedCluster({ members: 1 });

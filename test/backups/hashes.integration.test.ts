@@ -1,12 +1,13 @@
 /** Hashes block writes. hashes.drills.ts has the slower commands, and the repairs. */
 import { rmSync } from "node:fs";
 import { expect, test } from "vitest";
-import { LONG_TIMEOUT, TEST_MS } from "../support/backup-project";
+import { LONG_TIMEOUT } from "../support/backup-project";
+import { LONG_MS } from "../support/timeouts";
 import { hashedCluster } from "./support/hashed-cluster";
 
 test(
   "large databases: are hashed only on request, and before members change",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const { project, hashes, growAboveLimit, follow, leader, damage } = await hashedCluster();
     const total = async () => (await hashes(0)) + (await hashes(1)) + (await hashes(2));

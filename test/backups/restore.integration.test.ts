@@ -3,7 +3,8 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient, pause, settle } from "../../lib/client";
 import { ServiceRegistry } from "../../lib/discovery";
-import { BackupProject, LONG_TIMEOUT, TEST_MS, WAIT } from "../support/backup-project";
+import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
+import { LONG_MS, WAIT } from "../support/timeouts";
 
 /** Writes until the members stop. @returns the acknowledged keys */
 async function writeUntilStopped(project: BackupProject): Promise<string[]> {
@@ -22,7 +23,7 @@ async function writeUntilStopped(project: BackupProject): Promise<string[]> {
 
 test(
   "restore: discovery follows two restores and the undo, which has every acknowledged write",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const project = await BackupProject.create({ members: 1 });
     await project.run("up");
@@ -76,7 +77,7 @@ test(
 
 test(
   "restore: recovers a lost quorum with authentication, into other members, and after a total loss",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const project = await BackupProject.create({ members: 3 });
     const { cli } = project;
@@ -107,7 +108,7 @@ test(
 
     await cli.define({ members: 1 });
     const first = await vi.waitFor(() => project.restore(`--from ${salvaged} --call-timeout 2s`), {
-      timeout: TEST_MS / 2,
+      timeout: LONG_MS / 2,
     });
     expect(first.output).toMatch(/is healthy[^]*still to do:\n {2}- give all clients the new endpoints.*\n$/);
     expect(await project.keys(), "lost write").toEqual(["/app/late"]);
@@ -127,7 +128,7 @@ test(
 
 test(
   "restore: loses nothing if it is refused, fails or is killed, and then continues",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const project = await BackupProject.create({ members: 1 });
     const { cli } = project;

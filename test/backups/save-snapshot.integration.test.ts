@@ -8,8 +8,8 @@ import { saveSnapshotOf } from "../../lib/backups/save-snapshot";
 import { ClusterClient } from "../../lib/client";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-import { TEST_MS, WAIT } from "../support/backup-project";
 import { fill } from "../support/fill";
+import { LONG_MS, WAIT } from "../support/timeouts";
 
 /** The real limits would make each test take minutes. */
 const LIMITS = { idleTimeoutMs: 3000, reportEveryMs: 500 };
@@ -20,8 +20,8 @@ beforeAll(async () => {
   cluster = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });
   const options = { endpoints: [cluster.members[0]!.endpoint], callTimeoutMs: WAIT.timeout };
   await ClusterClient.with(options, ({ all }) => fill(all[0]!, 200, 10_000));
-}, TEST_MS);
-afterAll(() => cluster.stop(), TEST_MS);
+}, LONG_MS);
+afterAll(() => cluster.stop(), LONG_MS);
 
 /** Starts a snapshot. The proxy passes on its first bytes, at no more than 400 kB/s. */
 async function startSnapshot(passedBytes: number) {
@@ -50,7 +50,7 @@ async function startSnapshot(passedBytes: number) {
 
 test(
   "snapshot: continues while data arrives, and shows its size and progress",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const { saved, lines, headers, windowBytes } = await startSnapshot(Infinity);
     await saved;
@@ -64,7 +64,7 @@ test(
 
 test.each([0, 100_000])(
   "snapshot: fails and is closed if no data follows %i bytes",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async (bytes) => {
     const { saved, stream } = await startSnapshot(bytes);
     await expect(saved).rejects.toMatchObject({

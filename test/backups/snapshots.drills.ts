@@ -6,11 +6,12 @@ import { ClusterClient } from "../../lib/client";
 import { etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
 import { patientEtcdctl } from "../support/patient-etcdctl";
 import { RawCluster } from "../support/raw-cluster";
-import { BackupProject, LONG_TIMEOUT, TEST_MS, WAIT } from "../support/backup-project";
+import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
+import { LONG_MS, WAIT } from "../support/timeouts";
 
 test(
   "restore: accepts snapshots of etcd 3.4 to 3.7 and copied databases, or names the reason",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const project = await BackupProject.create({ members: 1 });
     const { cli } = project;
@@ -83,7 +84,7 @@ test(
 
 test(
   "restore: disarms the alarms of the backup, even without etcdutl and with a long TMPDIR",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const project = await BackupProject.create({ members: 1 });
     const { cli } = project;

@@ -4,8 +4,9 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { ClusterClient } from "../../lib/client";
 import { etcdBinaries, type TestEtcd } from "../support/etcd";
-import { BackupProject, LONG_TIMEOUT, TEST_MS } from "../support/backup-project";
+import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
 import { fill } from "../support/fill";
+import { LONG_MS } from "../support/timeouts";
 
 /** Without a terminal, nobody confirms, so this is what the user reads before the question. */
 async function beforeQuestion(project: BackupProject, options: string): Promise<string> {
@@ -16,7 +17,7 @@ async function beforeQuestion(project: BackupProject, options: string): Promise<
 
 test(
   "restore: names the changes of authentication and users, and the way in after a lockout",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const project = await BackupProject.create({ members: 1 });
     const etcdctl = async (...lines: string[]): Promise<void> => {
@@ -77,7 +78,7 @@ test(
 
 test(
   "restore: the undo works without TLS after a lockout and a return to an older release",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const [v35, v36] = (await etcdBinaries()) as [TestEtcd, TestEtcd];
     const project = await BackupProject.create({ members: 1, tls: false });
@@ -110,7 +111,7 @@ test(
 
 test(
   "restore: defragments a backup above the quota, ignores one from the future, and warns after a kill",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const project = await BackupProject.create({ members: 1 });
     const { cli } = project;
@@ -152,7 +153,7 @@ test(
 
 test(
   "restore, down and up: no member waits for a new leader, or for the hashes of members that also start",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const project = await BackupProject.create({ etcd: { settings: { initialCorruptCheck: true } } });
     const folders = ["etcd-0", "etcd-1", "etcd-2"].map((name) => project.cli.memberFolder(name));

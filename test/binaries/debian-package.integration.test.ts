@@ -4,11 +4,12 @@ import { resolveEtcd } from "../../lib/binaries/resolve-etcd";
 import { endOfSupport } from "../../lib/verification/checks/releases";
 import { freePortRange } from "../support/free-ports";
 import { temporaryFolder } from "../support/temporary-folder";
+import { SLOW_MS } from "../support/timeouts";
 
 // apt downloads package lists and packages.
 test(
   "resolveEtcd: downloads a supported release from the distribution, and caches it",
-  { timeout: 240_000 },
+  { timeout: SLOW_MS },
   async () => {
     const cacheDir = temporaryFolder("package");
     vi.stubEnv("PATH", "/usr/bin:/bin:/usr/sbin:/sbin");

@@ -4,10 +4,11 @@ import { delimiter, dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient } from "../../lib/client";
 import { LocalMachines } from "../../lib/targets/local/machines";
-import { BackupProject, LONG_TIMEOUT, TEST_MS } from "../support/backup-project";
+import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
 import { cli, inEmptyFolder } from "../support/in-process";
+import { LONG_MS } from "../support/timeouts";
 
-test("time limits: grow with the database, unless --timeout is given", { timeout: TEST_MS }, async () => {
+test("time limits: grow with the database, unless --timeout is given", { timeout: LONG_MS }, async () => {
   const backups = await BackupProject.create({ members: 1 });
   const project = backups.cli;
   inEmptyFolder();

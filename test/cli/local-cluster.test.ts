@@ -4,8 +4,9 @@ import { delimiter, dirname } from "node:path";
 import { expect, test, vi } from "vitest";
 import { findLeader } from "../../lib/changes/stop-all";
 import { withClusterLock } from "../../lib/targets/local/cluster-lock";
-import { BackupProject, LONG_TIMEOUT, TEST_MS, WAIT } from "../support/backup-project";
+import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
 import { cli, inEmptyFolder } from "../support/in-process";
+import { LONG_MS, WAIT } from "../support/timeouts";
 
 async function run(line: string, expectedCode = 0): Promise<string> {
   const { code, stdout, stderr } = await cli(...line.split(" "));
@@ -15,7 +16,7 @@ async function run(line: string, expectedCode = 0): Promise<string> {
 
 test(
   "local cluster: roll keeps the quorum, backups are private, and restore asks and compacts",
-  { timeout: TEST_MS },
+  { timeout: LONG_MS },
   async () => {
     const backups = await BackupProject.create({});
     const project = backups.cli;

@@ -6,6 +6,7 @@ import { stateDirOf } from "../../lib/project/folders";
 import { memberFolder } from "../../lib/targets/local/process/member-folder";
 import { CliProject, STACK } from "../support/cli";
 import { cli, inEmptyFolder, runInProcess, writeState } from "../support/in-process";
+import { SLOW_MS } from "../support/timeouts";
 
 const entry = (second: number, msg: string, fields: object = {}): string =>
   JSON.stringify({
@@ -116,32 +117,36 @@ test("logs: prints the commands for AWS", async () => {
   ]);
 });
 
-test("logs: is the advice for a failed start, and ends when its output is closed", async () => {
-  const project = await CliProject.create({ members: 1, tls: false });
-  renameSync(`${project.folder}/cluster.yaml`, `${project.folder}/other.yaml`);
-  const run = (line: string) => project.shell(`$CLI ${line} --cluster other.yaml`);
-  const follow = async (output: string): Promise<string> => {
-    const [, words] = /`cdktf-etcd (logs[^`]*)`/.exec(output.replaceAll(/\s+/g, " ")) ?? [];
-    expect(words, output).toBeDefined();
-    return (await project.shell(`$CLI ${words}`)).output;
-  };
-  expect((await run("up")).code).toBe(EXIT.ok);
-  const head = await project.shell("$CLI logs --follow --since 1h --cluster other.yaml | true");
-  expect(head.stderr).not.toMatch(STACK);
+test(
+  "logs: is the advice for a failed start, and ends when its output is closed",
+  async () => {
+    const project = await CliProject.create({ members: 1, tls: false });
+    renameSync(`${project.folder}/cluster.yaml`, `${project.folder}/other.yaml`);
+    const run = (line: string) => project.shell(`$CLI ${line} --cluster other.yaml`);
+    const follow = async (output: string): Promise<string> => {
+      const [, words] = /`cdktf-etcd (logs[^`]*)`/.exec(output.replaceAll(/\s+/g, " ")) ?? [];
+      expect(words, output).toBeDefined();
+      return (await project.shell(`$CLI ${words}`)).output;
+    };
+    expect((await run("up")).code).toBe(EXIT.ok);
+    const head = await project.shell("$CLI logs --follow --since 1h --cluster other.yaml | true");
+    expect(head.stderr).not.toMatch(STACK);
 
-  await project.signal("etcd-0", "SIGKILL");
-  const { stdout } = await project.run(["verify", "--endpoints", project.endpoints(1).join()]);
-  expect(stdout).toContain("its log");
-  expect(stdout).not.toContain("cdktf-etcd logs");
+    await project.signal("etcd-0", "SIGKILL");
+    const { stdout } = await project.run(["verify", "--endpoints", project.endpoints(1).join()]);
+    expect(stdout).toContain("its log");
+    expect(stdout).not.toContain("cdktf-etcd logs");
 
-  appendFileSync(
-    `${project.folder}/other.yaml`,
-    "etcd: { settings: { authToken: 'jwt,sign-method=none' } }\n",
-  );
-  expect(await follow((await run("up")).output)).toMatch(
-    /Z {2}info {3}ready to serve[^]*Z {2}(warn |fatal) /,
-  );
-}, 300_000);
+    appendFileSync(
+      `${project.folder}/other.yaml`,
+      "etcd: { settings: { authToken: 'jwt,sign-method=none' } }\n",
+    );
+    expect(await follow((await run("up")).output)).toMatch(
+      /Z {2}info {3}ready to serve[^]*Z {2}(warn |fatal) /,
+    );
+  },
+  SLOW_MS,
+);
 
 test("verify and status: name the command in advice about a log", async () => {
   inEmptyFolder();

@@ -11,7 +11,6 @@ import { openTofuWithWarning, terraformBinary } from "../support/terraform";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { temporaryFolder } from "../support/temporary-folder";
 
-const TEST_MS = 120_000;
 const REGION = "eu-west-1";
 const KEY = "etcd/demo.tfstate";
 const STATE = `s3://states/${KEY}`;
@@ -45,7 +44,7 @@ beforeAll(async () => {
     Bucket: "states",
     CreateBucketConfiguration: { LocationConstraint: REGION },
   });
-}, TEST_MS);
+});
 afterAll(async () => {
   await namespace?.remove();
   await rm(folder, { recursive: true, force: true });
@@ -84,7 +83,7 @@ function run(args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<CliR
   return startCaptured(words, { cwd: folder, env: { ...emulator.env(), ...env } }).result;
 }
 
-describe("a Terraform state in S3", { timeout: TEST_MS }, () => {
+describe("a Terraform state in S3", () => {
   stopAfterFailure();
 
   test("that is missing means that the cluster is not deployed", async () => {

@@ -6,6 +6,7 @@ import { expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { CliProject } from "../support/cli";
 import { cli, inEmptyFolder, writeState } from "../support/in-process";
+import { SLOW_MS } from "../support/timeouts";
 
 const DAY_SECONDS = 86_400;
 const REPORT = ["--report", "prometheus=etcd.prom"];
@@ -19,50 +20,54 @@ function samplesIn(file: string): Record<string, number> {
   return values;
 }
 
-test("verify --report prometheus: has the served certificates and the latest backup, and reports a stopped cluster", async () => {
-  const project = await CliProject.create({ name: "demo", members: 1 });
-  const run = async (line: string): Promise<void> => {
-    const { code, output } = await project.shell(`umask 077; exec $CLI ${line}`);
-    expect(code, output).toBe(0);
-  };
-  const file = join(project.folder, "etcd.prom");
-  const verify = `verify ${REPORT.join(" ")} --wait 60s`;
-  const endOf = (name: string): number =>
-    Date.parse(
-      new X509Certificate(readFileSync(join(project.folder, `pki/demo.local/${name}.crt`))).validTo,
-    ) / 1000;
-  await run("up");
-  await run("pki issue --client shop");
-  await run("backup take --call-timeout 60s");
-  await run(verify);
-  const samples = samplesIn(file);
-  const certificates = [
-    ["server", "etcd-0", "members/etcd-0/server", 30],
-    ["peer", "etcd-0", "members/etcd-0/peer", 30],
-    ["client", "operator", "clients/operator", 30],
-    ["client", "shop", "clients/shop", 30],
-    ["client CA", "demo", "client-ca", 180],
-    ["peer CA", "demo", "peer-ca", 180],
-  ] as const;
-  expect(Object.fromEntries(Object.entries(samples).filter(([name]) => name.startsWith("cert")))).toEqual(
-    Object.fromEntries(
-      certificates.flatMap(([purpose, owner, name, days]) => {
-        const labels = `{cluster="demo",purpose="${purpose}",owner="${owner}"}`;
-        return [
-          [`certificate_expiry_timestamp_seconds${labels}`, endOf(name)],
-          [`certificate_renewal_timestamp_seconds${labels}`, endOf(name) - days * DAY_SECONDS],
-        ];
-      }),
-    ),
-  );
-  expect(samples['healthy{cluster="demo"}']).toBe(1);
-  expect(Date.now() / 1000 - samples['latest_backup_timestamp_seconds{cluster="demo"}']!).toBeLessThan(300);
-  expect(statSync(file).mode & 0o777, "node_exporter has its own user").toBe(0o644);
+test(
+  "verify --report prometheus: has the served certificates and the latest backup, and reports a stopped cluster",
+  async () => {
+    const project = await CliProject.create({ name: "demo", members: 1 });
+    const run = async (line: string): Promise<void> => {
+      const { code, output } = await project.shell(`umask 077; exec $CLI ${line}`);
+      expect(code, output).toBe(0);
+    };
+    const file = join(project.folder, "etcd.prom");
+    const verify = `verify ${REPORT.join(" ")} --wait 60s`;
+    const endOf = (name: string): number =>
+      Date.parse(
+        new X509Certificate(readFileSync(join(project.folder, `pki/demo.local/${name}.crt`))).validTo,
+      ) / 1000;
+    await run("up");
+    await run("pki issue --client shop");
+    await run("backup take --call-timeout 60s");
+    await run(verify);
+    const samples = samplesIn(file);
+    const certificates = [
+      ["server", "etcd-0", "members/etcd-0/server", 30],
+      ["peer", "etcd-0", "members/etcd-0/peer", 30],
+      ["client", "operator", "clients/operator", 30],
+      ["client", "shop", "clients/shop", 30],
+      ["client CA", "demo", "client-ca", 180],
+      ["peer CA", "demo", "peer-ca", 180],
+    ] as const;
+    expect(Object.fromEntries(Object.entries(samples).filter(([name]) => name.startsWith("cert")))).toEqual(
+      Object.fromEntries(
+        certificates.flatMap(([purpose, owner, name, days]) => {
+          const labels = `{cluster="demo",purpose="${purpose}",owner="${owner}"}`;
+          return [
+            [`certificate_expiry_timestamp_seconds${labels}`, endOf(name)],
+            [`certificate_renewal_timestamp_seconds${labels}`, endOf(name) - days * DAY_SECONDS],
+          ];
+        }),
+      ),
+    );
+    expect(samples['healthy{cluster="demo"}']).toBe(1);
+    expect(Date.now() / 1000 - samples['latest_backup_timestamp_seconds{cluster="demo"}']!).toBeLessThan(300);
+    expect(statSync(file).mode & 0o777, "node_exporter has its own user").toBe(0o644);
 
-  await run("down");
-  expect((await project.run(["verify", ...REPORT])).code).not.toBe(EXIT.ok);
-  expect(samplesIn(file)).toMatchObject({ 'healthy{cluster="demo"}': 0 });
-}, 300_000);
+    await run("down");
+    expect((await project.run(["verify", ...REPORT])).code).not.toBe(EXIT.ok);
+    expect(samplesIn(file)).toMatchObject({ 'healthy{cluster="demo"}': 0 });
+  },
+  SLOW_MS,
+);
 
 function deploy(outputs: object = {}): void {
   const member = { name: "a", endpoint: "http://127.0.0.1:1", peerUrl: "http://127.0.0.1:2", address: "" };
@@ -107,4 +112,4 @@ test("verify --report: reports a run that a timer has ended, without a name for 
   process.kill(-verify.child.pid!, "SIGTERM");
   expect((await verify.result).code).toBe(EXIT.interrupted);
   expect(samplesIn(join(project.folder, "etcd.prom"))).toMatchObject({ healthy: 0 });
-}, 120_000);
+});

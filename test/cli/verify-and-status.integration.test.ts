@@ -9,7 +9,6 @@ import { freePortRange } from "../support/free-ports";
 import { RawCluster } from "../support/raw-cluster";
 import { defaultEtcd } from "../support/etcd";
 
-const TEST_MS = 60_000;
 const COLOR = /\u001b\[3\dm/;
 
 let etcd: RawCluster;
@@ -26,7 +25,7 @@ afterAll(async () => {
   await project.dispose();
 });
 
-describe("verify and status", { timeout: TEST_MS }, () => {
+describe("verify and status", () => {
   test("work with --endpoints, without a definition", async () => {
     const { code, stdout } = await project.run(["verify", ...endpointOptions, "--cluster", "nowhere.yaml"]);
     expect(code, stdout).toBe(0);
@@ -52,7 +51,7 @@ describe("verify and status", { timeout: TEST_MS }, () => {
   });
 });
 
-describe("output", { timeout: TEST_MS }, () => {
+describe("output", () => {
   test.each(["--help", "verify", "status"])(
     "%s exits with 0 if standard output is closed",
     async (command) => {

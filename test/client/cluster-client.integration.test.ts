@@ -27,7 +27,7 @@ const put = (key: string, value: string): Promise<unknown> =>
   );
 
 describe("Members.hedged", () => {
-  test("succeeds while any one member is frozen", { timeout: 120_000 }, async () => {
+  test("succeeds while any one member is frozen", async () => {
     for (const member of cluster.members) {
       member.freeze();
       try {

@@ -3,8 +3,9 @@ import { join } from "node:path";
 import { transform } from "esbuild";
 import { beforeAll, expect, inject, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
-import { BUILD_TIMEOUT_MS, installPackage, pack } from "../support/built-package";
+import { installPackage, pack } from "../support/built-package";
 import { temporaryFolder } from "../support/temporary-folder";
+import { HANG_MS, LONG_MS } from "../support/timeouts";
 
 async function run(cwd: string, program: string, ...args: string[]): Promise<void> {
   const env = {
@@ -46,14 +47,14 @@ beforeAll(async () => {
     const args = ["pki", "init", "--stack", `cdktf.out/stacks/${stack}`];
     await run(withCdktf, process.execPath, "node_modules/.bin/cdktf-etcd", ...args);
   }
-}, BUILD_TIMEOUT_MS);
+}, HANG_MS);
 
 test.each([
   ["Switch to cdktn", ["cdktf@0.21", "constructs@10", "@cdktf/provider-aws@21"]],
   ["Start on cdktn", ["cdktn@0.24.0", "constructs@10.7", "@cdktn/provider-aws@25.7.0"]],
 ])(
   'docs/cdktn.md: after "%s" and `npm ci`, the examples write the same configuration',
-  { timeout: 900_000 },
+  { timeout: LONG_MS },
   async (heading, packages) => {
     const project = temporaryFolder("cdktn", inject("runFolder"));
     // Without this file, npm installs packages into a folder above.

@@ -8,6 +8,7 @@ import { runProgram } from "../../lib/common/run-program";
 import { buildApp } from "../support/build-app";
 import { pythonWith } from "../support/aws/python";
 import { aws, REGION, VARIANTS } from "../support/definitions";
+import { HANG_MS } from "../support/timeouts";
 import { useProject } from "../support/use-project";
 
 const RELEASE = "3.4.5";
@@ -23,7 +24,7 @@ interface Report {
 
 test(
   "checkov: parses all stacks, and finds only the documented exceptions",
-  { timeout: 600_000 },
+  { timeout: HANG_MS },
   async () => {
     // Each stack takes seconds. Together, these have all kinds of resources.
     const variants = [

@@ -5,9 +5,10 @@ import { basename, join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
 import { installPackage } from "../support/built-package";
-import { Terraform, TERRAFORM_TIMEOUT_MS } from "../support/terraform";
+import { Terraform } from "../support/terraform";
 import { longLines } from "../support/synthesized";
 import { temporaryFolder } from "../support/temporary-folder";
+import { HANG_MS, SLOW_MS } from "../support/timeouts";
 
 const TSC = resolve("node_modules/typescript/bin/tsc");
 const PACKAGE = "node_modules/cdktf-etcd";
@@ -28,7 +29,7 @@ beforeAll(async () => {
     types: ["node"],
   };
   await writeFile(join(project, "tsconfig.json"), JSON.stringify({ compilerOptions, files: examples }));
-}, 2 * TERRAFORM_TIMEOUT_MS);
+}, HANG_MS);
 afterAll(() => rm(project, { recursive: true }));
 
 async function node(...args: string[]): Promise<string> {
@@ -43,7 +44,7 @@ const stackText = (stack: string): Promise<string> =>
 
 test(
   "examples: compile in strict mode, synthesize, and are listed in the README",
-  { timeout: TERRAFORM_TIMEOUT_MS },
+  { timeout: SLOW_MS },
   async () => {
     await node(TSC, "-p", ".");
     const readme = await readFile("examples/README.md", "utf8");
@@ -72,7 +73,7 @@ test("examples: provisioners run the CLI of the installed package", async () => 
   }
 });
 
-test("examples: terraform validate accepts the stack", { timeout: 2 * TERRAFORM_TIMEOUT_MS }, async () => {
+test("examples: terraform validate accepts the stack", { timeout: HANG_MS }, async () => {
   const stack = join(project, "cdktf.out", "stacks", "platform");
   const terraform = await Terraform.create();
   try {

@@ -12,9 +12,10 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
-import { Terraform, TERRAFORM_TIMEOUT_MS } from "../support/terraform";
+import { Terraform } from "../support/terraform";
 import { aws, local, REGION, TLS, VARIANTS } from "../support/definitions";
 import { addCertificates, synthesize, Synthesized } from "../support/synthesized";
+import { HANG_MS } from "../support/timeouts";
 import { useProject } from "../support/use-project";
 
 useProject();
@@ -67,7 +68,7 @@ function addClusterWithReferences(stack: TerraformStack): void {
 
 test(
   "terraform validate: accepts all variants in one stack, without warnings",
-  { timeout: 2 * TERRAFORM_TIMEOUT_MS },
+  { timeout: HANG_MS },
   async () => {
     const stack = new TerraformStack(new App(), "platform");
     new AwsProvider(stack, "aws", { region: REGION });
@@ -96,7 +97,7 @@ test.each([
   ["local", local({ members: UNUSUAL_NAMES })],
 ])(
   "terraform validate: accepts the %s stack with unusual member names",
-  { timeout: 2 * TERRAFORM_TIMEOUT_MS },
+  { timeout: HANG_MS },
   async (target, cluster) => {
     expect(await diagnosticsOf(await synthesize(cluster), target)).toEqual([]);
   },

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { CliProject, STACK } from "../support/cli";
+import { HANG_MS } from "../support/timeouts";
 
 /** The shell commands of the page, block by block. */
 const blocks = [
@@ -11,68 +12,72 @@ const blocks = [
   ),
 ].map(([, lines = ""]) => lines.replaceAll(/^cdktf-etcd /gm, "$CLI "));
 
-test("docs/applications.md: the commands give an application access to its own keys only, and the operator to all", async () => {
-  const project = await CliProject.create({ name: "demo", members: 1 });
-  // Slow disks delay commits.
-  vi.stubEnv("ETCDCTL_COMMAND_TIMEOUT", "30s");
-  const up = await project.run(["up"]);
-  expect(up.code, up.output).toBe(EXIT.ok);
+test(
+  "docs/applications.md: the commands give an application access to its own keys only, and the operator to all",
+  async () => {
+    const project = await CliProject.create({ name: "demo", members: 1 });
+    // Slow disks delay commits.
+    vi.stubEnv("ETCDCTL_COMMAND_TIMEOUT", "30s");
+    const up = await project.run(["up"]);
+    expect(up.code, up.output).toBe(EXIT.ok);
 
-  // Before authentication is enabled, an application can give itself full access.
-  const early = await project.run(["pki", "issue", "--client", "early"]);
-  expect(early.stderr).toMatch(
-    /^warning: authentication is not enabled: .*\n.*set auth: true.*\n {4}cdktf-etcd up$/m,
-  );
-  const asEarly = ["etcdctl", "--client", "early", "user"];
-  await project.run([...asEarly, "add", "early", "--no-password"]);
-  await project.run([...asEarly, "grant-role", "early", "root"]);
-
-  expect(blocks.length).toBeGreaterThan(3);
-  const outputs: string[] = [];
-  for (const block of blocks) {
-    const { code, output } = await project.shell(`set -e\n${block}`);
-    expect(code, `${block}\n${output}`).toBe(EXIT.ok);
-    expect(output).not.toMatch(STACK);
-    outputs.push(output);
-  }
-  const output = outputs.join("");
-  expect(output.match(/warning:.*/g)).toEqual([expect.stringContaining("the prefix /apisix matches")]);
-  // APISIX starts with this request: https://github.com/apache/apisix/issues/4143
-  const password = readFileSync(
-    join(project.folder, "pki/demo.local/clients/apisix.password"),
-    "utf8",
-  ).trim();
-  const apisix = await project.run(
-    `etcdctl --client apisix --user apisix:${password} get --prefix /apisix`.split(" "),
-  );
-  expect(apisix.code, apisix.output).toBe(EXIT.ok);
-  expect(output).toContain("my-app  my-app  read and write  /micro/user-srv/*");
-  expect(output).toContain("users with full access: early, operator and root\n");
-  expect(output).toContain("/micro/user-srv/hello\nworld\n");
-  expect(output).toContain("my-app  my-app  read    /micro/user-srv/*");
-
-  // The last command revoked the permission to write.
-  const denied = await project.run(["etcdctl", "--client", "my-app", "put", "/micro/user-srv/hello", "me"]);
-  expect(denied.output).toContain("permission denied");
-  const read = ["etcdctl", "--client", "my-app", "get", "/micro/user-srv/hello", "--print-value-only"];
-  const another = { ETCDCTL_USER: "other:user", ETCDCTL_PASSWORD: "else" };
-  expect(await project.run(read, { env: another })).toMatchObject({ code: EXIT.ok, stdout: "world\n" });
-  const verify = await project.run(["verify"]);
-  expect(verify.code, verify.output).toBe(EXIT.ok);
-  expect(verify.output).toContain("besides root and operator: early\n");
-
-  // The same happens if authentication is enabled before the operator has a user.
-  await project.run(["etcdctl", "user", "delete", "operator"]);
-  for (const command of [["grant"], ["etcdctl", "get", "/app/colour"]]) {
-    const { stderr } = await project.run(command);
-    expect(stderr).toContain("permission denied for user operator, which needs the role root\n");
-    const remedy = stderr.match(/^ +cdktf-etcd .*/gm) ?? [];
-    expect(remedy).toHaveLength(3);
-    if (command[0] === "grant") continue;
-    const granted = await project.shell(
-      `set -e\n${remedy.join("\n").replaceAll(/^ *cdktf-etcd /gm, "$CLI ")}`,
+    // Before authentication is enabled, an application can give itself full access.
+    const early = await project.run(["pki", "issue", "--client", "early"]);
+    expect(early.stderr).toMatch(
+      /^warning: authentication is not enabled: .*\n.*set auth: true.*\n {4}cdktf-etcd up$/m,
     );
-    expect(granted.code, granted.output).toBe(EXIT.ok);
-  }
-  expect(await project.run(["grant"])).toMatchObject({ code: EXIT.ok });
-}, 600_000);
+    const asEarly = ["etcdctl", "--client", "early", "user"];
+    await project.run([...asEarly, "add", "early", "--no-password"]);
+    await project.run([...asEarly, "grant-role", "early", "root"]);
+
+    expect(blocks.length).toBeGreaterThan(3);
+    const outputs: string[] = [];
+    for (const block of blocks) {
+      const { code, output } = await project.shell(`set -e\n${block}`);
+      expect(code, `${block}\n${output}`).toBe(EXIT.ok);
+      expect(output).not.toMatch(STACK);
+      outputs.push(output);
+    }
+    const output = outputs.join("");
+    expect(output.match(/warning:.*/g)).toEqual([expect.stringContaining("the prefix /apisix matches")]);
+    // APISIX starts with this request: https://github.com/apache/apisix/issues/4143
+    const password = readFileSync(
+      join(project.folder, "pki/demo.local/clients/apisix.password"),
+      "utf8",
+    ).trim();
+    const apisix = await project.run(
+      `etcdctl --client apisix --user apisix:${password} get --prefix /apisix`.split(" "),
+    );
+    expect(apisix.code, apisix.output).toBe(EXIT.ok);
+    expect(output).toContain("my-app  my-app  read and write  /micro/user-srv/*");
+    expect(output).toContain("users with full access: early, operator and root\n");
+    expect(output).toContain("/micro/user-srv/hello\nworld\n");
+    expect(output).toContain("my-app  my-app  read    /micro/user-srv/*");
+
+    // The last command revoked the permission to write.
+    const denied = await project.run(["etcdctl", "--client", "my-app", "put", "/micro/user-srv/hello", "me"]);
+    expect(denied.output).toContain("permission denied");
+    const read = ["etcdctl", "--client", "my-app", "get", "/micro/user-srv/hello", "--print-value-only"];
+    const another = { ETCDCTL_USER: "other:user", ETCDCTL_PASSWORD: "else" };
+    expect(await project.run(read, { env: another })).toMatchObject({ code: EXIT.ok, stdout: "world\n" });
+    const verify = await project.run(["verify"]);
+    expect(verify.code, verify.output).toBe(EXIT.ok);
+    expect(verify.output).toContain("besides root and operator: early\n");
+
+    // The same happens if authentication is enabled before the operator has a user.
+    await project.run(["etcdctl", "user", "delete", "operator"]);
+    for (const command of [["grant"], ["etcdctl", "get", "/app/colour"]]) {
+      const { stderr } = await project.run(command);
+      expect(stderr).toContain("permission denied for user operator, which needs the role root\n");
+      const remedy = stderr.match(/^ +cdktf-etcd .*/gm) ?? [];
+      expect(remedy).toHaveLength(3);
+      if (command[0] === "grant") continue;
+      const granted = await project.shell(
+        `set -e\n${remedy.join("\n").replaceAll(/^ *cdktf-etcd /gm, "$CLI ")}`,
+      );
+      expect(granted.code, granted.output).toBe(EXIT.ok);
+    }
+    expect(await project.run(["grant"])).toMatchObject({ code: EXIT.ok });
+  },
+  HANG_MS,
+);

@@ -6,8 +6,8 @@ import { NetworkNamespace } from "../support/network/network-namespace";
 import { labProblem } from "../support/lab/image/requirements";
 import { CliProject } from "../support/cli";
 import { stopAfterFailure } from "../support/stop-after-failure";
+import { HANG_MS } from "../support/timeouts";
 
-const STEP_MS = 400_000;
 const README = readFileSync("README.md", "utf8");
 
 let project: CliProject;
@@ -54,7 +54,7 @@ const linesOf = (text: string): string[] =>
     .map((line) => line.trim().replaceAll(/ +/g, " "))
     .filter((line) => line !== "…");
 
-describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: STEP_MS }, () => {
+describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: HANG_MS }, () => {
   stopAfterFailure();
 
   beforeAll(async () => {
@@ -65,11 +65,11 @@ describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: STEP_MS 
     }
     for (const name of ["bin", "node_modules"]) symlinkSync(resolve(name), inClone(name));
     await project.write("session.sh", "cd clone");
-  }, STEP_MS);
+  }, HANG_MS);
   afterAll(async () => {
     await project?.dispose();
     await namespace?.remove();
-  }, STEP_MS);
+  }, HANG_MS);
 
   test("README.md: writes a key to the local cluster, and keeps it when the members stop", async () => {
     await follow("npm run local");

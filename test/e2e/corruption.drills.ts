@@ -3,8 +3,9 @@ import { expect, onTestFinished, test } from "vitest";
 import { MACHINE } from "../../lib/rendering/machine-layout";
 import { corruptOnMachine } from "../support/corruption";
 import { labProblem } from "../support/lab/image/requirements";
-import { etcdctl, hourlyBackup, refuses, STEP_MS, succeeds, up } from "../support/lab/ssh/expectations";
+import { etcdctl, hourlyBackup, refuses, succeeds, up } from "../support/lab/ssh/expectations";
 import { SshLab } from "../support/lab/ssh/ssh-lab";
+import { STEP_MS } from "../support/timeouts";
 
 const OPTIONS = { timeout: 2 * STEP_MS, skip: labProblem() !== undefined };
 const CORRUPT = corruptOnMachine(MACHINE.dataDir, "original", "modified");

@@ -5,9 +5,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { clientFormats } from "../../lib/cli/output/client-configuration";
 import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
-
-/** Long enough for a machine that is busy with other tests. */
-const patiently = { timeout: 30_000, interval: 20 };
+import { SOON } from "../support/timeouts";
 
 /** Returns the command in the README that starts an example. */
 function commandOf(example: string): string {
@@ -66,22 +64,19 @@ describe("three greeting services and a client", () => {
   /** Returns the next greetings. Skips one, which may have been sent earlier. */
   const nextGreetings = async (count: number): Promise<string[]> => {
     const from = greetings().length + 1;
-    await vi.waitFor(() => expect(greetings().length).toBeGreaterThanOrEqual(from + count), patiently);
+    await vi.waitFor(() => expect(greetings().length).toBeGreaterThanOrEqual(from + count), SOON);
     return greetings().slice(from);
   };
 
   test("the client receives greetings from all instances repeatedly", async () => {
     services = ["greeting-service", "greeting-service", "greeting-service"].map((name) => new Program(name));
     for (const service of services)
-      await vi.waitFor(
-        () => expect(service.lines.join()).toContain("registered /micro/greeting/"),
-        patiently,
-      );
+      await vi.waitFor(() => expect(service.lines.join()).toContain("registered /micro/greeting/"), SOON);
     client = new Program("greeting-client");
     for (const { greeting } of services)
       await vi.waitFor(
         () => expect(greetings().filter((one) => one === greeting).length).toBeGreaterThan(1),
-        patiently,
+        SOON,
       );
   });
 
@@ -89,7 +84,7 @@ describe("three greeting services and a client", () => {
     const leaving = services[0]!;
     leaving.child.kill("SIGTERM");
     const events = (): string[] => client.lines.map((line) => line.split(" ")[0] ?? "");
-    await vi.waitFor(() => expect(events()).toContain("removed"), patiently);
+    await vi.waitFor(() => expect(events()).toContain("removed"), SOON);
     expect(await nextGreetings(4)).not.toContain(leaving.greeting);
     expect(await leaving.exit).toEqual([0, null]);
     expect(leaving.lines.at(-1)).toMatch(/^withdrawn /);
@@ -111,7 +106,7 @@ describe("three greeting services and a client", () => {
     const [, , last] = services as [Program, Program, Program];
     last.child.kill("SIGINT");
     expect(await last.exit).toEqual([0, null]);
-    await vi.waitFor(() => expect(client.lines.at(-1)).toBe("no service available"), patiently);
+    await vi.waitFor(() => expect(client.lines.at(-1)).toBe("no service available"), SOON);
     client.child.kill("SIGINT");
     expect(await client.exit).toEqual([null, "SIGINT"]);
   });

@@ -5,11 +5,11 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { WriteLoad } from "../support/load/write-load";
 import { debianTool } from "../support/debian-tools";
 import { Prometheus } from "../support/prometheus";
+import { HANG_MS, WAIT } from "../support/timeouts";
 import { WatchedCluster } from "./support/watched-cluster";
 
 /** A minute becomes a second. */
 const speedUp = 60;
-const WAIT = { timeout: 120_000, interval: 250 };
 
 function startLoad({ project }: WatchedCluster, members = 3): WriteLoad {
   const file = (name: string): string => join(project.folder, "pki", `${project.name}.local`, name);
@@ -52,7 +52,7 @@ function keepDataInMemory(): void {
   onTestFinished(() => void vi.unstubAllEnvs());
 }
 
-describe("alerts", { timeout: 600_000 }, () => {
+describe("alerts", { timeout: HANG_MS }, () => {
   test.for([1, 3, 5])(
     "none fires for a roll and a defragmentation under load (members: %i)",
     async (members) => {

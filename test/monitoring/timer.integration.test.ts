@@ -4,6 +4,7 @@ import { expect, test, vi } from "vitest";
 import { CliProject } from "../support/cli";
 import { etcdBinaries } from "../support/etcd";
 import { freePortRange } from "../support/free-ports";
+import { SLOW_MS } from "../support/timeouts";
 
 /**
  * `etcdHighNumberOfFailedGRPCRequests` fires if 1% of the calls of any one method end with these codes:
@@ -50,7 +51,7 @@ test.each([true, false])(
       for (const name of Object.keys(project.running())) await project.signal(name, "SIGKILL");
     }
   },
-  300_000,
+  SLOW_MS,
 );
 
 /** Waits until all calls have ended, because etcd counts a stream only then. */

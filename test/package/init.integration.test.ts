@@ -7,18 +7,19 @@ import { parse, parseDocument } from "yaml";
 import { NetworkNamespace } from "../support/network/network-namespace";
 import { labProblem } from "../support/lab/image/requirements";
 import { SshLab, THREE } from "../support/lab/ssh/ssh-lab";
-import { BUILD_TIMEOUT_MS, pack } from "../support/built-package";
+import { pack } from "../support/built-package";
 import { CliProject, type CliResult } from "../support/cli";
+import { HANG_MS } from "../support/timeouts";
 import { mustEnd } from "./support/installed-package";
 
-const SLOW = { timeout: BUILD_TIMEOUT_MS };
+const SLOW = { timeout: HANG_MS };
 const NEEDS_LAB = { ...SLOW, skip: labProblem() !== undefined };
 const env = { npm_config_prefer_offline: "true", npm_config_audit: "false", CHECKPOINT_DISABLE: "1" };
 
 let tarball: string;
 beforeAll(async () => {
   tarball = await pack();
-}, BUILD_TIMEOUT_MS);
+}, HANG_MS);
 
 async function newProject(): Promise<CliProject> {
   const project = await CliProject.createKept();

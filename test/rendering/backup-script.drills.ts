@@ -5,8 +5,9 @@ import { MAX_HASHED_BYTES } from "../../lib/cluster/etcd-release";
 import { fill } from "../support/fill";
 import { corruptOnMachine, raiseCorruptAlarm } from "../support/corruption";
 import { etcdBinaries, type TestEtcd } from "../support/etcd";
-import { RETRY, setUp } from "./support/backup-cluster";
+import { setUp } from "./support/backup-cluster";
 import { isRoot, sh } from "../support/private-machine";
+import { HANG_MS, WAIT } from "../support/timeouts";
 
 const MEMBERS = [0, 1, 2];
 const VALUE_BYTES = 8192;
@@ -23,7 +24,7 @@ async function largeCluster(binaries: TestEtcd, flags: readonly string[] = []) {
   onTestFinished(() => client.close());
   const etcdctl = (line: string) => cluster.etcdctl([...line.split(" "), "--command-timeout=60s"]);
   await etcdctl("put a original");
-  await vi.waitFor(() => fill(client.all[0]!, KEYS, VALUE_BYTES), RETRY);
+  await vi.waitFor(() => fill(client.all[0]!, KEYS, VALUE_BYTES), WAIT);
 
   const compact = async (): Promise<void> => {
     const revision = /"revision":(\d+)/.exec(await etcdctl("put b 1 --write-out=json"))![1]!;
@@ -54,7 +55,7 @@ async function largeCluster(binaries: TestEtcd, flags: readonly string[] = []) {
 const storing = (outputs: readonly string[]): number[] =>
   MEMBERS.filter((member) => outputs[member]!.includes("stored"));
 
-describe.skipIf(!isRoot)("etcd-backup above the limit for hashes", { timeout: 600_000 }, () => {
+describe.skipIf(!isRoot)("etcd-backup above the limit for hashes", { timeout: HANG_MS }, () => {
   test("counts the keys once, and hashes again only when less space is in use", async () => {
     for (const binaries of await etcdBinaries()) {
       const { cluster, run, etcdctl, compact, hashes, beforeEtcdctl, inTurnOf } =
@@ -75,7 +76,7 @@ describe.skipIf(!isRoot)("etcd-backup above the limit for hashes", { timeout: 60
         const before = await hashes();
         expect(await run("etcd-backup")).toMatch(/^etcd-backup: stored \S+$/);
         expect(await hashes()).toEqual(before.map((count) => count + 1));
-      }, RETRY);
+      }, WAIT);
       await cluster.stop();
     }
   });
@@ -90,7 +91,7 @@ describe.skipIf(!isRoot)("etcd-backup above the limit for hashes", { timeout: 60
       const damaged = cluster.members.findIndex(({ name }) => (name === leader) === (role === "leader"));
       await sh(corruptOnMachine(cluster.members[damaged]!.dataDir, "original", "modified"));
       await compact();
-      await expect.poll(() => etcdctl("alarm list"), RETRY).toContain("CORRUPT");
+      await expect.poll(() => etcdctl("alarm list"), WAIT).toContain("CORRUPT");
 
       const outputs = await inTurnOf(damaged);
       expect(storing(outputs), outputs.join("\n")).toHaveLength(1);

@@ -11,12 +11,13 @@ import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
 import { fill } from "../support/fill";
 import { raiseCorruptAlarm, replaceInDatabase } from "../support/corruption";
 import { defaultEtcd, etcdBinaries } from "../support/etcd";
-import { RETRY, setUp } from "./support/backup-cluster";
+import { setUp } from "./support/backup-cluster";
 import { isRoot, OPEN_ACL, PrivateMachine } from "../support/private-machine";
+import { HANG_MS, WAIT } from "../support/timeouts";
 
 const nameAt = (time: string): string => `${time}0500Z_r1_k1_v3.6.17_etcd-9.db.gz`;
 
-describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
+describe.skipIf(!isRoot)("etcd-backup", { timeout: HANG_MS }, () => {
   test("stores a private backup that etcd 3.5 and 3.6 can restore, even with a default ACL", async () => {
     for (const binaries of await etcdBinaries()) {
       const { cluster, folder, run } = await setUp({ binaries });
@@ -73,12 +74,12 @@ describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
         const stored = members.filter((_, index) => outputs[index]!.includes("stored"));
         expect(stored, outputs.join("\n")).toHaveLength(1);
         return stored[0]!;
-      }, RETRY);
+      }, WAIT);
     const turns: number[] = [];
     await vi.waitFor(async () => {
       for (const hour of [0, 1, 2]) turns[hour] = await inTurn(hour, [0, 1, 2]);
       expect(turns.toSorted()).toEqual([0, 1, 2]);
-    }, RETRY);
+    }, WAIT);
 
     await cluster.members[turns[0]!]!.kill();
     await inTurn(3, turns.slice(1));
@@ -111,11 +112,11 @@ describe.skipIf(!isRoot)("etcd-backup", { timeout: 600_000 }, () => {
       return [0, 1, 2].filter((member) => outputs[member]!.includes("stored"));
     };
     await corrupt(0, "modified");
-    await expect.poll(storing, RETRY).toBeOneOf([[1], [2]]);
+    await expect.poll(storing, WAIT).toBeOneOf([[1], [2]]);
     await raiseCorruptAlarm({ endpoints: [cluster.endpoints[1]!] });
-    await expect.poll(storing, RETRY).toEqual([2]);
+    await expect.poll(storing, WAIT).toEqual([2]);
     await corrupt(1, "replaced");
-    await expect.poll(() => run("etcd-backup", { member: 2 }), RETRY).toContain("etcd-3 may be corrupt");
+    await expect.poll(() => run("etcd-backup", { member: 2 }), WAIT).toContain("etcd-3 may be corrupt");
   });
 
   test("follows no links in the folder, and runs no text from etcd or a file name", async () => {

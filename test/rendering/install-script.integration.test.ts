@@ -9,6 +9,7 @@ import { renderTemplate } from "../../lib/rendering/template";
 import { aws, REGION } from "../support/definitions";
 import { defaultEtcd, type TestEtcd } from "../support/etcd";
 import { isRoot, PrivateMachine } from "../support/private-machine";
+import { SLOW_MS } from "../support/timeouts";
 import { packRelease } from "./support/release-tarball";
 
 type Answer = (response: ServerResponse, tarball: Buffer, firstByte: number) => void;
@@ -27,7 +28,7 @@ const cutOff: Answer = (response, tarball) => {
   response.write(tarball.subarray(0, 1_000_000), () => response.destroy());
 };
 
-describe.skipIf(!isRoot)("etcd-install", { timeout: 120_000 }, () => {
+describe.skipIf(!isRoot)("etcd-install", () => {
   let etcd: TestEtcd;
   let machine: PrivateMachine;
   let server: Server;
@@ -37,7 +38,7 @@ describe.skipIf(!isRoot)("etcd-install", { timeout: 120_000 }, () => {
 
   beforeAll(async () => {
     etcd = await defaultEtcd();
-  }, 300_000);
+  }, SLOW_MS);
 
   beforeEach(async () => {
     machine = await PrivateMachine.create();

@@ -10,9 +10,8 @@ import { Ec2Surroundings } from "./support/ec2-surroundings";
 import { JoiningMember } from "./support/joining-member";
 import { isRoot } from "../support/private-machine";
 import { temporaryFolder } from "../support/temporary-folder";
+import { SLOW_MS } from "../support/timeouts";
 
-/** The first run on a machine downloads etcd. */
-const FIRST_RUN_MS = 300_000;
 const LONG_POLL = { timeout: 60_000, interval: 500 };
 
 interface ListedMember {
@@ -130,7 +129,7 @@ async function change(
 }
 
 // The drills in test/e2e/aws also replace members and disks, on several releases.
-describe.skipIf(!isRoot)("etcd-join", { timeout: 180_000 }, () => {
+describe.skipIf(!isRoot)("etcd-join", () => {
   let real: RealCluster;
   let first: JoiningMember;
   let second: JoiningMember;
@@ -141,7 +140,7 @@ describe.skipIf(!isRoot)("etcd-join", { timeout: 180_000 }, () => {
     [first, second, third] = real.members;
     await Promise.all([first.start(), second.start()]);
     await first.etcdctl("put", "precious", "data");
-  }, FIRST_RUN_MS);
+  }, SLOW_MS);
   afterAll(() => real?.remove());
 
   test("starts a late member of the initial cluster as new", async () => {

@@ -13,11 +13,9 @@ import { defaultEtcd } from "../support/etcd";
 import { Ec2Surroundings } from "./support/ec2-surroundings";
 import { isRoot, type PrivateMachine } from "../support/private-machine";
 import { temporaryFolder } from "../support/temporary-folder";
+import { SLOW_MS } from "../support/timeouts";
 import { packRelease } from "./support/release-tarball";
 import { traceTo, unsyncedFiles } from "./support/sync-trace";
-
-/** The first run on a machine downloads etcd. */
-const FIRST_RUN_MS = 300_000;
 
 /** The same command as in etcd-setup.service. */
 const SETUP = "set -a; . /etc/etcd/etcd.env; set +a; /usr/local/sbin/etcd-setup";
@@ -25,7 +23,7 @@ const SETUP = "set -a; . /etc/etcd/etcd.env; set +a; /usr/local/sbin/etcd-setup"
 /** A replacement for systemctl, which prints its arguments, because these machines have no systemd. */
 const SYSTEMCTL = '#!/bin/sh\necho "systemctl $*"\n';
 
-describe.skipIf(!isRoot)("etcd-setup", { timeout: 120_000 }, () => {
+describe.skipIf(!isRoot)("etcd-setup", () => {
   let folder: string;
   let cluster: AwsCluster;
   let member: AwsMember;
@@ -51,7 +49,7 @@ describe.skipIf(!isRoot)("etcd-setup", { timeout: 120_000 }, () => {
     member = cluster.members[0]!;
     surroundings = await Ec2Surroundings.create(cluster);
     await uploadCertificates();
-  }, FIRST_RUN_MS);
+  }, SLOW_MS);
   afterAll(async () => {
     await surroundings?.remove();
     await rm(folder, { recursive: true, force: true });

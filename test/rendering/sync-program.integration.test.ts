@@ -18,7 +18,7 @@ const SYNC = "set -a; . /etc/etcd/etcd.env; set +a; /usr/local/sbin/etcd-sync ke
 const SHOW = "cd /etc/etcd/tls/ && stat -c '%n %U:%G %a' . * && ls -d /etc/etcd/tls*";
 const DAMAGED_KEY = "-----BEGIN PRIVATE KEY-----\nMIGHAgEAMBMGByqGSM49\n-----END PRIVATE KEY-----\n";
 
-describe.skipIf(!isRoot)("etcd-sync", { timeout: 180_000 }, () => {
+describe.skipIf(!isRoot)("etcd-sync", () => {
   let surroundings: Ec2Surroundings;
   let machine: PrivateMachine;
   let folder: string;

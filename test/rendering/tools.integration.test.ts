@@ -9,10 +9,11 @@ import { renderMemberFiles, renderUserData } from "../../lib/rendering/user-data
 import { debianTool } from "../support/debian-tools";
 import { aws, REGION, TLS } from "../support/definitions";
 import { temporaryFolder } from "../support/temporary-folder";
+import { SLOW_MS } from "../support/timeouts";
 import { NASTY_VALUES } from "./support/nasty-values";
 
 /** The first run on a machine downloads the packages. */
-const FIRST_RUN = { timeout: 300_000 };
+const FIRST_RUN = { timeout: SLOW_MS };
 
 const cloudInit = {
   write_files: [{ path: "/opt/agent.conf", content: " indented", permissions: "0600" }],

@@ -9,8 +9,6 @@ const POSTGRESQL_RELEASE = "18.6";
 const PATRONI_RELEASE = "4.1.5";
 const PSYCOPG_RELEASE = "3.3.11";
 
-export const INSTALL_TIMEOUT_MS = 900_000;
-
 const toolFolder = (name: string): string => join(defaultCacheDir(), "test", "tools", name);
 
 /** The folder with kube-apiserver and kubeadm. */

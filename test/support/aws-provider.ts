@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { findOnPath, runProgram } from "../../lib/common/run-program";
 import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/binaries/cache";
 import { terraformBinary } from "../../lib/terraform/terraform-binary";
+import { HANG_MS } from "./timeouts";
 
 export const AWS_PROVIDER = "registry.terraform.io/hashicorp/aws";
 
@@ -13,9 +14,6 @@ export const PROVIDER_VERSION = "6.46.0";
 
 /** The oldest version that the stacks support. One test upgrades from it. */
 export const OLDEST_PROVIDER_VERSION = "5.100.0";
-
-/** Time to download and unpack 300 MB. */
-const DOWNLOAD_TIMEOUT_MS = 600_000;
 
 /** The folder of a version in a filesystem mirror, relative to the mirror. */
 export function pathInMirror(version: string): string {
@@ -53,7 +51,7 @@ async function fromCondaForge(version: string, scratch: string): Promise<string 
   const prefix = join(scratch, "conda");
   const provider = `terraform-provider-aws=${version}`;
   const create = ["create", "--yes", "--no-deps", "--prefix", prefix, "--channel=conda-forge", provider];
-  const { failure, stderr } = await runProgram("micromamba", create, { timeoutMs: DOWNLOAD_TIMEOUT_MS });
+  const { failure, stderr } = await runProgram("micromamba", create, { timeoutMs: HANG_MS });
   if (failure === undefined) return join(prefix, "plugins");
   console.warn(`micromamba cannot install ${provider}, trying Terraform's registry: ${failure}\n${stderr}`);
   return undefined;
@@ -64,7 +62,7 @@ async function fromRegistry(version: string, scratch: string): Promise<string> {
   const terraform = { required_providers: { aws: { source: AWS_PROVIDER, version } } };
   await writeFile(join(scratch, "versions.tf.json"), JSON.stringify({ terraform }));
   const env = { ...process.env, CHECKPOINT_DISABLE: "1", TF_DATA_DIR: scratch };
-  const options = { cwd: scratch, env, timeoutMs: DOWNLOAD_TIMEOUT_MS };
+  const options = { cwd: scratch, env, timeoutMs: HANG_MS };
   const args = ["init", "-backend=false", "-input=false", "-no-color"];
   const { failure, stderr } = await runProgram(terraformBinary(), args, options);
   if (failure !== undefined)

@@ -4,9 +4,8 @@ import { expect } from "vitest";
 import { OPERATOR, pkiLayout } from "../../lib/cluster/pki-layout";
 import { CliProject, STACK, type ProjectOptions, type RunOptions } from "./cli";
 import { patientEtcdctl } from "./patient-etcdctl";
+import { LONG_MS } from "./timeouts";
 
-export const TEST_MS = 900_000;
-export const WAIT = { timeout: 120_000, interval: 100 };
 /** On a busy machine, a slow member must not count as a member without a quorum. */
 export const LONG_TIMEOUT = "--call-timeout 60s";
 
@@ -26,7 +25,7 @@ export class BackupProject {
   async run(line: string, expectedCode = 0, env: RunOptions["env"] = {}): Promise<string> {
     const { code, output } = await this.cli.run(line.split(" "), {
       env: { TMPDIR: this.temporaryFolder, ...env },
-      timeoutMs: TEST_MS,
+      timeoutMs: LONG_MS,
     });
     expect(code, output).toBe(expectedCode);
     expect(output).not.toMatch(STACK);

@@ -7,9 +7,6 @@ import { runProgram } from "../../lib/common/run-program";
 import { publishFolder } from "../../lib/binaries/cache";
 import { temporaryFolder } from "./temporary-folder";
 
-/** Time for a build on a busy machine. */
-export const BUILD_TIMEOUT_MS = 600_000;
-
 /**
  * Writes a build of the package to a new folder. The package is built only once per test run. dist/ of the checkout is
  * not used, because it may be outdated.

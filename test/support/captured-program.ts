@@ -1,7 +1,5 @@
 import { spawn, type ChildProcess } from "node:child_process";
-
-/** Much longer than any command takes, to detect those that hang. */
-const RUN_TIMEOUT_MS = 180_000;
+import { TEST_MS } from "./timeouts";
 
 export interface CliResult {
   /** `null` if a signal terminated the program. */
@@ -24,7 +22,7 @@ export interface RunningCli {
 export function startCaptured(
   words: readonly string[],
   options: { readonly cwd: string; readonly env: NodeJS.ProcessEnv },
-  timeoutMs = RUN_TIMEOUT_MS,
+  timeoutMs = TEST_MS,
 ): RunningCli {
   const [program = "", ...args] = words;
   const began = performance.now();

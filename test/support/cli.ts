@@ -19,6 +19,7 @@ import { defaultEtcd, type TestEtcd } from "./etcd";
 import { freePortRange } from "./free-ports";
 import { Reaper } from "./reaper";
 import { temporaryFolder } from "./temporary-folder";
+import { TEST_MS } from "./timeouts";
 
 export type { CliResult, RunningCli } from "./captured-program";
 
@@ -30,9 +31,6 @@ export const CLI = [loader, join(packageRoot, "bin", "cdktf-etcd.ts")] as const;
 export const APP = [loader, join(packageRoot, "bin", "app.ts")] as const;
 /** The CLI of CDKTF. */
 export const CDKTF = join(packageRoot, "node_modules", "cdktf-cli", "bundle", "bin", "cdktf");
-
-/** Time to stop all processes on a busy machine. */
-const DISPOSE_TIMEOUT_MS = 120_000;
 
 /** A line of a stack trace, which users must not see. */
 export const STACK = /^\s*at .+:\d+:\d+\)?$/m;
@@ -75,7 +73,7 @@ export class CliProject {
   /** Creates a project with three members by default. It is deleted at the end of the test. */
   static async create(options: ProjectOptions = {}): Promise<CliProject> {
     const project = await CliProject.createKept(options);
-    onTestFinished(() => project.dispose(), DISPOSE_TIMEOUT_MS);
+    onTestFinished(() => project.dispose(), TEST_MS);
     return project;
   }
 

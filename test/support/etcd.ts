@@ -19,6 +19,7 @@ import { runProgram } from "../../lib/common/run-program";
 import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/binaries/cache";
 import { fetchChecksums } from "../../lib/binaries/download";
 import { cachedTarball } from "../../lib/binaries/tarball";
+import { LIFETIME_MS } from "./timeouts";
 
 export interface TestEtcd {
   /** The release that `etcd --version` prints, e.g. `3.6.17`. */
@@ -155,7 +156,7 @@ async function run(
 ): Promise<void> {
   const env = { ...process.env, CGO_ENABLED: "0", ...variables };
   // A build takes two minutes, and many times as long on a busy machine.
-  const { failure, stderr } = await runProgram(program, args, { cwd, env, timeoutMs: 3_600_000 });
+  const { failure, stderr } = await runProgram(program, args, { cwd, env, timeoutMs: LIFETIME_MS });
   if (failure !== undefined) throw new Error(`"${[program, ...args].join(" ")}": ${failure}\n${stderr}`);
 }
 

@@ -8,9 +8,7 @@ import { debianTool, type ToolName } from "./debian-tools";
 import { freePorts } from "./free-ports";
 import { Reaper } from "./reaper";
 import { temporaryFolder } from "./temporary-folder";
-
-const LIFETIME_MS = 3_600_000;
-const WAIT = { timeout: 120_000, interval: 250 };
+import { LIFETIME_MS, WAIT } from "./timeouts";
 
 export type Labels = Readonly<Record<string, string>>;
 

@@ -6,6 +6,7 @@ import { runProgram, type ProgramResult } from "../../lib/common/run-program";
 import { AWS_PROVIDER, pathInMirror, PROVIDER_VERSION, providerFolder } from "./aws-provider";
 import { Reaper } from "./reaper";
 import { temporaryFolder } from "./temporary-folder";
+import { SLOW_MS } from "./timeouts";
 
 /** A diagnostic of `terraform validate -json`. */
 export interface Diagnostic {
@@ -26,9 +27,6 @@ const CONFIG_FILE = "mirror.tfrc";
  * minute for each replaced instance: https://hashicorp.github.io/terraform-provider-aws/go-vcr/
  */
 const NO_WAITS = { VCR_MODE: "REPLAY_ONLY", VCR_PATH: "/nonexistent" } as const;
-
-/** Starting the provider takes seconds, and much longer on a busy machine. */
-export const TERRAFORM_TIMEOUT_MS = 300_000;
 
 /** Where Terraform runs, e.g. in a network namespace. */
 export interface TerraformPlace {
@@ -141,7 +139,7 @@ export class Terraform {
     return checked(
       args,
       exitCodes,
-      await runProgram(program, rest, { cwd: dir, env: this.env, timeoutMs: TERRAFORM_TIMEOUT_MS }),
+      await runProgram(program, rest, { cwd: dir, env: this.env, timeoutMs: SLOW_MS }),
     );
   }
 

@@ -11,6 +11,7 @@ import { endGroup, type CliResult, type RunningCli } from "./captured-program";
 import { CLI, STACK } from "./cli";
 import type { TestEtcd } from "./etcd";
 import type { Definition, Driver, Member } from "./drivers/driver";
+import { SLOW_MS } from "./timeouts";
 
 export type Release = "3.5" | "3.6" | "3.7";
 
@@ -30,7 +31,7 @@ interface Status {
   readonly downgradeInfo?: { readonly enabled?: boolean };
 }
 
-const WAIT = { timeout: 300_000, interval: 200 };
+const WAIT = { timeout: SLOW_MS, interval: 200 };
 const INTERRUPTED_CLI = [process.execPath, CLI[0], join(__dirname, "interrupted-cli.ts")];
 
 /** The commands and assertions of the scenarios, for any target. */

@@ -4,12 +4,11 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CliProject, type ProjectOptions } from "../support/cli";
 import { RawCluster } from "../support/raw-cluster";
+import { MEMBER_CHANGE, SLOW_MS } from "../support/timeouts";
 import { fill } from "./fault-matrix/faults/alarms";
 import { quotaBytes } from "./fault-matrix/support/setup";
 
-const LONG = { timeout: 300_000 };
-/** etcd rejects changes of the member list until all members have been connected for some seconds. */
-const MEMBER_CHANGE = { timeout: 60_000, interval: 500 };
+const LONG = { timeout: SLOW_MS };
 
 function commandsIn(text: string): string[] {
   const commands = [...text.matchAll(/`([^`]+)`/g)].map(([, command = ""]) => command);

@@ -4,7 +4,8 @@ import { MAX_HASHED_BYTES } from "../../../lib/cluster/etcd-release";
 import { getStatus } from "../../../lib/client/member-status";
 import type { ProjectOptions } from "../../support/cli";
 import { corruptOnMachine } from "../../support/corruption";
-import { BackupProject, WAIT } from "../../support/backup-project";
+import { BackupProject } from "../../support/backup-project";
+import { WAIT } from "../../support/timeouts";
 
 export const [GOOD, BAD] = ["original-data", "modified-data"];
 const MIB = 2 ** 20;

@@ -3,10 +3,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { CLI, CliProject, STACK, type RunningCli } from "../../support/cli";
 import { defaultEtcd } from "../../support/etcd";
 import { RawCluster } from "../../support/raw-cluster";
-
-const TEST_MS = 240_000;
-/** Starting a process takes one or two seconds, like an election. */
-const SOON = { timeout: 30_000, interval: 50 };
+import { SLOW_MS, SOON } from "../../support/timeouts";
 
 let etcd: RawCluster;
 let project: CliProject;
@@ -55,7 +52,7 @@ const records = (running: RunningCli): WatchLine[] =>
 const typesAndNames = (running: RunningCli): string[] =>
   records(running).map(({ type, instance }) => [type, instance?.instance].join(" ").trimEnd());
 
-describe("services register", { timeout: TEST_MS }, () => {
+describe("services register", { timeout: SLOW_MS }, () => {
   test("registers an instance until Ctrl-C", async () => {
     const registering = start(
       "register",
@@ -178,7 +175,7 @@ test("services list: reports metadata that is too deeply nested to print", async
   expect(await run("list", "deep")).toMatchObject({ code: 0, stderr });
 });
 
-describe("services watch", { timeout: TEST_MS }, () => {
+describe("services watch", { timeout: SLOW_MS }, () => {
   test("prints every change exactly once while members fail", async () => {
     await etcd.etcdctl(["put", "/micro/w/before", '{"endpoint":"http://before"}']);
     const watching = start("watch", "w", "--output", "json");
@@ -226,7 +223,7 @@ describe("services watch", { timeout: TEST_MS }, () => {
   });
 });
 
-describe("services while all members are frozen", { timeout: TEST_MS }, () => {
+describe("services while all members are frozen", { timeout: SLOW_MS }, () => {
   test("register exits after a second Ctrl-C, and watch reports the reason", async () => {
     const registering = start("register", "stuck", "--endpoint", "x");
     await isPrinted(registering, "registered as ");

@@ -18,7 +18,6 @@ import {
   portOf,
   processes,
   project,
-  TEST_MS,
   useInstances,
   WAIT,
 } from "./support/instances";
@@ -29,7 +28,7 @@ const VERIFY = ["verify", "--via", "ssm", ...CHECKS];
 
 useInstances();
 
-describe("--via ssm", { timeout: TEST_MS }, () => {
+describe("--via ssm", () => {
   test("verify: opens a tunnel to each member, and closes it", async () => {
     const { code, stdout, stderr, output } = await project.run([...VERIFY, "--output", "json"], {
       env: environment(),
@@ -229,7 +228,7 @@ describe("--via ssm", { timeout: TEST_MS }, () => {
 });
 
 /** Runs in a network namespace, because the members' addresses may exist in the real network. */
-describe("without --via", { timeout: TEST_MS }, () => {
+describe("without --via", () => {
   let namespace: NetworkNamespace;
   /** Connect the namespace to the members. */
   let sockets: Server[];
@@ -247,7 +246,7 @@ describe("without --via", { timeout: TEST_MS }, () => {
           from.on("error", () => to.destroy()).pipe(to);
       }).listen(socketOf(index)),
     );
-  }, TEST_MS);
+  });
   afterAll(async () => {
     sockets.forEach((socket) => socket.close());
     await namespace?.remove();

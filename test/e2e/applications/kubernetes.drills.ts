@@ -4,14 +4,15 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vit
 import { parse } from "yaml";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { ApiServer } from "./support/api-server";
-import { INSTALL_TIMEOUT_MS, KUBERNETES_RELEASE, kubernetesFolder } from "../../support/application-programs";
-import { succeeded, WAIT, Walkthrough, type PrintedConfiguration } from "./support/walkthrough";
+import { KUBERNETES_RELEASE, kubernetesFolder } from "../../support/application-programs";
+import { HANG_MS, LONG_MS, WAIT } from "../../support/timeouts";
+import { succeeded, Walkthrough, type PrintedConfiguration } from "./support/walkthrough";
 import { underLoad } from "./support/workload";
 
 /** Allows for one request that times out on a busy machine. */
 const MAX_GAP_MS = 30_000;
 
-describe("Kubernetes with auth: true", { timeout: 600_000 }, () => {
+describe("Kubernetes with auth: true", { timeout: HANG_MS }, () => {
   let page: Walkthrough;
   let api: ApiServer;
   let flags: PrintedConfiguration;
@@ -21,7 +22,7 @@ describe("Kubernetes with auth: true", { timeout: 600_000 }, () => {
     await kubernetesFolder();
     page = await Walkthrough.create("kubernetes.md");
     api = new ApiServer(page.project);
-  }, INSTALL_TIMEOUT_MS);
+  }, LONG_MS);
   beforeEach(({ onTestFailed }) => onTestFailed(() => console.log(api.log())));
   afterAll(async () => {
     await api?.stop();

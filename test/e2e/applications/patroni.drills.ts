@@ -5,7 +5,8 @@ import { parse } from "yaml";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { send, type Answer } from "./support/https";
 import { PatroniCluster } from "./support/patroni-cluster";
-import { INSTALL_TIMEOUT_MS, postgresqlFolder, pythonWithPatroni } from "../../support/application-programs";
+import { postgresqlFolder, pythonWithPatroni } from "../../support/application-programs";
+import { HANG_MS, LONG_MS } from "../../support/timeouts";
 import { Walkthrough, type PrintedConfiguration } from "./support/walkthrough";
 import { underLoad } from "./support/workload";
 
@@ -29,7 +30,7 @@ function useNewProject(): void {
       await patroni.stop();
       await page.project.dispose();
     };
-  }, INSTALL_TIMEOUT_MS);
+  }, LONG_MS);
   beforeEach(({ onTestFailed }) => onTestFailed(() => console.log(patroni.log())));
 }
 
@@ -76,7 +77,7 @@ async function expectNoAccessWithoutPassword(): Promise<void> {
   }
 }
 
-describe("Patroni with auth: true", { timeout: 600_000 }, () => {
+describe("Patroni with auth: true", { timeout: HANG_MS }, () => {
   useNewProject();
 
   test("Patroni: starts a primary and a replica with the printed section", async () => {
@@ -174,7 +175,7 @@ describe("Patroni with auth: true", { timeout: 600_000 }, () => {
   });
 });
 
-describe("Patroni on a cluster without authentication", { timeout: 600_000 }, () => {
+describe("Patroni on a cluster without authentication", { timeout: HANG_MS }, () => {
   useNewProject();
 
   test("Patroni: starts with an ordinary certificate", async () => {

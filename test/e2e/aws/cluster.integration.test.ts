@@ -28,11 +28,9 @@ import {
   UNTESTED_STATEMENTS,
 } from "../../support/aws/deploy-policy";
 import { ACCOUNT_ID } from "../../support/aws/emulator";
+import { STEP_MS } from "../../support/timeouts";
 import { evidenceOfPlan, plannedActions } from "./support/evidence";
 import type { Evidence } from "./support/private-keys";
-
-/** For tests that hang: a deploy takes minutes on a busy machine. */
-const STEP_MS = 1_800_000;
 
 let life: ClusterLife;
 /** The AWS resources after the last deploy. */

@@ -9,9 +9,9 @@ import { AwsProject } from "../../support/aws/aws-project";
 import { existingResources } from "../../support/aws/aws-state";
 import { shippedPolicy } from "../../support/aws/deploy-policy";
 import { ACCOUNT_ID, DEPLOYER } from "../../support/aws/emulator";
+import { LONG_MS } from "../../support/timeouts";
 
 const REGION = "eu-central-1";
-const STEP_MS = 900_000;
 
 const [, SECTION = ""] = readFileSync("docs/aws-permissions.md", "utf8")
   .replaceAll("111122223333", ACCOUNT_ID)
@@ -37,7 +37,7 @@ const definition = (aws: object = {}): string =>
 describe.each([
   [PROVIDER_VERSION, ["DisassociateAddress"]],
   [OLDEST_PROVIDER_VERSION, ["DetachNetworkInterface", "DisassociateAddress"]],
-])("deploy policy with provider %s", { timeout: STEP_MS }, (version, refused) => {
+])("deploy policy with provider %s", { timeout: LONG_MS }, (version, refused) => {
   stopAfterFailure();
   let project: AwsProject;
   beforeAll(async () => {
@@ -53,8 +53,8 @@ describe.each([
     await emulator.response("iam", "create_user", { UserName });
     for (const PolicyArn of created.stdout.split("\n").slice(0, 2))
       await emulator.response("iam", "attach_user_policy", { UserName, PolicyArn });
-  }, STEP_MS);
-  afterAll(() => project?.dispose(), STEP_MS);
+  }, LONG_MS);
+  afterAll(() => project?.dispose(), LONG_MS);
 
   test("up: fails without the boundary, and succeeds with the key that it names", async () => {
     const failed = await project.deploy();

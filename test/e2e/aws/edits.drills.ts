@@ -4,8 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ClusterLife, type Changes } from "./support/life";
 import { boundaryArn, enforceDeployPolicy } from "../../support/aws/deploy-policy";
-
-const STEP_MS = 1_800_000;
+import { STEP_MS } from "../../support/timeouts";
 
 const HARMLESS: Changes = {
   // Two more members, and the others in a different order with their addresses.

@@ -15,10 +15,10 @@ import { stopAfterFailure } from "../../support/stop-after-failure";
 import { SHORT_CHECK, useOwnStack } from "../../support/aws/aws-project";
 import { whileDenied } from "../../support/aws/deploy-policy";
 import { ACCOUNT_ID } from "../../support/aws/emulator";
+import { STEP_MS } from "../../support/timeouts";
 import { prepareAccount, STATES } from "./support/existing-account";
 import { planOf, type Plan } from "./support/plan";
 
-const STEP_MS = 1_800_000;
 const DEPLOY = `npx cdktf deploy ${UNATTENDED}`;
 const KEY_FILE = "pki/demo/clients/operator.key";
 

@@ -17,13 +17,13 @@ import { etcdKilled, leaderFrozen } from "./faults/processes";
 import { backupNames, expectRestored, hourlyBackup } from "../../support/lab/backups";
 import { expectBooted, Lab } from "../../support/lab/lab";
 import { REGION } from "../../support/lab/lab-definition";
+import { STEP_MS } from "../../support/timeouts";
 import {
   etcdctl,
   IN_LAB,
   shareLab,
   shell,
   startLoad,
-  STEP_MS,
   succeeds,
   testFaults,
   useDeployPolicy,

@@ -12,8 +12,8 @@ import { AwsProject, DEPLOY_OPTIONS, PARALLEL } from "../../support/aws/aws-proj
 import { existingResources } from "../../support/aws/aws-state";
 import { whileDenied } from "../../support/aws/deploy-policy";
 import { releaseMirror, type ReleaseMirror } from "../../support/aws/release-mirror";
+import { LONG_MS } from "../../support/timeouts";
 
-const STEP_MS = 900_000;
 const AGAIN = /(^|\n)to continue, run the same command again\n$/;
 const ONLY_THE_CHECK = /No changes\.[^]*only the check is missing/;
 
@@ -24,11 +24,11 @@ beforeEach(async () => {
   project = await AwsProject.create({ definition: "", region: REGION });
   mirror = await releaseMirror(project.namespace);
   await project.write("cluster.yaml", stringify(labDefinition(mirror)));
-}, STEP_MS);
+}, LONG_MS);
 afterEach(async () => {
   await project?.dispose();
   await mirror?.remove();
-}, STEP_MS);
+}, LONG_MS);
 
 /** Sends the signal while Terraform creates the first resources. */
 async function interruptUp(signal: NodeJS.Signals, env: NodeJS.ProcessEnv) {
@@ -40,7 +40,7 @@ async function interruptUp(signal: NodeJS.Signals, env: NodeJS.ProcessEnv) {
   return { up, pid };
 }
 
-describe("up on AWS", { timeout: STEP_MS }, () => {
+describe("up on AWS", { timeout: LONG_MS }, () => {
   test("Ctrl-C: finishes the new resources, but not the check; a tainted resource can be kept", async () => {
     const { up } = await interruptUp("SIGINT", PARALLEL);
     const { code, output } = await up.result;
@@ -66,16 +66,16 @@ describe("up on AWS", { timeout: STEP_MS }, () => {
     // Signals in quick succession count as one.
     const isRunning = (): boolean =>
       processTree(pid).length > 0 && (signal === "SIGTERM" || process.kill(pid, signal));
-    await expect.poll(isRunning, { timeout: STEP_MS, interval: 300 }).toBe(false);
+    await expect.poll(isRunning, { timeout: LONG_MS, interval: 300 }).toBe(false);
     await expect
-      .poll(() => terraform.flatMap((one) => processTree(one.pid)), { timeout: STEP_MS })
+      .poll(() => terraform.flatMap((one) => processTree(one.pid)), { timeout: LONG_MS })
       .toEqual([]);
     expect((await up.result).stderr).toMatch(AGAIN);
     expect((await project.readBack()).instances).toEqual([]);
   });
 });
 
-describe("failed first deploy", { timeout: 2 * STEP_MS }, () => {
+describe("failed first deploy", { timeout: 2 * LONG_MS }, () => {
   const PAGE = readFileSync("docs/aws.md", "utf8");
   const UNFINISHED = /first deploy .* has not finished[^]*`cdktf-etcd up`[^]*aws\.md#destroy-the-cluster/;
 

@@ -6,9 +6,9 @@ import { RESTORE_KEYS } from "../../../lib/cluster/bucket";
 import type { ClusterOutputs } from "../../../lib/cluster/outputs";
 import { AwsProject } from "../../support/aws/aws-project";
 import { makeRole } from "../../support/aws/test-role";
+import { HANG_MS } from "../../support/timeouts";
 
 const REGION = "us-east-1";
-const TEST_MS = 600_000;
 /** `defrag` only gets this far if the lock has not stopped it. */
 const PAST_THE_LOCK = "127.0.0.1:1";
 const DEFRAG = ["defrag", "--timeout", "1s"];
@@ -20,8 +20,8 @@ beforeAll(async () => {
     region: REGION,
   });
   await project.run(["pki", "init"]);
-}, TEST_MS);
-afterAll(() => project?.dispose(), TEST_MS);
+}, HANG_MS);
+afterAll(() => project?.dispose(), HANG_MS);
 
 /** Writes the state of a deployed cluster. */
 async function deployedWith(bucket: string, { exists = true } = {}): Promise<void> {
@@ -57,7 +57,7 @@ async function encrypted(Bucket: string): Promise<void> {
   });
 }
 
-describe("lock", { timeout: TEST_MS }, () => {
+describe("lock", { timeout: HANG_MS }, () => {
   test("refuses each command that changes the cluster during another run, before it writes anything", async () => {
     await deployedWith("busy");
     await writeLock("busy", "a roll");

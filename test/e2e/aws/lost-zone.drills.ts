@@ -8,19 +8,11 @@ import { PARALLEL } from "../../support/aws/aws-project";
 import { planOf } from "./support/plan";
 import type { CliResult } from "../../support/cli";
 import { stopAfterFailure } from "../../support/stop-after-failure";
-import { HANG_MS } from "../../support/lab/hypervisor/machine";
 import { Lab } from "../../support/lab/lab";
 import { REGION } from "../../support/lab/lab-definition";
 import { WriteLoad } from "../../support/load/write-load";
-import {
-  expectNoLoss,
-  IN_LAB,
-  memberList,
-  setKey,
-  STEP_MS,
-  useDeployPolicy,
-  WAIT,
-} from "./support/shared-lab";
+import { HANG_MS, STEP_MS } from "../../support/timeouts";
+import { expectNoLoss, IN_LAB, memberList, setKey, useDeployPolicy, WAIT } from "./support/shared-lab";
 
 const PAGE = readFileSync("docs/recovery.md", "utf8");
 

@@ -23,14 +23,12 @@ import { stopAfterFailure } from "../../support/stop-after-failure";
 import { replacedWithAnEmptyDisk } from "./faults/disks";
 import { runFaults } from "./support/fault-runner";
 import { powerCut } from "./faults/power";
-import { HANG_MS } from "../../support/lab/hypervisor/machine";
 import { labProblem } from "../../support/lab/image/requirements";
 import { expectRestored, hourlyBackup } from "../../support/lab/backups";
 import { expectBooted, Lab } from "../../support/lab/lab";
 import { Terminal } from "../../support/lab/terminal";
 import { WriteLoad } from "../../support/load/write-load";
-
-const STEP_MS = 1_800_000;
+import { HANG_MS, STEP_MS } from "../../support/timeouts";
 
 /** Maximum exposure level of systemd-analyze, from 0 to 10. The unit in etcd's repository has more than 9. */
 const HIGHEST_EXPOSURE = 1.5;

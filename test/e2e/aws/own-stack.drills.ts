@@ -13,9 +13,9 @@ import { alarmsOf, TOPIC } from "./support/alarms";
 import { DEPLOY_OPTIONS, PARALLEL, useOwnStack } from "../../support/aws/aws-project";
 import { boundaryArn } from "../../support/aws/deploy-policy";
 import type { CliResult } from "../../support/cli";
-import { HANG_MS } from "../../support/lab/hypervisor/machine";
 import { Lab } from "../../support/lab/lab";
 import { labDefinition } from "../../support/lab/lab-definition";
+import { HANG_MS, STEP_MS } from "../../support/timeouts";
 import { created } from "./faults/changes";
 import {
   etcdctl,
@@ -26,7 +26,6 @@ import {
   memberList,
   shareLab,
   startLoad,
-  STEP_MS,
   useDeployPolicy,
   WAIT,
 } from "./support/shared-lab";

@@ -11,10 +11,10 @@ import { failureAdvice } from "../../../lib/terraform/failure-advice";
 import { terraformBinary } from "../../support/terraform";
 import { AwsProject } from "../../support/aws/aws-project";
 import { existingResources } from "../../support/aws/aws-state";
+import { HANG_MS } from "../../support/timeouts";
 import { planOf, type Plan } from "./support/plan";
 
 const REGION = "eu-central-1";
-const STEP_MS = 600_000;
 
 const DEFINITION = {
   name: "demo",
@@ -31,8 +31,8 @@ let project: AwsProject;
 beforeAll(async () => {
   project = await AwsProject.create({ definition: JSON.stringify(DEFINITION), region: REGION });
   await project.synth();
-}, STEP_MS);
-afterAll(() => project?.dispose(), STEP_MS);
+}, HANG_MS);
+afterAll(() => project?.dispose(), HANG_MS);
 
 async function plan(...options: readonly string[]): Promise<Plan> {
   return planOf(project.terraform, await project.synth(), options);
@@ -41,7 +41,7 @@ async function plan(...options: readonly string[]): Promise<Plan> {
 const define = (aws: object, more: object = {}): Promise<void> =>
   project.write("cluster.yaml", JSON.stringify({ name: "demo", target: "aws", tls: false, aws, ...more }));
 
-describe("plan", { timeout: STEP_MS }, () => {
+describe("plan", { timeout: HANG_MS }, () => {
   const { server, peer, clientCa } = pkiLayout({ name: "demo", target: "aws" });
   const file = (path: string): string => join(project.folder, path);
 

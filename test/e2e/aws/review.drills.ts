@@ -10,8 +10,8 @@ import { TYPICAL } from "../../support/definitions";
 import { AwsProject, DEPLOY_OPTIONS, SHORT_CHECK } from "../../support/aws/aws-project";
 import { planOf } from "./support/plan";
 import { releaseMirror, type ReleaseMirror } from "../../support/aws/release-mirror";
+import { STEP_MS } from "../../support/timeouts";
 
-const STEP_MS = 1_800_000;
 const CHECK = "terraform_data.verify_endpoints";
 const DRIFT = "changed outside of Terraform";
 

@@ -15,6 +15,7 @@ import { expectRestored, hourlyBackup } from "../../support/lab/backups";
 import { Lab } from "../../support/lab/lab";
 import { rowsOn } from "../scenarios/scenario";
 import { SCENARIOS } from "../scenarios/table";
+import { STEP_MS } from "../../support/timeouts";
 import { grownAndShrunk } from "./faults/changes";
 import {
   etcdctl,
@@ -25,7 +26,6 @@ import {
   shareLab,
   shell,
   startLoad,
-  STEP_MS,
   succeeds,
   testFaults,
   useDeployPolicy,

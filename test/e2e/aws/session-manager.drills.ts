@@ -7,6 +7,7 @@ import { useFirewall } from "../../support/aws/firewall";
 import { expectRestored } from "../../support/lab/backups";
 import { expectBooted, Lab } from "../../support/lab/lab";
 import { useRealPrograms } from "../../support/lab/services/session-manager";
+import { STEP_MS } from "../../support/timeouts";
 import {
   etcdctl,
   expectNoLoss,
@@ -15,7 +16,6 @@ import {
   shareLab,
   shell,
   startLoad,
-  STEP_MS,
   succeeds,
   useDeployPolicy,
 } from "./support/shared-lab";

@@ -20,10 +20,10 @@ import { prepareAccount, STATES } from "./support/existing-account";
 import { planOf } from "./support/plan";
 import { releaseMirror, type ReleaseMirror } from "../../support/aws/release-mirror";
 import { stopAfterFailure } from "../../support/stop-after-failure";
+import { HANG_MS } from "../../support/timeouts";
 
 const REGION = "eu-central-1";
 const KEY = "cdktf-etcd/team-aws.tfstate";
-const STEP_MS = 600_000;
 
 let project: AwsProject;
 let mirror: ReleaseMirror;
@@ -32,11 +32,11 @@ beforeAll(async () => {
   await enforceDeployPolicy(project.emulator, "team", await reducedPolicy());
   mirror = await releaseMirror(project.namespace);
   await project.write("cluster.yaml", JSON.stringify(definition(await prepareAccount(project.emulator))));
-}, STEP_MS);
+}, HANG_MS);
 afterAll(async () => {
   await project?.dispose();
   await mirror?.remove();
-}, STEP_MS);
+}, HANG_MS);
 
 /** The deploy policy, edited for this definition as docs/aws-permissions.md describes. */
 async function reducedPolicy(): Promise<object> {
@@ -78,7 +78,7 @@ function definition(account: object) {
   };
 }
 
-describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
+describe("existing VPC, state in S3", { timeout: HANG_MS }, () => {
   stopAfterFailure();
 
   test("up: without a terminal, shows the plan and deploys nothing", async () => {
@@ -128,7 +128,7 @@ describe("existing VPC, state in S3", { timeout: STEP_MS }, () => {
 
   test(
     "up: moves the role of an existing member only if the user replaces it, even if AWS has no capacity at first",
-    { timeout: 2 * STEP_MS },
+    { timeout: 2 * HANG_MS },
     async () => {
       const before = await readFile(join(project.folder, "cluster.yaml"), "utf8");
       const moved = before.replace("/platform/", "/moved/");

@@ -11,13 +11,13 @@ import { runFaults } from "./support/fault-runner";
 import { powerCut } from "./faults/power";
 import { recordFaults } from "./support/fault-report";
 import { expectBooted, Lab } from "../../support/lab/lab";
+import { STEP_MS } from "../../support/timeouts";
 import { oneReplaced, upgradeKilled, upgradeWithSecondFailure } from "./faults/changes";
 import {
   expectAlarms,
   IN_LAB,
   setKey,
   shareLab,
-  STEP_MS,
   succeeds,
   testFaults,
   useDeployPolicy,

@@ -6,8 +6,8 @@ import { isRunning } from "../../../lib/targets/local/process/record";
 import { APP, CDKTF, CliProject } from "../../support/cli";
 import { freePortRange } from "../../support/free-ports";
 import { stopAfterFailure } from "../../support/stop-after-failure";
+import { SLOW_MS } from "../../support/timeouts";
 
-const STEP_MS = 240_000;
 const MEMBERS = ["etcd-0", "etcd-1", "etcd-2"];
 const TERRAFORM = "terraform -chdir=cdktf.out/stacks/bare-local";
 
@@ -18,9 +18,9 @@ beforeAll(async () => {
   const manifest = { language: "typescript", app, projectId: "bare", sendCrashReports: "false" };
   await project.write("cdktf.json", JSON.stringify(manifest));
 });
-afterAll(() => project.dispose(), STEP_MS);
+afterAll(() => project.dispose(), SLOW_MS);
 
-describe("cdktf", { timeout: STEP_MS }, () => {
+describe("cdktf", { timeout: SLOW_MS }, () => {
   stopAfterFailure();
 
   test("synth: reports all errors in the definition", async () => {
@@ -47,7 +47,7 @@ describe("cdktf", { timeout: STEP_MS }, () => {
       { env },
     );
     await vi.waitUntil(() => /deployed with \d/.test(terminal.output()), {
-      timeout: STEP_MS,
+      timeout: SLOW_MS,
       interval: 100,
     });
     expect(terminal.output()).toContain("deployed with 0");

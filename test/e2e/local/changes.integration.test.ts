@@ -1,15 +1,16 @@
 /** Changes a cluster while an application writes. Each `up` is killed halfway, and then run again. */
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { stopAfterFailure } from "../../support/stop-after-failure";
-import { ChangingCluster, STEP_MS, TEST_MS, type Definition } from "./support/changing-cluster";
+import { LONG_MS, SLOW_MS } from "../../support/timeouts";
+import { ChangingCluster, type Definition } from "./support/changing-cluster";
 
 let cluster: ChangingCluster;
 beforeAll(async () => {
   cluster = await ChangingCluster.start({ members: 1, minor: "3.5" });
-}, STEP_MS);
-afterAll(() => cluster?.dispose(), STEP_MS);
+}, SLOW_MS);
+afterAll(() => cluster?.dispose(), SLOW_MS);
 
-describe("up", { timeout: TEST_MS }, () => {
+describe("up", { timeout: LONG_MS }, () => {
   stopAfterFailure();
 
   test.each<[string, Definition]>([
@@ -24,7 +25,7 @@ describe("up", { timeout: TEST_MS }, () => {
   test("roll: starts a member again that fails meanwhile", async () => {
     const { project } = cluster;
     const rolling = project.start(["roll", "--all"]);
-    await vi.waitUntil(() => rolling.output().includes(": started as"), { timeout: STEP_MS, interval: 5 });
+    await vi.waitUntil(() => rolling.output().includes(": started as"), { timeout: SLOW_MS, interval: 5 });
     const [, started] = /(\S+): started as/.exec(rolling.output())!;
     const other = Object.keys(project.pids()).find((name) => name !== started)!;
     await project.signal(other, "SIGKILL");

@@ -1,15 +1,16 @@
 /** Changes the release of a cluster while an application writes. Each `up` is killed halfway, and then run again. */
 import { afterAll, beforeAll, describe, test } from "vitest";
 import { stopAfterFailure } from "../../support/stop-after-failure";
-import { ChangingCluster, STEP_MS, TEST_MS, type Definition } from "./support/changing-cluster";
+import { LONG_MS, SLOW_MS } from "../../support/timeouts";
+import { ChangingCluster, type Definition } from "./support/changing-cluster";
 
 let cluster: ChangingCluster;
 beforeAll(async () => {
   cluster = await ChangingCluster.start({ members: 3, minor: "3.6" });
-}, STEP_MS);
-afterAll(() => cluster?.dispose(), STEP_MS);
+}, SLOW_MS);
+afterAll(() => cluster?.dispose(), SLOW_MS);
 
-describe("up", { timeout: TEST_MS }, () => {
+describe("up", { timeout: LONG_MS }, () => {
   stopAfterFailure();
 
   test("etcd 3.6 → 3.5, and back halfway: no acknowledged write is lost", () =>

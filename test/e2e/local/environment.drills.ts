@@ -2,8 +2,7 @@ import { readdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { processesIn } from "../../support/drivers/local";
 import { CliProject } from "../../support/cli";
-
-const TEST_MS = 240_000;
+import { HANG_MS, SLOW_MS } from "../../support/timeouts";
 
 test(
   "up and down: find running members after the project was moved, or its files were deleted",
@@ -31,7 +30,7 @@ test(
     expect(restored, "lost write").toContain("/kept\nyes\n");
     await run("cd new && $CLI down --delete-data");
   },
-  2 * TEST_MS,
+  HANG_MS,
 );
 
 /** The members cannot write any more, and end. */
@@ -67,7 +66,7 @@ test(
     expect(output).toContain("etcd-0: start, not running\n");
     expect(output, "lost write").toContain("/kept\nyes\n");
   },
-  TEST_MS,
+  SLOW_MS,
 );
 
 /** 112 MB of history, and 28 MB of keys. */
@@ -121,5 +120,5 @@ test(
     expect(await project.succeeds("maintain")).toMatch(/defragmentation +ok +freed .*etcd-1/);
     expect(await project.succeeds("etcdctl", "get", "/kept"), "lost write").toContain("yes");
   },
-  2 * TEST_MS,
+  HANG_MS,
 );

@@ -2,8 +2,7 @@ import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import { expect, test } from "vitest";
 import { CliProject } from "../../support/cli";
-
-const TEST_MS = 240_000;
+import { SLOW_MS } from "../../support/timeouts";
 
 /** Requests /health with another host name, like a page whose DNS name resolves to the member. */
 async function statusFor(endpoint: string, host: string): Promise<number | undefined> {
@@ -40,5 +39,5 @@ test(
     expect(second.code, second.output).toBe(0);
     expect(second.stdout).toContain("no changes\n");
   },
-  TEST_MS,
+  SLOW_MS,
 );

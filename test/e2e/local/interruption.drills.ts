@@ -6,8 +6,8 @@ import { expect, test, vi } from "vitest";
 import { databaseIn, hasLog } from "../../../lib/targets/local/process/member-folder";
 import { CliProject } from "../../support/cli";
 import { defaultEtcd } from "../../support/etcd";
+import { SLOW_MS } from "../../support/timeouts";
 
-const TEST_MS = 240_000;
 const MEMBERS = ["etcd-0", "etcd-1", "etcd-2"];
 
 test.each([
@@ -16,7 +16,7 @@ test.each([
   { how: "a kill and `down`", signal: "SIGKILL", isStopped: true },
 ] as const)(
   "up: continues after $how, if members had a database, but no write-ahead log yet",
-  { timeout: TEST_MS },
+  { timeout: SLOW_MS },
   async ({ signal, isStopped }) => {
     const project = await CliProject.create();
     await project.define({ local: { etcdPath: join(project.folder, "etcd") } });
@@ -37,7 +37,7 @@ test.each([
     const folders = MEMBERS.map((name) => project.memberFolder(name));
     const isReached = (): boolean =>
       folders.some(hasLog) && folders.every(({ dataDir }) => existsSync(databaseIn(dataDir)));
-    await vi.waitUntil(() => isReached() || up.child.exitCode !== null, TEST_MS);
+    await vi.waitUntil(() => isReached() || up.child.exitCode !== null, SLOW_MS);
     expect(up.child.exitCode, up.output()).toBeNull();
     process.kill(-up.child.pid!, signal);
     await up.result;
@@ -55,7 +55,7 @@ test.each([
 
 test(
   "up: plans a backup if members lose their data after a killed first run, and their logs do not show a start",
-  { timeout: TEST_MS },
+  { timeout: SLOW_MS },
   async () => {
     const project = await CliProject.create({ etcd: { settings: { logLevel: "warn" } } });
     expect((await project.run(["up"])).code).toBe(0);

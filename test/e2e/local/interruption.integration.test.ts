@@ -2,8 +2,8 @@ import { existsSync, readdirSync, readlinkSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { expect, test, vi } from "vitest";
 import { CLI, CliProject, STACK } from "../../support/cli";
+import { SLOW_MS } from "../../support/timeouts";
 
-const TEST_MS = 240_000;
 const MEMBERS = ["etcd-0", "etcd-1", "etcd-2"];
 
 test(
@@ -22,7 +22,7 @@ test(
     ]);
     const isStarting = (name: string): boolean => existsSync(project.memberFolder(name).recordFile);
     await vi.waitUntil(() => MEMBERS.some(isStarting) || up.child.exitCode !== null, {
-      timeout: TEST_MS,
+      timeout: SLOW_MS,
       interval: 5,
     });
     expect(up.child.exitCode, up.output()).toBeNull();
@@ -48,7 +48,7 @@ test(
     expect(down.code, down.output).toBe(0);
     expect(etcdsIn(project)).toEqual([]);
   },
-  TEST_MS,
+  SLOW_MS,
 );
 
 test(
@@ -71,12 +71,12 @@ test(
     expect(after.stdout).toContain("cluster e2e on this machine is healthy");
     expect(etcdsIn(project)).toEqual([project.pid("etcd-0")]);
   },
-  TEST_MS,
+  SLOW_MS,
 );
 
 test(
   "Ctrl-C: the last line says how to continue roll, restore and rotate-ca",
-  { timeout: TEST_MS },
+  { timeout: SLOW_MS },
   async () => {
     const project = await CliProject.create({ members: 1 });
     const program = [process.execPath, CLI[0], join(__dirname, "../../support/interrupted-cli.ts"), "SIGINT"];

@@ -9,8 +9,8 @@ import { OPERATOR, pkiLayout } from "../../../lib/cluster/pki-layout";
 import { isRunning } from "../../../lib/targets/local/process/record";
 import { CliProject, STACK, type CliResult } from "../../support/cli";
 import { stopAfterFailure } from "../../support/stop-after-failure";
+import { SLOW_MS } from "../../support/timeouts";
 
-const STEP_MS = 240_000;
 const MEMBERS = ["etcd-0", "etcd-1", "etcd-2"];
 const layout = pkiLayout({ name: "demo", target: "local" });
 
@@ -24,7 +24,7 @@ beforeAll(async () => {
 afterAll(() => {
   process.umask(umask);
   return project.dispose();
-}, STEP_MS);
+}, SLOW_MS);
 
 const at = (file: string): string => join(project.folder, file);
 const modeOf = (file: string): number => statSync(at(file)).mode & 0o777;
@@ -60,7 +60,7 @@ function shown(page: string, name: string): string[] {
   return linesOf(block?.[1] ?? "no such output").filter((line) => !line.startsWith("etcd N "));
 }
 
-describe("a local cluster", { timeout: STEP_MS }, () => {
+describe("a local cluster", { timeout: SLOW_MS }, () => {
   stopAfterFailure();
 
   test("up: creates certificates, starts the members and verifies them", async () => {

@@ -12,6 +12,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { hostArchitecture } from "../../../lib/binaries/etcd-source";
 import { runProgram } from "../../../lib/common/run-program";
 import { CliProject } from "../../support/cli";
+import { SLOW_MS } from "../../support/timeouts";
 
 /** Only for the code of this package, because CDKTF and esbuild load native binaries for the platform. */
 const PRELOAD = `Object.defineProperty(process, "platform", {
@@ -43,26 +44,30 @@ async function macosRelease({ folder, etcd }: CliProject): Promise<{ baseUrl: st
   return { baseUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, name };
 }
 
-test("up: works on macOS", async () => {
-  const project = await CliProject.create({ members: 1 });
-  const { baseUrl, name } = await macosRelease(project);
-  await project.define({ members: 1, etcd: { downloadBaseUrl: baseUrl } });
-  await writeFile(join(project.folder, "macos.cjs"), PRELOAD);
-  const folders = (process.env["PATH"] ?? "").split(delimiter);
-  const env = {
-    NODE_OPTIONS: `--require ${join(project.folder, "macos.cjs")}`,
-    PATH: folders.filter((folder) => !existsSync(join(folder, "etcd"))).join(delimiter),
-  };
+test(
+  "up: works on macOS",
+  async () => {
+    const project = await CliProject.create({ members: 1 });
+    const { baseUrl, name } = await macosRelease(project);
+    await project.define({ members: 1, etcd: { downloadBaseUrl: baseUrl } });
+    await writeFile(join(project.folder, "macos.cjs"), PRELOAD);
+    const folders = (process.env["PATH"] ?? "").split(delimiter);
+    const env = {
+      NODE_OPTIONS: `--require ${join(project.folder, "macos.cjs")}`,
+      PATH: folders.filter((folder) => !existsSync(join(folder, "etcd"))).join(delimiter),
+    };
 
-  const first = await project.run(["up"], { env });
-  expect(first.code, first.output).toBe(0);
-  expect(first.output).toContain(`${baseUrl}/v${project.etcd.release}/${name}.zip`);
-  expect(first.output).toMatch(/etcd-0: started as process \d+/);
+    const first = await project.run(["up"], { env });
+    expect(first.code, first.output).toBe(0);
+    expect(first.output).toContain(`${baseUrl}/v${project.etcd.release}/${name}.zip`);
+    expect(first.output).toMatch(/etcd-0: started as process \d+/);
 
-  const { pid } = JSON.parse(readFileSync(project.memberFolder("etcd-0").recordFile, "utf8")) as {
-    pid: number;
-  };
-  const down = await project.run(["down"], { env });
-  expect(down.code, down.output).toBe(0);
-  expect(down.output).toContain(`process ${pid} stopped`);
-}, 300_000);
+    const { pid } = JSON.parse(readFileSync(project.memberFolder("etcd-0").recordFile, "utf8")) as {
+      pid: number;
+    };
+    const down = await project.run(["down"], { env });
+    expect(down.code, down.output).toBe(0);
+    expect(down.output).toContain(`process ${pid} stopped`);
+  },
+  SLOW_MS,
+);

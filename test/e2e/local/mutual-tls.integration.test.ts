@@ -3,8 +3,7 @@ import { stringify } from "yaml";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { TestAuthority, type CertificateFiles } from "../../support/certificates";
 import { CliProject, type CliResult } from "../../support/cli";
-
-const DEPLOY_MS = 240_000;
+import { SLOW_MS } from "../../support/timeouts";
 
 describe("a local cluster with the user's own certificates", () => {
   let project: CliProject;
@@ -37,8 +36,8 @@ describe("a local cluster with the user's own certificates", () => {
       stringify({ name: project.name, target: "local", tls, local: ports }),
     );
     up = await project.run(["up"]);
-  }, DEPLOY_MS);
-  afterAll(() => project?.dispose(), DEPLOY_MS);
+  }, SLOW_MS);
+  afterAll(() => project?.dispose(), SLOW_MS);
 
   test("up and verify: use the certificates in the definition", async () => {
     expect(up.code, up.output).toBe(0);

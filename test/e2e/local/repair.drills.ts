@@ -4,23 +4,22 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { CliProject, type CliResult } from "../../support/cli";
 import { stopAfterFailure } from "../../support/stop-after-failure";
+import { SLOW_MS } from "../../support/timeouts";
 import { expectKept, putKept } from "./support/kept-key";
-
-const STEP_MS = 240_000;
 
 let project: CliProject;
 beforeAll(async () => {
   project = await CliProject.createKept();
   await up();
   await putKept(project);
-}, STEP_MS);
-afterAll(() => project.dispose(), STEP_MS);
+}, SLOW_MS);
+afterAll(() => project.dispose(), SLOW_MS);
 
 const run = (...words: string[]): Promise<CliResult> => project.run(words);
 
 const up = (): Promise<string> => project.succeeds("up");
 
-describe("a local cluster", { timeout: STEP_MS }, () => {
+describe("a local cluster", { timeout: SLOW_MS }, () => {
   stopAfterFailure();
 
   test("up: rejects other peer ports while the members are stopped", async () => {
@@ -37,7 +36,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
   test("up: does not start a member on the ports of a different one", async () => {
     await project.signal("etcd-0", "SIGKILL");
     // It may have been the leader.
-    await vi.waitFor(() => putKept(project), STEP_MS);
+    await vi.waitFor(() => putKept(project), SLOW_MS);
     const clientPort = project.firstPort + 2;
     await project.define({ local: { clientPort } });
     expect((await run("up")).stderr).toContain(`etcd-0: port ${clientPort} is in use`);
@@ -91,7 +90,7 @@ describe("a local cluster", { timeout: STEP_MS }, () => {
   });
 });
 
-test("up: removes stopped members after the project was moved", { timeout: STEP_MS }, async () => {
+test("up: removes stopped members after the project was moved", { timeout: SLOW_MS }, async () => {
   const moved = await CliProject.create();
   for (const command of ["up", "down"]) expect((await moved.run([command])).code).toBe(0);
   const { envFile } = moved.memberFolder("etcd-1");
@@ -104,7 +103,7 @@ test("up: removes stopped members after the project was moved", { timeout: STEP_
   expect(output).toContain("etcd-1: removed from the member list");
 });
 
-test("up: does not warn about old CAs when it refuses to turn on TLS", { timeout: STEP_MS }, async () => {
+test("up: does not warn about old CAs when it refuses to turn on TLS", { timeout: SLOW_MS }, async () => {
   const plain = await CliProject.create({ members: 1, tls: false });
   await plain.succeeds("up");
   await plain.define({ members: 1 });

@@ -7,17 +7,16 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { CliProject, type CliResult } from "../../support/cli";
 import { stopAfterFailure } from "../../support/stop-after-failure";
+import { SLOW_MS } from "../../support/timeouts";
 import { expectKept, putKept } from "./support/kept-key";
-
-const STEP_MS = 240_000;
 
 let project: CliProject;
 beforeAll(async () => {
   project = await CliProject.createKept();
   await up();
   await putKept(project);
-}, STEP_MS);
-afterAll(() => project.dispose(), STEP_MS);
+}, SLOW_MS);
+afterAll(() => project.dispose(), SLOW_MS);
 
 const run = (...words: string[]): Promise<CliResult> => project.run(words);
 
@@ -30,7 +29,7 @@ async function damage(member: string): Promise<void> {
   for (const name of readdirSync(log)) writeFileSync(join(log, name), "x".repeat(4096));
 }
 
-describe("a local cluster", { timeout: STEP_MS }, () => {
+describe("a local cluster", { timeout: SLOW_MS }, () => {
   stopAfterFailure();
 
   test("up: replaces a member with damaged data, and keeps the old data", async () => {

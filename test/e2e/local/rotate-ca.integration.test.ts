@@ -3,14 +3,13 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { WriteLoad } from "../../support/load/write-load";
 import { CliProject } from "../../support/cli";
+import { LONG_MS } from "../../support/timeouts";
 
-/** Longer than the write load waits before it reports a lost quorum. */
-const TIMEOUT_MS = 900_000;
 /** Allows for a call that times out and an election on a busy machine. */
 const MAX_GAP_MS = 10_000;
 const ROTATE = ["pki", "rotate-ca", "--yes"];
 
-test("pki rotate-ca: replaces the CAs under write load", { timeout: TIMEOUT_MS }, async () => {
+test("pki rotate-ca: replaces the CAs under write load", { timeout: LONG_MS }, async () => {
   const project = await CliProject.create();
   const pki = join(project.folder, "pki/e2e.local");
   const run = async (args: readonly string[]): Promise<string> => {
@@ -21,7 +20,7 @@ test("pki rotate-ca: replaces the CAs under write load", { timeout: TIMEOUT_MS }
   const killHalfway = async (): Promise<void> => {
     const killed = project.start(ROTATE);
     await vi.waitUntil(() => killed.output().includes(": started as") || killed.child.exitCode !== null, {
-      timeout: TIMEOUT_MS,
+      timeout: LONG_MS,
       interval: 5,
     });
     killed.child.kill("SIGKILL");

@@ -7,6 +7,7 @@ import { EXIT } from "../../../lib/cli/exit-codes";
 import { program } from "../../../lib/cli/program";
 import { CliProject, type RunOptions } from "../../support/cli";
 import { stopAfterFailure } from "../../support/stop-after-failure";
+import { HANG_MS } from "../../support/timeouts";
 
 /** These prefer ETCDCTL_ENDPOINTS to a definition that is not selected. */
 const CLIENT_COMMANDS = [
@@ -103,7 +104,7 @@ test("two clusters: the lists have every command", async () => {
   );
 });
 
-describe("two clusters in one folder", { timeout: 400_000 }, () => {
+describe("two clusters in one folder", { timeout: HANG_MS }, () => {
   stopAfterFailure();
 
   test("client commands: use the selected definition, whatever ETCDCTL_ENDPOINTS says", async () => {

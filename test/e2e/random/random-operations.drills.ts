@@ -6,10 +6,10 @@ import { randomInt } from "node:crypto";
 import { test } from "vitest";
 import { etcdBinaries } from "../../support/etcd";
 import { labProblem } from "../../support/lab/image/requirements";
+import { STEP_MS } from "../../support/timeouts";
 import { observingLocalDriver, observingSshDriver } from "./support/members";
 import { Run } from "./support/run";
 import { drawSteps } from "./support/steps";
-import { STEP_MS } from "../../support/lab/ssh/expectations";
 
 /** The numbers of steps take about two minutes. */
 const TARGETS = [

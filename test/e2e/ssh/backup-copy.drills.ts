@@ -6,20 +6,19 @@ import type { Credentials } from "../../support/aws/boto-session";
 import { Emulator } from "../../support/aws/emulator";
 import { debianTool } from "../../support/debian-tools";
 import { stopAfterFailure } from "../../support/stop-after-failure";
-import { HANG_MS } from "../../support/lab/hypervisor/machine";
 import { labProblem } from "../../support/lab/image/requirements";
 import {
   etcdctl,
   expectVoters,
   hourlyBackup,
   refuses,
-  STEP_MS,
   succeeds,
   TIMEOUT,
   up,
   UP,
 } from "../../support/lab/ssh/expectations";
 import { CLI, OPERATOR_ADDRESS, SshLab } from "../../support/lab/ssh/ssh-lab";
+import { HANG_MS, STEP_MS } from "../../support/timeouts";
 
 const PAGES = readFileSync("docs/backups.md", "utf8") + readFileSync("docs/recovery.md", "utf8");
 const FIRST = "etcd01";

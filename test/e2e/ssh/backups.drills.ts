@@ -12,7 +12,6 @@ import {
   interrupt,
   refuses,
   RESTORE,
-  STEP_MS,
   succeeds,
   TIMEOUT,
   underLoad,
@@ -20,6 +19,7 @@ import {
   UP,
 } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { STEP_MS } from "../../support/timeouts";
 
 const FOLDER = "/var/backups/etcd/prod";
 

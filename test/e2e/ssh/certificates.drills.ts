@@ -9,17 +9,9 @@ import { ensurePki } from "../../../lib/pki/issue";
 import { daysFromNow } from "../../support/pki-project";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
-import {
-  refuses,
-  RESTORE,
-  STEP_MS,
-  succeeds,
-  TIMEOUT,
-  underLoad,
-  up,
-  UP,
-} from "../../support/lab/ssh/expectations";
+import { refuses, RESTORE, succeeds, TIMEOUT, underLoad, up, UP } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { STEP_MS } from "../../support/timeouts";
 
 const OUT_OF_DATE = "pki/prod is out of date";
 const ROTATE = ["pki", "rotate-ca", "--yes", "--timeout", TIMEOUT];

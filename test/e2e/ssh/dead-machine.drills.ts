@@ -6,7 +6,6 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { createLeaf } from "../../../lib/pki/make-certificate";
 import { STACK } from "../../support/cli";
 import { stopAfterFailure } from "../../support/stop-after-failure";
-import { HANG_MS } from "../../support/lab/hypervisor/machine";
 import { labProblem } from "../../support/lab/image/requirements";
 import {
   etcdctl,
@@ -15,7 +14,6 @@ import {
   hourlyBackup,
   refuses,
   RESTORE,
-  STEP_MS,
   succeeds,
   TIMEOUT,
   underLoad,
@@ -25,6 +23,7 @@ import {
   voters,
 } from "../../support/lab/ssh/expectations";
 import { CLI, CLUSTER_NAME, SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { HANG_MS, STEP_MS } from "../../support/timeouts";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
 const WAIT = { timeout: HANG_MS, interval: 200 };

@@ -6,17 +6,10 @@ import { parse } from "yaml";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { terraformBinary } from "../../support/terraform";
 import { labProblem } from "../../support/lab/image/requirements";
-import {
-  answerPrompt,
-  expectVoters,
-  problemRow,
-  refuses,
-  STEP_MS,
-  up,
-  UP,
-} from "../../support/lab/ssh/expectations";
+import { answerPrompt, expectVoters, problemRow, refuses, up, UP } from "../../support/lab/ssh/expectations";
 import { SUDOERS_FILE, USER } from "../../support/lab/ssh/machine-setup";
 import { CLI, OPERATOR_ADDRESS, SshLab, THREE, type LabDefinition } from "../../support/lab/ssh/ssh-lab";
+import { STEP_MS } from "../../support/timeouts";
 
 describe("logins", { timeout: STEP_MS, skip: labProblem() !== undefined }, () => {
   stopAfterFailure();

@@ -9,13 +9,13 @@ import {
   expectVoters,
   refuses,
   RESTORE,
-  STEP_MS,
   succeeds,
   TIMEOUT,
   up,
   UP,
 } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { STEP_MS } from "../../support/timeouts";
 
 const PAGE = readFileSync("docs/certificates.md", "utf8");
 const ROTATE = ["pki", "rotate-ca", "--yes", "--timeout", TIMEOUT];

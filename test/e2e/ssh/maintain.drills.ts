@@ -16,7 +16,6 @@ import {
   problemRow,
   refuses,
   RESTORE,
-  STEP_MS,
   succeeds,
   underLoad,
   unitProperty,
@@ -24,6 +23,7 @@ import {
 } from "../../support/lab/ssh/expectations";
 import { noSudo } from "../../support/lab/ssh/faults";
 import { CLI, SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { STEP_MS } from "../../support/timeouts";
 
 describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () => {
   stopAfterFailure();

@@ -13,13 +13,13 @@ import {
   problemRow,
   refuses,
   RESTORE,
-  STEP_MS,
   succeeds,
   TIMEOUT,
   up,
   UP,
 } from "../../support/lab/ssh/expectations";
 import { OPERATOR_ADDRESS, SshLab, THREE, type LabMember } from "../../support/lab/ssh/ssh-lab";
+import { STEP_MS } from "../../support/timeouts";
 
 const lastByte = (lab: SshLab, name: string): string => lab.address(name).split(".")[3]!;
 

@@ -9,7 +9,6 @@ import {
   problemRow,
   refuses,
   RESTORE,
-  STEP_MS,
   succeeds,
   underLoad,
   up,
@@ -18,6 +17,7 @@ import {
 } from "../../support/lab/ssh/expectations";
 import { USER } from "../../support/lab/ssh/machine-setup";
 import { SshLab, THREE, type LabMember } from "../../support/lab/ssh/ssh-lab";
+import { STEP_MS } from "../../support/timeouts";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
 const ONE = ["etcd01"];

@@ -5,9 +5,9 @@ import { sshDriver } from "../../support/drivers/ssh";
 import { rowsOn, SSH_CHAINS, testScenarios } from "../scenarios/scenario";
 import { SCENARIOS } from "../scenarios/table";
 import { stopAfterFailure } from "../../support/stop-after-failure";
-import { HANG_MS } from "../../support/lab/hypervisor/machine";
 import { labProblem } from "../../support/lab/image/requirements";
 import { SshLab } from "../../support/lab/ssh/ssh-lab";
+import { HANG_MS } from "../../support/timeouts";
 
 describe.skipIf(labProblem() !== undefined).each(SSH_CHAINS)("ssh target, %s", (chain) => {
   stopAfterFailure();

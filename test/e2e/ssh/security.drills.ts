@@ -19,7 +19,6 @@ import {
   problemRow,
   refuses,
   RESTORE,
-  STEP_MS,
   succeeds,
   TIMEOUT,
   unitProperty,
@@ -27,6 +26,7 @@ import {
   UP,
 } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { STEP_MS } from "../../support/timeouts";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
 const FOLDER = "/var/backups/etcd/prod";

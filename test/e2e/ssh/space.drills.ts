@@ -1,8 +1,9 @@
 /** A small disk that etcd shares with its backups. */
 import { expect, onTestFinished, test } from "vitest";
 import { labProblem } from "../../support/lab/image/requirements";
-import { refuses, RESTORE, STEP_MS, succeeds, UP } from "../../support/lab/ssh/expectations";
+import { refuses, RESTORE, succeeds, UP } from "../../support/lab/ssh/expectations";
 import { SshLab } from "../../support/lab/ssh/ssh-lab";
+import { STEP_MS } from "../../support/timeouts";
 
 const OPTIONS = { timeout: 2 * STEP_MS, skip: labProblem() !== undefined };
 

@@ -12,7 +12,6 @@ import {
   interrupt,
   problemRow,
   refuses,
-  STEP_MS,
   succeeds,
   TIMEOUT,
   underLoad,
@@ -23,6 +22,7 @@ import {
   type Interruption,
 } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { STEP_MS } from "../../support/timeouts";
 
 const FIVE = [...THREE, "etcd04", "etcd05"];
 const MOVED = ["etcd01", "etcd02", "etcd04"];

@@ -6,7 +6,6 @@ import { rowsOn, testScenarios } from "../scenarios/scenario";
 import { SCENARIOS } from "../scenarios/table";
 import { ENDPOINT_STATUS, parseEndpointStatus } from "../../support/endpoint-status";
 import { stopAfterFailure } from "../../support/stop-after-failure";
-import { HANG_MS } from "../../support/lab/hypervisor/machine";
 import { labProblem } from "../../support/lab/image/requirements";
 import {
   etcdctl,
@@ -16,7 +15,6 @@ import {
   problemRow,
   refuses,
   RESTORE,
-  STEP_MS,
   succeeds,
   TIMEOUT,
   underLoad,
@@ -26,6 +24,7 @@ import {
   voters,
 } from "../../support/lab/ssh/expectations";
 import { CLI, OPERATOR_ADDRESS, SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { HANG_MS, STEP_MS } from "../../support/timeouts";
 
 const WAIT = { timeout: HANG_MS, interval: 200 };
 

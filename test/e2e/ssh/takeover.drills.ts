@@ -21,12 +21,12 @@ import {
   problemRow,
   refuses,
   RESTORE,
-  STEP_MS,
   succeeds,
   up,
   UP,
 } from "../../support/lab/ssh/expectations";
 import { CLI, CLUSTER_NAME, SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { STEP_MS } from "../../support/timeouts";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
 const TITLE = "Take over an existing etcd";

@@ -5,10 +5,10 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { Checkout } from "../../support/team-checkout";
 import { Prometheus } from "../../support/prometheus";
 import { stopAfterFailure } from "../../support/stop-after-failure";
-import { HANG_MS } from "../../support/lab/hypervisor/machine";
 import { labProblem } from "../../support/lab/image/requirements";
-import { STEP_MS, succeeds, underLoad, up } from "../../support/lab/ssh/expectations";
+import { succeeds, underLoad, up } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { HANG_MS, STEP_MS } from "../../support/timeouts";
 
 const FAST = { speedUp: 240 };
 const INSTALL_CREDENTIALS = "echo secret >/etc/copy.conf";

@@ -2,10 +2,11 @@ import { rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, expect } from "vitest";
 import { runProgram, type ProgramResult } from "../../../lib/common/run-program";
-import { BUILD_TIMEOUT_MS, installPackage } from "../../support/built-package";
+import { installPackage } from "../../support/built-package";
 import { defaultEtcd } from "../../support/etcd";
 import { RawCluster } from "../../support/raw-cluster";
 import { temporaryFolder } from "../../support/temporary-folder";
+import { HANG_MS } from "../../support/timeouts";
 
 export const TSC = resolve("node_modules/typescript/bin/tsc");
 
@@ -19,7 +20,7 @@ export function usePackage(): void {
     project = join(folder, "project");
     await installPackage(project);
     cluster = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });
-  }, BUILD_TIMEOUT_MS);
+  }, HANG_MS);
   afterAll(async () => {
     await cluster?.stop();
     await rm(join(project, ".."), { recursive: true });

@@ -5,9 +5,6 @@ import { RawCluster, type RawClusterOptions } from "../../support/raw-cluster";
 import { backupMachine } from "../../support/backup-machine";
 import { temporaryFolder } from "../../support/temporary-folder";
 
-/** On a busy machine, members can lose their leader for a moment. */
-export const RETRY = { timeout: 120_000, interval: 200 };
-
 /** `date` with the time in $NOW. */
 const DATE = `#!/bin/sh
 case "$*" in *" -d "*) exec /bin/date -u -d "$NOW $3" "$4" ;; *) exec /bin/date -d "$NOW" "$@" ;; esac

@@ -8,6 +8,7 @@ import { Terraform } from "../terraform";
 import { readBack, type AwsState } from "./aws-state";
 import { Emulator } from "./emulator";
 import { NetworkNamespace } from "../network/network-namespace";
+import { STEP_MS } from "../timeouts";
 
 /** High, because the provider mostly waits for responses. */
 const PARALLELISM = 30;
@@ -144,7 +145,7 @@ export class AwsProject {
       .map((name) => [name, this.terraform.env[name]] as const);
     return this.project.startProgram(command, {
       env: { ...Object.fromEntries(changes), ...env },
-      timeoutMs: 1_800_000,
+      timeoutMs: STEP_MS,
     });
   }
 }

@@ -1,10 +1,10 @@
 import { stringify } from "yaml";
 import { PARALLEL } from "../aws/aws-project";
 import { boundaryArn } from "../aws/deploy-policy";
-import { HANG_MS } from "../lab/hypervisor/machine";
 import type { Lab } from "../lab/lab";
 import { labDefinition } from "../lab/lab-definition";
 import { indexOf, type Driver, type Member } from "./driver";
+import { HANG_MS } from "../timeouts";
 import { systemdDriver } from "./systemd";
 
 const ZONES = 3;

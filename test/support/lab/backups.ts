@@ -1,7 +1,7 @@
 import { expect, vi } from "vitest";
 import { parseBackupName } from "../../../lib/backups/backup";
-import { HANG_MS } from "./hypervisor/machine";
 import type { WriteLoad } from "../load/write-load";
+import { HANG_MS } from "../timeouts";
 import type { Lab } from "./lab";
 
 export async function backupNames(lab: Lab): Promise<string[]> {

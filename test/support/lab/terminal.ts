@@ -3,7 +3,7 @@ import { expect } from "vitest";
 import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
 import { lastScreen, type Shell } from "../aws/shared-steps";
 import type { CliResult } from "../cli";
-import { HANG_MS } from "./hypervisor/machine";
+import { HANG_MS } from "../timeouts";
 import type { Lab } from "./lab";
 
 /** A user's shell in the lab's project, set up as in the README. The machines follow what its commands do in AWS. */

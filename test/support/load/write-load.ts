@@ -1,13 +1,13 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runProgram } from "../../../lib/common/run-program";
+import { HANG_MS } from "../timeouts";
 import type { TlsFiles } from "./etcd-connection";
 import { JsonProgram, programWords, type Wrap } from "./json-program";
 import type { Reading, ReadOptions } from "./read-program";
 import { checkWrites, type WriteCheck } from "./write-check";
 import type { AcknowledgedWrite, WriteOptions, WriteRecord } from "./write-program";
 
-const TIMEOUT_MS = 600_000;
 const POLL_MS = 100;
 const SHOWN_FAILURES = 5;
 
@@ -51,13 +51,13 @@ export class WriteLoad {
 
   /** Waits for acknowledgments of `count` writes that were sent after this time. Returns the time of the last one. */
   async acknowledgedAfter(timeMs: number, count = 1): Promise<number> {
-    const deadlineMs = Date.now() + TIMEOUT_MS;
+    const deadlineMs = Date.now() + HANG_MS;
     for (;;) {
       const found = this.acknowledged.filter(({ sentMs }) => sentMs >= timeMs)[count - 1];
       if (found !== undefined) return found.atMs;
       if (!this.writer.isRunning) throw new Error("the write load has ended");
       if (Date.now() > deadlineMs)
-        throw new Error(`lost quorum: no acknowledged write in ${TIMEOUT_MS / 1000} s:\n${this.failures()}`);
+        throw new Error(`lost quorum: no acknowledged write in ${HANG_MS / 1000} s:\n${this.failures()}`);
       await sleep(POLL_MS);
     }
   }
@@ -78,9 +78,9 @@ export class WriteLoad {
     acknowledged: readonly AcknowledgedWrite[] = this.acknowledged,
     cluster?: Pick<WriteOptions, "endpoints" | "tls">,
   ): Promise<WriteCheck> {
-    const options: ReadOptions = { ...this.options, ...cluster, timeoutMs: TIMEOUT_MS };
+    const options: ReadOptions = { ...this.options, ...cluster, timeoutMs: HANG_MS };
     const [file, ...args] = programWords(this.wrap, "load/read-program.ts", options);
-    const { failure, stdout, stderr } = await runProgram(file, args, { timeoutMs: 3 * TIMEOUT_MS });
+    const { failure, stdout, stderr } = await runProgram(file, args, { timeoutMs: 3 * HANG_MS });
     if (failure !== undefined) throw new Error(`cannot read what the load wrote: ${failure}\n${stderr}`);
     return checkWrites(acknowledged, JSON.parse(stdout) as Reading);
   }

@@ -5,9 +5,9 @@ import { afterAll, beforeAll, beforeEach } from "vitest";
 import { CliProject, type RunOptions } from "../../../support/cli";
 import { defaultEtcd } from "../../../support/etcd";
 import { RawCluster } from "../../../support/raw-cluster";
+import { TEST_MS } from "../../../support/timeouts";
 import { ADDRESSES, INSTANCES, state } from "./deployment";
 
-export const TEST_MS = 120_000;
 export const WAIT = { timeout: 60_000, interval: 50 };
 
 export let cluster: RawCluster;

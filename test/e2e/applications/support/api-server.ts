@@ -7,7 +7,7 @@ import type { CliProject, RunningCli } from "../../../support/cli";
 import { freePortRange } from "../../../support/free-ports";
 import { send } from "./https";
 import { kubernetesFolder } from "../../../support/application-programs";
-import { LIFETIME_MS, WAIT } from "./walkthrough";
+import { LIFETIME_MS, WAIT } from "../../../support/timeouts";
 import type { Store } from "./workload";
 
 const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";

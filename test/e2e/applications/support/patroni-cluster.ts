@@ -5,7 +5,8 @@ import { stringify } from "yaml";
 import type { CliProject, RunningCli } from "../../../support/cli";
 import { freePortRange } from "../../../support/free-ports";
 import { postgresqlFolder, pythonWithPatroni } from "../../../support/application-programs";
-import { LIFETIME_MS, succeeded, WAIT } from "./walkthrough";
+import { LIFETIME_MS, WAIT } from "../../../support/timeouts";
+import { succeeded } from "./walkthrough";
 import type { Store } from "./workload";
 
 const NODES = [0, 1];

@@ -5,10 +5,6 @@ import { parse } from "yaml";
 import { EXIT } from "../../../../lib/cli/exit-codes";
 import { CliProject, type CliResult, type ProjectOptions } from "../../../support/cli";
 
-export const WAIT = { timeout: 120_000, interval: 250 };
-/** Longer than any drill, for programs that run until its end. */
-export const LIFETIME_MS = 3_600_000;
-
 /** The output of `connect`, with the destinations moved into the project's folder. */
 export interface PrintedConfiguration {
   /** The output without comments. */

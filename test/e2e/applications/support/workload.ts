@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, vi } from "vitest";
-import { WAIT } from "./walkthrough";
+import { WAIT } from "../../../support/timeouts";
 
 /** Limits the load. */
 const PAUSE_MS = 200;

@@ -3,9 +3,10 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { TOPIC } from "../support/alarms";
 import { existingResources } from "../../../support/aws/aws-state";
-import { IN_LAB, setKey, STEP_MS } from "../support/shared-lab";
+import { IN_LAB, setKey } from "../support/shared-lab";
 import type { Lab } from "../../../support/lab/lab";
 import type { RunningCli } from "../../../support/cli";
+import { STEP_MS } from "../../../support/timeouts";
 import {
   acceptanceLab,
   clusterName,

@@ -3,9 +3,9 @@ import { expect, vi } from "vitest";
 import type { CliResult } from "../../../support/cli";
 import type { TestEtcd } from "../../../support/etcd";
 import type { Fault } from "./fault";
-import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 import { lockHolder } from "../../../support/lab/bucket-objects";
 import type { Lab } from "../../../support/lab/lab";
+import { HANG_MS } from "../../../support/timeouts";
 import { instanceIds, memberList, succeeds } from "../support/shared-lab";
 
 const WAIT = { timeout: 2 * HANG_MS, interval: 1000 };

@@ -2,8 +2,8 @@
 import { expect } from "vitest";
 import type { Lab } from "../../../support/lab/lab";
 import { QUOTA_MIB } from "../../../support/lab/lab-definition";
+import { HANG_MS } from "../../../support/timeouts";
 import type { Fault } from "./fault";
-import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 
 const OFF = /connection refused|no connection within/;
 

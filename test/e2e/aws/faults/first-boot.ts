@@ -5,8 +5,8 @@ import { expect } from "vitest";
 import { memberPrefix, tarballKey } from "../../../../lib/cluster/bucket";
 import { overwriteObjects } from "../../../support/lab/bucket-objects";
 import type { Lab } from "../../../support/lab/lab";
+import { HANG_MS } from "../../../support/timeouts";
 import type { Fault } from "./fault";
-import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 
 const REFUSED = /connection refused/;
 

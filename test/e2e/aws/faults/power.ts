@@ -1,7 +1,7 @@
 /** Power failures and reboots. */
 import { expect } from "vitest";
+import { HANG_MS } from "../../../support/timeouts";
 import type { Fault } from "./fault";
-import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 
 const OFF = /no connection within/;
 

@@ -1,7 +1,7 @@
 /** Processes and machines that are killed or hang. */
 import { expect } from "vitest";
+import { HANG_MS } from "../../../support/timeouts";
 import type { Fault } from "./fault";
-import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 
 export const etcdKilled: Fault = {
   title: "the leader's etcd process is killed (kill -9)",

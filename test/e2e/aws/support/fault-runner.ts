@@ -3,9 +3,9 @@ import { HealthWatch } from "../../../support/lab/health-watch";
 import type { Lab, Verification } from "../../../support/lab/lab";
 import { leaderOf } from "../../../support/lab/leader";
 import { WriteLoad } from "../../../support/load/write-load";
+import { HANG_MS } from "../../../support/timeouts";
 import type { Fault, FaultContext, FaultRecord } from "../faults/fault";
 import { faultLine } from "./fault-report";
-import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 
 /** Runs faults in a cluster, one after another, under a recorded write load. */
 export class FaultRunner {

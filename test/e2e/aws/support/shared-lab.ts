@@ -9,12 +9,11 @@ import type { CliResult } from "../../../support/cli";
 import type { Fault } from "../faults/fault";
 import { runFaults } from "./fault-runner";
 import { recordFaults } from "./fault-report";
-import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 import { labProblem } from "../../../support/lab/image/requirements";
 import type { Lab } from "../../../support/lab/lab";
 import { WriteLoad } from "../../../support/load/write-load";
+import { HANG_MS, STEP_MS } from "../../../support/timeouts";
 
-export const STEP_MS = 1_800_000;
 export const IN_LAB = { timeout: STEP_MS, skip: labProblem() !== undefined };
 export const WAIT = { timeout: HANG_MS, interval: 1000 };
 

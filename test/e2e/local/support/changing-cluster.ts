@@ -4,10 +4,7 @@ import { OPERATOR, pkiLayout } from "../../../../lib/cluster/pki-layout";
 import { WriteLoad } from "../../../support/load/write-load";
 import { CliProject, type ProjectOptions } from "../../../support/cli";
 import { etcdBinaries } from "../../../support/etcd";
-
-export const STEP_MS = 240_000;
-/** Longer than the write load waits before it reports a lost quorum. */
-export const TEST_MS = 900_000;
+import { SLOW_MS } from "../../../support/timeouts";
 
 export interface Definition extends ProjectOptions {
   readonly members: number;
@@ -40,7 +37,7 @@ export class ChangingCluster {
     await define(project, definition);
     const killed = project.start(["up"]);
     await vi.waitUntil(() => killed.output().includes(": started as") || killed.child.exitCode !== null, {
-      timeout: STEP_MS,
+      timeout: SLOW_MS,
       interval: 5,
     });
     expect(killed.child.kill("SIGKILL"), killed.output()).toBe(true);

@@ -6,8 +6,8 @@ import { pollUntil } from "../../../../lib/common/poll";
 import type { Driver } from "../../../support/drivers/driver";
 import { localDriver, processesIn } from "../../../support/drivers/local";
 import { machineName, sshDriver } from "../../../support/drivers/ssh";
-import { HANG_MS } from "../../../support/lab/hypervisor/machine";
 import { SshLab } from "../../../support/lab/ssh/ssh-lab";
+import { HANG_MS } from "../../../support/timeouts";
 import { MACHINES } from "./steps";
 
 export interface RunningMember {

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import { HANG_MS } from "../../timeouts";
 import { labProblem } from "../image/requirements";
 import { SshLab } from "../ssh/ssh-lab";
-import { HANG_MS } from "./machine";
 
 test.skipIf(labProblem() !== undefined)(
   "test machine: shuts down while a command is running on it",

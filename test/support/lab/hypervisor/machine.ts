@@ -4,14 +4,13 @@ import { readFile, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runProgram, type ProgramResult } from "../../../../lib/common/run-program";
 import { firstLine, unref } from "../../background-program";
+import { HANG_MS } from "../../timeouts";
 import type { DataVolume } from "./data-volume";
 import type { MachineHost } from "./machine-host";
 
 const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /** A frozen machine does not react to signals. */
 const GRACE_MS = 10_000;
-/** Time limit for all that machines do. It is only for tests that hang: on a busy machine, a boot takes minutes. */
-export const HANG_MS = 600_000;
 
 /**
  * Boots the machine, and restarts it after a reboot, which nspawn reports with exit code 133. The open file keeps the

@@ -4,11 +4,10 @@ import { expect } from "vitest";
 import { endGroup, type CliResult, type RunningCli } from "../../captured-program";
 import { STACK } from "../../cli";
 import { patientEtcdctl } from "../../patient-etcdctl";
-import { HANG_MS } from "../hypervisor/machine";
 import { WriteLoad } from "../../load/write-load";
+import { HANG_MS } from "../../timeouts";
 import { CLI, THREE, type SshLab } from "./ssh-lab";
 
-export const STEP_MS = 3 * HANG_MS;
 /** Long enough for a busy machine, but the command reports its error before the lab kills it. */
 export const TIMEOUT = `${HANG_MS / 2000}s`;
 export const UP = ["up", "--yes", "--timeout", TIMEOUT] as const;

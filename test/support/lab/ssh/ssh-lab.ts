@@ -12,12 +12,13 @@ import { startCaptured, type CliResult, type RunningCli } from "../../captured-p
 import { defaultEtcd, type TestEtcd } from "../../etcd";
 import { Reaper } from "../../reaper";
 import { areAllRun } from "../../skip";
-import { HANG_MS, Machine } from "../hypervisor/machine";
+import { Machine } from "../hypervisor/machine";
 import { MachineHost } from "../hypervisor/machine-host";
 import { DEBIAN_12 } from "../image/debian-12";
 import { rootFileSystem } from "../image/root-file-system";
 import type { TlsFiles } from "../../load/etcd-connection";
 import { temporaryFolder } from "../../temporary-folder";
+import { HANG_MS } from "../../timeouts";
 import { FINGERPRINT, FIRST_BOOT, prepareRoot, USER, WAIT_FOR_SSHD } from "./machine-setup";
 
 export const CLUSTER_NAME = "prod";

@@ -1,11 +1,9 @@
 import { vi } from "vitest";
 import { freePorts } from "../../../support/free-ports";
+import { MEMBER_CHANGE } from "../../../support/timeouts";
 import type { Fault } from "../fault";
 import { PeerProxies } from "../support/peer-proxy";
 import { listedId } from "./membership";
-
-/** etcd rejects changes of the member list until all members have been connected for some seconds. */
-const MEMBER_CHANGE = { timeout: 25_000, interval: 200 };
 
 /** Faults that `verify` must find without a definition. */
 export const endpointsOnlyFaults: readonly Fault[] = [

@@ -1,12 +1,10 @@
 import { expect, vi } from "vitest";
 import { freePorts } from "../../../support/free-ports";
+import { MEMBER_CHANGE } from "../../../support/timeouts";
 import type { Fault } from "../fault";
 import type { FaultSetup } from "../support/setup";
 
 const scheme = ({ isTls }: FaultSetup): string => (isTls ? "https" : "http");
-
-/** etcd rejects changes of the member list until all members have been connected for some seconds. */
-const MEMBER_CHANGE = { timeout: 25_000, interval: 200 };
 
 export const listedId = (list: string, name: string): string => {
   const id = new RegExp(`^([0-9a-f]+), .*, ${name}, `, "m").exec(list)?.[1];
