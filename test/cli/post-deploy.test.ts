@@ -9,6 +9,7 @@ import { defaultEtcd } from "../support/etcd";
 import { RawCluster } from "../support/raw-cluster";
 import { blackHole } from "../support/network/listeners";
 import { cli, inEmptyFolder, writeState } from "../support/in-process";
+import { succeeds } from "../support/succeeds";
 
 const REGION = "eu-west-1";
 const AWS = { region: REGION, vpcId: "", subnetIds: [], routeTableIds: [], securityGroupId: "", bucket: "b" };
@@ -70,11 +71,7 @@ test("post-deploy check: names the roll for a new release, and verify fails unti
 test("postDeployCheck: false: up still applies auth, and up and roll wait for restarted members", async () => {
   const project = await CliProject.create({ members: 1, auth: true });
   const append = (line: string): void => appendFileSync(join(project.folder, "cluster.yaml"), `${line}\n`);
-  const run = async (...words: string[]): Promise<string> => {
-    const { code, output } = await project.run(words);
-    expect(code, output).toBe(EXIT.ok);
-    return output;
-  };
+  const run = (...words: string[]): Promise<string> => succeeds(project.run(words));
   append("postDeployCheck: false");
   expect(await run("up")).toMatch(
     /enabled authentication\ncluster e2e on this machine is not verified.*\n\nTo verify/,

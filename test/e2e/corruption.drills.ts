@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { MACHINE } from "../../lib/rendering/machine-layout";
 import { corruptOnMachine } from "../support/corruption";
 import { labProblem } from "../support/lab/image/requirements";
-import { etcdctl, hourlyBackup, refuses, succeeds, up } from "../support/lab/ssh/expectations";
+import { etcdctl, hourlyBackup, refuses, up } from "../support/lab/ssh/expectations";
 import { SshLab } from "../support/lab/ssh/ssh-lab";
 import { STEP_MS } from "../support/timeouts";
 
@@ -18,8 +18,8 @@ test("over SSH: backups avoid a corrupt member, and up replaces it", OPTIONS, as
   await etcdctl(lab, "put", "a", "original");
   await lab.on("etcd01", CORRUPT);
   await hourlyBackup(lab);
-  await succeeds(lab, "backup", "take");
-  expect((await succeeds(lab, "backup")).match(/_etcd0\d\.db/g)?.join()).toMatch(
+  await lab.succeeds("backup", "take");
+  expect((await lab.succeeds("backup")).match(/_etcd0\d\.db/g)?.join()).toMatch(
     /^_etcd0[23]\.db,_etcd0[23]\.db$/,
   );
   expect(await refuses(lab, ["verify"])).toMatch(RUN_UP);
@@ -42,9 +42,9 @@ test("backup folders: work in the sandbox, and links in them are not followed", 
     expect(await on(`stat -c %a '${folder}'/prod/*`)).toBe("600");
   }
   await on("ln -s /etc/shadow /mnt/share/prod/20260101T000000Z_r1_k1_v3.6.17_link.db.gz");
-  await succeeds(lab, "backup", "take");
-  expect(await succeeds(lab, "backup")).not.toContain("link");
-  expect(await succeeds(lab, "backup", "drill")).toContain("drill passed");
+  await lab.succeeds("backup", "take");
+  expect(await lab.succeeds("backup")).not.toContain("link");
+  expect(await lab.succeeds("backup", "drill")).toContain("drill passed");
   await on("mv /mnt/share/prod /root/other; ln -s /root/other /mnt/share/prod");
   expect(await refuses(lab, ["backup", "take"], ["etcd01"])).toContain("is a link");
   await expect(on("systemctl start etcd-backup")).rejects.toThrow();

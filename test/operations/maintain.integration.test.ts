@@ -16,6 +16,7 @@ import { Checkout } from "../support/team-checkout";
 import { daysFromNow, onLocal, reissueFor, withLifetime } from "../support/pki-project";
 import { CliProject } from "../support/cli";
 import { stopAfterFailure } from "../support/stop-after-failure";
+import { expectSuccess, succeeds } from "../support/succeeds";
 
 const plan = planPki(onLocal({ name: "e2e" }));
 const SERVER = plan.layout.server("etcd-2").certFile;
@@ -32,10 +33,8 @@ afterAll(() => project?.dispose());
 
 const read = (file: string): string => readFileSync(join(project.folder, file), "utf8");
 
-async function shell(commands: string): Promise<string> {
-  const { code, output } = await project.shell(`set -e; ${commands}`);
-  expect(code, output).toBe(0);
-  return output;
+function shell(commands: string): Promise<string> {
+  return succeeds(project.shell(`set -e; ${commands}`));
 }
 
 async function maintain(exitCode: number): Promise<string> {
@@ -56,8 +55,7 @@ const age = (validity: typeof DUE, leaves = plan.leaves) =>
 
 /** The size of each member's database, as etcdctl reports it. */
 async function databaseBytes(field: "dbSize" | "dbSizeInUse"): Promise<number[]> {
-  const { code, stdout, output } = await project.etcdctl(["endpoint", "status", "-w", "json"]);
-  expect(code, output).toBe(0);
+  const { stdout } = await expectSuccess(project.etcdctl(["endpoint", "status", "-w", "json"]));
   return (JSON.parse(stdout) as { Status: Record<typeof field, number> }[]).map(
     ({ Status }) => Status[field],
   );

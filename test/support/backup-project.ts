@@ -4,6 +4,7 @@ import { expect } from "vitest";
 import { OPERATOR, pkiLayout } from "../../lib/cluster/pki-layout";
 import { CliProject, STACK, type ProjectOptions, type RunOptions } from "./cli";
 import { patientEtcdctl } from "./patient-etcdctl";
+import { expectSuccess } from "./succeeds";
 import { LONG_MS } from "./timeouts";
 
 /** On a busy machine, a slow member must not count as a member without a quorum. */
@@ -45,8 +46,7 @@ export class BackupProject {
 
   etcdctl(line: string): Promise<string> {
     return patientEtcdctl(line.split(" "), async (args) => {
-      const { code, stdout, output } = await this.cli.etcdctl(args);
-      expect(code, output).toBe(0);
+      const { stdout } = await expectSuccess(this.cli.etcdctl(args));
       return stdout;
     });
   }

@@ -6,7 +6,7 @@ import type { ChildProcess } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { delimiter, dirname, join } from "node:path";
-import { expect, onTestFinished } from "vitest";
+import { onTestFinished } from "vitest";
 import { stringify } from "yaml";
 import type { ClusterDefinition, LocalDefinition } from "../../lib/cluster/definition";
 import { OPERATOR, pkiLayout } from "../../lib/cluster/pki-layout";
@@ -18,6 +18,7 @@ import { endGroup, startCaptured, type CliResult, type RunningCli } from "./capt
 import { defaultEtcd, type TestEtcd } from "./etcd";
 import { freePortRange } from "./free-ports";
 import { Reaper } from "./reaper";
+import { succeeds } from "./succeeds";
 import { temporaryFolder } from "./temporary-folder";
 import { TEST_MS } from "./timeouts";
 
@@ -115,10 +116,8 @@ export class CliProject {
   }
 
   /** Runs a command that must succeed, and returns its output. */
-  async succeeds(...args: string[]): Promise<string> {
-    const { code, output } = await this.run(args);
-    expect(code, output).toBe(0);
-    return output;
+  succeeds(...args: string[]): Promise<string> {
+    return succeeds(this.run(args));
   }
 
   /** Starts a command in its own process group, like an interactive shell. */

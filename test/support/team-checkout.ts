@@ -5,6 +5,7 @@ import { expect } from "vitest";
 import { quoteForShell } from "../../lib/common/messages";
 import { packageRoot } from "../../lib/common/package-root";
 import { CLI, type CliResult } from "./cli";
+import { succeeds } from "./succeeds";
 
 const RECIPE = join(packageRoot(), "examples", "team");
 const [CREATE_IDENTITY = "", SET_UP = ""] =
@@ -57,10 +58,8 @@ export class Checkout {
       ${commands}`);
   }
 
-  async succeeds(commands: string): Promise<string> {
-    const { code, output } = await this.run(commands);
-    expect(code, output).toBe(0);
-    return output;
+  succeeds(commands: string): Promise<string> {
+    return succeeds(this.run(commands));
   }
 
   async fails(commands: string): Promise<string> {

@@ -11,6 +11,7 @@ import { endGroup, type CliResult, type RunningCli } from "./captured-program";
 import { CLI, STACK } from "./cli";
 import type { TestEtcd } from "./etcd";
 import type { Definition, Driver, Member } from "./drivers/driver";
+import { expectSuccess, succeeds } from "./succeeds";
 import { SLOW_MS } from "./timeouts";
 
 export type Release = "3.5" | "3.6" | "3.7";
@@ -67,10 +68,8 @@ export class Testbed {
     return this.finish(args, this.driver.start([process.execPath, ...CLI, ...args]));
   }
 
-  async succeeds(args: readonly string[]): Promise<CliResult> {
-    const result = await this.run(args);
-    expect(result.code, result.output).toBe(0);
-    return result;
+  succeeds(args: readonly string[]): Promise<CliResult> {
+    return expectSuccess(this.run(args));
   }
 
   /** Runs the indented commands in a message. There is no terminal for the question of `up`. */
@@ -131,9 +130,7 @@ export class Testbed {
       : this.startUntil(args, "SIGSTOP", /: restart/);
     await printed(running, /\[y\/N\]|sending SIGSTOP/);
     await action().finally(() => endGroup(running.child, "SIGCONT"));
-    const { code, output } = await this.finish(args, running);
-    expect(code, output).toBe(0);
-    return output;
+    return succeeds(this.finish(args, running));
   }
 
   /** Checksums of the files in `pki`; undefined without that folder. */
@@ -161,8 +158,7 @@ export class Testbed {
     const options = `--endpoints=${endpoints} --cacert=${caFile} --cert=${certFile} --key=${keyFile}`;
     const etcdctl = `etcdctl() { "${this.etcdOf("3.6").etcdctl}" ${options} --command-timeout=60s "$@"; }`;
     const words = ["/bin/sh", "-euc", `${etcdctl}\n${commands}`];
-    const { code, stdout, output } = await driver.start(words).result;
-    expect(code, output).toBe(0);
+    const { stdout } = await expectSuccess(driver.start(words).result);
     return stdout;
   }
 

@@ -5,8 +5,9 @@ import { parse } from "yaml";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { ApiServer } from "./support/api-server";
 import { KUBERNETES_RELEASE, kubernetesFolder } from "../../support/application-programs";
+import { expectSuccess } from "../../support/succeeds";
 import { HANG_MS, LONG_MS, WAIT } from "../../support/timeouts";
-import { succeeded, Walkthrough, type PrintedConfiguration } from "./support/walkthrough";
+import { Walkthrough, type PrintedConfiguration } from "./support/walkthrough";
 import { underLoad } from "./support/workload";
 
 /** Allows for one request that times out on a busy machine. */
@@ -66,7 +67,7 @@ describe("Kubernetes with auth: true", { timeout: HANG_MS }, () => {
       "validate",
       "--config=kubeadm.yaml",
     ];
-    expect(succeeded(await page.project.startProgram(validate).result).stdout).toBe("ok\n");
+    expect((await expectSuccess(page.project.startProgram(validate).result)).stdout).toBe("ok\n");
   });
 
   test("kube-apiserver: creates and lists objects during a roll", async () => {

@@ -17,6 +17,7 @@ import { etcdKilled, leaderFrozen } from "./faults/processes";
 import { backupNames, expectRestored, hourlyBackup } from "../../support/lab/backups";
 import { expectBooted, Lab } from "../../support/lab/lab";
 import { REGION } from "../../support/lab/lab-definition";
+import { succeeds } from "../../support/succeeds";
 import { STEP_MS } from "../../support/timeouts";
 import {
   etcdctl,
@@ -24,7 +25,6 @@ import {
   shareLab,
   shell,
   startLoad,
-  succeeds,
   testFaults,
   useDeployPolicy,
   WAIT,

@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { etcdFor } from "../../support/etcd";
 import { stopAfterFailure } from "../../support/stop-after-failure";
-import { expectNoLoss, IN_LAB, setKey, startLoad, succeeds, useDeployPolicy } from "./support/shared-lab";
+import { expectNoLoss, IN_LAB, setKey, startLoad, useDeployPolicy } from "./support/shared-lab";
 import { DataVolume } from "../../support/lab/hypervisor/data-volume";
 import { QEMU_PACKAGES, VirtualMachine } from "../../support/lab/hypervisor/virtual-machine";
 import { ensureHostPackages } from "../../support/lab/image/requirements";
@@ -10,6 +10,7 @@ import { rootWithKernel } from "../../support/lab/image/with-kernel";
 import { backupNames } from "../../support/lab/backups";
 import { bootProblems } from "../../support/lab/boot-check";
 import { Lab } from "../../support/lab/lab";
+import { succeeds } from "../../support/succeeds";
 import { STEP_MS } from "../../support/timeouts";
 
 describe.for(["amd64", "arm64"] as const)("a member in QEMU on %s", IN_LAB, (architecture) => {

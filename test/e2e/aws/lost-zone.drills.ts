@@ -11,6 +11,7 @@ import { stopAfterFailure } from "../../support/stop-after-failure";
 import { Lab } from "../../support/lab/lab";
 import { REGION } from "../../support/lab/lab-definition";
 import { WriteLoad } from "../../support/load/write-load";
+import { succeeds } from "../../support/succeeds";
 import { HANG_MS, STEP_MS } from "../../support/timeouts";
 import { expectNoLoss, IN_LAB, memberList, setKey, useDeployPolicy, WAIT } from "./support/shared-lab";
 
@@ -41,10 +42,8 @@ async function attempt(commands = ""): Promise<CliResult> {
   return result;
 }
 
-async function run(commands: string | undefined): Promise<string> {
-  const { code, output } = await attempt(commands ?? expect.fail("the page lacks this block"));
-  expect(code, output).toBe(0);
-  return output;
+function run(commands: string | undefined): Promise<string> {
+  return succeeds(attempt(commands ?? expect.fail("the page lacks this block")));
 }
 
 /** Checks the member list, and that these members have all acknowledged writes. */

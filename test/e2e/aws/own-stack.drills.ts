@@ -15,6 +15,7 @@ import { boundaryArn } from "../../support/aws/deploy-policy";
 import type { CliResult } from "../../support/cli";
 import { Lab } from "../../support/lab/lab";
 import { labDefinition } from "../../support/lab/lab-definition";
+import { expectSuccess } from "../../support/succeeds";
 import { HANG_MS, STEP_MS } from "../../support/timeouts";
 import { created } from "./faults/changes";
 import {
@@ -80,16 +81,13 @@ async function shell(line: string): Promise<CliResult> {
   return result;
 }
 
-async function succeeds(line: string): Promise<CliResult> {
-  const result = await shell(line);
-  expect(result.code, `$ ${line}\n${result.output}`).toBe(0);
-  return result;
-}
+const run = (line: string): Promise<CliResult> =>
+  expectSuccess(shell(line), (output) => `$ ${line}\n${output}`);
 
 /** Without `npx`, which takes a second. */
 const cli = (words: string): string => `node_modules/.bin/cdktf-etcd ${words} --stack ${FOLDER}`;
 const colour = async (): Promise<string> =>
-  (await succeeds(`${cli("etcdctl")} get /app/colour --print-value-only`)).stdout.trim();
+  (await run(`${cli("etcdctl")} get /app/colour --print-value-only`)).stdout.trim();
 
 describe("own stack", IN_LAB, () => {
   shareLab(() => lab);
@@ -101,14 +99,14 @@ describe("own stack", IN_LAB, () => {
   }, STEP_MS);
 
   test("cdktf deploy: ends with the verdict and the commands that apply auth and verify", async () => {
-    await succeeds(`npx cdktf synth && npx cdktf-etcd pki init --stack ${FOLDER}`);
-    const deployed = await succeeds(DEPLOY);
+    await run(`npx cdktf synth && npx cdktf-etcd pki init --stack ${FOLDER}`);
+    const deployed = await run(DEPLOY);
     expect(lastScreen(deployed.output)).toContain("cluster demo on AWS is healthy");
     const verify = printed(/npx cdktf-etcd verify --stack [\w./]+/, deployed.output);
     expect((await shell(verify)).output).toContain("authentication is not enabled");
-    const rolled = await succeeds(`${printed(/npx cdktf-etcd roll --stack [^`]+/, deployed.output)} --yes`);
+    const rolled = await run(`${printed(/npx cdktf-etcd roll --stack [^`]+/, deployed.output)} --yes`);
     expect(rolled.output).toContain("enabled authentication");
-    await succeeds(verify);
+    await run(verify);
   });
 
   test("addCloudInit: the file is on every machine, and in the user data that `render` prints", async () => {
@@ -116,22 +114,22 @@ describe("own stack", IN_LAB, () => {
     for (const machine of lab.machines)
       expect(await machine.run(["cat", AGENT_FILE.path])).toBe(AGENT_FILE.content.trim());
     const userData = await lab.machine("etcd-0").run(["cat", "/var/lib/cloud/instance/user-data.txt"]);
-    expect((await succeeds(cli("render etcd-0"))).stdout).toBe(`${userData}\n`);
+    expect((await run(cli("render etcd-0"))).stdout).toBe(`${userData}\n`);
   });
 
   test("verify: checks the backup of `backup take`", async () => {
     await etcdctl(lab, "put /app/colour green");
-    await succeeds(cli("backup take"));
-    const { checks } = JSON.parse((await succeeds(cli("verify --output json"))).stdout) as VerificationJson;
+    await run(cli("backup take"));
+    const { checks } = JSON.parse((await run(cli("verify --output json"))).stdout) as VerificationJson;
     const outcomes = checks.find(({ id }) => id === "snapshot-age")?.results.map(({ outcome }) => outcome);
     expect(outcomes).toContain("passed");
   });
 
   test("restore: brings back the backup, and prints the command that undoes it", async () => {
-    await succeeds(`${cli("etcdctl")} put /app/colour red`);
-    const restored = await succeeds(cli("restore --yes"));
+    await run(`${cli("etcdctl")} put /app/colour red`);
+    const restored = await run(cli("restore --yes"));
     expect(await colour(), "lost write").toBe("green");
-    await succeeds(`${printed(/npx cdktf-etcd restore .*/, restored.output)} --yes`);
+    await run(`${printed(/npx cdktf-etcd restore .*/, restored.output)} --yes`);
     expect(await colour(), "lost write").toBe("red");
   });
 
@@ -145,19 +143,19 @@ describe("own stack", IN_LAB, () => {
   });
 
   test("status, defrag, grant and connect: find the cluster", async () => {
-    await succeeds([cli("status"), cli("defrag"), cli("grant checkout --prefix /app/ --read")].join(" && "));
-    const { stdout } = await succeeds(cli("connect --client checkout"));
+    await run([cli("status"), cli("defrag"), cli("grant checkout --prefix /app/ --read")].join(" && "));
+    const { stdout } = await run(cli("connect --client checkout"));
     expect(stdout).toContain(lab.endpoints.join(","));
   });
 
   test("status: asks Terraform for the state of a workspace, even in a new checkout", async () => {
-    await succeeds(`rm -r ${FOLDER}/.terraform && TF_WORKSPACE=default ${cli("status")}`);
+    await run(`rm -r ${FOLDER}/.terraform && TF_WORKSPACE=default ${cli("status")}`);
   });
 
   test("docs/recovery.md: finds the four resources of a member", async () => {
     const page = await readFile(join(__dirname, "../../../docs/recovery.md"), "utf8");
     const lines = page.match(/^(stack=\S+platform |pattern=|terraform \S+ state list ).*/gm) ?? [];
-    expect((await succeeds(lines.join("\n"))).stdout.match(/^aws_\w+\./gm)).toHaveLength(4);
+    expect((await run(lines.join("\n"))).stdout.match(/^aws_\w+\./gm)).toHaveLength(4);
   });
 
   test("pki rotate-ca: applies no change of the stack outside the cluster", async () => {
@@ -172,23 +170,21 @@ describe("own stack", IN_LAB, () => {
     const load = await startLoad(lab);
     const before = instanceIds(lab);
     await writeApp(5, OTHER_RESOURCE);
-    await succeeds(`node main.js && ${cli("pki init")}`);
-    const deployed = await succeeds(DEPLOY);
+    await run(`node main.js && ${cli("pki init")}`);
+    const deployed = await run(DEPLOY);
     expect(deployed.output).not.toContain("Outdated:");
     expect(deployed.output).toContain("cdktf-etcd roll");
-    await succeeds(cli("roll --yes"));
+    await run(cli("roll --yes"));
     expect(await memberList(lab)).toEqual([...NAMES, "etcd-3", "etcd-4"]);
 
     await writeApp(3, OTHER_RESOURCE);
     const InstanceIds = [lab.machine("etcd-4").instanceId];
     await lab.project.emulator.response("ec2", "terminate_instances", { InstanceIds });
     await lab.sync();
-    expect((await succeeds(`node main.js && ${cli("roll --yes")}`)).output).toContain(
-      "removed etcd-3 and etcd-4",
-    );
+    expect((await run(`node main.js && ${cli("roll --yes")}`)).output).toContain("removed etcd-3 and etcd-4");
     expect(lab.machines.map(({ isOn }) => isOn)).toEqual([true, true, true, false]);
     expect(await memberList(lab)).toEqual(NAMES);
-    expect((await succeeds(DEPLOY)).output).toContain("cluster demo on AWS is healthy");
+    expect((await run(DEPLOY)).output).toContain("cluster demo on AWS is healthy");
     expect(instanceIds(lab)).toEqual(before);
     await expectNoLoss(lab, load);
     await expectAlarms(lab);
@@ -210,7 +206,7 @@ describe("own stack", IN_LAB, () => {
   // Like an application, the write load gets the new certificates between the steps.
   test.each([1, 2, 3])("pki rotate-ca: step %i replaces each instance, and loses no write", async (step) => {
     const load = await startLoad(lab);
-    const { output } = await succeeds(cli("pki rotate-ca --yes"));
+    const { output } = await run(cli("pki rotate-ca --yes"));
     expect(output).toContain(`step ${step} of 3 is done`);
     expect(created(output)).toHaveLength(3);
     await expectNoLoss(lab, load);

@@ -15,6 +15,7 @@ import { expectRestored, hourlyBackup } from "../../support/lab/backups";
 import { Lab } from "../../support/lab/lab";
 import { rowsOn } from "../scenarios/scenario";
 import { SCENARIOS } from "../scenarios/table";
+import { succeeds } from "../../support/succeeds";
 import { STEP_MS } from "../../support/timeouts";
 import { grownAndShrunk } from "./faults/changes";
 import {
@@ -26,7 +27,6 @@ import {
   shareLab,
   shell,
   startLoad,
-  succeeds,
   testFaults,
   useDeployPolicy,
   WAIT,

@@ -7,6 +7,7 @@ import { useFirewall } from "../../support/aws/firewall";
 import { expectRestored } from "../../support/lab/backups";
 import { expectBooted, Lab } from "../../support/lab/lab";
 import { useRealPrograms } from "../../support/lab/services/session-manager";
+import { succeeds } from "../../support/succeeds";
 import { STEP_MS } from "../../support/timeouts";
 import {
   etcdctl,
@@ -16,7 +17,6 @@ import {
   shareLab,
   shell,
   startLoad,
-  succeeds,
   useDeployPolicy,
 } from "./support/shared-lab";
 

@@ -11,17 +11,10 @@ import { runFaults } from "./support/fault-runner";
 import { powerCut } from "./faults/power";
 import { recordFaults } from "./support/fault-report";
 import { expectBooted, Lab } from "../../support/lab/lab";
+import { succeeds } from "../../support/succeeds";
 import { STEP_MS } from "../../support/timeouts";
 import { oneReplaced, upgradeKilled, upgradeWithSecondFailure } from "./faults/changes";
-import {
-  expectAlarms,
-  IN_LAB,
-  setKey,
-  shareLab,
-  succeeds,
-  testFaults,
-  useDeployPolicy,
-} from "./support/shared-lab";
+import { expectAlarms, IN_LAB, setKey, shareLab, testFaults, useDeployPolicy } from "./support/shared-lab";
 
 describe("upgrades on AWS", IN_LAB, () => {
   let lab: Lab;

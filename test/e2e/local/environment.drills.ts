@@ -2,17 +2,14 @@ import { readdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { processesIn } from "../../support/drivers/local";
 import { CliProject } from "../../support/cli";
+import { succeeds } from "../../support/succeeds";
 import { HANG_MS, SLOW_MS } from "../../support/timeouts";
 
 test(
   "up and down: find running members after the project was moved, or its files were deleted",
   async () => {
     const project = await CliProject.create();
-    const run = async (line: string): Promise<string> => {
-      const { code, output } = await project.shell(line);
-      expect(code, output).toBe(0);
-      return output;
-    };
+    const run = (line: string): Promise<string> => succeeds(project.shell(line));
     await run("mkdir old && mv cluster.yaml old && cd old && $CLI up && $CLI etcdctl put /kept yes");
 
     const moved = await run("mv old new && cd new && $CLI up --timeout 5s && $CLI etcdctl get /kept");

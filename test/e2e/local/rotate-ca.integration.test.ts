@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { WriteLoad } from "../../support/load/write-load";
 import { CliProject } from "../../support/cli";
+import { succeeds } from "../../support/succeeds";
 import { LONG_MS } from "../../support/timeouts";
 
 /** Allows for a call that times out and an election on a busy machine. */
@@ -12,11 +13,7 @@ const ROTATE = ["pki", "rotate-ca", "--yes"];
 test("pki rotate-ca: replaces the CAs under write load", { timeout: LONG_MS }, async () => {
   const project = await CliProject.create();
   const pki = join(project.folder, "pki/e2e.local");
-  const run = async (args: readonly string[]): Promise<string> => {
-    const { code, output } = await project.run(args);
-    expect(code, output).toBe(0);
-    return output;
-  };
+  const run = (args: readonly string[]): Promise<string> => succeeds(project.run(args));
   const killHalfway = async (): Promise<void> => {
     const killed = project.start(ROTATE);
     await vi.waitUntil(() => killed.output().includes(": started as") || killed.child.exitCode !== null, {

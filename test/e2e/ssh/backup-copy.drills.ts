@@ -12,12 +12,12 @@ import {
   expectVoters,
   hourlyBackup,
   refuses,
-  succeeds,
   TIMEOUT,
   up,
   UP,
 } from "../../support/lab/ssh/expectations";
 import { CLI, OPERATOR_ADDRESS, SshLab } from "../../support/lab/ssh/ssh-lab";
+import { expectSuccess } from "../../support/succeeds";
 import { HANG_MS, STEP_MS } from "../../support/timeouts";
 
 const PAGES = readFileSync("docs/backups.md", "utf8") + readFileSync("docs/recovery.md", "utf8");
@@ -41,8 +41,7 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
   let encryptionKey: string;
 
   async function operator(commands: string, ...args: string[]): Promise<string> {
-    const { code, output, stdout } = await lab.shell(commands, ...args);
-    expect(code, output).toBe(0);
+    const { stdout } = await expectSuccess(lab.shell(commands, ...args));
     return stdout.trim();
   }
 
@@ -94,7 +93,7 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
   const copies = async (): Promise<string[]> =>
     (await operator("rclone --config offsite.conf lsf offsite:")).split("\n");
   const take = async (): Promise<{ name: string; member: string }> => {
-    const [name, member] = /\d{8}T\S+_(etcd\d+)\.db\.gz/.exec(await succeeds(lab, "backup", "take"))!;
+    const [name, member] = /\d{8}T\S+_(etcd\d+)\.db\.gz/.exec(await lab.succeeds("backup", "take"))!;
     return { name, member: member! };
   };
 
@@ -139,7 +138,7 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
     const { name, member } = await take();
     await expect.poll(verify, WAIT).toMatch(new RegExp(`^exit 1.*failed with exit code \\d+ on ${member}`));
     await lab.reboot(member);
-    await succeeds(lab, "verify", "--wait", TIMEOUT, "--skip", "snapshot-age");
+    await lab.succeeds("verify", "--wait", TIMEOUT, "--skip", "snapshot-age");
     const report = await verify();
     expect(report).toContain("failed with exit code");
     expect(report).not.toContain("Signature");
@@ -153,7 +152,7 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
   test("up: names a changed command in the plan, even with a restart, but does not print it", async () => {
     const plan = async (edit: Parameters<SshLab["define"]>[0]): Promise<string> => {
       await lab.define(edit);
-      return succeeds(lab, "up", "--dry-run", "--allow-downtime");
+      return lab.succeeds("up", "--dry-run", "--allow-downtime");
     };
     const changed = { copyCommand: `${backup.copyCommand}\nFOLDER=hunter2` };
     for (const settings of [{ snapshotCount: 20_000 }, {}]) {
@@ -194,7 +193,7 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
     const copyCommand = `test -s "$1"\n[ ! -e /etc/fixed ] || exit 0\ntrap '' TERM\nsetsid sleep 4242 &\nwait`;
     await lab.define({ backup: { copyCommand } });
     await up(lab);
-    const count = async () => (await succeeds(lab, "backup")).split("\n").length;
+    const count = async () => (await lab.succeeds("backup")).split("\n").length;
     const before = await count();
     await hourlyBackup(lab, [FIRST]);
     expect(await count()).toBeGreaterThan(before);
@@ -253,7 +252,7 @@ describe.skipIf(labProblem() !== undefined)("copies of backups over SSH", { time
   });
 
   test("down: removes the command's files, and keeps its credentials", async () => {
-    await succeeds(lab, "down", "--yes", "--delete-data");
+    await lab.succeeds("down", "--yes", "--delete-data");
     const left = await lab.on("etcd04", `find /etc /usr/local /var/lib -name '*etcd-backup*'; ls ${CONFIG}`);
     expect(left).toBe(CONFIG);
   });

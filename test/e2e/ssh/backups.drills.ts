@@ -12,7 +12,6 @@ import {
   interrupt,
   refuses,
   RESTORE,
-  succeeds,
   TIMEOUT,
   underLoad,
   up,
@@ -69,45 +68,45 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
 
   test("timer: stores a backup that passes the drill, and verify warns about the members' own disks", async () => {
     await hourlyBackup(lab);
-    expect(await succeeds(lab, "backup")).toMatch(/etcd0\d/);
-    expect(await succeeds(lab, "backup", "drill")).toContain("drill passed");
-    expect(await succeeds(lab, "verify", "--wait", TIMEOUT)).toMatch(/losing\s+the\s+machines/);
+    expect(await lab.succeeds("backup")).toMatch(/etcd0\d/);
+    expect(await lab.succeeds("backup", "drill")).toContain("drill passed");
+    expect(await lab.succeeds("verify", "--wait", TIMEOUT)).toMatch(/losing\s+the\s+machines/);
   });
 
   test("restore: undoes a deleted prefix, and can itself be undone", async () => {
     let output = "";
     await backUpAnd(async () => {
       await etcdctl(lab, "del", "/app/", "--prefix");
-      output = await succeeds(lab, ...RESTORE);
+      output = await lab.succeeds(...RESTORE);
     });
     expect(await colour()).toBe("green");
-    await succeeds(lab, ...RESTORE, "--from", /to undo this, .* --from (\S+)/.exec(output)![1]!);
+    await lab.succeeds(...RESTORE, "--from", /to undo this, .* --from (\S+)/.exec(output)![1]!);
     expect(await colour()).toBe("");
     await etcdctl(lab, "put", "/app/colour", "green");
   });
 
   test("roll and restore: keep every write of a large database, the last ones in the undo", async () => {
-    const [, small = ""] = /saved (\S+)/.exec(await succeeds(lab, "backup", "take"))!;
+    const [, small = ""] = /saved (\S+)/.exec(await lab.succeeds("backup", "take"))!;
     await lab.on("etcd01", 'bash -lec "$1"', FILL_ABOVE_LIMIT);
     const load = startLoad();
     onTestFinished(() => load.stop());
     await load.acknowledgedAfter(0, 3);
-    expect(await succeeds(lab, "roll", "--all", "--yes", "--timeout", TIMEOUT)).toContain("may pause");
+    expect(await lab.succeeds("roll", "--all", "--yes", "--timeout", TIMEOUT)).toContain("may pause");
 
     await lab.on("etcd01", "etcd-backup");
-    const output = await succeeds(lab, ...RESTORE);
+    const output = await lab.succeeds(...RESTORE);
     expect(output.match(/restored cluster prod|saved the final state/g)).toEqual([
       "restored cluster prod",
       "saved the final state",
     ]);
 
     const [, restoredRevision, undo = ""] = /revision is now (\d+)[^]*to undo.* --from (\S+)/.exec(output)!;
-    await succeeds(lab, ...RESTORE, "--from", undo);
+    await lab.succeeds(...RESTORE, "--from", undo);
     const replaced = load.acknowledged.filter(({ revision }) => revision < Number(restoredRevision));
     expect((await load.check(replaced)).problems, "lost write").toEqual([]);
 
     // The other tests are faster with a small database.
-    await succeeds(lab, ...RESTORE, "--from", small);
+    await lab.succeeds(...RESTORE, "--from", small);
   });
 
   test("restore and verify: report a truncated backup, and the cluster goes on", async () => {
@@ -136,7 +135,7 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
   test("restore: continues after a power cut while the members switch their data", async () => {
     await backUpAnd(async () => {
       await interrupt(lab, RESTORE, "moved its data", "a power cut");
-      await succeeds(lab, ...RESTORE);
+      await lab.succeeds(...RESTORE);
     });
     expect(await up(lab)).toContain("no changes");
   });
@@ -148,7 +147,7 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
       for (const name of THREE.slice(1)) await lab.machine(name).cutPower();
       await lab.define({ members });
       expect(await refuses(lab, UP, members)).toContain("cdktf-etcd restore");
-      const output = await succeeds(lab, ...RESTORE);
+      const output = await lab.succeeds(...RESTORE);
       expect(output).toMatch(/is healthy[^]*still to do:[^]*hostKey of etcd04.*\n.*hostKey of etcd05/);
       expect(output).not.toMatch(/rm -rf|hostKey of etcd01/);
     });
@@ -158,16 +157,16 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
   });
 
   test("restore: installs the cluster again after down --delete-data", async () => {
-    await succeeds(lab, "down", "--yes", "--delete-data");
-    await succeeds(lab, ...RESTORE);
+    await lab.succeeds("down", "--yes", "--delete-data");
+    await lab.succeeds(...RESTORE);
     expect(await colour()).toBe("green");
   });
 
   test("restore: uses new CAs only after pki init", async () => {
     await lab.shell("rm -r pki");
     expect(await refuses(lab, RESTORE, ["etcd01"])).toContain("pki init");
-    await succeeds(lab, "pki", "init");
-    expect(await succeeds(lab, ...RESTORE)).toContain("all clients will need new certificates");
+    await lab.succeeds("pki", "init");
+    expect(await lab.succeeds(...RESTORE)).toContain("all clients will need new certificates");
     expect(await colour()).toBe("green");
   });
 
@@ -182,7 +181,7 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
     expect(await up(lab)).not.toContain("restarting");
     expect(await lab.on("etcd01", "systemctl is-active etcd-backup.timer || true")).toBe("inactive");
     expect(await backupsOn("etcd01")).not.toEqual([]);
-    await succeeds(lab, "down", "--yes", "--delete-backups");
+    await lab.succeeds("down", "--yes", "--delete-backups");
     expect(await backupsOn("etcd01")).toEqual([]);
   });
 });

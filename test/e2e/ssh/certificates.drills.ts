@@ -9,7 +9,7 @@ import { ensurePki } from "../../../lib/pki/issue";
 import { daysFromNow } from "../../support/pki-project";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
-import { refuses, RESTORE, succeeds, TIMEOUT, underLoad, up, UP } from "../../support/lab/ssh/expectations";
+import { refuses, RESTORE, TIMEOUT, underLoad, up, UP } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
 import { STEP_MS } from "../../support/timeouts";
 
@@ -39,15 +39,15 @@ describe("certificates", { timeout: STEP_MS, skip: labProblem() !== undefined },
   afterAll(() => lab?.dispose(), STEP_MS);
 
   test("up: refuses last year's folder, and accepts it after the renewal that it names", async () => {
-    await succeeds(lab, "backup", "take");
+    await lab.succeeds("backup", "take");
     await underLoad(lab, async () => {
-      await succeeds(lab, "pki", "renew", "--all");
+      await lab.succeeds("pki", "renew", "--all");
       await up(lab);
       await useFolder("last-year");
       expect(await refuses(lab, RESTORE)).toContain(OUT_OF_DATE);
       const output = await refuses(lab, UP);
       expect(output).toContain(OUT_OF_DATE);
-      await succeeds(lab, .../`cdktf-etcd (pki renew[^`]*)`/.exec(output)![1]!.split(" "));
+      await lab.succeeds(.../`cdktf-etcd (pki renew[^`]*)`/.exec(output)![1]!.split(" "));
       expect(await up(lab)).toContain("etcd03: updated its certificates without a restart");
     });
   });
@@ -97,9 +97,9 @@ describe("certificates", { timeout: STEP_MS, skip: labProblem() !== undefined },
 
   test("pki rotate-ca: installs certificates of the next CA, and up refuses the earlier folders", async () => {
     await underLoad(lab, async () => {
-      await succeeds(lab, ...ROTATE);
+      await lab.succeeds(...ROTATE);
       await saveFolder("step-1");
-      await succeeds(lab, ...ROTATE);
+      await lab.succeeds(...ROTATE);
       await saveFolder("step-2");
       for (const copy of ["current", "step-1"]) {
         await useFolder(copy);

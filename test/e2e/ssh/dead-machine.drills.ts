@@ -14,7 +14,6 @@ import {
   hourlyBackup,
   refuses,
   RESTORE,
-  succeeds,
   TIMEOUT,
   underLoad,
   unitProperty,
@@ -73,7 +72,7 @@ describe("one of three is off", OPTIONS, () => {
       TWO,
     );
     await hourlyBackup(lab, TWO);
-    const logs = await succeeds(lab, "logs");
+    const logs = await lab.succeeds("logs");
     expect(logs).toMatch(/^warning: etcd03: not reachable/m);
     expect(logs).toMatch(/Z {2}info /);
   });
@@ -81,7 +80,7 @@ describe("one of three is off", OPTIONS, () => {
   test("up: installs renewed certificates, and names the restarts and the new member that have to wait", async () => {
     await lab.add("spare");
     await lab.define({ members: [...THREE, "spare"], settings: { snapshotCount: 20_000 } });
-    await succeeds(lab, "pki", "renew", ...THREE);
+    await lab.succeeds("pki", "renew", ...THREE);
     const before = await processes();
     expect(await withoutEtcd03(...UP, "--dry-run")).toMatch(
       /etcd01: update its certificates[^]*have to wait/,
@@ -129,17 +128,17 @@ describe("one of three is off", OPTIONS, () => {
     const pid = await unitProperty(lab, "etcd03", "MainPID");
     await lab.on("etcd03", 'kill "$1"', pid);
     await vi.waitUntil(async () => ![pid, "0"].includes(await unitProperty(lab, "etcd03", "MainPID")), WAIT);
-    await succeeds(lab, "verify", "--wait", TIMEOUT);
+    await lab.succeeds("verify", "--wait", TIMEOUT);
   });
 
   test("up: names restore if the others have no quorum", async () => {
-    await succeeds(lab, "backup", "take");
+    await lab.succeeds("backup", "take");
     for (const name of THREE.slice(1)) await lab.machine(name).cutPower();
     await lab.define({ members: ["etcd01"] });
     expect(await refuses(lab, UP, ["etcd01"])).toMatch(
       /backup take --without-quorum[^]*to restore the latest backup/,
     );
-    expect(await succeeds(lab, "backup", "take", "--without-quorum")).toContain("to restore it, run: ");
+    expect(await lab.succeeds("backup", "take", "--without-quorum")).toContain("to restore it, run: ");
     await lab.powerOn("etcd02");
   });
 
@@ -248,7 +247,7 @@ describe("a machine dies during a change", OPTIONS, () => {
     lab = await SshLab.create();
     await up(lab);
     await etcdctl(lab, "put", "colour", "green");
-    await succeeds(lab, "backup", "take");
+    await lab.succeeds("backup", "take");
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
 
@@ -285,7 +284,7 @@ describe("a machine dies during a change", OPTIONS, () => {
     await lab.machine("etcd03").cutPower();
     await running.result;
     await lab.define({ members: TWO });
-    expect(await succeeds(lab, ...RESTORE)).not.toContain("continuing");
+    expect(await lab.succeeds(...RESTORE)).not.toContain("continuing");
     await expectVoters(lab, TWO);
     await lab.powerOn("etcd03");
     await lab.define({ members: THREE });
@@ -302,7 +301,7 @@ describe("a machine dies during a change", OPTIONS, () => {
     await lab.define({ members: TWO });
     expect(await refuses(lab, rotate, TWO)).toContain("--allow-downtime");
     expect(await pki("peer-ca.crt")).toBe(ca);
-    await succeeds(lab, ...rotate, "--allow-downtime");
+    await lab.succeeds(...rotate, "--allow-downtime");
     expect(await colour(), "lost write").toBe("green\n");
     await expectVoters(lab, TWO);
   });

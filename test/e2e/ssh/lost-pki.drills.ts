@@ -9,7 +9,6 @@ import {
   expectVoters,
   refuses,
   RESTORE,
-  succeeds,
   TIMEOUT,
   up,
   UP,
@@ -39,7 +38,7 @@ describe("lost and retired CAs", { timeout: STEP_MS, skip: labProblem() !== unde
     await lab.define({ auth: true });
     await up(lab);
     await etcdctl(lab, "put", "kept", "yes");
-    await succeeds(lab, "backup", "take");
+    await lab.succeeds("backup", "take");
     await saveFolder("laptop");
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
@@ -55,7 +54,7 @@ describe("lost and retired CAs", { timeout: STEP_MS, skip: labProblem() !== unde
     );
 
     expect(await up(lab, "--dry-run")).toContain("no changes");
-    expectRolled(await succeeds(lab, ...ROTATE));
+    expectRolled(await lab.succeeds(...ROTATE));
     await saveFolder("step-1");
   });
 
@@ -63,10 +62,10 @@ describe("lost and retired CAs", { timeout: STEP_MS, skip: labProblem() !== unde
     await useFolder("laptop");
     expectRolled(await up(lab));
     await useFolder("step-1");
-    expect(await succeeds(lab, ...ROTATE)).toContain("continuing step 1 of 3");
+    expect(await lab.succeeds(...ROTATE)).toContain("continuing step 1 of 3");
 
     for (const step of [2, 3]) {
-      expect(await succeeds(lab, ...ROTATE)).toContain(`step ${step} of 3 is done`);
+      expect(await lab.succeeds(...ROTATE)).toContain(`step ${step} of 3 is done`);
       await saveFolder(`step-${step}`);
     }
     await expectData();
@@ -90,7 +89,7 @@ describe("lost and retired CAs", { timeout: STEP_MS, skip: labProblem() !== unde
 
   test("up and restore: refuse retired CAs for stopped members, even without data, until the folder is copied", async () => {
     await useFolder("laptop");
-    await succeeds(lab, "down", "--yes");
+    await lab.succeeds("down", "--yes");
     expect(await refuses(lab, [...UP, DOWNTIME])).toContain(
       "copy pki/prod from the computer that last deployed",
     );
@@ -99,7 +98,7 @@ describe("lost and retired CAs", { timeout: STEP_MS, skip: labProblem() !== unde
     expect(await refuses(lab, RESTORE)).toContain(RETIRED);
 
     await useFolder("step-3");
-    await succeeds(lab, ...RESTORE);
+    await lab.succeeds(...RESTORE);
     await expectData();
   });
 
@@ -107,7 +106,7 @@ describe("lost and retired CAs", { timeout: STEP_MS, skip: labProblem() !== unde
     await useFolder("laptop");
     expect(await refuses(lab, UP)).toContain('move this copy away, and see "Restore a lost folder"');
     await shell("mv pki/prod outdated");
-    await succeeds(lab, "pki", "init");
+    await lab.succeeds("pki", "init");
 
     expect(await refuses(lab, UP)).toContain(DOWNTIME);
     expect(await up(lab, DOWNTIME)).toContain("all clients will need new certificates");

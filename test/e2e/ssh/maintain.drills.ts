@@ -16,7 +16,6 @@ import {
   problemRow,
   refuses,
   RESTORE,
-  succeeds,
   underLoad,
   unitProperty,
   up,
@@ -89,7 +88,7 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
     expect(await installed("etcd01")).toMatchObject({ subject: "CN=etcd01", subjectAltName });
     expect(await pids()).toEqual(before);
     await lab.define({ members: THREE, tls: undefined, settings: {} });
-    expect(await succeeds(lab, "maintain")).toMatch(/none is due[^]*backup drill +ok/);
+    expect(await lab.succeeds("maintain")).toMatch(/none is due[^]*backup drill +ok/);
     expect(await up(lab)).toContain("no changes");
   });
 
@@ -110,7 +109,7 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
     );
     expect(output).not.toMatch(/package|etcd\.release|local\.etcdPath|^PATH: /m);
     expect((await withoutEtcd("backup", "take")).output).toContain("- package: ");
-    expect(await succeeds(lab, "maintain")).toMatch(/backup drill +ok/);
+    expect(await lab.succeeds("maintain")).toMatch(/backup drill +ok/);
     await shell("mv cluster.yaml.good cluster.yaml");
     expect((await withoutEtcd("maintain")).output).toMatch(/backup drill +ok/);
     expect(await withoutEtcd("backup", "take")).toMatchObject({ code: 0, stderr: "" });
@@ -135,26 +134,26 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
     expect(output).toContain("found 4 problems");
     for (const folder of folders) expect(output).toMatch(problemRow("etcd03", `cannot enter ${folder} `));
     for (const [, command = ""] of output.matchAll(/`(sudo chmod o.*)`/g)) await lab.on("etcd03", command);
-    await succeeds(lab, ...RESTORE);
+    await lab.succeeds(...RESTORE);
   });
 
   test("maintain: refuses an outdated pki/, and installs the certificates of the renewal that it names", async () => {
     await shell("rm -r pki/prod; cp -a last-year pki/prod");
     const output = await refuses(lab, ["maintain"]);
     expect(output).toContain("pki/prod is out of date");
-    await succeeds(lab, .../`cdktf-etcd (pki renew[^`]*)`/.exec(output)![1]!.split(" "));
-    expect(await succeeds(lab, "maintain")).toContain("installed on etcd01, etcd02 and etcd03");
+    await lab.succeeds(.../`cdktf-etcd (pki renew[^`]*)`/.exec(output)![1]!.split(" "));
+    expect(await lab.succeeds("maintain")).toContain("installed on etcd01, etcd02 and etcd03");
   });
 
   test("maintain: does not install certificates with names that were not deployed", async () => {
     await makeDue();
     await lab.define({ tls: { extraNames: ["new.example.com"] } });
-    await succeeds(lab, "pki", "init");
+    await lab.succeeds("pki", "init");
     const output = await fails();
     expect(output).toContain("etcd01: its server certificate is due, but pki/prod/members/etcd01/server.crt");
     expect((await installed("etcd01")).subjectAltName).not.toContain("new.example.com");
-    await succeeds(lab, .../`cdktf-etcd (up[^`]*)`/.exec(output)![1]!.split(" "), "--yes");
-    expect(await succeeds(lab, "maintain")).toContain("none is due");
+    await lab.succeeds(.../`cdktf-etcd (up[^`]*)`/.exec(output)![1]!.split(" "), "--yes");
+    expect(await lab.succeeds("maintain")).toContain("none is due");
   });
 
   test("maintain: fails if a member keeps a certificate that is due", async () => {
@@ -162,7 +161,7 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
     await lab.on("etcd03", "mv /etc/etcd/cdktf-etcd.json /root");
     expect(await fails()).toContain("the server certificate of etcd03 is valid only until");
     await lab.on("etcd03", "mv /root/cdktf-etcd.json /etc/etcd");
-    expect(await succeeds(lab, "maintain")).toContain("installed on etcd03");
+    expect(await lab.succeeds("maintain")).toContain("installed on etcd03");
   });
 
   test("maintain: renews the others while a machine is dead, starts no member, and catches up later", async () => {
@@ -188,8 +187,8 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
     const { code, stdout, stderr } = await lab.run("maintain");
     expect({ code, stdout }, stderr).toEqual({ code: 4, stdout: "" });
     expect(await installed("etcd01")).toMatchObject({ serialNumber });
-    await succeeds(lab, .../`cdktf-etcd (restore[^`]*)`/.exec(stderr)![1]!.split(" "), "--yes");
-    expect(await succeeds(lab, "maintain")).toContain("renewed 10 certificates");
+    await lab.succeeds(.../`cdktf-etcd (restore[^`]*)`/.exec(stderr)![1]!.split(" "), "--yes");
+    expect(await lab.succeeds("maintain")).toContain("renewed 10 certificates");
   });
 
   test("examples/team: a second checkout works after a renewal, and a wrong key is reported as outdated", async () => {
@@ -218,7 +217,7 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
   test("maintain: repairs a cluster whose certificates have expired", async () => {
     await makeDue(-1);
     expect((await lab.run("status")).output).toContain("expired");
-    expect(await succeeds(lab, "maintain")).toContain("renewed 10 certificates");
+    expect(await lab.succeeds("maintain")).toContain("renewed 10 certificates");
     await etcdctl(lab, "put", "after", "expiry");
   });
 });

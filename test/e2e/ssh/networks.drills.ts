@@ -13,7 +13,6 @@ import {
   problemRow,
   refuses,
   RESTORE,
-  succeeds,
   TIMEOUT,
   up,
   UP,
@@ -49,7 +48,7 @@ async function backUpAndRestore(lab: SshLab, endpoints: readonly string[]): Prom
     const saved = load.acknowledged;
     await hourlyBackup(lab);
     await etcdctl(lab, "put", "/after-backup", "x");
-    await succeeds(lab, ...RESTORE);
+    await lab.succeeds(...RESTORE);
     const restoredMs = Date.now();
     await load.acknowledgedAfter(restoredMs, 3);
     const kept = [...saved, ...load.acknowledged.filter(({ sentMs }) => sentMs >= restoredMs)];
@@ -148,23 +147,23 @@ describeLab("DNS names, other ports and another data folder", (getLab) => {
     await etcdctl(lab, "put", "/kept", "yes");
     await lab.define({ keys: { ...keys, clientPort: 22379 } });
     expect(await refuses(lab, UP)).toContain("run `cdktf-etcd down`, then `cdktf-etcd up`");
-    await succeeds(lab, "down", "--yes");
+    await lab.succeeds("down", "--yes");
     await up(lab);
 
     const edit = { keys: { ...keys, clientPort: 22379, peerPort: 22380 } };
     await lab.define(edit);
     expect(await refuses(lab, UP)).toMatch(/undo the edit\n.*backup take.*repeat the edit.*--from NAME/);
     await lab.define({ keys: { ...keys, clientPort: 22379 } });
-    const [, name = ""] = /saved (\S+)/.exec(await succeeds(lab, "backup", "take"))!;
+    const [, name = ""] = /saved (\S+)/.exec(await lab.succeeds("backup", "take"))!;
     await lab.define(edit);
-    await succeeds(lab, ...RESTORE, "--from", name);
+    await lab.succeeds(...RESTORE, "--from", name);
     expect(await etcdctl(lab, "member", "list")).toMatch(/:22380, .*:22379/);
     expect(await etcdctl(lab, "get", "/kept")).toContain("yes");
   });
 
   test("down: deletes only the cluster's data", async () => {
     const lab = getLab();
-    await succeeds(lab, "down", "--delete-data", "--yes");
+    await lab.succeeds("down", "--delete-data", "--yes");
     expect(await onAll(lab, "echo $(find /srv -mindepth 1 | sort)")).toEqual([
       "",
       "/srv/etcd /srv/etcd/lost+found /srv/photo",
@@ -195,8 +194,8 @@ describeLab("only IPv6", (getLab) => {
 
   test("commands: work through SSH", async () => {
     const lab = getLab();
-    expect(await succeeds(lab, "etcdctl", "--via", "ssh", "put", "key", "value")).toContain("OK");
-    await succeeds(lab, "verify", "--via", "ssh", "--wait", TIMEOUT);
+    expect(await lab.succeeds("etcdctl", "--via", "ssh", "put", "key", "value")).toContain("OK");
+    await lab.succeeds("verify", "--via", "ssh", "--wait", TIMEOUT);
   });
 
   test("up: takes another spelling for the same member, and adds a member again", async () => {
@@ -278,7 +277,7 @@ describeLab("two networks and a load balancer", (getLab) => {
     for (const name of THREE) await lab.firewall(name);
     await lab.define({ members: THREE });
     expect(await refuses(lab, UP)).toContain("clientAddress cannot be changed while etcd01 runs");
-    await succeeds(lab, "down", "--yes");
+    await lab.succeeds("down", "--yes");
     expect(await up(lab)).toContain("cluster prod over SSH is healthy");
   });
 });

@@ -9,7 +9,6 @@ import {
   problemRow,
   refuses,
   RESTORE,
-  succeeds,
   underLoad,
   up,
   UP,
@@ -42,7 +41,7 @@ describe("one member", OPTIONS, () => {
   useCluster(ONE);
 
   test("up: cancels a restore that has stopped the member, and deletes the prepared data", async () => {
-    await succeeds(lab, "backup", "take");
+    await lab.succeeds("backup", "take");
     await etcdctl(lab, "put", "colour", "red");
     const failsAfterStop = '#!/bin/sh\n/bin/systemctl "$@" && [ "$1" != disable ]';
     await lab.on("etcd01", 'echo "$1" | install /dev/stdin /usr/local/sbin/systemctl', failsAfterStop);
@@ -64,7 +63,7 @@ describe("one member", OPTIONS, () => {
   test("up --allow-downtime: replaces lost CAs only after pki has created new ones", async () => {
     await lab.shell("rm -r pki .cdktf-etcd");
     expect(await refuses(lab, [...UP, "--allow-downtime"], ONE)).toContain("does not contain the CAs");
-    await succeeds(lab, "pki", "init");
+    await lab.succeeds("pki", "init");
     await up(lab, "--allow-downtime");
     expect(await colour()).toContain("red");
   });
@@ -90,7 +89,7 @@ describe("one member", OPTIONS, () => {
   });
 
   test("up: refuses a new IP address, and its advice keeps the present data", async () => {
-    await succeeds(lab, "backup", "take");
+    await lab.succeeds("backup", "take");
     await etcdctl(lab, "put", "colour", "blue");
     const [address, hostKey] = ["192.168.186.241", await lab.hostKey("spare")];
     await lab.host.shell(
@@ -99,14 +98,14 @@ describe("one member", OPTIONS, () => {
     );
     await lab.define({ members: [{ name: "etcd01", address, hostKey }] });
     expect(await refuses(lab, UP, ["spare"])).toContain("run `cdktf-etcd restore`, and then the undo");
-    const [, undo = ""] = /to undo this, run: cdktf-etcd restore (.*)/.exec(await succeeds(lab, ...RESTORE))!;
-    await succeeds(lab, ...RESTORE, ...undo.split(" "));
+    const [, undo = ""] = /to undo this, run: cdktf-etcd restore (.*)/.exec(await lab.succeeds(...RESTORE))!;
+    await lab.succeeds(...RESTORE, ...undo.split(" "));
     expect(await colour()).toContain("blue");
   });
 
   test("up and down --delete-data: do not take a folder old-data-2019 for their own", async () => {
     await lab.on("spare", "mkdir /var/lib/etcd/old-data-2019");
-    await succeeds(lab, "down", "--yes", "--delete-data");
+    await lab.succeeds("down", "--yes", "--delete-data");
     expect(await lab.on("spare", "ls /var/lib/etcd")).toBe("old-data-2019");
     expect(await refuses(lab, UP, ["spare"])).toMatch(problemRow("etcd01", "not an empty folder"));
   });
@@ -117,10 +116,10 @@ describe("three members", OPTIONS, () => {
 
   test("up: adds machines that missed a restore only after their old cluster was stopped", async () => {
     const lost = ["etcd01", "etcd02"];
-    await succeeds(lab, "backup", "take");
+    await lab.succeeds("backup", "take");
     for (const name of lost) await lab.machine(name).cutPower();
     await lab.define({ members: ["etcd03"] });
-    expect(await succeeds(lab, ...RESTORE)).toContain("docs/ssh.md#clean-up-a-former-machine");
+    expect(await lab.succeeds(...RESTORE)).toContain("docs/ssh.md#clean-up-a-former-machine");
     await etcdctl(lab, "put", "colour", "blue");
     await Promise.all(lost.map((name) => lab.powerOn(name)));
     for (const name of lost) await lab.on(name, "systemctl start etcd");

@@ -19,7 +19,6 @@ import {
   problemRow,
   refuses,
   RESTORE,
-  succeeds,
   TIMEOUT,
   unitProperty,
   up,
@@ -83,11 +82,11 @@ describe("the package etcd-server, and a hostile member", OPTIONS, () => {
     expect(await up(lab)).not.toContain("etcd-server");
     await lab.on("etcd03", "systemctl stop etcd; apt-get purge -y etcd-server");
     await lab.reboot("etcd03");
-    await succeeds(lab, "verify", "--wait", TIMEOUT);
+    await lab.succeeds("verify", "--wait", TIMEOUT);
     expect(await up(lab), "lost write").toContain("no changes");
   });
 
-  const take = async (): Promise<string> => /saved (\S+)/.exec(await succeeds(lab, "backup", "take"))![1]!;
+  const take = async (): Promise<string> => /saved (\S+)/.exec(await lab.succeeds("backup", "take"))![1]!;
   const recordOn = async (name: string): Promise<SshRecord> =>
     JSON.parse(await lab.on(name, `cat ${MACHINE.recordFile}`)) as SshRecord;
   const writeRecord = (name: string, record: object): Promise<string> =>
@@ -117,10 +116,10 @@ describe("the package etcd-server, and a hostile member", OPTIONS, () => {
     await etcdctl(lab, "put", "colour", "red");
     const output = await refuses(lab, [...RESTORE, "--from", name]);
     expect(output).toMatch(/on etcd01 .* and etcd03 .* differ[^]*--machine etcd01 or --machine etcd03/);
-    await succeeds(lab, ...RESTORE, "--from", name, "--machine", "etcd03");
+    await lab.succeeds(...RESTORE, "--from", name, "--machine", "etcd03");
     expect(await colour()).toBe("green");
     await lab.on("etcd01", 'echo garbage >>"$1"', file);
-    expect(await succeeds(lab, "backup", "drill", name)).toContain("on etcd01 is damaged");
+    expect(await lab.succeeds("backup", "drill", name)).toContain("on etcd01 is damaged");
   });
 
   test("verify, backup take and up: do not use a machine that one record names", async () => {
@@ -131,7 +130,7 @@ describe("the package etcd-server, and a hostile member", OPTIONS, () => {
     await writeRecord("etcd01", { ...record, serial: 999, machines });
     await newCheckout();
     for (const args of [["verify", "--wait", TIMEOUT], ["backup", "take"], UP])
-      expect(await succeeds(lab, ...args)).toContain("etcd01: ignoring");
+      expect(await lab.succeeds(...args)).toContain("etcd01: ignoring");
     expect(await logins()).toBe("0");
     expect(await recordOn("etcd01")).toEqual(await recordOn("etcd02"));
   });
@@ -168,7 +167,7 @@ describe("the package etcd-server, and a hostile member", OPTIONS, () => {
     const other = { ...record, id: crypto.randomUUID(), machines };
     await writeRecord("other", { ...other, name: "dev" });
     await writeRecord("etcd01", { ...other, serial: 999 });
-    expect(await succeeds(lab, "down", "--yes", "--delete-data")).toContain("ignoring other");
+    expect(await lab.succeeds("down", "--yes", "--delete-data")).toContain("ignoring other");
     expect(await logins()).toBe("0");
   });
 });

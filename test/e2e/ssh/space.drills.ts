@@ -1,7 +1,7 @@
 /** A small disk that etcd shares with its backups. */
 import { expect, onTestFinished, test } from "vitest";
 import { labProblem } from "../../support/lab/image/requirements";
-import { refuses, RESTORE, succeeds, UP } from "../../support/lab/ssh/expectations";
+import { refuses, RESTORE, UP } from "../../support/lab/ssh/expectations";
 import { SshLab } from "../../support/lab/ssh/ssh-lab";
 import { STEP_MS } from "../../support/timeouts";
 
@@ -16,7 +16,7 @@ test(
     const on = (commands: string): Promise<string> => lab.on("etcd01", commands);
     const upWith = async (quotaBackendBytes: `${number}MiB`): Promise<string> => {
       await lab.define({ settings: { quotaBackendBytes } });
-      return succeeds(lab, ...UP, "--allow-downtime");
+      return lab.succeeds(...UP, "--allow-downtime");
     };
     await on(`mkdir -p /mnt/small /var/lib/etcd; mount -t tmpfs -o mode=0755,size=900m tmpfs /mnt/small
     mkdir /mnt/small/etcd; mount --bind /mnt/small/etcd /var/lib/etcd`);
@@ -31,13 +31,13 @@ test(
     const folder = "/mnt/small/backups/prod";
     const old = `${folder}/before-upgrade_20250101T000000Z_r1_k1_v3.6.17_etcd01.db.gz`;
     await on(`mkdir -p ${folder}; fallocate --length 20M ${old}`);
-    await succeeds(lab, "backup", "take");
+    await lab.succeeds("backup", "take");
 
     await on(`fallocate --length 300M ${old}`);
     expect(await refuses(lab, ["backup", "take"], ["etcd01"])).toMatch(/old-data-\*[^]*before-\*/);
-    expect(await succeeds(lab, ...RESTORE)).not.toContain("cannot back up");
+    expect(await lab.succeeds(...RESTORE)).not.toContain("cannot back up");
 
     await on(`rm -r /var/lib/etcd/old-data-* ${folder}/before-*`);
-    await succeeds(lab, "backup", "take");
+    await lab.succeeds("backup", "take");
   },
 );

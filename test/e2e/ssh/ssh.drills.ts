@@ -12,7 +12,6 @@ import {
   interrupt,
   problemRow,
   refuses,
-  succeeds,
   TIMEOUT,
   underLoad,
   unitProperty,
@@ -95,7 +94,7 @@ describe("changes over SSH", { timeout: STEP_MS, skip: labProblem() !== undefine
     const output = await underLoad(lab, async (load) => {
       // etcd counts the pages as free only after later commits.
       await load.acknowledgedAfter(Date.now(), 20);
-      return succeeds(lab, "defrag", "--timeout", TIMEOUT);
+      return lab.succeeds("defrag", "--timeout", TIMEOUT);
     });
     for (const name of THREE) expect(output).toMatch(new RegExp(`${name}: .* → `));
   });
@@ -114,12 +113,11 @@ describe("changes over SSH", { timeout: STEP_MS, skip: labProblem() !== undefine
     const verify = async () => (await lab.run("verify")).output.replaceAll(/\s+/g, " ");
     await expect.poll(verify, { timeout: 120_000 }).toMatch(says);
     for (const command of new Set((await verify()).match(/(?<=`cdktf-etcd )(?:pki r|up)[^`]*/g)))
-      await succeeds(
-        lab,
+      await lab.succeeds(
         ...command.split(" "),
         ...(command.startsWith("pki renew") ? [] : ["--yes", "--timeout", TIMEOUT]),
       );
-    await succeeds(lab, "verify");
+    await lab.succeeds("verify");
     expect(await etcdctl(lab, "get", "kept"), "lost write").toContain("yes");
   };
 
@@ -156,7 +154,7 @@ describe("changes over SSH", { timeout: STEP_MS, skip: labProblem() !== undefine
     const oldCa = await readFile(lab.tls.caFile, "utf8");
     const advice = /wrong hands, run `cdktf-etcd (.*)` three times/.exec(output)![1]!.split(" ");
     for (let step = 0; step < 3; step += 1)
-      expect(await underLoad(lab, () => succeeds(lab, ...advice, "--yes"), MOVED)).not.toContain(
+      expect(await underLoad(lab, () => lab.succeeds(...advice, "--yes"), MOVED)).not.toContain(
         "wrong hands",
       );
     expect((await useStolenKey()).code).toBe(1);
@@ -167,7 +165,7 @@ describe("changes over SSH", { timeout: STEP_MS, skip: labProblem() !== undefine
   test("down --delete-data: completes after SIGKILL", async () => {
     const down = ["down", "--yes", "--delete-data"];
     await interrupt(lab, down, "uninstalled", "SIGKILL");
-    await succeeds(lab, ...down);
+    await lab.succeeds(...down);
     expect((await lab.fingerprint(MOVED)).filter((line) => line.includes("/etcd"))).toEqual([]);
   });
 });

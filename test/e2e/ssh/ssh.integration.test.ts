@@ -15,7 +15,6 @@ import {
   problemRow,
   refuses,
   RESTORE,
-  succeeds,
   TIMEOUT,
   underLoad,
   unitProperty,
@@ -77,7 +76,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     await faults.noexec("/tmp").cause(lab, "etcd01");
     await faults.selinuxEnforcing.cause(lab, "etcd02");
     await faults.forgedFacts.cause(lab, "etcd03");
-    const output = await succeeds(lab, "up", "--timeout", TIMEOUT);
+    const output = await lab.succeeds("up", "--timeout", TIMEOUT);
     await faults.forgedFacts.undo(lab, "etcd03");
     await faults.selinuxEnforcing.undo(lab, "etcd02");
     expect(output).toMatch(/etcd02.*SELinux/);
@@ -97,7 +96,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
 
   test("up: changes nothing the second time", async () => {
     const before = await lab.fingerprint();
-    const output = await succeeds(lab, "up", "--timeout", TIMEOUT);
+    const output = await lab.succeeds("up", "--timeout", TIMEOUT);
     expect(output).toContain("no changes");
     expect(output).not.toMatch(/for production|still to do/);
     expect(await lab.fingerprint()).toEqual(before);
@@ -150,15 +149,15 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
   test("verify, status and etcdctl: connect through SSH if the client port is closed", async () => {
     const rule = `ip saddr ${OPERATOR_ADDRESS} tcp dport 2379-2380 drop`;
     for (const name of THREE) await lab.firewall(name, rule);
-    expect(await succeeds(lab, "verify", "--wait", TIMEOUT)).toContain("is healthy");
-    const status = await succeeds(lab, "status", "--call-timeout", "30s");
+    expect(await lab.succeeds("verify", "--wait", TIMEOUT)).toContain("is healthy");
+    const status = await lab.succeeds("status", "--call-timeout", "30s");
     for (const name of THREE) expect(status).toContain(name);
     expect(await etcdctl(lab, "get", "greeting"), "lost write").toBe("greeting\nhello\n");
     for (const name of THREE) await lab.firewall(name);
   });
 
   test("logs: prints the journals, follows them, and leaves no journalctl behind after Ctrl-C", async () => {
-    const output = await succeeds(lab, "logs", "--since", "1h");
+    const output = await lab.succeeds("logs", "--since", "1h");
     for (const name of THREE)
       expect(output).toMatch(new RegExp(`^${name}  \\S+Z  info   ready to serve client requests`, "m"));
     expect(output).toMatch(/^etcd01 {2}\S+Z {2}Started /m);
@@ -191,7 +190,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     await hourlyBackup(lab);
     await etcdctl(lab, "del", "greeting");
     await withoutTimeouts(async () => {
-      const output = await succeeds(lab, ...RESTORE, "--call-timeout", "60s");
+      const output = await lab.succeeds(...RESTORE, "--call-timeout", "60s");
       expect(output).toContain("cluster prod over SSH is healthy");
       expect(output).not.toMatch(/may lack|still to do/);
     });
@@ -204,7 +203,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     expect(await refuses(lab, ["down"])).toContain("--yes");
     await underLoad(lab, () =>
       withoutTimeouts(async () => {
-        await succeeds(lab, "down", "--yes");
+        await lab.succeeds("down", "--yes");
         for (const name of THREE) {
           expect(await unitProperty(lab, name, "MainPID"), name).toBe("0");
           expect(await unitProperty(lab, name, "UnitFileState"), name).not.toBe("enabled");
@@ -219,7 +218,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
   });
 
   test("down --delete-data: removes everything that up installed, but no backups", async () => {
-    await succeeds(lab, "down", "--yes", "--delete-data");
+    await lab.succeeds("down", "--yes", "--delete-data");
     expect(await lab.fingerprint()).toEqual(emptyMachines);
     expect(await lab.on("etcd01", "ls /var/backups/etcd/prod")).toContain(".db.gz");
   });

@@ -21,7 +21,6 @@ import {
   problemRow,
   refuses,
   RESTORE,
-  succeeds,
   up,
   UP,
 } from "../../support/lab/ssh/expectations";
@@ -201,11 +200,11 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
       await lab.reboot("etcd01");
       expect(await up(lab)).toContain("no changes");
       await hourlyBackup(lab);
-      await succeeds(lab, "backup", "drill");
+      await lab.succeeds("backup", "drill");
     });
 
     test("verify: advises the backup before the edit that turns TLS on", async () => {
-      const output = (await succeeds(lab, "verify")).replace(/\s+/g, " ");
+      const output = (await lab.succeeds("verify")).replace(/\s+/g, " ");
       expect(output).toMatch(/stop the clients.*backup take.*remove tls: false.*restore --from NAME/);
     });
 
@@ -222,11 +221,11 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
       await lab.define({ tls: before });
       await load.acknowledgedAfter(Date.now(), 3);
       await load.stop();
-      const [, name = ""] = /saved (\S+)/.exec(await succeeds(lab, "backup", "take"))!;
+      const [, name = ""] = /saved (\S+)/.exec(await lab.succeeds("backup", "take"))!;
       // A user who follows the advice of `verify` has no certificates yet.
       if (before === false) await lab.shell("rm -rf pki");
       await lab.define({ tls });
-      await succeeds(lab, ...RESTORE, "--from", name);
+      await lab.succeeds(...RESTORE, "--from", name);
 
       await expectWrites(load);
       expect(await up(lab)).toContain("no changes");
@@ -247,7 +246,7 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
     test("with TLS and authentication: keeps the keys and the users", async () => {
       await lab.define({ tls: undefined });
       await lab.shell("rm -r pki");
-      await succeeds(lab, "pki", "init");
+      await lab.succeeds("pki", "init");
       for (const user of ["root", "operator"]) {
         await old(`user add ${user}:secret`);
         if (user === "root") await old("role add root");
@@ -276,7 +275,7 @@ describe("the package etcd-server", OPTIONS, () => {
     await lab.on("etcd01", "dpkg -i ~admin/*.deb; systemctl enable --now etcd");
     await old("put colour green");
     expect(await refuses(lab, UP, ["etcd01"])).toMatch(problemRow("etcd01", `etcd-server.*${TITLE}`));
-    await succeeds(lab, "pki", "init");
+    await lab.succeeds("pki", "init");
     // The first command fails, because the v2 API is off.
     expect(await follow(`! ${REHEARSE}`)).toContain("response is invalid json");
     await follow(STOP, KEEP, SWITCH);

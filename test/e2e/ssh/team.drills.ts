@@ -6,7 +6,7 @@ import { Checkout } from "../../support/team-checkout";
 import { Prometheus } from "../../support/prometheus";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
-import { succeeds, underLoad, up } from "../../support/lab/ssh/expectations";
+import { underLoad, up } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
 import { HANG_MS, STEP_MS } from "../../support/timeouts";
 
@@ -45,7 +45,7 @@ describe("a team", { timeout: STEP_MS, skip: labProblem() !== undefined }, () =>
       "monitoring.md",
       "certificates.md#teams-and-ci",
     ]);
-    await succeeds(lab, "monitoring", "--node-exporter", prometheus.nodeExporter);
+    await lab.succeeds("monitoring", "--node-exporter", prometheus.nodeExporter);
     await prometheus.start(scrapeFiles(), FAST);
     first = await Checkout.first(lab, "prod");
     other = await first.invite("other", "keys");
@@ -54,7 +54,7 @@ describe("a team", { timeout: STEP_MS, skip: labProblem() !== undefined }, () =>
   });
 
   test("up: lists nothing after a renewal, and the other checkout still works", async () => {
-    await succeeds(lab, "pki", "renew", ...THREE, "operator");
+    await lab.succeeds("pki", "renew", ...THREE, "operator");
     expect(await up(lab)).not.toMatch(/for production|still to do/);
     await first.succeeds("team/pki.sh share prod");
     await other.succeeds("git pull -q; cdktf-etcd status");

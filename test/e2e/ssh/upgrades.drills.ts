@@ -3,15 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { etcdBinaries, type TestEtcd } from "../../support/etcd";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
-import {
-  etcdctl,
-  expectRolled,
-  interrupt,
-  succeeds,
-  underLoad,
-  up,
-  UP,
-} from "../../support/lab/ssh/expectations";
+import { etcdctl, expectRolled, interrupt, underLoad, up, UP } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
 import { HANG_MS, STEP_MS } from "../../support/timeouts";
 
@@ -32,7 +24,7 @@ describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_
     await lab.define({ etcd: etcd36! });
     const output = await underLoad(lab, () => up(lab));
     expectRolled(output);
-    expect(await succeeds(lab, "backup", "list", "--output", "json")).toContain(
+    expect(await lab.succeeds("backup", "list", "--output", "json")).toContain(
       /saved (before-upgrade_\S+\.gz)/.exec(output)![1],
     );
     for (const name of THREE)
@@ -50,7 +42,7 @@ describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_
     expect(output.replaceAll(/\s+/g, " ")).toMatch(
       /downgrade to etcd 3.5 is not finished.*Run `cdktf-etcd up/,
     );
-    await succeeds(lab, "down", "--yes");
+    await lab.succeeds("down", "--yes");
     await up(lab);
     expect(await etcdctl(lab, "endpoint", "status", "--write-out=json")).toContain('"downgradeInfo":{}');
   });

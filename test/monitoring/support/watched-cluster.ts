@@ -1,8 +1,9 @@
 import { join } from "node:path";
-import { expect, onTestFinished } from "vitest";
+import { onTestFinished } from "vitest";
 import { CliProject, type ProjectOptions } from "../../support/cli";
 import { freePortRange } from "../../support/free-ports";
 import { Prometheus, type PrometheusOptions } from "../../support/prometheus";
+import { succeeds } from "../../support/succeeds";
 
 /** A local cluster with a metrics port, and a Prometheus for it. Both end with the test. */
 export class WatchedCluster {
@@ -30,10 +31,8 @@ export class WatchedCluster {
   }
 
   /** Runs a command that must succeed. */
-  async run(line: string): Promise<string> {
-    const { code, output } = await this.project.run(line.split(" "));
-    expect(code, output).toBe(0);
-    return output;
+  run(line: string): Promise<string> {
+    return succeeds(this.project.run(line.split(" ")));
   }
 
   configuration(name = this.project.name): string {

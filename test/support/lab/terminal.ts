@@ -3,6 +3,7 @@ import { expect } from "vitest";
 import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
 import { lastScreen, type Shell } from "../aws/shared-steps";
 import type { CliResult } from "../cli";
+import { expectSuccess } from "../succeeds";
 import { HANG_MS } from "../timeouts";
 import type { Lab } from "./lab";
 
@@ -16,9 +17,9 @@ export class Terminal implements Shell {
 
   /** @returns the output */
   async succeeds(line: string): Promise<string> {
-    const { code, output } = await this.run(line);
-    if (code !== 0) expect.fail([`$ ${line}`, lastScreen(output), ...(await this.lab.problems())].join("\n"));
-    return output;
+    const explain = async (output: string): Promise<string> =>
+      [`$ ${line}`, lastScreen(output), ...(await this.lab.problems())].join("\n");
+    return (await expectSuccess(this.run(line), explain)).output;
   }
 
   /** @returns the output */

@@ -5,8 +5,8 @@ import { stringify } from "yaml";
 import type { CliProject, RunningCli } from "../../../support/cli";
 import { freePortRange } from "../../../support/free-ports";
 import { postgresqlFolder, pythonWithPatroni } from "../../../support/application-programs";
+import { expectSuccess } from "../../../support/succeeds";
 import { LIFETIME_MS, WAIT } from "../../../support/timeouts";
-import { succeeded } from "./walkthrough";
 import type { Store } from "./workload";
 
 const NODES = [0, 1];
@@ -97,7 +97,8 @@ export class PatroniCluster implements Store {
 
   async patronictl(...args: string[]): Promise<string> {
     const program = [await pythonWithPatroni(), "-c", "from patroni.ctl import ctl; ctl()"];
-    return succeeded(await this.project.startProgram([...program, "-c", "pg0.yml", ...args]).result).stdout;
+    return (await expectSuccess(this.project.startProgram([...program, "-c", "pg0.yml", ...args]).result))
+      .stdout;
   }
 
   /** Waits until both nodes have reached etcd twice more, so that each has completed one more cycle. */
@@ -196,7 +197,8 @@ export class PatroniCluster implements Store {
   private async sql(statement: string): Promise<string> {
     const url = `postgresql://postgres@${this.addresses(this.primary).database}/postgres`;
     const psql = [join(await postgresqlFolder(), "psql"), "-XAt", "-c", statement, url];
-    return succeeded(await this.project.startProgram(psql, { env: { PGPASSWORD: this.password } }).result)
-      .stdout;
+    return (
+      await expectSuccess(this.project.startProgram(psql, { env: { PGPASSWORD: this.password } }).result)
+    ).stdout;
   }
 }

@@ -2,8 +2,8 @@ import { copyFileSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect } from "vitest";
 import { parse } from "yaml";
-import { EXIT } from "../../../../lib/cli/exit-codes";
 import { CliProject, type CliResult, type ProjectOptions } from "../../../support/cli";
+import { expectSuccess } from "../../../support/succeeds";
 
 /** The output of `connect`, with the destinations moved into the project's folder. */
 export interface PrintedConfiguration {
@@ -43,18 +43,19 @@ export class Walkthrough {
     const block = edit(blockOf(this.page, heading, "sh"))
       .replaceAll(/^cdktf-etcd /gm, "$CLI ")
       .replaceAll(`pki/${this.project.name}/`, `pki/${this.project.name}.local/`);
-    return succeeded(await this.project.shell(`set -e\n${block}`));
+    return expectSuccess(this.project.shell(`set -e\n${block}`));
   }
 
   /** Runs a command of cdktf-etcd that must succeed. */
-  async run(...args: string[]): Promise<CliResult> {
-    return succeeded(await this.project.run(args));
+  run(...args: string[]): Promise<CliResult> {
+    return expectSuccess(this.project.run(args));
   }
 
   /** Runs etcdctl as the operator. It must succeed. */
   async etcdctl(...args: string[]): Promise<string> {
-    return succeeded(await this.project.etcdctl([...args, "--dial-timeout=30s", "--command-timeout=30s"]))
-      .stdout;
+    return (
+      await expectSuccess(this.project.etcdctl([...args, "--dial-timeout=30s", "--command-timeout=30s"]))
+    ).stdout;
   }
 
   configuration({ stdout }: CliResult): PrintedConfiguration {
@@ -90,11 +91,6 @@ export class Walkthrough {
     const index = this.project.endpoints().findIndex((endpoint) => leader.startsWith(`${endpoint},`));
     await this.project.signal(`etcd-${index}`, "SIGKILL");
   }
-}
-
-export function succeeded(result: CliResult): CliResult {
-  expect(result.code, result.output).toBe(EXIT.ok);
-  return result;
 }
 
 function blockOf(page: string, heading: string, language: "sh" | "yaml"): string {

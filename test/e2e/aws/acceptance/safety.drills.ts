@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { quoteForShell } from "../../../../lib/common/messages";
 import { existingResources } from "../../../support/aws/aws-state";
 import { ACCOUNT_ID } from "../../../support/aws/emulator";
-import { IN_LAB, setKey, succeeds, WAIT } from "../support/shared-lab";
+import { IN_LAB, setKey, WAIT } from "../support/shared-lab";
 import type { Lab } from "../../../support/lab/lab";
 import { REGION } from "../../../support/lab/lab-definition";
 import { STACK } from "../../../support/cli";
@@ -21,6 +21,7 @@ import {
   startAcceptance,
 } from "./support/in-lab";
 import { printed } from "../../../support/aws/shared-steps";
+import { succeeds } from "../../../support/succeeds";
 import { STEP_MS } from "../../../support/timeouts";
 
 let lab: Lab;

@@ -5,7 +5,6 @@ import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } fro
 import { parseDocument } from "yaml";
 import { expectedAlarms, watchedInstances } from "./alarms";
 import { boundaryArn, enforceDeployPolicy } from "../../../support/aws/deploy-policy";
-import type { CliResult } from "../../../support/cli";
 import type { Fault } from "../faults/fault";
 import { runFaults } from "./fault-runner";
 import { recordFaults } from "./fault-report";
@@ -48,13 +47,6 @@ export function shareLab(getLab: () => Lab): void {
 /** Declares a test for each fault, which updates its row in test/e2e/aws/faults/README.md. */
 export function testFaults(getLab: () => Lab, faults: readonly Fault[]): void {
   for (const fault of faults) test(fault.title, async () => recordFaults(await runFaults(getLab(), fault)));
-}
-
-/** @returns the output */
-export async function succeeds(command: Promise<CliResult>): Promise<string> {
-  const { code, output } = await command;
-  expect(code, output).toBe(0);
-  return output;
 }
 
 export const shell = (lab: Lab, member: string, commands: string): Promise<string> =>

@@ -1,7 +1,7 @@
 /** Steps and assertions that the tests of the ssh target share. */
 import { stripVTControlCharacters } from "node:util";
 import { expect } from "vitest";
-import { endGroup, type CliResult, type RunningCli } from "../../captured-program";
+import { endGroup, type RunningCli } from "../../captured-program";
 import { STACK } from "../../cli";
 import { patientEtcdctl } from "../../patient-etcdctl";
 import { WriteLoad } from "../../load/write-load";
@@ -12,24 +12,11 @@ import { CLI, THREE, type SshLab } from "./ssh-lab";
 export const TIMEOUT = `${HANG_MS / 2000}s`;
 export const UP = ["up", "--yes", "--timeout", TIMEOUT] as const;
 
-async function runChecked(lab: SshLab, args: readonly string[]): Promise<CliResult> {
-  const result = await lab.run(...args);
-  const { code, output } = result;
-  if (process.env["DRILLS"] === "all") console.log(`$ cdktf-etcd ${args.join(" ")}\n${output}`);
-  if (code !== 0) expect.fail(`${args[0]} exited with ${code}:\n${output}\n${await lab.journals()}`);
-  expect(output).not.toContain("PRIVATE KEY");
-  return result;
-}
-
-/** Runs a command of `cdktf-etcd`. @returns its output */
-export const succeeds = async (lab: SshLab, ...args: readonly string[]): Promise<string> =>
-  (await runChecked(lab, args)).output;
-
-export const up = (lab: SshLab, ...args: readonly string[]): Promise<string> => succeeds(lab, ...UP, ...args);
+export const up = (lab: SshLab, ...args: readonly string[]): Promise<string> => lab.succeeds(...UP, ...args);
 
 /** @returns the standard output */
 export const etcdctl = (lab: SshLab, ...args: readonly string[]): Promise<string> =>
-  patientEtcdctl(args, async (all) => (await runChecked(lab, ["etcdctl", ...all])).stdout);
+  patientEtcdctl(args, async (all) => (await lab.runChecked(["etcdctl", ...all])).stdout);
 
 /** Runs a command that must fail without changing the machines. @returns its output */
 export async function refuses(

@@ -17,6 +17,7 @@ import { MachineHost } from "../hypervisor/machine-host";
 import { DEBIAN_12 } from "../image/debian-12";
 import { rootFileSystem } from "../image/root-file-system";
 import type { TlsFiles } from "../../load/etcd-connection";
+import { expectSuccess } from "../../succeeds";
 import { temporaryFolder } from "../../temporary-folder";
 import { HANG_MS } from "../../timeouts";
 import { FINGERPRINT, FIRST_BOOT, prepareRoot, USER, WAIT_FOR_SSHD } from "./machine-setup";
@@ -185,6 +186,23 @@ export class SshLab {
   /** Runs a command of `cdktf-etcd`. */
   run(...args: readonly string[]): Promise<CliResult> {
     return this.start([...CLI, ...args]).result;
+  }
+
+  /** Runs a command of `cdktf-etcd` that must succeed, and must not print a private key. */
+  async runChecked(args: readonly string[]): Promise<CliResult> {
+    const line = `$ cdktf-etcd ${args.join(" ")}`;
+    const running = this.run(...args);
+    const { output } = await running;
+    if (areAllRun) console.log(`${line}\n${output}`);
+
+    if (output.includes("PRIVATE KEY"))
+      throw new Error(`the output contains a private key:\n${line}\n${output}`);
+    return expectSuccess(running, async () => `${line}\n${output}\n${await this.journals()}`);
+  }
+
+  /** Like `runChecked`, but returns only the output. */
+  async succeeds(...args: readonly string[]): Promise<string> {
+    return (await this.runChecked(args)).output;
   }
 
   /** Runs shell commands as the operator, until one fails. */
