@@ -3,6 +3,7 @@ import { labProblem } from "../support/lab/image/requirements";
 import { SshLab } from "../support/lab/ssh/ssh-lab";
 import type { RunningCli } from "../support/captured-program";
 import { CliProject } from "../support/cli";
+import { expectSuccess } from "../support/succeeds";
 import { median, row } from "./measure";
 
 interface Project {
@@ -35,8 +36,7 @@ async function measure(where: string, create: () => Promise<Project>, rounds: nu
       ]);
       const printed: (readonly [string, number])[] = [];
       running.child.stdout?.on("data", () => printed.push([running.output(), performance.now()]));
-      const { code, output, tookMs } = await running.result;
-      if (code !== 0) throw new Error(`${line} exited with ${code}:\n${output}`);
+      const { tookMs } = await expectSuccess(running.result, (output) => `$ ${line}\n${output}`);
       return { tookMs, atMs: (text: string) => printed.find(([all]) => all.includes(text))?.[1] ?? NaN };
     };
     try {

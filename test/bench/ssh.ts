@@ -2,6 +2,7 @@ import { resolve } from "node:path";
 import { labProblem } from "../support/lab/image/requirements";
 import { CLUSTER_NAME, SshLab, THREE } from "../support/lab/ssh/ssh-lab";
 import type { CliResult } from "../support/captured-program";
+import { expectSuccess } from "../support/succeeds";
 import { median, row } from "./measure";
 
 /** Compares the first `up` on three machines with a shell script. Both download etcd, and find certificates. */
@@ -23,7 +24,7 @@ export async function benchSsh(rounds: number): Promise<string[][]> {
         sha256,
         `pki/${CLUSTER_NAME}`,
       ];
-      times.script.push(timeOf(await lab.start([...script, ...members]).result));
+      times.script.push(await timeOf(lab.start([...script, ...members]).result));
     });
     await onEmptyMachines(async (lab) => {
       times.up.push(await timeCli(lab, "up"));
@@ -49,11 +50,10 @@ async function onEmptyMachines(measure: (lab: SshLab) => Promise<void>): Promise
   }
 }
 
-async function timeCli(lab: SshLab, ...args: readonly string[]): Promise<number> {
-  return timeOf(await lab.start([process.execPath, resolve("dist/bin/cdktf-etcd.js"), ...args]).result);
+function timeCli(lab: SshLab, ...args: readonly string[]): Promise<number> {
+  return timeOf(lab.start([process.execPath, resolve("dist/bin/cdktf-etcd.js"), ...args]).result);
 }
 
-function timeOf({ code, output, tookMs }: CliResult): number {
-  if (code !== 0) throw new Error(`the command exited with ${code}:\n${output}`);
-  return tookMs;
+async function timeOf(command: Promise<CliResult>): Promise<number> {
+  return (await expectSuccess(command)).tookMs;
 }

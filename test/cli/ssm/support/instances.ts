@@ -5,7 +5,6 @@ import { afterAll, beforeAll, beforeEach } from "vitest";
 import { CliProject, type RunOptions } from "../../../support/cli";
 import { defaultEtcd } from "../../../support/etcd";
 import { RawCluster } from "../../../support/raw-cluster";
-import { TEST_MS } from "../../../support/timeouts";
 import { ADDRESSES, INSTANCES, state } from "./deployment";
 
 export const WAIT = { timeout: 60_000, interval: 50 };
@@ -33,12 +32,12 @@ export function useInstances(): void {
     // Without the extension .mjs, package.json must declare the file as a module.
     await project.write("bin/package.json", '{ "type": "module" }');
     chmodSync(join(bin, "aws"), 0o755);
-  }, TEST_MS);
+  });
 
   afterAll(async () => {
     await cluster.stop();
     await project.dispose();
-  }, TEST_MS);
+  });
 
   beforeEach(() => {
     INSTANCES.forEach((_, index) => instance(index, "connected"));

@@ -1,9 +1,6 @@
 import { expect } from "vitest";
 import { isPageWritten } from "../../../support/report-table";
 
-/** Set by `npm run faults`. */
-export const isPageWritten = process.env["WRITE_FAULTS"] !== undefined;
-
 /** Checks a time limit, but only for the page in docs, because other tests slow down normal runs. */
 export function expectWithin(limitMs: number, tookMs: number, what: string): void {
   if (isPageWritten) expect(tookMs, what).toBeLessThanOrEqual(limitMs);
