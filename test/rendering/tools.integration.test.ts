@@ -4,7 +4,9 @@ import { basename, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
 import { renderBackupFiles } from "../../lib/rendering/backup-files";
+import { dataPaths, MACHINE } from "../../lib/rendering/machine-layout";
 import { quoteValue } from "../../lib/rendering/quoting";
+import { renderTemplate } from "../../lib/rendering/template";
 import { renderMemberFiles, renderUserData } from "../../lib/rendering/user-data";
 import { debianTool } from "../support/debian-tools";
 import { aws, REGION, TLS } from "../support/definitions";
@@ -72,6 +74,40 @@ test(
     expect(exposure.stderr).not.toContain("etcd-backup-copy");
   },
 );
+
+test("scripts of the ssh target: have no unexplained shellcheck warnings", FIRST_RUN, async () => {
+  const { mountPoint } = MACHINE;
+  const values = {
+    ...dataPaths(mountPoint),
+    packageFolder: mountPoint,
+    holdSeconds: 1,
+    lockedExitCode: 75,
+    tag: "tag",
+  };
+  const [functions, checkData] = [join(folder, "ssh-functions"), join(folder, "etcd-check-data")];
+  await writeFile(
+    functions,
+    renderTemplate("scripts/ssh-machine.bash", values) + renderTemplate("scripts/ssh-backups.bash", values),
+  );
+  await writeFile(checkData, renderTemplate("scripts/etcd-check-data.sh", values));
+
+  const checked = await run("shellcheck", ["--norc", checkData]);
+  expect(checked.failure, checked.stdout).toBeUndefined();
+
+  const { stdout } = await run("shellcheck", ["--norc", "--shell=bash", "--format=json", functions]);
+  const lines = (await readFile(functions, "utf8")).split("\n");
+  const findings = JSON.parse(stdout) as { code: number; line: number }[];
+  expect(findings.map(({ code, line }) => `SC${code} ${lines[line - 1]?.trim()}`)).toEqual([
+    // These paths need no quotes, because they have just matched a literal pattern.
+    expect.stringContaining("SC2086 /var/lib/etcd) "),
+    expect.stringContaining("SC2086 /var/lib/etcd) "),
+    expect.stringContaining("SC2086 /var/lib/etcd/data) "),
+    // The trap needs the present value of $!.
+    'SC2064 trap "kill -- -$! 2>/dev/null; wait" EXIT',
+    // cp reads the pipe through /dev/fd/0.
+    'SC2216 cat | cp -T --remove-destination /dev/fd/0 "$part"',
+  ]);
+});
 
 test("examples/team: has no shellcheck warnings", FIRST_RUN, async () => {
   const scripts = ["pki.sh", "maintain.sh"].map((name) => join(__dirname, "../../examples/team", name));
