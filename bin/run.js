@@ -4,13 +4,12 @@
  * Starts a TypeScript program of this checkout: node bin/run.js FILE.ts [ARGUMENT...]
  *
  * Bundles the program with its imports into one file in node_modules/.cache, and again after each change (0.3 s).
- * Loading one file takes half the time of loading 1500 (npm run bench). The npm package is already bundled
- * (.config/build/build.mjs).
+ * Loading one file takes half the time of loading 1500 (npm run bench). The npm package does not use this file.
  */
 const { createHash, randomUUID } = require("node:crypto");
 const fs = require("node:fs");
+const { SourceMap } = require("node:module");
 const path = require("node:path");
-const { Script } = require("node:vm");
 const { arePackagesCurrent, INSTALL_COMMAND, INSTALLED } = require("./packages.js");
 
 const root = path.dirname(__dirname);
@@ -19,7 +18,6 @@ const entry = path.resolve(process.argv[2] ?? "");
 const record = path.join(cache, `${createHash("sha256").update(entry).digest("hex").slice(0, 16)}.json`);
 /** CDKTF would be half of this program's bundle, and only `up` and `down` need it. */
 const COMMAND_LINE = path.join(root, "bin", "cdktf-etcd.ts");
-const APP = path.join(root, "bin", "app.ts");
 const MAX_UNUSED_AGE_MS = 60 * 60 * 1000;
 
 const fresh = freshBundle();
@@ -28,27 +26,36 @@ else start(fresh);
 
 function start(bundle) {
   process.argv.splice(1, 2, entry);
-  if (entry === APP) runWithCodeCache(bundle);
-  else require(bundle);
+  mapPrintedStackTraces(bundle);
+  require(bundle);
 }
 
-/** Keeps V8's compiled code for the next start, like `module.enableCompileCache()`, which Node 20 does not have. */
-function runWithCodeCache(bundle) {
-  const file = `${bundle}.v8`;
-  const cachedData = fs.existsSync(file) ? fs.readFileSync(file) : undefined;
-  const source = `(function (require, __filename, __dirname) {${fs.readFileSync(bundle, "utf8")}\n})`;
-  const script = new Script(source, { filename: bundle, cachedData });
-  // At the end, the code includes all functions that have run.
-  if (cachedData === undefined || script.cachedDataRejected) {
-    process.once("exit", () => {
-      try {
-        writeAtomically(file, script.createCachedData());
-      } catch {
-        // A checkout that is read-only works without the cache.
-      }
-    });
-  }
-  script.runInThisContext()(require, bundle, cache);
+/**
+ * Applies the source map only to stack traces that are printed. Node's --enable-source-maps would add 0.5 s to each
+ * synthesis and 0.2 s to a failing `verify`, because CDKTF and gRPC take many stack traces that nobody reads.
+ */
+function mapPrintedStackTraces(bundle) {
+  const write = process.stderr.write.bind(process.stderr);
+  process.stderr.write = (text, ...rest) => write(withSourcePositions(text, bundle), ...rest);
+  // Node prints uncaught errors without that stream.
+  process.on("uncaughtExceptionMonitor", (error) => {
+    if (error instanceof Error) Reflect.set(error, "stack", withSourcePositions(error.stack, bundle));
+  });
+}
+
+/** Replaces each BUNDLE:LINE:COLUMN in a text with the position in the source file. */
+function withSourcePositions(text, bundle) {
+  const mapFile = `${bundle}.map`;
+  if (typeof text !== "string" || !text.includes(bundle) || !fs.existsSync(mapFile)) return text;
+
+  const map = new SourceMap(JSON.parse(fs.readFileSync(mapFile, "utf8")));
+  const positions = new RegExp(`${bundle.replace(/\W/g, "\\$&")}:(\\d+):(\\d+)`, "g");
+  return text.replace(positions, (position, line, column) => {
+    // Source maps count from 0, and stack traces from 1.
+    const { originalSource, originalLine, originalColumn } = map.findEntry(line - 1, column - 1);
+    if (originalSource === undefined) return position;
+    return `${path.resolve(cache, originalSource)}:${originalLine + 1}:${originalColumn + 1}`;
+  });
 }
 
 /** The bundle of the last start, if none of its files has changed since. */
@@ -73,11 +80,15 @@ async function createBundle() {
   const inputs = Object.fromEntries(
     [...own, INSTALLED, __filename].map((input) => [input, versionOf(input, began)]),
   );
-  const [{ contents, hash }] = outputFiles;
-  const file = path.join(cache, `${path.basename(entry, ".ts")}-${hash.replace(/\W/g, "")}.js`);
+
+  const [code, map] = [".js", ".map"].map((end) => outputFiles.find((output) => output.path.endsWith(end)));
+  // A new comment changes only the map.
+  const hash = `${code.hash}${map.hash}`.replace(/\W/g, "");
+  const file = path.join(cache, `${path.basename(entry, ".ts")}-${hash}.js`);
   fs.mkdirSync(cache, { recursive: true });
   removeUnused();
-  writeAtomically(file, contents);
+  writeAtomically(`${file}.map`, map.contents);
+  writeAtomically(file, code.contents);
   writeAtomically(record, JSON.stringify({ entry, file, inputs }));
   return file;
 }
@@ -99,8 +110,8 @@ async function build() {
       platform: "node",
       target: "node20",
       format: "cjs",
-      // A script from the code cache cannot use `import()`.
-      supported: { "dynamic-import": entry !== APP },
+      sourcemap: "external",
+      sourcesContent: false,
       external: entry === COMMAND_LINE ? ["cdktf", "constructs", "@cdktf/*"] : [],
       metafile: true,
       write: false,
@@ -151,7 +162,7 @@ function removeUnused() {
   for (const file of files.filter((name) => name.endsWith(".js"))) {
     const stat = fs.statSync(file, { throwIfNoEntry: false });
     if (stat !== undefined && Date.now() - stat.mtimeMs > MAX_UNUSED_AGE_MS && !used.has(file)) {
-      for (const each of [file, `${file}.v8`]) fs.rmSync(each, { force: true });
+      for (const each of [file, `${file}.map`]) fs.rmSync(each, { force: true });
     }
   }
 }

@@ -53,6 +53,24 @@ test("run.js: __dirname is the folder of the source file", async () => {
   expect((await run()).stdout).toBe(`${folder} [\n  '${folder}/below',\n  '${folder}/below/place.ts'\n]`);
 });
 
+test.each([
+  ["an uncaught error", "fail();"],
+  ["a rejected promise", "void Promise.resolve().then(fail);"],
+  ["an internal error", "try { fail(); } catch (error) { reportError(error); }"],
+])("run.js: the stack trace of %s names the TypeScript file and line", async (_, statement) => {
+  await writeFile(
+    join(folder, "fail.ts"),
+    '// A comment\nexport function fail(): never {\n  throw new Error("bug");\n}\n',
+  );
+  await writeFile(
+    join(folder, "main.ts"),
+    `import { reportError } from ${JSON.stringify(resolve("lib/cli/report-error"))};
+     import { fail } from "./fail";
+     ${statement}\n`,
+  );
+  expect((await run()).stderr).toContain(`(${folder}/fail.ts:3:9)`);
+});
+
 test("run.js: the CDKTF app writes the same stack again with the code cache", async () => {
   await writeFile(
     join(folder, "cluster.yaml"),
