@@ -5,22 +5,28 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      weekly:
+        description: Update the npm packages first, and run the drills too
+        type: boolean
+        default: false
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   ci:
     runs-on: ubuntu-24.04
     # A run takes under 40 minutes. The rest is for an empty cache, and for the second run of a failed file.
-    timeout-minutes: 75
+    # The drills take about 90 minutes more.
+    timeout-minutes: ${{ inputs.weekly && 240 || 75 }}
     container:
       # The tests build their machines from the Debian mirror in apt's sources, which Ubuntu does not have.
-      image: node:20-bookworm
+      image: node:24-bookworm
       # The machines need mounts, namespaces, and loop devices that appear after the container has started.
       options: --privileged --init
       volumes:
@@ -46,4 +52,14 @@ jobs:
             ~/.cache/cdktf-etcd
             ~/.npm
           key: ci-${{ hashFiles('package-lock.json', 'test/support/*.ts', 'test/support/vitest/*-setup.ts', 'test/support/lab/image/**', 'test/support/aws/python.ts') }}
+      - name: Update the npm packages
+        if: inputs.weekly
+        # .ci/quick-start tests the latest commit. This one is never pushed.
+        run: |
+          npm update --package-lock-only
+          git config --global --add safe.directory "$PWD"
+          git --no-pager diff package-lock.json
+          git -c user.name=CI -c user.email=ci@example.com commit --allow-empty --all --message "Update the packages"
       - run: .ci/run
+      - run: npm run drills
+        if: inputs.weekly && !cancelled()

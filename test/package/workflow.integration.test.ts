@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
@@ -21,7 +21,7 @@ test("GitHub Actions: actionlint accepts our workflows, and the one in docs/aws.
   onTestFinished(() => rmSync(temporary, { recursive: true }));
   const documented = join(temporary, "plan.yml");
   writeFileSync(documented, /^name: Plan$[^`]*/m.exec(readFileSync("docs/aws.md", "utf8"))?.[0] ?? "");
-  const ours = [".github/workflows/ci.yml", ".github/workflows/release.yml"];
+  const ours = readdirSync(".github/workflows").map((name) => join(".github/workflows", name));
   const { exitCode, stdout, stderr } = await runProgram(actionlint, [...ours, documented]);
   expect(exitCode, stdout + stderr).toBe(0);
 });
