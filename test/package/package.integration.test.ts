@@ -1,6 +1,6 @@
 /** Installs the npm package in another project. */
 import clusterSchema from "../../lib/cluster/cluster.schema.json";
-import { cp, mkdir, rm, symlink, writeFile } from "node:fs/promises";
+import { cp, mkdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { expect, test } from "vitest";
 import type { Backup } from "../../lib/backups/backup";
@@ -37,7 +37,6 @@ test("package: verify --endpoints does not load code for definitions or download
     .map(packageOf)
     .filter((name) => name !== undefined);
   expect(loaded).toContain("@grpc/grpc-js");
-  // With a copy in each bundle, the advice of `verify` would lack the options of the run.
   expect(stderr).toContain("dist/lib/common/advice.js");
   for (const name of ["zod", "yaml", "cdktf", "handlebars", "execa", "undici"])
     expect(loaded).not.toContain(name);
@@ -136,6 +135,17 @@ test("package: an application can run the operations on a local cluster without 
   const packages = loaded.map(packageOf);
   expect(packages).toContain("zod");
   for (const name of ["cdktf", "constructs", "@cdktf/provider-aws"]) expect(packages).not.toContain(name);
+});
+
+test("package: has source maps that contain the sources", async () => {
+  const program = 'require("cdktf-etcd/verification").verify({ endpoints: ["ftp://a"] })';
+  const { stderr } = await runProgram(process.execPath, ["--enable-source-maps", "--eval", program], {
+    cwd: project,
+  });
+  expect(stderr).toMatch(/lib\/verification\/verify\.ts:\d+:\d+/);
+
+  const map: unknown = JSON.parse(await readFile(join(project, `${CLI}.map`), "utf8"));
+  expect(map).toMatchObject({ sourcesContent: [await readFile("bin/cdktf-etcd.ts", "utf8")] });
 });
 
 test("package: the types contain the comments on all keys of a definition", () => {

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { cp, mkdir, readdir, readFile, symlink } from "node:fs/promises";
+import { chmod, cp, mkdir, readdir, readFile, symlink } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { extract } from "tar";
 import { inject } from "vitest";
@@ -19,10 +19,16 @@ export async function writeBuild(dist: string): Promise<void> {
 
 async function build(folder: string): Promise<void> {
   const { failure, stdout, stderr } = await runProgram(process.execPath, [
-    resolve(".config/build/build.mjs"),
+    resolve("node_modules/typescript/bin/tsc"),
+    "--project",
+    ".config/tsconfig.build.json",
+    // The output is the same without the type check, which the tests leave to `npm run build`.
+    "--noCheck",
+    "--outDir",
     folder,
   ]);
   if (failure !== undefined) throw new Error(`the build failed: ${failure}\n${stdout}\n${stderr}`);
+  await chmod(join(folder, "bin", "cdktf-etcd.js"), 0o755);
 }
 
 /**
