@@ -68,7 +68,7 @@ export function parseCluster(text: string, options: ParseOptions = {}): Cluster 
   const isImported = typeof from === "string" && from !== "" && readMembers !== undefined;
   if (isImported && valueAt(source.value, ["members"]) !== undefined) {
     throw new DefinitionError([
-      source.place(issueAt("members", "cannot be combined with ssh.membersFrom", "remove issue of them")),
+      source.place(issueAt("members", "cannot be combined with ssh.membersFrom", "remove one of them")),
     ]);
   }
 

@@ -48,6 +48,12 @@ test("ssh.membersFrom: reads Terraform's outputs, and reports their mistakes wit
   );
 });
 
+test("ssh.membersFrom: cannot be combined with members", async () => {
+  writeFileSync("cluster.yaml", "name: a\ntarget: ssh\nssh: { membersFrom: out.json }\nmembers: 3\n");
+  const { stderr } = await cli("render", "one");
+  expect(stderr).toMatch(/members: cannot be combined with ssh\.membersFrom\s+remove one of them/);
+});
+
 test.each([
   "hunter2-secret\n",
   '{"token": hunter2}',
