@@ -1,4 +1,3 @@
-import type { Cluster } from "../cluster/cluster";
 import { commandFor } from "../common/advice";
 
 /** For a key that is missing, or does not match its certificate. A renewal in a different checkout replaces both. */
@@ -16,7 +15,7 @@ export interface PkiAdvice {
   readonly issueClient: (name: string) => string;
 }
 
-export function pkiAdvice({ stackOption }: Pick<Cluster, "stackOption">): PkiAdvice {
+export function pkiAdvice({ stackOption }: { readonly stackOption?: string | undefined }): PkiAdvice {
   const run = (words: string): string => `run ${commandFor(`pki ${words}`, { stack: stackOption })}`;
   return {
     init: run("init"),
