@@ -7,7 +7,8 @@ import { targetOf } from "../lib/targets";
 async function main(): Promise<void> {
   const cluster = await loadCluster({});
 
-  // eslint-disable-next-line @typescript-eslint/no-require-imports -- If CDKTF is missing, reportError gives advice.
+  // CDKTF is an optional peer dependency. It is loaded here, so that reportError can say how to install it.
+  // eslint-disable-next-line @typescript-eslint/no-require-imports
   const { App } = require("cdktf") as typeof import("cdktf");
   const app = new App({ outdir: createOutdir() });
 

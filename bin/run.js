@@ -73,12 +73,12 @@ async function createBundle() {
   checkPackages();
   const began = Date.now();
   const { metafile, outputFiles } = await build();
-  const own = Object.keys(metafile.inputs)
+  const sources = Object.keys(metafile.inputs)
     .map((input) => path.resolve(root, input))
     .filter((input) => !input.includes(`${path.sep}node_modules${path.sep}`));
   // INSTALLED stands for the files of all packages, which would take too long to check.
   const inputs = Object.fromEntries(
-    [...own, INSTALLED, __filename].map((input) => [input, versionOf(input, began)]),
+    [...sources, INSTALLED, __filename].map((input) => [input, versionOf(input, began)]),
   );
 
   const [code, map] = [".js", ".map"].map((end) => outputFiles.find((output) => output.path.endsWith(end)));
@@ -162,7 +162,7 @@ function removeUnused() {
   for (const file of files.filter((name) => name.endsWith(".js"))) {
     const stat = fs.statSync(file, { throwIfNoEntry: false });
     if (stat !== undefined && Date.now() - stat.mtimeMs > MAX_UNUSED_AGE_MS && !used.has(file)) {
-      for (const each of [file, `${file}.map`]) fs.rmSync(each, { force: true });
+      for (const name of [file, `${file}.map`]) fs.rmSync(name, { force: true });
     }
   }
 }

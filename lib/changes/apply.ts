@@ -141,8 +141,8 @@ class Rollout {
   }
 
   /**
-   * Members that were unavailable at the beginning can only be compared now. A restart keeps the data, so it is not worth a
-   * second comparison.
+   * Members that were unavailable at the beginning can only be compared now. A restart keeps the data, so it is not
+   * worth a second comparison.
    *
    * @throws {StateChangedError} after a comparison, which can take minutes
    */

@@ -25,7 +25,7 @@ export type StepKind = "create" | "start" | "replace" | "disarm" | "add" | "rest
 /** A change of one member. */
 export interface Step {
   readonly kind: StepKind;
-  /** Its name; its peer URL if it leaves, and has never started. */
+  /** Its name; its peer URL if it leaves, and has never started. For `disarm`, the alarm. */
   readonly member: string;
   /** Why, for the user. */
   readonly reason: string;
@@ -76,20 +76,24 @@ function updateStep(
   const machine = findByName(actual, member);
   // It may have voted, so it must not start without its data under the same ID.
   if (machine?.data !== "kept") {
+    // A member publishes its client URLs at its first start.
     const hasStarted = entry.clientUrls.length > 0 || machine?.data === "lost";
     return { kind: "replace", member, reason: hasStarted ? "has lost its data" : "has no data" };
   }
   if (isCorrupt(entry, { corruption })) return { kind: "replace", member, reason: "its data is corrupt" };
 
-  const changes = describeChanges(machine.settings, settings);
   if (!machine.isRunning) {
-    const release = changes.filter((change) => /^etcd\.release \d/.test(change));
+    // Of all changes, the reason only names that of the release, and only if the old one is known.
+    const from = machine.settings["etcd.release"] ?? "";
+    const to = settings["etcd.release"] ?? "default";
+    const release = /^\d/.test(from) && from !== to ? [`etcd.release ${from} → ${to}`] : [];
     return { kind: "start", member, reason: ["not running", ...release].join(", ") };
   }
 
   const needsVote = entry.isLearner && !learners.includes(member);
   if (needsVote) return { kind: "add", member, reason: "still a learner" };
 
+  const changes = describeChanges(machine.settings, settings);
   if (changes.length === 0 && restart?.has(member) !== true) return undefined;
   return { kind: "restart", member, reason: changes.join(", ") || "as requested" };
 }
@@ -179,12 +183,12 @@ function stageOf({ kind, member: name }: Step, state: ClusterState): (typeof STA
 /** Adds to the reason of a restart that it causes an outage, or else that the leader is last. */
 function withRestartNotes(steps: readonly PlannedStep[], state: ClusterState): Step[] {
   const isOutage = state.mustRestartTogether === true || restartCostsQuorum(state);
-  const note = isOutage ? "the cluster is down during the restart" : "leader, last";
   const lastRestart = steps.findLastIndex(({ kind }) => kind === "restart");
 
   return steps.map(({ kind, member, reason, isLeader }, index) => {
-    const hasNote = isOutage ? kind === "restart" : isLeader && index === lastRestart;
-    return { kind, member, reason: hasNote ? `${reason} (${note})` : reason };
+    if (isOutage && kind === "restart") reason += " (the cluster is down during the restart)";
+    else if (isLeader && index === lastRestart) reason += " (leader, last)";
+    return { kind, member, reason };
   });
 }
 
@@ -201,9 +205,11 @@ export function restartCostsQuorum(state: ClusterState): boolean {
     if (isWantedEntry(entry, state) || isCorrupt(entry, state)) return false;
     const machine = findByName(actual, entry.name);
     if (machine === undefined) return true;
-    return machine.data === "kept" && !(hasQuorum && isUnavailable(entry.name, state));
+    const leavesEarly = machine.data !== "kept" || (hasQuorum && isUnavailable(entry.name, state));
+    return !leavesEarly;
   });
 
+  // Each unreachable machine is already one of the failures that the cluster tolerates.
   return failureTolerance(wantedVoters.length + otherVoters.length) <= unreachable.length;
 }
 

@@ -88,6 +88,8 @@ export class EtcdCluster extends Construct {
 
   constructor(scope: Construct, id: string, props: EtcdClusterProps | ValidatedClusterProps) {
     super(scope, id);
+
+    // `stackOption` is the value of `--stack` for the commands in messages.
     const cluster = { ...clusterOf(this, props), stackOption: stackOption(this) };
     this.definition = cluster;
     this.provider = props.provider;
@@ -125,8 +127,9 @@ export class EtcdCluster extends Construct {
     // The check at the end of the deploy and the commands find the cluster through its outputs.
     this.outputs = this.collectOutputs(network);
     if (cluster.postDeployCheck) addPostDeployCheck(this, cluster, this.outputs);
-    const output = addOutputs(this, cluster, this.outputs);
-    writeDefinition(this, output, this.clientNames);
+    const clusterOutput = addOutputs(this, cluster, this.outputs);
+    // Commands with `--stack` have no cluster.yaml, so they read the definition from the stack's folder.
+    writeDefinition(this, clusterOutput, this.clientNames);
 
     // A user's aspect may tag every block. In a data source, tags are a filter, so it would no longer find the subnets
     // or the deployed members.

@@ -71,7 +71,7 @@ test.each([
   expect((await run()).stderr).toContain(`(${folder}/fail.ts:3:9)`);
 });
 
-test("run.js: the CDKTF app writes the same stack again with the code cache", async () => {
+test("run.js: the CDKTF app writes the same stack again from its cached bundle", async () => {
   await writeFile(
     join(folder, "cluster.yaml"),
     "name: demo\ntarget: aws\ntls: false\naws: { region: eu-central-1 }\n",

@@ -70,18 +70,20 @@ export class MemberInstance extends Construct {
 
     // The address and the data make up the member, so they are separate from the instance.
     this.networkInterface = this.addNetworkInterface(props, subnet);
-    const routes = [...subnet.routes, ...this.addPublicAddress(props)];
+    const publicAddress = this.addPublicAddress(props);
     this.volume = this.addDataVolume(props, subnet);
 
     // At its first boot, the instance uses its role to download its keys from the bucket.
     const { role, instanceProfile, policies } = memberRole(this, props);
     this.role = role;
     const objects = memberObjects(this, cluster, member, { storage, dataVolumeId: this.volume.id });
-    const neededAtBoot = [...routes, ...policies, ...objects, ...props.dependsOn];
+    const neededAtBoot = [...subnet.routes, ...publicAddress, ...policies, ...objects, ...props.dependsOn];
 
-    // The user data is the cloud-init that writes etcd's env file and systemd unit.
+    // The user data is the cloud-init that writes etcd's env file and systemd unit. It is rendered at synthesis, after
+    // the last `addCloudInit`, and stored as lines for readable diffs.
     const userData = joinedLines(this, "user_data", lazyUserData(props));
     this.instance = this.addInstance(props, { userData, profile: instanceProfile, dependsOn: neededAtBoot });
+    // The provider applies the instance's `volume_tags` to the data volume too, which must keep its own tags.
     shareVolumeTags(this.volume, this.instance);
     deployed.preventReplacementIfProtected(this.instance, member);
 

@@ -3,6 +3,7 @@ import type { Target } from "../../../lib/cluster/cluster";
 import { etcdBinaries } from "../../support/etcd";
 import type { Driver } from "../../support/drivers/driver";
 import { Testbed, type Edit } from "../../support/testbed";
+import { LIFETIME_MS } from "../../support/timeouts";
 
 type Tier = "integration" | "drills";
 
@@ -40,9 +41,6 @@ export function rowsOn(target: Target, place: Tier | SshChain, scenarios: readon
   return placed.sort((a, b) => a.position - b.position).map(({ scenario }) => scenario);
 }
 
-/** For tests that hang. */
-const SCENARIO_MS = 3_600_000;
-
 /**
  * Declares a test for each scenario.
  *
@@ -50,7 +48,7 @@ const SCENARIO_MS = 3_600_000;
  */
 export function testScenarios(scenarios: readonly Scenario[], open: () => Promise<Driver> | Driver): void {
   for (const scenario of scenarios)
-    test(scenario.title, { timeout: SCENARIO_MS }, async () => {
+    test(scenario.title, { timeout: LIFETIME_MS }, async () => {
       const bed = new Testbed(await open(), await etcdBinaries());
       onTestFinished(() => bed.stopWriting());
       await bed.edit(scenario.from);

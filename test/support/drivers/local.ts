@@ -4,9 +4,8 @@ import { expect } from "vitest";
 import { stringify } from "yaml";
 import { OPERATOR, pkiLayout } from "../../../lib/cluster/pki-layout";
 import { CliProject } from "../cli";
+import { HANG_MS } from "../timeouts";
 import type { Driver } from "./driver";
-
-const TIMEOUT_MS = 600_000;
 
 /** Creates a project that is deleted at the end of the test. */
 export async function localDriver(): Promise<Driver> {
@@ -39,7 +38,7 @@ export async function localDriver(): Promise<Driver> {
         }),
       ),
     // Killed commands leave temporary files behind.
-    start: (words) => project.startProgram(words, { env: { TMPDIR: folder }, timeoutMs: TIMEOUT_MS }),
+    start: (words) => project.startProgram(words, { env: { TMPDIR: folder }, timeoutMs: HANG_MS }),
     endpoints: (members) => members.flatMap((member) => project.running()[nameOf(member)]?.clientUrl ?? []),
     countProcesses: () => Promise.resolve(processesIn(folder).length),
     fingerprint: () => {
