@@ -1,7 +1,7 @@
 import { ExternalError } from "../common/errors";
+import type { ClusterState } from "./cluster-state";
 import type { Step } from "./compare";
 import type { EtcdApi } from "./etcd-api";
-import type { ClusterState } from "./cluster-state";
 
 export interface StartOptions {
   /** How long the start may take; see `timeLimitMs`. */

@@ -9,12 +9,7 @@ import { plainHttpWarning } from "../cluster/plain-http";
 import { dataVolumeWarning } from "../cluster/rules/sizing";
 import { pkiWarnings } from "../pki/validate";
 import { Account } from "./account";
-import { addAlarms } from "./resources/alarms";
 import { keepUntagged } from "./aspect-tags";
-import { Storage } from "./resources/bucket";
-import { caObjects, programObjects, tarballObjects } from "./resources/bucket-objects";
-import { addCertificateCheck } from "./plan-checks/certificate-check";
-import { clientCertificate, type ClientFiles } from "./resources/client-certificate";
 import { peerOf, type ClientPeer } from "./client-peer";
 import {
   addDependencies,
@@ -22,25 +17,30 @@ import {
   type EtcdClusterProps,
   type ValidatedClusterProps,
 } from "./cluster-props";
+import { addOutputs, stackOption } from "./etcd-stack";
+import { addCertificateCheck } from "./plan-checks/certificate-check";
 import { checkDefaultTags } from "./plan-checks/default-tags";
 import { DeployedMembers } from "./plan-checks/deployed-members";
-import { addDnsRecords } from "./resources/dns-records";
-import { addOutputs, stackOption } from "./etcd-stack";
 import { fixedSettings } from "./plan-checks/fixed-settings";
 import { InstanceChecks } from "./plan-checks/instance-checks";
 import { instanceTypeCheck } from "./plan-checks/instance-type-check";
+import { ZoneChecks } from "./plan-checks/zone-checks";
+import { addPostDeployCheck } from "./post-deploy-check";
+import { useProvider } from "./provider";
+import { requireProviderVersion } from "./provider-versions";
+import { addAlarms } from "./resources/alarms";
+import { Storage } from "./resources/bucket";
+import { caObjects, programObjects, tarballObjects } from "./resources/bucket-objects";
+import { clientCertificate, type ClientFiles } from "./resources/client-certificate";
+import { addDnsRecords } from "./resources/dns-records";
 import { interfaceEndpoints } from "./resources/interface-endpoints";
 import { amiId, MemberInstance, placementGroup, type MemberInstanceProps } from "./resources/member-instance";
 import { instancesOnly } from "./resources/member-role";
 import { ExistingNetwork, type Network } from "./resources/network";
 import { NewNetwork } from "./resources/new-network";
-import { addPostDeployCheck } from "./post-deploy-check";
-import { useProvider } from "./provider";
-import { requireProviderVersion } from "./provider-versions";
 import { SecurityGroup } from "./resources/security-group";
-import { writeDefinition } from "./stack-definition";
 import { vpcRestrictions } from "./resources/vpc-restriction";
-import { ZoneChecks } from "./plan-checks/zone-checks";
+import { writeDefinition } from "./stack-definition";
 
 /**
  * An etcd cluster on EC2. Each member has an instance, a fixed private address, an encrypted data volume and a role.

@@ -8,8 +8,8 @@ import { namedSettings, USER_DATA } from "../cluster/settings/named";
 import { renderEnvFile } from "../rendering/env-file";
 import { parseEnvFile } from "../rendering/parse-env-file";
 import { renderAdditions, renderUserData } from "../rendering/user-data";
-import { casDigest } from "./plan-checks/certificate-check";
 import { addLocal, literal, named } from "./hcl-string";
+import { casDigest } from "./plan-checks/certificate-check";
 import { CAS_TAG, REPLACES_TAG } from "./tags";
 import { TerraformData } from "./terraform-data";
 

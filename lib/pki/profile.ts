@@ -1,6 +1,6 @@
+import type { MemberPurpose } from "../cluster/pki-layout";
 import { DAY_MS } from "../common/time";
 import type { Usage } from "../x509/faults";
-import type { MemberPurpose } from "../cluster/pki-layout";
 
 export type LeafPurpose = MemberPurpose | "client";
 

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import type { ListedMember } from "../client/member-status";
 import type { MemberIndex } from "../cluster/members";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { quotedCommand } from "../common/advice";
@@ -8,7 +9,6 @@ import { orUndefined } from "../common/errors";
 import { jsonIn, parseJson } from "../common/parse-json";
 import { makePrivateFolder } from "../common/private-folder";
 import { replaceFile } from "../common/replace-file";
-import type { ListedMember } from "../client/member-status";
 
 /** What `up` knows about a local cluster when its members are stopped. */
 export interface LocalRecord {

@@ -1,12 +1,12 @@
 import { createHash, type X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
 import { existsSync, readFileSync, statSync } from "node:fs";
-import { isPemFile, readPemFile, tlsProblems } from "../x509/files";
-import { certificatesIn } from "../x509/pem";
 import type { TlsOptions } from "../client";
 import { tlsFilesOf, type Cluster, type LocalCluster, type Tls, type TlsFiles } from "../cluster/cluster";
 import { ExternalError } from "../common/errors";
 import { UPDATE_PKI } from "../pki/advice";
+import { isPemFile, readPemFile, tlsProblems } from "../x509/files";
+import { certificatesIn } from "../x509/pem";
 
 /** Makes the paths absolute, because etcd runs in another working directory. */
 export function withAbsoluteTls(cluster: LocalCluster): LocalCluster {

@@ -10,8 +10,8 @@ import {
   tarballKey,
   tarballRequest,
 } from "../cluster/bucket";
-import { MEMBER_TLS_FILES } from "../cluster/pki-layout";
 import { hasManagedPki, type AwsCluster } from "../cluster/cluster";
+import { MEMBER_TLS_FILES } from "../cluster/pki-layout";
 import { renderBackupFiles } from "./backup-files";
 import { MACHINE, type MachineFile } from "./machine-layout";
 import { pythonText, quoteValue } from "./quoting";

@@ -2,14 +2,14 @@
 import type { App, TerraformStack } from "cdktf";
 import type { BackupStore, Restore, RestoreMachines } from "../backups/backup";
 import type { EtcdTools } from "../binaries/tools";
-import { type Diagnostic } from "../common/errors";
+import type { ClusterState, UnreachableMember } from "../changes/cluster-state";
 import type { Step } from "../changes/compare";
 import type { Machines } from "../changes/machines";
 import type { MemberUsers } from "../changes/member-users";
-import type { ClusterState, UnreachableMember } from "../changes/cluster-state";
 import type { TimeLimit } from "../changes/time-limit";
 import type { UserCredentials } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
+import { type Diagnostic } from "../common/errors";
 import type { DefinitionOptions } from "../project/definition-file";
 import type { Io } from "../project/io";
 import type { MachineFile } from "../rendering/machine-layout";

@@ -2,8 +2,8 @@
 import { readFileSync, renameSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { raiseCorruptAlarm, replaceInDatabase } from "../support/corruption";
 import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
+import { raiseCorruptAlarm, replaceInDatabase } from "../support/corruption";
 import { LONG_MS } from "../support/timeouts";
 
 const [GOOD, BAD] = ["original-data", "modified-data"];

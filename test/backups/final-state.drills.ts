@@ -4,8 +4,8 @@ import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { ClusterClient } from "../../lib/client";
-import { WriteLoad } from "../support/load/write-load";
 import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
+import { WriteLoad } from "../support/load/write-load";
 import { LONG_MS, WAIT } from "../support/timeouts";
 
 const RESTORE = `restore --yes ${LONG_TIMEOUT}`;

@@ -7,8 +7,8 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { saveSnapshotOf } from "../../lib/backups/save-snapshot";
 import { ClusterClient } from "../../lib/client";
 import { defaultEtcd } from "../support/etcd";
-import { RawCluster } from "../support/raw-cluster";
 import { fill } from "../support/fill";
+import { RawCluster } from "../support/raw-cluster";
 import { LONG_MS, WAIT } from "../support/timeouts";
 
 /** The real limits would make each test take minutes. */

@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { ClusterClient } from "../../lib/client";
+import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
 import { etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
 import { patientEtcdctl } from "../support/patient-etcdctl";
 import { RawCluster } from "../support/raw-cluster";
-import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
 import { LONG_MS, WAIT } from "../support/timeouts";
 
 test(

@@ -3,8 +3,8 @@ import { copyFileSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { ClusterClient } from "../../lib/client";
-import { etcdBinaries, type TestEtcd } from "../support/etcd";
 import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
+import { etcdBinaries, type TestEtcd } from "../support/etcd";
 import { fill } from "../support/fill";
 import { LONG_MS } from "../support/timeouts";
 

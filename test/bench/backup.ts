@@ -10,10 +10,10 @@ import {
 import { join } from "node:path";
 import { ClusterClient } from "../../lib/client";
 import { BACKUP_MEMORY_MIB } from "../../lib/rendering/backup-files";
-import { fill } from "../support/fill";
 import { backupMachine } from "../support/backup-machine";
-import { isRoot, sh } from "../support/private-machine";
 import { defaultEtcd } from "../support/etcd";
+import { fill } from "../support/fill";
+import { isRoot, sh } from "../support/private-machine";
 import { RawCluster } from "../support/raw-cluster";
 import { temporaryFolder } from "../support/temporary-folder";
 

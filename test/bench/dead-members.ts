@@ -1,6 +1,6 @@
 import { defaultEtcd } from "../support/etcd";
-import { RawCluster } from "../support/raw-cluster";
 import { blackHole } from "../support/network/listeners";
+import { RawCluster } from "../support/raw-cluster";
 import { medianTimes, row } from "./measure";
 import { connectionTo, cdktfEtcd, etcdctl } from "./same-facts";
 

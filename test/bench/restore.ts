@@ -1,8 +1,8 @@
 import { resolve } from "node:path";
-import { labProblem } from "../support/lab/image/requirements";
-import { SshLab } from "../support/lab/ssh/ssh-lab";
 import type { RunningCli } from "../support/captured-program";
 import { CliProject } from "../support/cli";
+import { labProblem } from "../support/lab/image/requirements";
+import { SshLab } from "../support/lab/ssh/ssh-lab";
 import { expectSuccess } from "../support/succeeds";
 import { median, row } from "./measure";
 

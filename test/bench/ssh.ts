@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
+import type { CliResult } from "../support/captured-program";
 import { labProblem } from "../support/lab/image/requirements";
 import { CLUSTER_NAME, SshLab, THREE } from "../support/lab/ssh/ssh-lab";
-import type { CliResult } from "../support/captured-program";
 import { expectSuccess } from "../support/succeeds";
 import { median, row } from "./measure";
 

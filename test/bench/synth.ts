@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { buildApp } from "../support/build-app";
 import { parseCluster } from "../../lib/cluster/define";
 import { ensurePki } from "../../lib/pki/issue";
+import { buildApp } from "../support/build-app";
 import { TYPICAL } from "../support/definitions";
 import { temporaryFolder } from "../support/temporary-folder";
 import { medianTimes, row } from "./measure";

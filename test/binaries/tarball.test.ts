@@ -5,8 +5,8 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { cachedTarball, tarballPath, type CachedTarball } from "../../lib/binaries/tarball";
 import { placeFile } from "../../lib/binaries/cache";
+import { cachedTarball, tarballPath, type CachedTarball } from "../../lib/binaries/tarball";
 import { temporaryFolder } from "../support/temporary-folder";
 
 /** Small, because vitest compares buffers slowly. */

@@ -1,8 +1,8 @@
 /** Every edit and every failure as a row: which steps lead to the wanted members? */
 import { expect, test } from "vitest";
+import type { ActualMember, ClusterState } from "../../lib/changes/cluster-state";
 import { planSteps, describeStep } from "../../lib/changes/compare";
 import { checkGuards } from "../../lib/changes/guards";
-import type { ActualMember, ClusterState } from "../../lib/changes/cluster-state";
 import type { MemberStatus } from "../../lib/verification";
 
 const url = (port: number): string => `https://127.0.0.1:${port}`;

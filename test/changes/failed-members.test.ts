@@ -6,11 +6,11 @@ import { ClusterClient } from "../../lib/client";
 import { AwsMachines } from "../../lib/targets/aws/machines";
 import { LocalBackupStore } from "../../lib/targets/local/backups";
 import { findLocalTools } from "../../lib/targets/local/find-etcd";
-import { cli, inEmptyFolder } from "../support/in-process";
 import { raiseCorruptAlarm } from "../support/corruption";
-import { defaultEtcd } from "../support/etcd";
-import { RawCluster } from "../support/raw-cluster";
 import { local } from "../support/definitions";
+import { defaultEtcd } from "../support/etcd";
+import { cli, inEmptyFolder } from "../support/in-process";
+import { RawCluster } from "../support/raw-cluster";
 import { WAIT } from "../support/timeouts";
 
 const progress = { signal: new AbortController().signal, onLine: () => undefined };

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { pkiLayout } from "../../lib/cluster/pki-layout";
 import { defaultEtcd } from "../support/etcd";
-import { RawCluster } from "../support/raw-cluster";
 import { cli, inEmptyFolder, writeState } from "../support/in-process";
+import { RawCluster } from "../support/raw-cluster";
 
 const layout = pkiLayout({ name: "demo", target: "aws" });
 const BOOTING = { name: "booting", endpoint: "https://127.0.0.1:1", peerUrl: "https://127.0.0.1:2" };

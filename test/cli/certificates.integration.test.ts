@@ -8,8 +8,8 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import { TestAuthority, type CertificateFiles, type IssueOptions } from "../support/certificates";
 import { CLI } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
-import { RawCluster } from "../support/raw-cluster";
 import { cli, inEmptyFolder, type InProcessResult } from "../support/in-process";
+import { RawCluster } from "../support/raw-cluster";
 import { temporaryFolder } from "../support/temporary-folder";
 
 let folder: string;

@@ -5,8 +5,8 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import type { Target } from "../../lib/cluster/cluster";
 import type { ClusterOutputs } from "../../lib/cluster/outputs";
 import { defaultEtcd } from "../support/etcd";
-import { RawCluster } from "../support/raw-cluster";
 import { cli, inEmptyFolder, writeState, type InProcessResult } from "../support/in-process";
+import { RawCluster } from "../support/raw-cluster";
 
 const CA = "pki/demo.local/client-ca.crt";
 const OPERATOR = {

@@ -6,8 +6,8 @@ import { hostArchitecture } from "../../lib/binaries/etcd-source";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { CLI, CliProject, type CliResult, type RunOptions } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
-import { RawCluster } from "../support/raw-cluster";
 import { cli, inEmptyFolder } from "../support/in-process";
+import { RawCluster } from "../support/raw-cluster";
 
 const ROOT = ["--user", "root:secret"];
 

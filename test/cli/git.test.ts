@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { placeFile } from "../../lib/binaries/cache";
 import { LocalBackupStore } from "../../lib/targets/local/backups";
 import { withClusterLock } from "../../lib/targets/local/cluster-lock";
-import { skipWithout } from "../support/skip";
 import { inEmptyFolder } from "../support/in-process";
+import { skipWithout } from "../support/skip";
 
 test(".cdktf-etcd: ignores itself in Git, whichever step writes to it first", async (context) => {
   skipWithout(context, "git");

@@ -6,9 +6,9 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vit
 import { EXIT } from "../../lib/cli/exit-codes";
 import { STACK } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
+import { cli, inEmptyFolder, type InProcessResult } from "../support/in-process";
 import { RawCluster } from "../support/raw-cluster";
 import { stopAfterFailure } from "../support/stop-after-failure";
-import { cli, inEmptyFolder, type InProcessResult } from "../support/in-process";
 import { temporaryFolder } from "../support/temporary-folder";
 
 const APP = "/micro/user-srv/";

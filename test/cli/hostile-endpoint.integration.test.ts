@@ -7,10 +7,10 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import type { VerificationReport } from "../../lib/verification";
 import { formats } from "../../lib/verification/printers";
 import { defaultEtcd } from "../support/etcd";
+import { cli, inEmptyFolder, writeState, type InProcessResult } from "../support/in-process";
+import { failingServer, type Listener } from "../support/network/listeners";
 import { RawCluster } from "../support/raw-cluster";
 import { skipWithout } from "../support/skip";
-import { failingServer, type Listener } from "../support/network/listeners";
-import { cli, inEmptyFolder, writeState, type InProcessResult } from "../support/in-process";
 
 const HOSTILE = [
   "a\u001b[31mb\u001b]0;title\u0007c\u009b2Jd\u202ee\u2066f",

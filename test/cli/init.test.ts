@@ -5,8 +5,8 @@ import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { TARGETS } from "../../lib/cluster/cluster";
 import { loadCluster } from "../../lib/project/definition-file";
-import { skipWithout } from "../support/skip";
 import { cli, inEmptyFolder, namesHere } from "../support/in-process";
+import { skipWithout } from "../support/skip";
 
 const read = (file: string): string => readFileSync(file, "utf8");
 

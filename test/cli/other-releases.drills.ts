@@ -2,8 +2,8 @@
 import { expect, inject, onTestFinished, test } from "vitest";
 import { backupMachine } from "../support/backup-machine";
 import { etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
-import { RawCluster } from "../support/raw-cluster";
 import { cli, type InProcessResult } from "../support/in-process";
+import { RawCluster } from "../support/raw-cluster";
 import { temporaryFolder } from "../support/temporary-folder";
 
 test.each<[string, () => Promise<TestEtcd | undefined>]>([

@@ -3,10 +3,10 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { beforeEach, describe, expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { ensurePki } from "../../lib/pki/issue";
-import { daysFromNow, onAws, onLocal } from "../support/pki-project";
 import { defaultEtcd } from "../support/etcd";
 import { freePortRange } from "../support/free-ports";
 import { cli, inEmptyFolder, writeState } from "../support/in-process";
+import { daysFromNow, onAws, onLocal } from "../support/pki-project";
 
 const ONE = "name: demo\ntarget: local\nmembers: 1\n";
 const ON_AWS =

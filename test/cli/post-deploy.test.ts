@@ -6,9 +6,9 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import { OPERATOR, pkiLayout } from "../../lib/cluster/pki-layout";
 import { CliProject } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
-import { RawCluster } from "../support/raw-cluster";
-import { blackHole } from "../support/network/listeners";
 import { cli, inEmptyFolder, writeState } from "../support/in-process";
+import { blackHole } from "../support/network/listeners";
+import { RawCluster } from "../support/raw-cluster";
 import { succeeds } from "../support/succeeds";
 
 const REGION = "eu-west-1";

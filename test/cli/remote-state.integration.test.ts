@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { ClusterOutputs } from "../../lib/cluster/outputs";
 import { Emulator } from "../support/aws/emulator";
-import { NetworkNamespace } from "../support/network/network-namespace";
 import { startCaptured, type CliResult } from "../support/captured-program";
 import { CLI, STACK } from "../support/cli";
-import { openTofuWithWarning, terraformBinary } from "../support/terraform";
+import { NetworkNamespace } from "../support/network/network-namespace";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { temporaryFolder } from "../support/temporary-folder";
+import { openTofuWithWarning, terraformBinary } from "../support/terraform";
 
 const REGION = "eu-west-1";
 const KEY = "etcd/demo.tfstate";

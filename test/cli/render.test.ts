@@ -4,8 +4,8 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { parse, stringify } from "yaml";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { parseCluster } from "../../lib/cluster/define";
-import { synthesize } from "../support/synthesized";
 import { cli, inEmptyFolder } from "../support/in-process";
+import { synthesize } from "../support/synthesized";
 
 const DEFINITION = `name: rendered
 target: aws

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { MemberBoard } from "../../lib/cli/output/wait-progress";
 import { terminalOf } from "../../lib/cli/output/terminal";
+import { MemberBoard } from "../../lib/cli/output/wait-progress";
 
 const TTY = { isTTY: true, columns: 100 };
 const FILE = {} as typeof TTY;

@@ -5,9 +5,9 @@ import { stripVTControlCharacters } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { jsonSchemaVersion } from "../../lib/verification/printers/json";
 import { CLI, CliProject, STACK } from "../support/cli";
+import { defaultEtcd } from "../support/etcd";
 import { freePortRange } from "../support/free-ports";
 import { RawCluster } from "../support/raw-cluster";
-import { defaultEtcd } from "../support/etcd";
 
 const COLOR = /\u001b\[3\dm/;
 

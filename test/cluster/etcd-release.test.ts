@@ -1,5 +1,4 @@
 import { describe, expect, test } from "vitest";
-import pinned from "../../lib/cluster/etcd-releases.json";
 import {
   compareReleases,
   DEFAULT_RELEASE,
@@ -10,6 +9,7 @@ import {
   releaseChangeProblem,
   type ReleaseLine,
 } from "../../lib/cluster/etcd-release";
+import pinned from "../../lib/cluster/etcd-releases.json";
 
 test("compareReleases: compares numbers, and sorts a minor version after its patch releases", () => {
   const releases = ["3.6.9", "3.10.0", "3.6.14", "3.6", "3.5.30", "4.0.0"];

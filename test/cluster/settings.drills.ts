@@ -5,9 +5,9 @@ import { writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { SETTING_KEYS, SETTINGS, settingVariables, type SettingsInput } from "../../lib/cluster/settings";
 import { renderEnvFile } from "../../lib/rendering/env-file";
-import { onLocal, PkiProject } from "../support/pki-project";
 import { etcdBinaries } from "../support/etcd";
 import { freePorts } from "../support/free-ports";
+import { onLocal, PkiProject } from "../support/pki-project";
 import { SETTING_SAMPLES, settingSamples } from "./settings-samples";
 
 const START_DEADLINE_MS = 30_000;

@@ -5,10 +5,10 @@ import { beforeAll, describe, expect, test } from "vitest";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
 import { renderUserData } from "../../lib/rendering/user-data";
 import { ALL_KEYS, aws, defaultCluster, REGION, VARIANTS } from "../support/definitions";
-import { differences } from "./support/differences";
 import { synthesize, type Synthesized } from "../support/synthesized";
 import { temporaryFolder } from "../support/temporary-folder";
 import { useProject } from "../support/use-project";
+import { differences } from "./support/differences";
 
 useProject();
 

@@ -14,9 +14,9 @@ import {
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
+import { taggingAspect } from "../support/aws/tagging-aspect";
 import { REGION } from "../support/definitions";
 import { environmentOf, Synthesized } from "../support/synthesized";
-import { taggingAspect } from "../support/aws/tagging-aspect";
 import { useProject } from "../support/use-project";
 
 useProject();

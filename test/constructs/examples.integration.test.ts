@@ -5,9 +5,9 @@ import { basename, join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { runProgram } from "../../lib/common/run-program";
 import { installPackage } from "../support/built-package";
-import { Terraform } from "../support/terraform";
 import { longLines } from "../support/synthesized";
 import { temporaryFolder } from "../support/temporary-folder";
+import { Terraform } from "../support/terraform";
 import { HANG_MS, SLOW_MS } from "../support/timeouts";
 
 const TSC = resolve("node_modules/typescript/bin/tsc");

@@ -2,9 +2,9 @@
 import { execFileSync } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { expect, test } from "vitest";
-import { terraformBinary } from "../support/terraform";
 import { aws, REGION } from "../support/definitions";
 import { synthesize } from "../support/synthesized";
+import { terraformBinary } from "../support/terraform";
 import { useProject } from "../support/use-project";
 
 useProject();

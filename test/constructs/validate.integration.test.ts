@@ -12,9 +12,9 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { EtcdCluster } from "../../lib";
-import { Terraform } from "../support/terraform";
 import { aws, local, REGION, TLS, VARIANTS } from "../support/definitions";
 import { addCertificates, synthesize, Synthesized } from "../support/synthesized";
+import { Terraform } from "../support/terraform";
 import { HANG_MS } from "../support/timeouts";
 import { useProject } from "../support/use-project";
 

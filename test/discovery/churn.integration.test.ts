@@ -2,8 +2,8 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import type { Discovery, ServiceQuery } from "../../lib/discovery";
 import { defaultEtcd } from "../support/etcd";
 import { checkChanges } from "./support/check-changes";
-import { Recorder } from "./support/recorder";
 import { DiscoveryFixture, recordReports, SOON, type Reported } from "./support/discovery-fixture";
+import { Recorder } from "./support/recorder";
 
 let fixture: DiscoveryFixture;
 let recorder: Recorder;

@@ -2,8 +2,8 @@ import { getEventListeners } from "node:events";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { type RegisterOptions, type Registration } from "../../lib/discovery";
 import { defaultEtcd } from "../support/etcd";
-import { DiscoveryFixture, SOON, statesOf } from "./support/discovery-fixture";
 import { GrpcProxy } from "../support/network/grpc-proxy";
+import { DiscoveryFixture, SOON, statesOf } from "./support/discovery-fixture";
 
 let fixture: DiscoveryFixture;
 beforeAll(async () => {

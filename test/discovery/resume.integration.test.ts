@@ -2,8 +2,8 @@
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { RawWatch } from "../../lib/client/watch";
 import { defaultEtcd } from "../support/etcd";
-import { DiscoveryFixture, recordReports, SOON, words } from "./support/discovery-fixture";
 import { GrpcProxy } from "../support/network/grpc-proxy";
+import { DiscoveryFixture, recordReports, SOON, words } from "./support/discovery-fixture";
 
 let fixture: DiscoveryFixture;
 beforeAll(async () => {

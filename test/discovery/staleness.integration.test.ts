@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { defaultEtcd } from "../support/etcd";
-import { MemberProxy } from "./support/member-proxy";
-import { DiscoveryFixture, recordReports, names, SOON, words } from "./support/discovery-fixture";
 import { GrpcProxy } from "../support/network/grpc-proxy";
+import { DiscoveryFixture, recordReports, names, SOON, words } from "./support/discovery-fixture";
+import { MemberProxy } from "./support/member-proxy";
 
 let fixture: DiscoveryFixture;
 beforeAll(async () => {

@@ -2,9 +2,9 @@
 import { cpSync, readFileSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { NetworkNamespace } from "../support/network/network-namespace";
-import { labProblem } from "../support/lab/image/requirements";
 import { CliProject } from "../support/cli";
+import { labProblem } from "../support/lab/image/requirements";
+import { NetworkNamespace } from "../support/network/network-namespace";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS } from "../support/timeouts";
 

@@ -2,8 +2,8 @@
 import { readdirSync, statfsSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { WriteLoad } from "../support/load/write-load";
 import { debianTool } from "../support/debian-tools";
+import { WriteLoad } from "../support/load/write-load";
 import { Prometheus } from "../support/prometheus";
 import { HANG_MS, WAIT } from "../support/timeouts";
 import { WatchedCluster } from "./support/watched-cluster";

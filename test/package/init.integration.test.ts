@@ -4,11 +4,11 @@ import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { parse, parseDocument } from "yaml";
-import { NetworkNamespace } from "../support/network/network-namespace";
-import { labProblem } from "../support/lab/image/requirements";
-import { SshLab, THREE } from "../support/lab/ssh/ssh-lab";
 import { pack } from "../support/built-package";
 import { CliProject, type CliResult } from "../support/cli";
+import { labProblem } from "../support/lab/image/requirements";
+import { SshLab, THREE } from "../support/lab/ssh/ssh-lab";
+import { NetworkNamespace } from "../support/network/network-namespace";
 import { HANG_MS } from "../support/timeouts";
 import { mustEnd } from "./support/installed-package";
 

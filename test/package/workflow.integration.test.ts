@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { runProgram } from "../../lib/common/run-program";
 import { defaultCacheDir } from "../../lib/binaries/cache";
+import { runProgram } from "../../lib/common/run-program";
 import { skipWithout } from "../support/skip";
 import { temporaryFolder } from "../support/temporary-folder";
 

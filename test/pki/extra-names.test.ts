@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
-import { namesOf } from "../../lib/x509/facts";
 import { renewCertificates, type PkiStep } from "../../lib/pki/issue";
+import { namesOf } from "../../lib/x509/facts";
 import { onLocal, PkiProject } from "../support/pki-project";
 
 const SERVER = "pki/demo.local/members/etcd-0/server.crt";

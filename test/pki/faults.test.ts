@@ -3,13 +3,13 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { execFileSync } from "node:child_process";
 import { chmodSync, cpSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { UPDATE_PKI } from "../../lib/pki/advice";
 import type { ExternalError } from "../../lib/common/errors";
+import { UPDATE_PKI } from "../../lib/pki/advice";
 import { issueCertificates } from "../../lib/pki/issue";
 import { validatePki, pkiWarnings } from "../../lib/pki/validate";
 import { TestAuthority } from "../support/certificates";
-import { skipWithout } from "../support/skip";
 import { daysFromNow, onAws, PkiProject } from "../support/pki-project";
+import { skipWithout } from "../support/skip";
 
 const CLUSTER = onAws({ members: 1 });
 const CA = "pki/demo/client-ca";

@@ -2,8 +2,8 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { renewCertificates } from "../../lib/pki/issue";
-import { killedBefore } from "./support/killed-before";
 import { onLocal, PkiProject } from "../support/pki-project";
+import { killedBefore } from "./support/killed-before";
 
 const CLUSTER = onLocal({ members: 1 });
 

@@ -4,7 +4,6 @@ import { cpSync, rmSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { createServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { certificatesIn } from "../../lib/x509/pem";
 import { outputsOf } from "../../lib/cluster/outputs";
 import { withSelector } from "../../lib/common/advice";
 import { UsageError } from "../../lib/common/errors";
@@ -14,6 +13,7 @@ import { planPki } from "../../lib/pki/plan";
 import { endRotation, rotateCas } from "../../lib/pki/rotate";
 import { refuseOutdatedFolder, type DeployedCertificate } from "../../lib/project/outdated-pki";
 import { AwsAccess } from "../../lib/targets/aws/access";
+import { certificatesIn } from "../../lib/x509/pem";
 import { daysFromNow, onLocal, PkiProject } from "../support/pki-project";
 
 const CLUSTER = onLocal({ members: 1 });

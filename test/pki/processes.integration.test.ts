@@ -3,8 +3,8 @@ import { chmodSync, existsSync, readdirSync } from "node:fs";
 import { expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { renewCertificates } from "../../lib/pki/issue";
-import { CLI } from "../support/cli";
 import { startCaptured, type CliResult } from "../support/captured-program";
+import { CLI } from "../support/cli";
 import { onLocal, PkiProject } from "../support/pki-project";
 
 const CLUSTER = onLocal({ members: 1 });

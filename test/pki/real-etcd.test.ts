@@ -9,8 +9,8 @@ import type { KeyPairFiles } from "../../lib/cluster/pki-layout";
 import { issueCertificates, renewCertificates } from "../../lib/pki/issue";
 import { defaultEtcd, type TestEtcd } from "../support/etcd";
 import { freePortRange, freePorts } from "../support/free-ports";
-import { RawMember } from "../support/raw-cluster";
 import { onLocal, PkiProject } from "../support/pki-project";
+import { RawMember } from "../support/raw-cluster";
 
 /** A name that Go rejects in certificates, one that it accepts, and a plain one. */
 const NAMES = ["etcd-0", "etcd_1", "etcd-2."];

@@ -1,12 +1,12 @@
 import { cpSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
-import { isSignedBy } from "../../lib/x509/facts";
 import { pkiLayout } from "../../lib/cluster/pki-layout";
 import { issueCertificates } from "../../lib/pki/issue";
 import { rotateCas } from "../../lib/pki/rotate";
 import type { RotationStep } from "../../lib/pki/rotation-state";
-import { killedBefore } from "./support/killed-before";
+import { isSignedBy } from "../../lib/x509/facts";
 import { daysFromNow, onLocal, PkiProject } from "../support/pki-project";
+import { killedBefore } from "./support/killed-before";
 
 const CLUSTER = onLocal({ members: 1 });
 const STEPS = [1, 2, 3] as const;

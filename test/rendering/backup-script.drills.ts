@@ -2,12 +2,12 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient } from "../../lib/client";
 import { MAX_HASHED_BYTES } from "../../lib/cluster/etcd-release";
-import { fill } from "../support/fill";
 import { corruptOnMachine, raiseCorruptAlarm } from "../support/corruption";
 import { etcdBinaries, type TestEtcd } from "../support/etcd";
-import { setUp } from "./support/backup-cluster";
+import { fill } from "../support/fill";
 import { isRoot, sh } from "../support/private-machine";
 import { HANG_MS, WAIT } from "../support/timeouts";
+import { setUp } from "./support/backup-cluster";
 
 const MEMBERS = [0, 1, 2];
 const VALUE_BYTES = 8192;

@@ -8,12 +8,12 @@ import { MAX_INSPECTED_KEYS } from "../../lib/cluster/bucket";
 import { renderBackupFiles } from "../../lib/rendering/backup-files";
 import { MACHINE } from "../../lib/rendering/machine-layout";
 import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
-import { fill } from "../support/fill";
 import { raiseCorruptAlarm, replaceInDatabase } from "../support/corruption";
 import { defaultEtcd, etcdBinaries } from "../support/etcd";
-import { setUp } from "./support/backup-cluster";
+import { fill } from "../support/fill";
 import { isRoot, OPEN_ACL, PrivateMachine } from "../support/private-machine";
 import { HANG_MS, WAIT } from "../support/timeouts";
+import { setUp } from "./support/backup-cluster";
 
 const nameAt = (time: string): string => `${time}0500Z_r1_k1_v3.6.17_etcd-9.db.gz`;
 

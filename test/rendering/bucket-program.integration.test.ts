@@ -2,8 +2,8 @@ import { readFile, stat, writeFile } from "node:fs/promises";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { renderBucketProgram } from "../../lib/rendering/programs";
 import { aws } from "../support/definitions";
-import { Ec2Surroundings, STRANGERS_PROFILE } from "./support/ec2-surroundings";
 import { isRoot, type PrivateMachine } from "../support/private-machine";
+import { Ec2Surroundings, STRANGERS_PROFILE } from "./support/ec2-surroundings";
 
 const PROGRAM = "/usr/local/sbin/etcd-bucket";
 const HOST = "etcd-demo-123456789012-eu-central-1.s3.eu-central-1.amazonaws.com";

@@ -4,13 +4,13 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { memberPrefix } from "../../lib/cluster/bucket";
 import type { AwsCluster } from "../../lib/cluster/cluster";
 import { TestAuthority, type CertificateFiles } from "../support/certificates";
-import { defaultEtcd, type TestEtcd } from "../support/etcd";
 import { aws } from "../support/definitions";
-import { Ec2Surroundings } from "./support/ec2-surroundings";
-import { JoiningMember } from "./support/joining-member";
+import { defaultEtcd, type TestEtcd } from "../support/etcd";
 import { isRoot } from "../support/private-machine";
 import { temporaryFolder } from "../support/temporary-folder";
 import { SLOW_MS } from "../support/timeouts";
+import { Ec2Surroundings } from "./support/ec2-surroundings";
+import { JoiningMember } from "./support/joining-member";
 
 const LONG_POLL = { timeout: 60_000, interval: 500 };
 

@@ -10,10 +10,10 @@ import { programs, renderSetupScript } from "../../lib/rendering/programs";
 import { renderUserDataFiles } from "../../lib/rendering/user-data";
 import { aws, REGION } from "../support/definitions";
 import { defaultEtcd } from "../support/etcd";
-import { Ec2Surroundings } from "./support/ec2-surroundings";
 import { isRoot, type PrivateMachine } from "../support/private-machine";
 import { temporaryFolder } from "../support/temporary-folder";
 import { SLOW_MS } from "../support/timeouts";
+import { Ec2Surroundings } from "./support/ec2-surroundings";
 import { packRelease } from "./support/release-tarball";
 import { traceTo, unsyncedFiles } from "./support/sync-trace";
 

@@ -3,11 +3,11 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { joinedKey } from "../../lib/cluster/bucket";
 import { MEMBER_TLS_FILES, type TlsFile } from "../../lib/cluster/pki-layout";
-import { aws } from "../support/definitions";
 import { TestAuthority, type CertificateFiles } from "../support/certificates";
-import { Ec2Surroundings } from "./support/ec2-surroundings";
+import { aws } from "../support/definitions";
 import { isRoot, type PrivateMachine } from "../support/private-machine";
 import { temporaryFolder } from "../support/temporary-folder";
+import { Ec2Surroundings } from "./support/ec2-surroundings";
 
 const cluster = aws({ members: 1 });
 const member = cluster.members[0]!;

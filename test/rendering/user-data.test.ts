@@ -3,15 +3,15 @@ import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
 import type { AwsCluster } from "../../lib/cluster/cluster";
 import type { AwsDefinition, ClusterDefinition } from "../../lib/cluster/definition";
+import { renderEnvFile } from "../../lib/rendering/env-file";
+import { quoteValue, refuseUnwritable } from "../../lib/rendering/quoting";
+import { renderTemplate } from "../../lib/rendering/template";
 import {
   renderMemberFiles,
   renderUserData,
   USER_DATA_LIMIT_BYTES,
   renderUserDataFiles,
 } from "../../lib/rendering/user-data";
-import { renderEnvFile } from "../../lib/rendering/env-file";
-import { quoteValue, refuseUnwritable } from "../../lib/rendering/quoting";
-import { renderTemplate } from "../../lib/rendering/template";
 import { aws, local, REGION, TLS } from "../support/definitions";
 import { NASTY_VALUES } from "./support/nasty-values";
 

@@ -1,8 +1,8 @@
 /** Kubernetes, PostgreSQL and Patroni. They are installed once per machine, and kept in the cache. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { findOnPath, runProgram } from "../../lib/common/run-program";
 import { defaultCacheDir, publishFolder } from "../../lib/binaries/cache";
+import { findOnPath, runProgram } from "../../lib/common/run-program";
 
 export const KUBERNETES_RELEASE = "1.34.3";
 const POSTGRESQL_RELEASE = "18.6";

@@ -2,8 +2,8 @@
 import { existsSync } from "node:fs";
 import { rename, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { findOnPath, runProgram } from "../../lib/common/run-program";
 import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/binaries/cache";
+import { findOnPath, runProgram } from "../../lib/common/run-program";
 import { terraformBinary } from "../../lib/terraform/terraform-binary";
 import { HANG_MS } from "./timeouts";
 

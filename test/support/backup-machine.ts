@@ -2,8 +2,8 @@ import { symlink } from "node:fs/promises";
 import { renderBackupFiles } from "../../lib/rendering/backup-files";
 import { MACHINE } from "../../lib/rendering/machine-layout";
 import type { TestEtcd } from "./etcd";
-import type { RawCluster, RawMember } from "./raw-cluster";
 import { PrivateMachine } from "./private-machine";
+import type { RawCluster, RawMember } from "./raw-cluster";
 
 /** A machine with the backup program for a running member. Backups may use half of the folder's disk. */
 export async function backupMachine(

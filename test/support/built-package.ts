@@ -3,8 +3,8 @@ import { chmod, cp, mkdir, readdir, readFile, symlink } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { extract } from "tar";
 import { inject } from "vitest";
-import { runProgram } from "../../lib/common/run-program";
 import { publishFolder } from "../../lib/binaries/cache";
+import { runProgram } from "../../lib/common/run-program";
 import { temporaryFolder } from "./temporary-folder";
 
 /**

@@ -4,13 +4,13 @@
  */
 import { access, mkdir, readdir } from "node:fs/promises";
 import { delimiter, join } from "node:path";
+import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/binaries/cache";
 import {
   distributionCodename,
   distributionSources,
   readAptSources,
 } from "../../lib/binaries/debian/apt-sources";
 import { PrivateApt } from "../../lib/binaries/debian/private-apt";
-import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/binaries/cache";
 
 /** The command and complete environment for a tool. */
 export interface ToolCommand {

@@ -4,10 +4,13 @@
  */
 import { access, mkdir, rename, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
+import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/binaries/cache";
 import { distributionCodename, readAptSources, sourceForSuite } from "../../lib/binaries/debian/apt-sources";
 import { PrivateApt } from "../../lib/binaries/debian/private-apt";
+import { fetchChecksums } from "../../lib/binaries/download";
 import { hostArchitecture, readRelease } from "../../lib/binaries/etcd-source";
 import { unpackEtcdPackages } from "../../lib/binaries/from-package";
+import { cachedTarball } from "../../lib/binaries/tarball";
 import {
   checksumsUrl,
   pinnedSha256,
@@ -16,9 +19,6 @@ import {
   type Architecture,
 } from "../../lib/cluster/etcd-release";
 import { runProgram } from "../../lib/common/run-program";
-import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/binaries/cache";
-import { fetchChecksums } from "../../lib/binaries/download";
-import { cachedTarball } from "../../lib/binaries/tarball";
 import { LIFETIME_MS } from "./timeouts";
 
 export interface TestEtcd {

@@ -2,8 +2,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext } from "vitest";
-import { runProgram } from "../../lib/common/run-program";
 import { defaultCacheDir } from "../../lib/binaries/cache";
+import { runProgram } from "../../lib/common/run-program";
 import { skipWithout } from "./skip";
 
 const RELEASE = "3.3.8";

@@ -12,8 +12,8 @@ import type { ClusterDefinition } from "../../lib/cluster/definition";
 import { pkiLayout, type KeyPairFiles } from "../../lib/cluster/pki-layout";
 import { ensurePki, type PkiStep, type PkiWriteOptions } from "../../lib/pki/issue";
 import { createLeaf, type Validity } from "../../lib/pki/make-certificate";
-import { validatePki } from "../../lib/pki/validate";
 import type { LeafPlan, Pki } from "../../lib/pki/plan";
+import { validatePki } from "../../lib/pki/validate";
 import { temporaryFolder } from "./temporary-folder";
 
 export const MS_PER_DAY = 24 * 60 * 60 * 1000;

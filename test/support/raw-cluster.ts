@@ -9,8 +9,8 @@ import { promisify } from "node:util";
 import type { TlsOptions } from "../../lib/verification";
 import { TestAuthority, type CertificateFiles } from "./certificates";
 import { ENDPOINT_STATUS, parseEndpointStatus, type MemberStatus } from "./endpoint-status";
-import { freePorts } from "./free-ports";
 import type { TestEtcd } from "./etcd";
+import { freePorts } from "./free-ports";
 import { DATA_DIR, POLL_MS, RawMember, START_DEADLINE_MS, type MemberCertificates } from "./raw-member";
 import { temporaryFolder } from "./temporary-folder";
 

@@ -5,12 +5,12 @@ import { expect, vi } from "vitest";
 import type { SettingsInput } from "../../lib/cluster/settings";
 import { TRAITS } from "../../lib/cluster/traits";
 import type { Changes } from "../../lib/operations/phases/plan";
-import { WriteLoad } from "./load/write-load";
-import { printed } from "./lab/ssh/expectations";
 import { endGroup, type CliResult, type RunningCli } from "./captured-program";
 import { CLI, STACK } from "./cli";
-import type { TestEtcd } from "./etcd";
 import type { Definition, Driver, Member } from "./drivers/driver";
+import type { TestEtcd } from "./etcd";
+import { printed } from "./lab/ssh/expectations";
+import { WriteLoad } from "./load/write-load";
 import { expectSuccess, succeeds } from "./succeeds";
 import { SLOW_MS } from "./timeouts";
 

@@ -7,8 +7,8 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { ExternalError } from "../../lib/common/errors";
 import { CLUSTER_TAG, MEMBER_TAG } from "../../lib/constructs/tags";
 import { initStack, stateOf } from "../../lib/targets/aws/run-terraform";
-import { cli, inEmptyFolder } from "../support/in-process";
 import { defaultEtcd } from "../support/etcd";
+import { cli, inEmptyFolder } from "../support/in-process";
 import { RawCluster } from "../support/raw-cluster";
 
 vi.mock("../../lib/targets/aws/run-terraform");

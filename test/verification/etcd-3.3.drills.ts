@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient } from "../../lib/client";
 import type { VerificationJson } from "../../lib/verification/printers/json";
-import { cli, inEmptyFolder } from "../support/in-process";
 import { defaultEtcd } from "../support/etcd";
+import { cli, inEmptyFolder } from "../support/in-process";
 import { oldEtcdFolder } from "../support/old-etcd";
 import { RawCluster } from "../support/raw-cluster";
 

@@ -7,8 +7,8 @@ import { settle, parseEndpoints } from "../../lib/client";
 import { memberMetrics, Metrics } from "../../lib/verification/probes/metrics";
 import { defaultEtcd } from "../support/etcd";
 import { freePorts } from "../support/free-ports";
-import { RawCluster } from "../support/raw-cluster";
 import { silentListener } from "../support/network/listeners";
+import { RawCluster } from "../support/raw-cluster";
 
 /** Compressed before the test, which has a timeout of one second. */
 const MANY_ZEROS = gzipSync(Buffer.alloc(64 * 2 ** 20));

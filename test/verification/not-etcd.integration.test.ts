@@ -2,11 +2,10 @@
 import { rm } from "node:fs/promises";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { status, verify } from "../../lib/verification";
-import { cli, inEmptyFolder } from "../support/in-process";
 import { TestAuthority } from "../support/certificates";
 import { defaultEtcd } from "../support/etcd";
 import { freePorts } from "../support/free-ports";
-import { RawCluster } from "../support/raw-cluster";
+import { cli, inEmptyFolder } from "../support/in-process";
 import {
   balancer,
   closingListener,
@@ -14,6 +13,7 @@ import {
   silentListener,
   type Listener,
 } from "../support/network/listeners";
+import { RawCluster } from "../support/raw-cluster";
 import { temporaryFolder } from "../support/temporary-folder";
 
 const listeners: Listener[] = [];

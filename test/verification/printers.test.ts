@@ -1,11 +1,11 @@
 import { stripVTControlCharacters } from "node:util";
 import { describe, expect, test } from "vitest";
+import { humanizeBytes } from "../../lib/common/messages";
 import { humanizeDuration } from "../../lib/common/time";
 import { renderTable, type CheckResult, type VerificationReport } from "../../lib/verification";
 import { formats, printers } from "../../lib/verification/printers";
 import { renderJson, renderStatusJson } from "../../lib/verification/printers/json";
 import { renderStatusTable } from "../../lib/verification/printers/status-table";
-import { humanizeBytes } from "../../lib/common/messages";
 import { hostileReport, reportOfMany, sampleReport } from "../support/sample-report";
 
 const print = (name: (typeof formats)[number], report: VerificationReport): string => printers[name](report);

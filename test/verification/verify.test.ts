@@ -7,10 +7,10 @@ import {
 } from "../../lib/verification";
 import { allChecks } from "../../lib/verification/checks";
 import { renderProgress } from "../../lib/verification/printers/table";
-import { GrpcProxy } from "../support/network/grpc-proxy";
 import { defaultEtcd } from "../support/etcd";
-import { RawCluster } from "../support/raw-cluster";
+import { GrpcProxy } from "../support/network/grpc-proxy";
 import { blackHole } from "../support/network/listeners";
+import { RawCluster } from "../support/raw-cluster";
 import { check, failedChecks, failures } from "./support/reports";
 
 /** Skipped without TLS, a definition file, backups and AWS. */

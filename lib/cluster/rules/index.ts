@@ -1,5 +1,5 @@
-import { awsNetworkRules } from "./aws-network";
 import { awsRules } from "./aws";
+import { awsNetworkRules } from "./aws-network";
 import { etcdRules } from "./etcd";
 import { expressionRules } from "./expressions";
 import { memberRules } from "./members";

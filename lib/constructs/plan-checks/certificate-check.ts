@@ -5,9 +5,9 @@ import type { AwsCluster } from "../../cluster/cluster";
 import { MEMBER_CERTIFICATES, memberTlsFiles, pkiLayout, type TlsFile } from "../../cluster/pki-layout";
 import { pkiAdvice } from "../../pki/advice";
 import { validatePki } from "../../pki/validate";
-import { isKept, isPlanned, NOT_FOUND, plannedFiles, tlsObjectId } from "../resources/bucket-objects";
 import { projectFolder } from "../cli-command";
 import { addLocal, hclString, literal, named, namedList } from "../hcl-string";
+import { isKept, isPlanned, NOT_FOUND, plannedFiles, tlsObjectId } from "../resources/bucket-objects";
 
 interface CheckedMembers {
   /** By name, each the scope of its objects in the bucket. */

@@ -18,8 +18,8 @@ import { memberAddresses } from "../../cluster/members";
 import { MACHINE } from "../../rendering/machine-layout";
 import { REMOVES_MEMBERS_VARIABLE } from "../../terraform/deploy-variables";
 import { tagsOf } from "../aspect-tags";
-import { addLocal, named, namedList } from "../hcl-string";
 import { rollCommand } from "../etcd-stack";
+import { addLocal, named, namedList } from "../hcl-string";
 import { CAS_TAG, CLUSTER_TAG, MEMBER_TAG, REPLACES_TAG } from "../tags";
 import { TerraformData } from "../terraform-data";
 

@@ -2,10 +2,10 @@ import { TerraformElement } from "cdktf";
 import type { Construct } from "constructs";
 import type { AwsCluster } from "../../cluster/cluster";
 import { NOT_RUNNING } from "../../terraform/json-output";
-import type { DeployedMembers } from "./deployed-members";
 import { rollCommand } from "../etcd-stack";
 import { addLocal, named } from "../hcl-string";
 import type { MemberInstance } from "../resources/member-instance";
+import type { DeployedMembers } from "./deployed-members";
 
 /**
  * A Terraform `check` that warns about instances that are outdated or not running. For Terraform, neither is a change.

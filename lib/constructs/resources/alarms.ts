@@ -8,9 +8,9 @@ import { BACKUP_KEYS } from "../../cluster/bucket";
 import type { AwsCluster } from "../../cluster/cluster";
 import { commandFor, IN_ANY_SHELL } from "../../common/advice";
 import type { Account } from "../account";
+import { memberTags, tagsFor } from "../tags";
 import type { Storage } from "./bucket";
 import type { MemberInstance } from "./member-instance";
-import { memberTags, tagsFor } from "../tags";
 
 /** A normal reboot takes less time. */
 const NOTIFY_AFTER_MINUTES = 3;

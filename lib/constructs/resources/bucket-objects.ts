@@ -15,11 +15,11 @@ import {
 import type { AwsCluster, AwsMember } from "../../cluster/cluster";
 import { MEMBER_TLS_FILES, memberTlsFiles, type TlsFile } from "../../cluster/pki-layout";
 import { programs } from "../../rendering/programs";
-import { bucketObject, type Storage } from "./bucket";
 import { cliCommand, projectFolder } from "../cli-command";
 import { afterSynthesis } from "../etcd-stack";
 import { addLocal, hclString, named } from "../hcl-string";
 import { TerraformData } from "../terraform-data";
+import { bucketObject, type Storage } from "./bucket";
 
 /** Relative to the stack's folder. All clusters of a stack have the same programs. */
 const PROGRAM_ASSETS = "assets/programs";

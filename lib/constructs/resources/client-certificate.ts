@@ -8,9 +8,9 @@ import { checkClientNames, OPERATOR } from "../../cluster/pki-layout";
 import { UsageError } from "../../common/errors";
 import { quote } from "../../common/messages";
 import { planPki } from "../../pki/plan";
+import { resolveTokens } from "../hcl-string";
 import type { Storage } from "./bucket";
 import { NOT_FOUND, tlsObject } from "./bucket-objects";
-import { resolveTokens } from "../hcl-string";
 import { decryptStatement } from "./member-role";
 
 /** A name, or a reference other than an ARN or a security group. */

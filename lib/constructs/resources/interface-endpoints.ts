@@ -3,10 +3,10 @@ import { VpcEndpoint } from "@cdktf/provider-aws/lib/vpc-endpoint";
 import { VpcSecurityGroupIngressRule } from "@cdktf/provider-aws/lib/vpc-security-group-ingress-rule";
 import { Construct } from "constructs";
 import type { AwsCluster } from "../../cluster/cluster";
+import { tagsFor } from "../tags";
 import type { Network } from "./network";
 import { NewNetwork } from "./new-network";
 import { HTTPS_PORT, tcpRule, type SecurityGroup } from "./security-group";
-import { tagsFor } from "../tags";
 
 /** Interface endpoints for AWS services in a new VPC. */
 export function interfaceEndpoints(

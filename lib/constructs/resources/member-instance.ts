@@ -17,16 +17,16 @@ import type { MemberOutput } from "../../cluster/outputs";
 import { MACHINE } from "../../rendering/machine-layout";
 import { renderUserData } from "../../rendering/user-data";
 import { shareVolumeTags } from "../aspect-tags";
-import { memberObjects } from "./bucket-objects";
+import { joinedLines } from "../hcl-string";
+import { IGNORED_CHANGES, InstanceSettings } from "../instance-settings";
 import { casDigest } from "../plan-checks/certificate-check";
 import { hasDefaultTags } from "../plan-checks/default-tags";
 import type { DeployedMembers } from "../plan-checks/deployed-members";
-import { joinedLines } from "../hcl-string";
-import { IGNORED_CHANGES, InstanceSettings } from "../instance-settings";
+import { CAS_TAG, memberTags, REPLACES_TAG, tagsFor } from "../tags";
+import { memberObjects } from "./bucket-objects";
 import { memberRole, type MemberRoleProps } from "./member-role";
 import type { MemberSubnet } from "./network";
 import type { SecurityGroup } from "./security-group";
-import { CAS_TAG, memberTags, REPLACES_TAG, tagsFor } from "../tags";
 
 /** The provider's default of ten minutes is too short for snapshots of large databases. */
 const SNAPSHOT_TIMEOUT = "60m";

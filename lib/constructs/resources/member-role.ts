@@ -20,9 +20,9 @@ import {
 } from "../../cluster/bucket";
 import type { AwsCluster, AwsMember } from "../../cluster/cluster";
 import type { Account } from "../account";
+import { iamName, memberTags } from "../tags";
 import type { Storage } from "./bucket";
 import type { Network } from "./network";
-import { iamName, memberTags } from "../tags";
 
 export interface MemberRoleProps {
   readonly cluster: AwsCluster;

@@ -6,10 +6,10 @@ import type { ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import type { AwsCluster, AwsSubnet } from "../../cluster/cluster";
 import type { Account } from "../account";
-import type { Storage } from "./bucket";
 import { hclString } from "../hcl-string";
-import { tagsFor } from "../tags";
 import type { ZoneChecks } from "../plan-checks/zone-checks";
+import { tagsFor } from "../tags";
+import type { Storage } from "./bucket";
 
 /** A subnet of the definition, for members. */
 export interface MemberSubnet {

@@ -13,10 +13,10 @@ import { Construct } from "constructs";
 import type { AwsCluster, AwsSubnet } from "../../cluster/cluster";
 import { memberAddresses, natSubnetCidr } from "../../cluster/members";
 import type { Account } from "../account";
+import type { ZoneChecks } from "../plan-checks/zone-checks";
+import { tagsFor } from "../tags";
 import type { Storage } from "./bucket";
 import { s3Endpoint, s3EndpointPolicy, type MemberSubnet, type Network } from "./network";
-import { tagsFor } from "../tags";
-import type { ZoneChecks } from "../plan-checks/zone-checks";
 
 const ANYWHERE = "0.0.0.0/0";
 

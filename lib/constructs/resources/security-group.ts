@@ -9,8 +9,8 @@ import { LARGEST_PRIVATE_NETWORK } from "../../cluster/ipv4";
 import { UsageError } from "../../common/errors";
 import type { Peer } from "../client-peer";
 import { addLocal, resolveTokens } from "../hcl-string";
-import type { Network } from "./network";
 import { tagsFor } from "../tags";
+import type { Network } from "./network";
 
 export const HTTPS_PORT = 443;
 

@@ -1,10 +1,10 @@
 import { expect } from "vitest";
 import { ClusterClient } from "../../../lib/client";
-import { MAX_HASHED_BYTES } from "../../../lib/cluster/etcd-release";
 import { getStatus } from "../../../lib/client/member-status";
+import { MAX_HASHED_BYTES } from "../../../lib/cluster/etcd-release";
+import { BackupProject } from "../../support/backup-project";
 import type { ProjectOptions } from "../../support/cli";
 import { corruptOnMachine } from "../../support/corruption";
-import { BackupProject } from "../../support/backup-project";
 import { WAIT } from "../../support/timeouts";
 
 export const [GOOD, BAD] = ["original-data", "modified-data"];

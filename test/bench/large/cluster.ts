@@ -9,9 +9,9 @@ import { startTimeOf } from "../../../lib/common/process-identity";
 import { parseEnvFile } from "../../../lib/rendering/parse-env-file";
 import { databaseIn } from "../../../lib/targets/local/process/member-folder";
 import { isRunning, writeRecord, type ProcessRecord } from "../../../lib/targets/local/process/record";
+import type { CliProject } from "../../support/cli";
 import { connect, type TlsFiles } from "../../support/load/etcd-connection";
 import { WriteLoad } from "../../support/load/write-load";
-import type { CliProject } from "../../support/cli";
 import { fill, Watches } from "./data";
 import { log, runCommand, runTool, TIMEOUT_MS } from "./programs";
 

@@ -4,9 +4,9 @@ import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { parseBackupName, type BackupFacts } from "../../../lib/backups/backup";
 import { backupsDirOf } from "../../../lib/project/folders";
+import { freePorts } from "../../support/free-ports";
 import type { WriteCheck } from "../../support/load/write-check";
 import type { AcknowledgedWrite } from "../../support/load/write-program";
-import { freePorts } from "../../support/free-ports";
 import type { LargeCluster } from "./cluster";
 import { log, runTool, TIMEOUT_MS } from "./programs";
 

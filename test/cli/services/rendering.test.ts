@@ -1,14 +1,14 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { EndpointProblem } from "../../../lib/client";
 import {
   renderInstances,
   renderInstancesJson,
   renderRecord,
   renderRecordJson,
 } from "../../../lib/cli/output/services";
-import { staleReason, type WatchRecord } from "../../../lib/operations/services";
+import { EndpointProblem } from "../../../lib/client";
 import type { Change, ServiceInstance, Snapshot } from "../../../lib/discovery";
+import { staleReason, type WatchRecord } from "../../../lib/operations/services";
 
 const login = instanceOf("user-srv/login", "a", { metadata: { zone: "eu-1a", weight: 3, canary: false } });
 const payment = instanceOf("payment", "host-12-x", { leaseId: "0", metadata: null as never });

@@ -3,10 +3,10 @@ import { connect, createServer, type Server } from "node:net";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterOutputs } from "../../../lib/cluster/outputs";
-import { NetworkNamespace } from "../../support/network/network-namespace";
-import { CLI, STACK, type CliResult, type RunOptions } from "../../support/cli";
-import { ADDRESSES, INSTANCES, outputs, state } from "./support/deployment";
 import { useFirewall } from "../../support/aws/firewall";
+import { CLI, STACK, type CliResult, type RunOptions } from "../../support/cli";
+import { NetworkNamespace } from "../../support/network/network-namespace";
+import { ADDRESSES, INSTANCES, outputs, state } from "./support/deployment";
 import {
   behavior,
   cluster,

@@ -2,9 +2,9 @@ import { afterAll, beforeAll, describe, test } from "vitest";
 import { etcdBinaries } from "../../support/etcd";
 import { filterProblem } from "../../support/network/packet-filter";
 import { isPageWritten } from "../../support/report-table";
-import { writeMeasurements } from "./support/record";
 import type { Measurement } from "./scenario";
 import { scenarios } from "./scenarios";
+import { writeMeasurements } from "./support/record";
 import { Testbed, type Transport } from "./support/testbed";
 
 interface Matrix {

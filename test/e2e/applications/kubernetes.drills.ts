@@ -2,11 +2,11 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { parse } from "yaml";
-import { stopAfterFailure } from "../../support/stop-after-failure";
-import { ApiServer } from "./support/api-server";
 import { KUBERNETES_RELEASE, kubernetesFolder } from "../../support/application-programs";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { expectSuccess } from "../../support/succeeds";
 import { HANG_MS, LONG_MS, WAIT } from "../../support/timeouts";
+import { ApiServer } from "./support/api-server";
 import { Walkthrough, type PrintedConfiguration } from "./support/walkthrough";
 import { underLoad } from "./support/workload";
 

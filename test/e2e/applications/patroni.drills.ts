@@ -2,11 +2,11 @@
 import { readFileSync } from "node:fs";
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { parse } from "yaml";
+import { postgresqlFolder, pythonWithPatroni } from "../../support/application-programs";
 import { stopAfterFailure } from "../../support/stop-after-failure";
+import { HANG_MS, LONG_MS } from "../../support/timeouts";
 import { send, type Answer } from "./support/https";
 import { PatroniCluster } from "./support/patroni-cluster";
-import { postgresqlFolder, pythonWithPatroni } from "../../support/application-programs";
-import { HANG_MS, LONG_MS } from "../../support/timeouts";
 import { Walkthrough, type PrintedConfiguration } from "./support/walkthrough";
 import { underLoad } from "./support/workload";
 

@@ -5,8 +5,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { BACKUP_KEYS } from "../../../lib/cluster/bucket";
 import { BucketClient } from "../../../lib/targets/aws/backups/bucket-client";
 import { BucketStore } from "../../../lib/targets/aws/backups/bucket-store";
-import { firstLine } from "../../support/background-program";
 import { pythonWithMoto } from "../../support/aws/python";
+import { firstLine } from "../../support/background-program";
 
 const Bucket = "bucket-of-the-test";
 const region = "us-east-1";

@@ -10,14 +10,6 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { MEMBER_TLS_FILES } from "../../../lib/cluster/pki-layout";
 import { programs } from "../../../lib/rendering/programs";
 import { failureAdvice } from "../../../lib/terraform/failure-advice";
-import { lastScreen } from "../../support/aws/shared-steps";
-import { Checkout } from "../../support/team-checkout";
-import { stopAfterFailure } from "../../support/stop-after-failure";
-import { testHarmfulChanges } from "./cluster/harmful-changes";
-import { ClusterLife, instanceIds, instanceOf, MEMBERS } from "./support/life";
-import { testMemberAccess } from "./cluster/member-access";
-import { findPrivateKeys } from "./support/secrets";
-import { alarmsOf, expectedAlarms, TOPIC, watchedInstances } from "./support/alarms";
 import { existingResources, type AwsState } from "../../support/aws/aws-state";
 import {
   boundaryArn,
@@ -28,9 +20,17 @@ import {
   UNTESTED_STATEMENTS,
 } from "../../support/aws/deploy-policy";
 import { ACCOUNT_ID } from "../../support/aws/emulator";
+import { lastScreen } from "../../support/aws/shared-steps";
+import { stopAfterFailure } from "../../support/stop-after-failure";
+import { Checkout } from "../../support/team-checkout";
 import { STEP_MS } from "../../support/timeouts";
+import { testHarmfulChanges } from "./cluster/harmful-changes";
+import { testMemberAccess } from "./cluster/member-access";
+import { alarmsOf, expectedAlarms, TOPIC, watchedInstances } from "./support/alarms";
 import { evidenceOfPlan, plannedActions } from "./support/evidence";
+import { ClusterLife, instanceIds, instanceOf, MEMBERS } from "./support/life";
 import type { Evidence } from "./support/private-keys";
+import { findPrivateKeys } from "./support/secrets";
 
 let life: ClusterLife;
 /** The AWS resources after the last deploy. */

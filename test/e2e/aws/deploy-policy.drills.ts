@@ -3,12 +3,12 @@ import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parse } from "yaml";
 import { quoteForShell } from "../../../lib/common/messages";
-import { OLDEST_PROVIDER_VERSION, PROVIDER_VERSION } from "../../support/aws-provider";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { AwsProject } from "../../support/aws/aws-project";
 import { existingResources } from "../../support/aws/aws-state";
 import { shippedPolicy } from "../../support/aws/deploy-policy";
 import { ACCOUNT_ID, DEPLOYER } from "../../support/aws/emulator";
+import { OLDEST_PROVIDER_VERSION, PROVIDER_VERSION } from "../../support/aws-provider";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { LONG_MS } from "../../support/timeouts";
 
 const REGION = "eu-central-1";

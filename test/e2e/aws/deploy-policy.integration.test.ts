@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { boundaryArn, deployPolicy, enforceDeployPolicy } from "../../support/aws/deploy-policy";
 import { ACCOUNT_ID, DEPLOYER, Emulator } from "../../support/aws/emulator";
-import { NetworkNamespace } from "../../support/network/network-namespace";
 import { makeRole } from "../../support/aws/test-role";
+import { NetworkNamespace } from "../../support/network/network-namespace";
 
 const REGION = "eu-central-1";
 

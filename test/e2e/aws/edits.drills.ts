@@ -2,9 +2,9 @@
 import { readdir, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ClusterLife, type Changes } from "./support/life";
 import { boundaryArn, enforceDeployPolicy } from "../../support/aws/deploy-policy";
 import { STEP_MS } from "../../support/timeouts";
+import { ClusterLife, type Changes } from "./support/life";
 
 const HARMLESS: Changes = {
   // Two more members, and the others in a different order with their addresses.

@@ -5,13 +5,13 @@
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { firstLine } from "../../support/background-program";
 import type { AwsAnswer, AwsCall } from "../../support/aws/boto-session";
 import { Emulator } from "../../support/aws/emulator";
 import { pythonWithMoto } from "../../support/aws/python";
-import { NetworkNamespace } from "../../support/network/network-namespace";
 import { makeRole } from "../../support/aws/test-role";
 import { TestVpc } from "../../support/aws/test-vpc";
+import { firstLine } from "../../support/background-program";
+import { NetworkNamespace } from "../../support/network/network-namespace";
 
 const REGION = "eu-west-1";
 const ADDRESS = "10.41.0.10";

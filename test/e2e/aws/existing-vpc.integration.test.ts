@@ -4,17 +4,17 @@
  */
 import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { SHORT_CHECK, useOwnStack } from "../../support/aws/aws-project";
+import { whileDenied } from "../../support/aws/deploy-policy";
+import { ACCOUNT_ID } from "../../support/aws/emulator";
 import { lastScreen, printed, UNATTENDED } from "../../support/aws/shared-steps";
 import { taggingAspect } from "../../support/aws/tagging-aspect";
+import { PROVIDER_VERSION } from "../../support/aws-provider";
 import { labProblem } from "../../support/lab/image/requirements";
 import { Lab } from "../../support/lab/lab";
 import { labDefinition, REGION } from "../../support/lab/lab-definition";
 import { Terminal } from "../../support/lab/terminal";
-import { PROVIDER_VERSION } from "../../support/aws-provider";
 import { stopAfterFailure } from "../../support/stop-after-failure";
-import { SHORT_CHECK, useOwnStack } from "../../support/aws/aws-project";
-import { whileDenied } from "../../support/aws/deploy-policy";
-import { ACCOUNT_ID } from "../../support/aws/emulator";
 import { STEP_MS } from "../../support/timeouts";
 import { prepareAccount, STATES } from "./support/existing-account";
 import { planOf, type Plan } from "./support/plan";

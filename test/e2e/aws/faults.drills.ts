@@ -6,19 +6,19 @@ import { parseCluster } from "../../../lib/cluster/define";
 import { planPki } from "../../../lib/pki/plan";
 import { MACHINE } from "../../../lib/rendering/machine-layout";
 import { ACCOUNT_ID } from "../../support/aws/emulator";
-import { LARGE_SNAPSHOT_BYTES } from "../../support/fill";
-import { daysFromNow, reissueFor } from "../../support/pki-project";
 import { corruptOnMachine } from "../../support/corruption";
+import { LARGE_SNAPSHOT_BYTES } from "../../support/fill";
+import { backupNames, expectRestored, hourlyBackup } from "../../support/lab/backups";
+import { expectBooted, Lab } from "../../support/lab/lab";
+import { REGION } from "../../support/lab/lab-definition";
+import { daysFromNow, reissueFor } from "../../support/pki-project";
+import { succeeds } from "../../support/succeeds";
+import { STEP_MS } from "../../support/timeouts";
 import { quotaExceeded, volumeMissing } from "./faults/disks";
 import { bucketUnreachable, foreignCertificates, wrongTarball } from "./faults/first-boot";
 import { cablePulled, leaderCutOff } from "./faults/network";
 import { allOff, rebooted, twoOfThreeLost } from "./faults/power";
 import { etcdKilled, leaderFrozen } from "./faults/processes";
-import { backupNames, expectRestored, hourlyBackup } from "../../support/lab/backups";
-import { expectBooted, Lab } from "../../support/lab/lab";
-import { REGION } from "../../support/lab/lab-definition";
-import { succeeds } from "../../support/succeeds";
-import { STEP_MS } from "../../support/timeouts";
 import {
   etcdctl,
   IN_LAB,

@@ -4,14 +4,14 @@ import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { stringify } from "yaml";
-import { labDefinition, REGION } from "../../support/lab/lab-definition";
-import { printed } from "../../support/lab/ssh/expectations";
-import { CLI } from "../../support/cli";
-import { processTree } from "../../support/process-tree";
 import { AwsProject, DEPLOY_OPTIONS, PARALLEL } from "../../support/aws/aws-project";
 import { existingResources } from "../../support/aws/aws-state";
 import { whileDenied } from "../../support/aws/deploy-policy";
 import { releaseMirror, type ReleaseMirror } from "../../support/aws/release-mirror";
+import { CLI } from "../../support/cli";
+import { labDefinition, REGION } from "../../support/lab/lab-definition";
+import { printed } from "../../support/lab/ssh/expectations";
+import { processTree } from "../../support/process-tree";
 import { LONG_MS } from "../../support/timeouts";
 
 const AGAIN = /(^|\n)to continue, run the same command again\n$/;

@@ -1,17 +1,17 @@
 /** What containers cannot show: udev, NVMe, the device filter of the sandbox, a lost page cache, and arm64. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { etcdFor } from "../../support/etcd";
-import { stopAfterFailure } from "../../support/stop-after-failure";
-import { expectNoLoss, IN_LAB, setKey, startLoad, useDeployPolicy } from "./support/shared-lab";
+import { backupNames } from "../../support/lab/backups";
+import { bootProblems } from "../../support/lab/boot-check";
 import { DataVolume } from "../../support/lab/hypervisor/data-volume";
 import { QEMU_PACKAGES, VirtualMachine } from "../../support/lab/hypervisor/virtual-machine";
 import { ensureHostPackages } from "../../support/lab/image/requirements";
 import { rootWithKernel } from "../../support/lab/image/with-kernel";
-import { backupNames } from "../../support/lab/backups";
-import { bootProblems } from "../../support/lab/boot-check";
 import { Lab } from "../../support/lab/lab";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { succeeds } from "../../support/succeeds";
 import { STEP_MS } from "../../support/timeouts";
+import { expectNoLoss, IN_LAB, setKey, startLoad, useDeployPolicy } from "./support/shared-lab";
 
 describe.for(["amd64", "arm64"] as const)("a member in QEMU on %s", IN_LAB, (architecture) => {
   let lab: Lab;

@@ -5,14 +5,14 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { parse } from "yaml";
 import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
 import { PARALLEL } from "../../support/aws/aws-project";
-import { planOf } from "./support/plan";
 import type { CliResult } from "../../support/cli";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { Lab } from "../../support/lab/lab";
 import { REGION } from "../../support/lab/lab-definition";
 import { WriteLoad } from "../../support/load/write-load";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { succeeds } from "../../support/succeeds";
 import { HANG_MS, STEP_MS } from "../../support/timeouts";
+import { planOf } from "./support/plan";
 import { expectNoLoss, IN_LAB, memberList, setKey, useDeployPolicy, WAIT } from "./support/shared-lab";
 
 const PAGE = readFileSync("docs/recovery.md", "utf8");

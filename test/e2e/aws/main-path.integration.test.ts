@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { parse, parseDocument } from "yaml";
 import type { ClusterDefinition } from "../../../lib/cluster/definition";
+import { existingResources } from "../../support/aws/aws-state";
 import {
   DEPLOY,
   endsHealthy,
@@ -18,17 +19,16 @@ import {
   restoreMarker,
   UNATTENDED,
 } from "../../support/aws/shared-steps";
-import { existingResources } from "../../support/aws/aws-state";
-import { stopAfterFailure } from "../../support/stop-after-failure";
-import { replacedWithAnEmptyDisk } from "./faults/disks";
-import { runFaults } from "./support/fault-runner";
-import { powerCut } from "./faults/power";
-import { labProblem } from "../../support/lab/image/requirements";
 import { expectRestored, hourlyBackup } from "../../support/lab/backups";
+import { labProblem } from "../../support/lab/image/requirements";
 import { expectBooted, Lab } from "../../support/lab/lab";
 import { Terminal } from "../../support/lab/terminal";
 import { WriteLoad } from "../../support/load/write-load";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { HANG_MS, STEP_MS } from "../../support/timeouts";
+import { replacedWithAnEmptyDisk } from "./faults/disks";
+import { powerCut } from "./faults/power";
+import { runFaults } from "./support/fault-runner";
 
 /** Maximum exposure level of systemd-analyze, from 0 to 10. The unit in etcd's repository has more than 9. */
 const HIGHEST_EXPOSURE = 1.5;

@@ -8,16 +8,16 @@ import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
 import type { VerificationJson } from "../../../lib/verification/printers/json";
-import { lastScreen, printed } from "../../support/aws/shared-steps";
-import { alarmsOf, TOPIC } from "./support/alarms";
 import { DEPLOY_OPTIONS, PARALLEL, useOwnStack } from "../../support/aws/aws-project";
 import { boundaryArn } from "../../support/aws/deploy-policy";
+import { lastScreen, printed } from "../../support/aws/shared-steps";
 import type { CliResult } from "../../support/cli";
 import { Lab } from "../../support/lab/lab";
 import { labDefinition } from "../../support/lab/lab-definition";
 import { expectSuccess } from "../../support/succeeds";
 import { HANG_MS, STEP_MS } from "../../support/timeouts";
 import { created } from "./faults/changes";
+import { alarmsOf, TOPIC } from "./support/alarms";
 import {
   etcdctl,
   expectAlarms,

@@ -8,9 +8,9 @@ import type { ClusterDefinition } from "../../../lib/cluster/definition";
 import { pkiLayout } from "../../../lib/cluster/pki-layout";
 import { ensurePki } from "../../../lib/pki/issue";
 import { failureAdvice } from "../../../lib/terraform/failure-advice";
-import { terraformBinary } from "../../support/terraform";
 import { AwsProject } from "../../support/aws/aws-project";
 import { existingResources } from "../../support/aws/aws-state";
+import { terraformBinary } from "../../support/terraform";
 import { HANG_MS } from "../../support/timeouts";
 import { planOf, type Plan } from "./support/plan";
 

@@ -3,14 +3,14 @@ import { appendFile, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parse, parseDocument, stringify } from "yaml";
+import { AwsProject, DEPLOY_OPTIONS, SHORT_CHECK } from "../../support/aws/aws-project";
+import { releaseMirror, type ReleaseMirror } from "../../support/aws/release-mirror";
+import { TYPICAL } from "../../support/definitions";
 import { labDefinition, REGION } from "../../support/lab/lab-definition";
 import { useAwsStandIn } from "../../support/lab/services/session-manager";
 import { stopAfterFailure } from "../../support/stop-after-failure";
-import { TYPICAL } from "../../support/definitions";
-import { AwsProject, DEPLOY_OPTIONS, SHORT_CHECK } from "../../support/aws/aws-project";
-import { planOf } from "./support/plan";
-import { releaseMirror, type ReleaseMirror } from "../../support/aws/release-mirror";
 import { STEP_MS } from "../../support/timeouts";
+import { planOf } from "./support/plan";
 
 const CHECK = "terraform_data.verify_endpoints";
 const DRIFT = "changed outside of Terraform";

@@ -7,16 +7,16 @@
  */
 import { beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { MACHINE } from "../../../lib/rendering/machine-layout";
-import { FILL_ABOVE_LIMIT } from "../../support/fill";
 import { awsDriver } from "../../support/drivers/aws";
-import { Testbed } from "../../support/testbed";
 import { etcdBinaries } from "../../support/etcd";
+import { FILL_ABOVE_LIMIT } from "../../support/fill";
 import { expectRestored, hourlyBackup } from "../../support/lab/backups";
 import { Lab } from "../../support/lab/lab";
+import { succeeds } from "../../support/succeeds";
+import { Testbed } from "../../support/testbed";
+import { STEP_MS } from "../../support/timeouts";
 import { rowsOn } from "../scenarios/scenario";
 import { SCENARIOS } from "../scenarios/table";
-import { succeeds } from "../../support/succeeds";
-import { STEP_MS } from "../../support/timeouts";
 import { grownAndShrunk } from "./faults/changes";
 import {
   etcdctl,

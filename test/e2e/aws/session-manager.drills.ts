@@ -2,8 +2,8 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { printed } from "../../support/aws/shared-steps";
 import { useFirewall } from "../../support/aws/firewall";
+import { printed } from "../../support/aws/shared-steps";
 import { expectRestored } from "../../support/lab/backups";
 import { expectBooted, Lab } from "../../support/lab/lab";
 import { useRealPrograms } from "../../support/lab/services/session-manager";

@@ -7,8 +7,6 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { EtcdCluster } from "../../../lib";
 import { failureAdvice } from "../../../lib/terraform/failure-advice";
-import { taggingAspect } from "../../support/aws/tagging-aspect";
-import { CLI } from "../../support/cli";
 import { AwsProject } from "../../support/aws/aws-project";
 import {
   boundaryArn,
@@ -16,11 +14,13 @@ import {
   enforceDeployPolicy,
   UNTESTED_STATEMENTS,
 } from "../../support/aws/deploy-policy";
-import { prepareAccount, STATES } from "./support/existing-account";
-import { planOf } from "./support/plan";
 import { releaseMirror, type ReleaseMirror } from "../../support/aws/release-mirror";
+import { taggingAspect } from "../../support/aws/tagging-aspect";
+import { CLI } from "../../support/cli";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { HANG_MS } from "../../support/timeouts";
+import { prepareAccount, STATES } from "./support/existing-account";
+import { planOf } from "./support/plan";
 
 const REGION = "eu-central-1";
 const KEY = "cdktf-etcd/team-aws.tfstate";

@@ -2,18 +2,18 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { TOPIC } from "./support/alarms";
-import { planOf } from "./support/plan";
 import { OLDEST_PROVIDER_VERSION, PROVIDER_VERSION } from "../../support/aws-provider";
 import { etcdBinaries, type TestEtcd } from "../../support/etcd";
-import { replacedWithAnEmptyDisk } from "./faults/disks";
-import { runFaults } from "./support/fault-runner";
-import { powerCut } from "./faults/power";
-import { recordFaults } from "./support/fault-report";
 import { expectBooted, Lab } from "../../support/lab/lab";
 import { succeeds } from "../../support/succeeds";
 import { STEP_MS } from "../../support/timeouts";
 import { oneReplaced, upgradeKilled, upgradeWithSecondFailure } from "./faults/changes";
+import { replacedWithAnEmptyDisk } from "./faults/disks";
+import { powerCut } from "./faults/power";
+import { TOPIC } from "./support/alarms";
+import { recordFaults } from "./support/fault-report";
+import { runFaults } from "./support/fault-runner";
+import { planOf } from "./support/plan";
 import { expectAlarms, IN_LAB, setKey, shareLab, testFaults, useDeployPolicy } from "./support/shared-lab";
 
 describe("upgrades on AWS", IN_LAB, () => {

@@ -1,7 +1,7 @@
 import { readdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { processesIn } from "../../support/drivers/local";
 import { CliProject } from "../../support/cli";
+import { processesIn } from "../../support/drivers/local";
 import { succeeds } from "../../support/succeeds";
 import { HANG_MS, SLOW_MS } from "../../support/timeouts";
 

@@ -1,8 +1,8 @@
 import { cpSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { WriteLoad } from "../../support/load/write-load";
 import { CliProject } from "../../support/cli";
+import { WriteLoad } from "../../support/load/write-load";
 import { succeeds } from "../../support/succeeds";
 import { LONG_MS } from "../../support/timeouts";
 

@@ -1,7 +1,7 @@
 /** The key `auth`, on the local target. */
 import { describe } from "vitest";
-import { AUTHENTICATION } from "./authentication";
 import { localDriver } from "../../support/drivers/local";
+import { AUTHENTICATION } from "./authentication";
 import { rowsOn, testScenarios } from "./scenario";
 
 describe("local target", () => {

@@ -1,8 +1,8 @@
 /** The rows of the table for the key `auth`. */
 import { expect } from "vitest";
 import { TRAITS } from "../../../lib/cluster/traits";
-import type { Scenario } from "./scenario";
 import type { Testbed } from "../../support/testbed";
+import type { Scenario } from "./scenario";
 
 const run = async (bed: Testbed, line: string): Promise<string> =>
   (await bed.succeeds(line.split(" "))).output;

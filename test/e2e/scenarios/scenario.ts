@@ -1,7 +1,7 @@
 import { onTestFinished, test } from "vitest";
 import type { Target } from "../../../lib/cluster/cluster";
-import { etcdBinaries } from "../../support/etcd";
 import type { Driver } from "../../support/drivers/driver";
+import { etcdBinaries } from "../../support/etcd";
 import { Testbed, type Edit } from "../../support/testbed";
 import { LIFETIME_MS } from "../../support/timeouts";
 

@@ -4,10 +4,10 @@
  */
 import { expect } from "vitest";
 import { TRAITS } from "../../../lib/cluster/traits";
-import { AUTHENTICATION } from "./authentication";
 import type { Member } from "../../support/drivers/driver";
-import type { Scenario } from "./scenario";
 import type { Testbed } from "../../support/testbed";
+import { AUTHENTICATION } from "./authentication";
+import type { Scenario } from "./scenario";
 
 const ONE = { members: ["a"] } as const;
 const THREE = { members: ["a", "b", "c"] } as const;

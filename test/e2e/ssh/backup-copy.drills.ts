@@ -5,7 +5,6 @@ import { parse } from "yaml";
 import type { Credentials } from "../../support/aws/boto-session";
 import { Emulator } from "../../support/aws/emulator";
 import { debianTool } from "../../support/debian-tools";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
 import {
   etcdctl,
@@ -17,6 +16,7 @@ import {
   UP,
 } from "../../support/lab/ssh/expectations";
 import { CLI, OPERATOR_ADDRESS, SshLab } from "../../support/lab/ssh/ssh-lab";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { expectSuccess } from "../../support/succeeds";
 import { HANG_MS, STEP_MS } from "../../support/timeouts";
 

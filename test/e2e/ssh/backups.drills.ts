@@ -2,9 +2,7 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { parseBackupName } from "../../../lib/backups/backup";
 import { FILL_ABOVE_LIMIT, LARGE_SNAPSHOT_BYTES } from "../../support/fill";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
-import { WriteLoad } from "../../support/load/write-load";
 import {
   etcdctl,
   expectVoters,
@@ -18,6 +16,8 @@ import {
   UP,
 } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { WriteLoad } from "../../support/load/write-load";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
 
 const FOLDER = "/var/backups/etcd/prod";

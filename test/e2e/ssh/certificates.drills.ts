@@ -6,11 +6,11 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parseCluster } from "../../../lib/cluster/define";
 import { packageRoot } from "../../../lib/common/package-root";
 import { ensurePki } from "../../../lib/pki/issue";
-import { daysFromNow } from "../../support/pki-project";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
 import { refuses, RESTORE, TIMEOUT, underLoad, up, UP } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { daysFromNow } from "../../support/pki-project";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
 
 const OUT_OF_DATE = "pki/prod is out of date";

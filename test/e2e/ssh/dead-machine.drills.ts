@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { createLeaf } from "../../../lib/pki/make-certificate";
 import { STACK } from "../../support/cli";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
 import {
   etcdctl,
@@ -22,6 +21,7 @@ import {
   voters,
 } from "../../support/lab/ssh/expectations";
 import { CLI, CLUSTER_NAME, SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { HANG_MS, STEP_MS } from "../../support/timeouts";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };

@@ -3,12 +3,12 @@ import { cp, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parse } from "yaml";
-import { stopAfterFailure } from "../../support/stop-after-failure";
-import { terraformBinary } from "../../support/terraform";
 import { labProblem } from "../../support/lab/image/requirements";
 import { answerPrompt, expectVoters, problemRow, refuses, up, UP } from "../../support/lab/ssh/expectations";
 import { SUDOERS_FILE, USER } from "../../support/lab/ssh/machine-setup";
 import { CLI, OPERATOR_ADDRESS, SshLab, THREE, type LabDefinition } from "../../support/lab/ssh/ssh-lab";
+import { stopAfterFailure } from "../../support/stop-after-failure";
+import { terraformBinary } from "../../support/terraform";
 import { STEP_MS } from "../../support/timeouts";
 
 describe("logins", { timeout: STEP_MS, skip: labProblem() !== undefined }, () => {

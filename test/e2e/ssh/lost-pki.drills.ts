@@ -1,7 +1,6 @@
 /** A lost `pki/`, and copies with retired CAs. The tests share one cluster and run in this order. */
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
 import {
   etcdctl,
@@ -14,6 +13,7 @@ import {
   UP,
 } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
 
 const PAGE = readFileSync("docs/certificates.md", "utf8");

@@ -5,9 +5,6 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parseCluster } from "../../../lib/cluster/define";
 import { ensurePki, renewCertificates } from "../../../lib/pki/issue";
-import { Checkout } from "../../support/team-checkout";
-import { daysFromNow } from "../../support/pki-project";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
 import {
   etcdctl,
@@ -22,6 +19,9 @@ import {
 } from "../../support/lab/ssh/expectations";
 import { noSudo } from "../../support/lab/ssh/faults";
 import { CLI, SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { daysFromNow } from "../../support/pki-project";
+import { stopAfterFailure } from "../../support/stop-after-failure";
+import { Checkout } from "../../support/team-checkout";
 import { STEP_MS } from "../../support/timeouts";
 
 describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () => {

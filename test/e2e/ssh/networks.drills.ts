@@ -1,9 +1,7 @@
 /** Clusters over SSH on other networks than one flat IPv4 range. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { debianTool } from "../../support/debian-tools";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
-import { WriteLoad } from "../../support/load/write-load";
 import {
   etcdctl,
   expectRolled,
@@ -18,6 +16,8 @@ import {
   UP,
 } from "../../support/lab/ssh/expectations";
 import { OPERATOR_ADDRESS, SshLab, THREE, type LabMember } from "../../support/lab/ssh/ssh-lab";
+import { WriteLoad } from "../../support/load/write-load";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
 
 const lastByte = (lab: SshLab, name: string): string => lab.address(name).split(".")[3]!;

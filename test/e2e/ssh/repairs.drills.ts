@@ -1,6 +1,5 @@
 /** Mistakes and broken machines on the ssh target. Each group has its own machines, so that `-t` can select one. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
 import {
   etcdctl,
@@ -16,6 +15,7 @@ import {
 } from "../../support/lab/ssh/expectations";
 import { USER } from "../../support/lab/ssh/machine-setup";
 import { SshLab, THREE, type LabMember } from "../../support/lab/ssh/ssh-lab";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };

@@ -2,12 +2,12 @@
 import { afterAll, beforeAll, describe } from "vitest";
 import type { Driver } from "../../support/drivers/driver";
 import { sshDriver } from "../../support/drivers/ssh";
-import { rowsOn, SSH_CHAINS, testScenarios } from "../scenarios/scenario";
-import { SCENARIOS } from "../scenarios/table";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
 import { SshLab } from "../../support/lab/ssh/ssh-lab";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { HANG_MS } from "../../support/timeouts";
+import { rowsOn, SSH_CHAINS, testScenarios } from "../scenarios/scenario";
+import { SCENARIOS } from "../scenarios/table";
 
 describe.skipIf(labProblem() !== undefined).each(SSH_CHAINS)("ssh target, %s", (chain) => {
   stopAfterFailure();

@@ -10,7 +10,6 @@ import {
 import { PrivateApt } from "../../../lib/binaries/debian/private-apt";
 import { MACHINE } from "../../../lib/rendering/machine-layout";
 import type { SshRecord } from "../../../lib/targets/ssh/record";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { SUITE } from "../../support/lab/image/recipe";
 import { labProblem } from "../../support/lab/image/requirements";
 import {
@@ -25,6 +24,7 @@ import {
   UP,
 } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };

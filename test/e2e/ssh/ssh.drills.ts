@@ -2,8 +2,6 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { daysFromNow, withLifetime } from "../../support/pki-project";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
 import {
   etcdctl,
@@ -21,6 +19,8 @@ import {
   type Interruption,
 } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { daysFromNow, withLifetime } from "../../support/pki-project";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
 
 const FIVE = [...THREE, "etcd04", "etcd05"];

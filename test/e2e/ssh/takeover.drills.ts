@@ -9,11 +9,8 @@ import {
 } from "../../../lib/binaries/debian/apt-sources";
 import { PrivateApt } from "../../../lib/binaries/debian/private-apt";
 import { endGroup } from "../../support/captured-program";
-import { oldEtcdFolder } from "../../support/old-etcd";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { SUITE } from "../../support/lab/image/recipe";
 import { labProblem } from "../../support/lab/image/requirements";
-import { WriteLoad } from "../../support/load/write-load";
 import {
   answerPrompt,
   etcdctl,
@@ -25,6 +22,9 @@ import {
   UP,
 } from "../../support/lab/ssh/expectations";
 import { CLI, CLUSTER_NAME, SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { WriteLoad } from "../../support/load/write-load";
+import { oldEtcdFolder } from "../../support/old-etcd";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };

@@ -2,12 +2,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { Checkout } from "../../support/team-checkout";
-import { Prometheus } from "../../support/prometheus";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
 import { underLoad, up } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { Prometheus } from "../../support/prometheus";
+import { stopAfterFailure } from "../../support/stop-after-failure";
+import { Checkout } from "../../support/team-checkout";
 import { HANG_MS, STEP_MS } from "../../support/timeouts";
 
 const FAST = { speedUp: 240 };

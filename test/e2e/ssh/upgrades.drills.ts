@@ -1,10 +1,10 @@
 /** Upgrades and downgrades over SSH that need a repair. The tests share one cluster and run in this order. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { etcdBinaries, type TestEtcd } from "../../support/etcd";
-import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
 import { etcdctl, expectRolled, interrupt, underLoad, up, UP } from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { stopAfterFailure } from "../../support/stop-after-failure";
 import { HANG_MS, STEP_MS } from "../../support/timeouts";
 
 describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_MS }, () => {

@@ -5,9 +5,9 @@ import { App, TerraformStack } from "cdktf";
 import { expect, test } from "vitest";
 import { ensurePki, EtcdCluster } from "../../../lib";
 import { buildApp } from "../../support/build-app";
+import { defaultCluster, REGION } from "../../support/definitions";
 import { addCertificates, onlyStack, Synthesized } from "../../support/synthesized";
 import { useProject } from "../../support/use-project";
-import { defaultCluster, REGION } from "../../support/definitions";
 import { pinned } from "./pinned";
 
 useProject();

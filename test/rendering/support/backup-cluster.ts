@@ -1,8 +1,8 @@
 import { rm } from "node:fs/promises";
 import { onTestFinished } from "vitest";
+import { backupMachine } from "../../support/backup-machine";
 import { defaultEtcd, type TestEtcd } from "../../support/etcd";
 import { RawCluster, type RawClusterOptions } from "../../support/raw-cluster";
-import { backupMachine } from "../../support/backup-machine";
 import { temporaryFolder } from "../../support/temporary-folder";
 
 /** `date` with the time in $NOW. */

@@ -15,11 +15,11 @@ import { renderMemberFiles } from "../../../lib/rendering/user-data";
 import { readBack } from "../../support/aws/aws-state";
 import type { AwsAnswer } from "../../support/aws/boto-session";
 import { ACCOUNT_ID, Emulator } from "../../support/aws/emulator";
-import { NetworkNamespace } from "../../support/network/network-namespace";
 import { makeRole } from "../../support/aws/test-role";
 import { TestVpc } from "../../support/aws/test-vpc";
 import { s3HostName } from "../../support/lab/services/aws-names";
 import { Ec2Services, type S3Connectivity } from "../../support/lab/services/ec2-services";
+import { NetworkNamespace } from "../../support/network/network-namespace";
 import { PrivateMachine } from "../../support/private-machine";
 
 /** Instance profile with a role that EC2 cannot assume. */

@@ -7,8 +7,8 @@ import type { ProgramResult } from "../../../lib/common/run-program";
 import { MACHINE } from "../../../lib/rendering/machine-layout";
 import { renderMemberFiles } from "../../../lib/rendering/user-data";
 import type { TestEtcd } from "../../support/etcd";
-import type { Ec2Surroundings } from "./ec2-surroundings";
 import { ETCD_UID, type PrivateMachine } from "../../support/private-machine";
+import type { Ec2Surroundings } from "./ec2-surroundings";
 
 /** etcd's log message when it is ready, since 3.4. */
 const READY = "serving client traffic";

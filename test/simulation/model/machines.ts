@@ -1,5 +1,6 @@
 /** `Machines` in memory. They keep the same records as those of the local target. */
 import type { Backup, Restore } from "../../../lib/backups/backup";
+import { membershipOf, type ActualMember, type ClusterState } from "../../../lib/changes/cluster-state";
 import type { Step } from "../../../lib/changes/compare";
 import {
   DamagedDataError,
@@ -7,9 +8,8 @@ import {
   type Machines,
   type StartOptions,
 } from "../../../lib/changes/machines";
-import { membershipOf, type ActualMember, type ClusterState } from "../../../lib/changes/cluster-state";
-import { ExternalError } from "../../../lib/common/errors";
 import type { ListedMember } from "../../../lib/client/member-status";
+import { ExternalError } from "../../../lib/common/errors";
 import {
   Cluster,
   minorOf,

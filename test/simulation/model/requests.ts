@@ -1,14 +1,14 @@
 /** etcd's responses, including its rejections. */
+import type { MembersAnswer } from "../../../lib/changes/cluster-state";
 import { compareData, type DataComparison } from "../../../lib/changes/corruption";
 import type { EtcdApi } from "../../../lib/changes/etcd-api";
 import { untilHealthy, type HealthOptions } from "../../../lib/changes/health";
-import type { MembersAnswer } from "../../../lib/changes/cluster-state";
 import type { MemberClient } from "../../../lib/client";
+import type { ListedMember, MemberStatus } from "../../../lib/client/member-status";
 import { ExternalError } from "../../../lib/common/errors";
 import { pollUntil } from "../../../lib/common/poll";
 import type { FindingKind, VerificationReport, VerifyOptions } from "../../../lib/verification";
 import { isCostlyToHash, type HashOptions } from "../../../lib/verification/probes/hashes";
-import type { ListedMember, MemberStatus } from "../../../lib/client/member-status";
 import {
   clientUrlOf,
   hostOf,

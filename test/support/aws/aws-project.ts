@@ -4,11 +4,11 @@ import { join, relative } from "node:path";
 import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
 import { installPackage } from "../built-package";
 import { APP, CDKTF, CLI, CliProject, type CliResult, type RunningCli } from "../cli";
+import { NetworkNamespace } from "../network/network-namespace";
 import { Terraform } from "../terraform";
+import { STEP_MS } from "../timeouts";
 import { readBack, type AwsState } from "./aws-state";
 import { Emulator } from "./emulator";
-import { NetworkNamespace } from "../network/network-namespace";
-import { STEP_MS } from "../timeouts";
 
 /** High, because the provider mostly waits for responses. */
 const PARALLELISM = 30;

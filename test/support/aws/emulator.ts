@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
 import { join } from "node:path";
-import { BotoSession, type AwsAnswer, type AwsCall, type Credentials } from "./boto-session";
 import { firstLine, unref } from "../background-program";
 import type { NetworkNamespace } from "../network/network-namespace";
+import { BotoSession, type AwsAnswer, type AwsCall, type Credentials } from "./boto-session";
 import { pythonWithMoto } from "./python";
 
 const PROGRAM = join(__dirname, "emulator");

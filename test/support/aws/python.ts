@@ -1,8 +1,8 @@
 /** Finds a Python with the tests' packages, or creates a virtual environment in the test cache. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { runProgram } from "../../../lib/common/run-program";
 import { defaultCacheDir, publishFolder } from "../../../lib/binaries/cache";
+import { runProgram } from "../../../lib/common/run-program";
 
 /** The release that `emulator/` patches. */
 const MOTO_RELEASE = "5.2.1";

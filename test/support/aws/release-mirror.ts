@@ -4,12 +4,12 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { hostArchitecture } from "../../../lib/binaries/etcd-source";
 import { tarballName, type Architecture } from "../../../lib/cluster/etcd-release";
-import { createTarball } from "../release-server";
 import { defaultEtcd, type TestEtcd } from "../etcd";
-import { Reaper } from "../reaper";
-import { serveFolder, type FolderServer } from "./folder-server";
 import type { NetworkNamespace } from "../network/network-namespace";
+import { Reaper } from "../reaper";
+import { createTarball } from "../release-server";
 import { temporaryFolder } from "../temporary-folder";
+import { serveFolder, type FolderServer } from "./folder-server";
 
 export interface ReleaseMirror {
   readonly release: string;

@@ -3,8 +3,8 @@ import { PARALLEL } from "../aws/aws-project";
 import { boundaryArn } from "../aws/deploy-policy";
 import type { Lab } from "../lab/lab";
 import { labDefinition } from "../lab/lab-definition";
-import { indexOf, type Driver, type Member } from "./driver";
 import { HANG_MS } from "../timeouts";
+import { indexOf, type Driver, type Member } from "./driver";
 import { systemdDriver } from "./systemd";
 
 const ZONES = 3;

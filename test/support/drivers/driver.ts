@@ -1,9 +1,9 @@
 import type { Target } from "../../../lib/cluster/cluster";
 import type { SettingsInput } from "../../../lib/cluster/settings";
-import type { TlsFiles } from "../load/etcd-connection";
-import type { Wrap } from "../load/json-program";
 import type { RunningCli } from "../captured-program";
 import type { TestEtcd } from "../etcd";
+import type { TlsFiles } from "../load/etcd-connection";
+import type { Wrap } from "../load/json-program";
 
 /** Each letter has its own machine. `a2` is a new name for `a`, on the same machine. The AWS driver cannot rename. */
 export type Member = `${"a" | "b" | "c" | "d" | "e" | "f"}${"" | "2"}`;

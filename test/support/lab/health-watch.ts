@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NetworkNamespace } from "../network/network-namespace";
 import type { TlsFiles } from "../load/etcd-connection";
 import { JsonProgram, programWords } from "../load/json-program";
+import type { NetworkNamespace } from "../network/network-namespace";
 import { HANG_MS } from "../timeouts";
 
 const POLL_MS = 100;

@@ -1,7 +1,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { processTree } from "../process-tree";
 import { firstLine, unref } from "../background-program";
+import { processTree } from "../process-tree";
 
 /**
  * Process 1 of the namespace. It exits when the test's process closes its standard input. The kernel then kills all

@@ -1,15 +1,15 @@
 import type { TestProject } from "vitest/node" with { "resolution-mode": "import" };
 import { pythonWithMoto } from "../aws/python";
-import { ensureHostPackages, labProblem } from "../lab/image/requirements";
-import { rootFileSystem } from "../lab/image/root-file-system";
 import { PROVIDER_VERSION, providerFolder } from "../aws-provider";
 import { debianTool } from "../debian-tools";
 import { etcdBinaries, olderEtcd } from "../etcd";
-import { watchForLeftovers } from "./leftovers";
+import { ensureHostPackages, labProblem } from "../lab/image/requirements";
+import { rootFileSystem } from "../lab/image/root-file-system";
 import { Reaper } from "../reaper";
 import { areAllRun, isCi } from "../skip";
 import { temporaryFolder } from "../temporary-folder";
 import { terraformBinary } from "../terraform";
+import { watchForLeftovers } from "./leftovers";
 
 declare module "vitest" {
   interface ProvidedContext {

@@ -1,8 +1,8 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { memberFolder } from "../../../lib/targets/local/process/member-folder";
 import { exitError } from "../../../lib/targets/local/process/exit";
+import { memberFolder } from "../../../lib/targets/local/process/member-folder";
 import { temporaryFolder } from "../../support/temporary-folder";
 
 const json = (level: string, msg: string, error?: string): string => JSON.stringify({ level, msg, error });

@@ -3,14 +3,14 @@ import { once } from "node:events";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { startTimeOf } from "../../../lib/common/process-identity";
+import { memberFolder } from "../../../lib/targets/local/process/member-folder";
 import {
   readRecord,
   readRecords,
   writeRecord,
   type ProcessRecord,
 } from "../../../lib/targets/local/process/record";
-import { memberFolder } from "../../../lib/targets/local/process/member-folder";
-import { startTimeOf } from "../../../lib/common/process-identity";
 import { temporaryFolder } from "../../support/temporary-folder";
 
 let stateDir: string;

@@ -1,9 +1,9 @@
 /** Checks of members and leaders with many cases. The fault matrix would need a cluster for each of them. */
 import { describe, expect, test } from "vitest";
+import type { MemberFacts, ListedMember } from "../../../lib/client/member-status";
 import { oneLeader } from "../../../lib/verification/checks/leader";
 import { learners, noAlarms } from "../../../lib/verification/checks/member-answers";
 import { compareMembership } from "../../../lib/verification/checks/membership";
-import type { MemberFacts, ListedMember } from "../../../lib/client/member-status";
 import {
   factsOf,
   describeFindings,

@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, describe, test, vi } from "vitest";
-import { areAllRun } from "../../support/skip";
 import { etcdBinaries } from "../../support/etcd";
+import { filterProblem } from "../../support/network/packet-filter";
+import { isPageWritten } from "../../support/report-table";
+import { areAllRun } from "../../support/skip";
 import type { Fault } from "./fault";
 import { families } from "./faults";
 import { releaseFaults } from "./faults/releases";
-import { ALLOWED_WHEN_HEALTHY, callTimeoutMs, FaultSetup } from "./support/setup";
 import { expectFindings } from "./support/findings";
 import { FaultRecord } from "./support/record";
-import { filterProblem } from "../../support/network/packet-filter";
-import { isPageWritten } from "../../support/report-table";
+import { ALLOWED_WHEN_HEALTHY, callTimeoutMs, FaultSetup } from "./support/setup";
 
 /** The index of etcd 3.6, which most tests use. */
 const DEFAULT_RELEASE = 1;

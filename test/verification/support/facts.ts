@@ -1,8 +1,8 @@
 /** Responses of a simulated cluster, as plain data. */
 import { EndpointProblem, parseEndpoints } from "../../../lib/client";
+import type { MemberFacts, ListedMember, MemberStatus } from "../../../lib/client/member-status";
 import type { ExpectedMember } from "../../../lib/verification";
 import type { Check, CheckContext, Finding } from "../../../lib/verification/check";
-import type { MemberFacts, ListedMember, MemberStatus } from "../../../lib/client/member-status";
 
 export interface TestMember extends ExpectedMember {
   readonly clientUrls: readonly string[];

@@ -1,7 +1,7 @@
-import { root, prefix, type Testbed } from "../support/testbed";
-import { waitForLeaseExpiry, Workload } from "../support/workload";
 import type { Scenario } from "../scenario";
 import { now } from "../support/protocol";
+import { root, prefix, type Testbed } from "../support/testbed";
+import { waitForLeaseExpiry, Workload } from "../support/workload";
 
 /** A user that can only access the keys of these tests. */
 const application = { name: "application", password: "its own" };

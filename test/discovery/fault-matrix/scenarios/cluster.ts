@@ -1,8 +1,8 @@
 import { expect } from "vitest";
 import type { Period } from "../../support/check-changes";
-import { reasonOf } from "../support/reports";
 import type { Scenario } from "../scenario";
 import { now } from "../support/protocol";
+import { reasonOf } from "../support/reports";
 import { expectWithin } from "../support/time-limits";
 import { waitForLeaseExpiry, Workload } from "../support/workload";
 

@@ -1,7 +1,7 @@
 import { expect } from "vitest";
-import { Workload } from "../support/workload";
 import type { Scenario } from "../scenario";
 import { now } from "../support/protocol";
+import { Workload } from "../support/workload";
 
 /**
  * Watchers connect to another member before the compaction. Therefore one watcher is suspended, too, and another one

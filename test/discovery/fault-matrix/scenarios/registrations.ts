@@ -1,7 +1,7 @@
 import { expect } from "vitest";
-import type { RemoteRegistration } from "../support/reports";
 import type { Measurement, Scenario } from "../scenario";
 import { now } from "../support/protocol";
+import type { RemoteRegistration } from "../support/reports";
 import { expectWithin } from "../support/time-limits";
 import { expectReportedInTime, ttlSeconds, Workload } from "../support/workload";
 

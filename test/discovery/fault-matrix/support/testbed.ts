@@ -1,10 +1,10 @@
 import type { UserCredentials } from "../../../../lib/client";
 import type { TestEtcd } from "../../../support/etcd";
-import { RawCluster, type RawMember } from "../../../support/raw-cluster";
 import { cutOffFromClients, cutOffFromPeers, groupOf } from "../../../support/network/packet-filter";
+import { RawCluster, type RawMember } from "../../../support/raw-cluster";
+import { Recorder } from "../../support/recorder";
 import { ClientProcess } from "./client-process";
 import type { Connection } from "./protocol";
-import { Recorder } from "../../support/recorder";
 
 export type Transport = "plain text" | "mTLS";
 

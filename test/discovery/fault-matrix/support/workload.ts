@@ -1,6 +1,9 @@
 import { expect, vi } from "vitest";
 import type { UserCredentials } from "../../../../lib/client";
 import { checkChanges, keysAt, overlapMs, type ChangeCheck, type Period } from "../../support/check-changes";
+import type { KeyEvent } from "../../support/recorder";
+import type { ClientProcess } from "./client-process";
+import { now } from "./protocol";
 import {
   changesOf,
   instanceCountAt,
@@ -10,9 +13,6 @@ import {
   type RemoteRegistration,
   type Watcher,
 } from "./reports";
-import type { ClientProcess } from "./client-process";
-import { now } from "./protocol";
-import type { KeyEvent } from "../../support/recorder";
 import { prefix, type Testbed } from "./testbed";
 import { expectWithin } from "./time-limits";
 

@@ -2,12 +2,12 @@ import { generateKeyPairSync, randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { vi } from "vitest";
+import { kubernetesFolder } from "../../../support/application-programs";
 import { endGroup } from "../../../support/captured-program";
 import type { CliProject, RunningCli } from "../../../support/cli";
 import { freePortRange } from "../../../support/free-ports";
-import { send } from "./https";
-import { kubernetesFolder } from "../../../support/application-programs";
 import { LIFETIME_MS, WAIT } from "../../../support/timeouts";
+import { send } from "./https";
 import type { Store } from "./workload";
 
 const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { bucketName } from "../../../../lib/cluster/bucket";
 import { printLine } from "../../../../lib/common/print";
 import { CLUSTER_TAG } from "../../../../lib/constructs/tags";
-import type { Commands } from "./commands";
 import { lastScreen } from "../../../support/aws/shared-steps";
+import type { Commands } from "./commands";
 
 const DOWN = "cdktf-etcd down --delete-backups --yes";
 /** No other run knows this cluster, and the lock may be what has failed. */

@@ -6,8 +6,8 @@ import { ExternalError, orUndefined } from "../../../../lib/common/errors";
 import { packageRoot } from "../../../../lib/common/package-root";
 import { printLine } from "../../../../lib/common/print";
 import { programEntry } from "../../../../lib/common/program-entry";
-import { startCaptured, type CliResult } from "../../../support/captured-program";
 import { lastScreen, type Shell } from "../../../support/aws/shared-steps";
+import { startCaptured, type CliResult } from "../../../support/captured-program";
 
 const CDKTF = join(packageRoot(), "node_modules", ".bin", "cdktf");
 

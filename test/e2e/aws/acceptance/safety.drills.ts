@@ -5,11 +5,14 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { quoteForShell } from "../../../../lib/common/messages";
 import { existingResources } from "../../../support/aws/aws-state";
 import { ACCOUNT_ID } from "../../../support/aws/emulator";
-import { IN_LAB, setKey, WAIT } from "../support/shared-lab";
+import { printed } from "../../../support/aws/shared-steps";
+import { STACK } from "../../../support/cli";
 import type { Lab } from "../../../support/lab/lab";
 import { REGION } from "../../../support/lab/lab-definition";
-import { STACK } from "../../../support/cli";
 import { processTree } from "../../../support/process-tree";
+import { succeeds } from "../../../support/succeeds";
+import { STEP_MS } from "../../../support/timeouts";
+import { IN_LAB, setKey, WAIT } from "../support/shared-lab";
 import {
   ACCEPTANCE,
   acceptanceLab,
@@ -20,9 +23,6 @@ import {
   resultsFolder,
   startAcceptance,
 } from "./support/in-lab";
-import { printed } from "../../../support/aws/shared-steps";
-import { succeeds } from "../../../support/succeeds";
-import { STEP_MS } from "../../../support/timeouts";
 
 let lab: Lab;
 /** The resources of the other cluster. */

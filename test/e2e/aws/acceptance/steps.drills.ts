@@ -1,12 +1,13 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { TOPIC } from "../support/alarms";
 import { existingResources } from "../../../support/aws/aws-state";
-import { IN_LAB, setKey } from "../support/shared-lab";
-import type { Lab } from "../../../support/lab/lab";
 import type { RunningCli } from "../../../support/cli";
+import type { Lab } from "../../../support/lab/lab";
 import { STEP_MS } from "../../../support/timeouts";
+import { TOPIC } from "../support/alarms";
+import { IN_LAB, setKey } from "../support/shared-lab";
+import { LOST_MEMBER, REBOOTED_MEMBER } from "./steps";
 import {
   acceptanceLab,
   clusterName,
@@ -15,7 +16,6 @@ import {
   resultsFolder,
   startAcceptance,
 } from "./support/in-lab";
-import { LOST_MEMBER, REBOOTED_MEMBER } from "./steps";
 
 /** The emulator neither reboots machines nor evaluates alarms, and the lab's timers are off. */
 async function actAsAws(lab: Lab, running: RunningCli): Promise<void> {

@@ -5,9 +5,6 @@ import { pollUntil } from "../../../../lib/common/poll";
 import { printLine } from "../../../../lib/common/print";
 import { outputsFrom } from "../../../../lib/project/outputs-file";
 import { stateOf } from "../../../../lib/targets/aws/run-terraform";
-import { destroy, saveConsoles } from "./clean-up";
-import { connected, startTimeSeconds, whileWriting, writeData } from "./client";
-import type { Commands } from "./commands";
 import {
   endsHealthy,
   firstDeploy,
@@ -16,6 +13,9 @@ import {
   readme,
   restoreMarker,
 } from "../../../support/aws/shared-steps";
+import { destroy, saveConsoles } from "./clean-up";
+import { connected, startTimeSeconds, whileWriting, writeData } from "./client";
+import type { Commands } from "./commands";
 
 export interface StepOptions {
   readonly megabytes: number;

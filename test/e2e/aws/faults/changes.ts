@@ -2,12 +2,12 @@
 import { expect, vi } from "vitest";
 import type { CliResult } from "../../../support/cli";
 import type { TestEtcd } from "../../../support/etcd";
-import type { Fault } from "./fault";
 import { lockHolder } from "../../../support/lab/bucket-objects";
 import type { Lab } from "../../../support/lab/lab";
 import { succeeds } from "../../../support/succeeds";
 import { HANG_MS } from "../../../support/timeouts";
 import { instanceIds, memberList } from "../support/shared-lab";
+import type { Fault } from "./fault";
 
 const WAIT = { timeout: 2 * HANG_MS, interval: 1000 };
 

@@ -1,9 +1,9 @@
 import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { runProgram } from "../../../../lib/common/run-program";
-import type { Terraform } from "../../../support/terraform";
 import type { AwsState } from "../../../support/aws/aws-state";
 import { temporaryFolder } from "../../../support/temporary-folder";
+import type { Terraform } from "../../../support/terraform";
 import type { Evidence } from "./private-keys";
 
 const PLAN_AS_JSON = "plan as JSON";

@@ -4,12 +4,12 @@ import { stringify } from "yaml";
 import type { AwsDefinition, ClusterDefinition } from "../../../../lib/cluster/definition";
 import { CLUSTER_OUTPUT, parseOutputs } from "../../../../lib/cluster/outputs";
 import type { SettingsInput } from "../../../../lib/cluster/settings";
-import type { CliResult } from "../../../support/cli";
-import { TOPIC } from "./alarms";
 import { AwsProject, DEPLOY_OPTIONS, SHORT_CHECK } from "../../../support/aws/aws-project";
 import type { AwsInstance, AwsState } from "../../../support/aws/aws-state";
-import { planOf, type Plan } from "./plan";
 import { releaseMirror, type ReleaseMirror } from "../../../support/aws/release-mirror";
+import type { CliResult } from "../../../support/cli";
+import { TOPIC } from "./alarms";
+import { planOf, type Plan } from "./plan";
 import type { Evidence, KnownKey } from "./private-keys";
 
 export const REGION = "eu-central-1";

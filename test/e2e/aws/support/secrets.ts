@@ -1,8 +1,8 @@
 import { expect } from "vitest";
 import type { AwsState } from "../../../support/aws/aws-state";
 import { evidenceInProject, evidenceOfUserData } from "./evidence";
-import { privateKeysIn, type Evidence } from "./private-keys";
 import type { ClusterLife } from "./life";
+import { privateKeysIn, type Evidence } from "./private-keys";
 
 const KINDS = [
   "another file of the project",

@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { expect, vi } from "vitest";
 import { OPERATOR, pkiLayout } from "../../../../lib/cluster/pki-layout";
-import { WriteLoad } from "../../../support/load/write-load";
 import { CliProject, type ProjectOptions } from "../../../support/cli";
 import { etcdBinaries } from "../../../support/etcd";
+import { WriteLoad } from "../../../support/load/write-load";
 import { SLOW_MS } from "../../../support/timeouts";
 
 export interface Definition extends ProjectOptions {

@@ -1,7 +1,7 @@
 import { accessSync, constants, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { runProgram, type ProgramResult } from "../../../../lib/common/run-program";
 import { defaultCacheDir } from "../../../../lib/binaries/cache";
+import { runProgram, type ProgramResult } from "../../../../lib/common/run-program";
 import { withFileLock } from "./file-lock";
 
 type Packages = Readonly<Record<string, readonly string[]>>;

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, rename, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { defaultCacheDir } from "../../../../lib/binaries/cache";
 import {
   distributionCodename,
   formatSources,
@@ -10,7 +11,6 @@ import {
 } from "../../../../lib/binaries/debian/apt-sources";
 import { packageRoot } from "../../../../lib/common/package-root";
 import { runProgram } from "../../../../lib/common/run-program";
-import { defaultCacheDir } from "../../../../lib/binaries/cache";
 import { CHANGES, type ImageChange } from "./changes";
 import { withFileLock } from "./file-lock";
 import { MMDEBSTRAP_OPTIONS, SUITE } from "./recipe";

@@ -1,6 +1,6 @@
+import { shell } from "../../network/namespace-shell";
 import type { NetworkNamespace } from "../../network/network-namespace";
 import { rangeOf } from "./addresses";
-import { shell } from "../../network/namespace-shell";
 import type { PlannedInterface } from "./vpc-plan";
 
 /** MTU of all network interfaces: https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/network_mtu.html */

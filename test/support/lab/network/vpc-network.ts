@@ -1,8 +1,8 @@
 import type { AwsState } from "../../aws/aws-state";
+import { shell } from "../../network/namespace-shell";
 import type { NetworkNamespace } from "../../network/network-namespace";
 import { NameServer } from "./name-server";
 import { nameServerConfig } from "./name-server-config";
-import { shell } from "../../network/namespace-shell";
 import { packetFilter, parseRefusals, REFUSALS, RESOLVER_ADDRESS, type Refusal } from "./packet-filter";
 import { connect, disconnect, existingPorts, createCable, portOf, removeCable } from "./router-ports";
 import { vpcPlan, type PlannedInterface, type VpcPlan } from "./vpc-plan";

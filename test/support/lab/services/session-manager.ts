@@ -6,8 +6,8 @@ import { fromCondaForge } from "../../application-programs";
 import type { AwsProject } from "../../aws/aws-project";
 import { firstLine, unref } from "../../background-program";
 import { shell } from "../../network/namespace-shell";
-import { writeMachineFile } from "../image/write-file";
 import type { MachineHost } from "../hypervisor/machine-host";
+import { writeMachineFile } from "../image/write-file";
 import { PORT_PREFIX } from "../network/router-ports";
 
 /** Processes with this group ID keep their route to the members, like applications in the VPC. */

@@ -3,8 +3,8 @@ import { stripVTControlCharacters } from "node:util";
 import { expect } from "vitest";
 import { endGroup, type RunningCli } from "../../captured-program";
 import { STACK } from "../../cli";
-import { patientEtcdctl } from "../../patient-etcdctl";
 import { WriteLoad } from "../../load/write-load";
+import { patientEtcdctl } from "../../patient-etcdctl";
 import { HANG_MS } from "../../timeouts";
 import { CLI, THREE, type SshLab } from "./ssh-lab";
 

@@ -1,8 +1,8 @@
 import { status, type EndpointStatus } from "../../../../lib/verification";
 import type { RawMember } from "../../../support/raw-cluster";
+import { post, writeBytes } from "../../support/gateway";
 import type { Fault } from "../fault";
 import { quotaBytes, type FaultSetup } from "../support/setup";
-import { post, writeBytes } from "../../support/gateway";
 
 /** Writes until each database reaches this share of its quota, or etcd rejects writes. */
 export async function fill(

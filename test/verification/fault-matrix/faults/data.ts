@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { onTestFailed, vi } from "vitest";
 import { replaceInDatabase } from "../../../support/corruption";
 import type { RawMember } from "../../../support/raw-cluster";
-import type { Fault } from "../fault";
 import { writeBytes } from "../../support/gateway";
+import type { Fault } from "../fault";
 import { PeerProxies } from "../support/peer-proxy";
 
 const ORIGINAL = "original-data";

@@ -1,10 +1,10 @@
 import { freePorts } from "../../../support/free-ports";
-import type { RawMember } from "../../../support/raw-cluster";
 import { blackHole, gateway, silentListener, type Listener } from "../../../support/network/listeners";
+import { cutOffFromPeers } from "../../../support/network/packet-filter";
+import type { RawMember } from "../../../support/raw-cluster";
 import type { Fault } from "../fault";
 import type { ExpectedFinding, InjectedFault } from "../support/findings";
 import type { FaultSetup } from "../support/setup";
-import { cutOffFromPeers } from "../../../support/network/packet-filter";
 import { noQuorum } from "./processes";
 
 /** Uses another endpoint for the third member. */

@@ -11,12 +11,14 @@ import {
 } from "../../../../lib/verification";
 import type { CertificateFiles } from "../../../support/certificates";
 import type { TestEtcd } from "../../../support/etcd";
+import { groupOf } from "../../../support/network/packet-filter";
 import {
   RawCluster,
   type MemberCertificates,
   type RawClusterOptions,
   type RawMember,
 } from "../../../support/raw-cluster";
+import { temporaryFolder } from "../../../support/temporary-folder";
 import {
   describeFindings,
   matches,
@@ -24,8 +26,6 @@ import {
   type ExpectedFinding,
   type VerifyOverrides,
 } from "./findings";
-import { groupOf } from "../../../support/network/packet-filter";
-import { temporaryFolder } from "../../../support/temporary-folder";
 
 export type Transport = "plain text" | "mTLS";
 

@@ -4,10 +4,10 @@ import { delimiter, dirname, join, resolve } from "node:path";
 import { quoteForShell } from "../../../../../lib/common/messages";
 import { ACCOUNT_ID } from "../../../../support/aws/emulator";
 import { pythonWith } from "../../../../support/aws/python";
-import { Lab } from "../../../../support/lab/lab";
+import { printed } from "../../../../support/aws/shared-steps";
 import type { RunningCli } from "../../../../support/cli";
 import { defaultEtcd } from "../../../../support/etcd";
-import { printed } from "../../../../support/aws/shared-steps";
+import { Lab } from "../../../../support/lab/lab";
 
 const AWS_CLI_RELEASE = "1.45.11";
 
