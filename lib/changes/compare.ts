@@ -83,7 +83,7 @@ function updateStep(
   if (isCorrupt(entry, { corruption })) return { kind: "replace", member, reason: "its data is corrupt" };
 
   if (!machine.isRunning) {
-    // Of all changes, the reason only names that of the release, and only if the old one is known.
+    // The reason names no other change than a new release, and only if the old release is known.
     const from = machine.settings["etcd.release"] ?? "";
     const to = settings["etcd.release"] ?? "default";
     const release = /^\d/.test(from) && from !== to ? [`etcd.release ${from} → ${to}`] : [];
