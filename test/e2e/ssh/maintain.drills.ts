@@ -125,6 +125,8 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
 
   test("restore: refuses while etcd cannot enter its folders, until they are opened as advised", async () => {
     const folders = ["/etc/etcd", "/usr/local", "/usr/local/bin", "/var/lib/etcd"];
+    // Every 30 s, etcd looks for old files to purge, and exits if it cannot. `refuses` would see that as a change.
+    await lab.on("etcd03", "systemctl stop etcd");
     // etcd03 has an older bash.
     await lab.on("etcd03", 'chmod 0700 "$@"', ...folders);
     await lab.on("etcd01", "chgrp etcd /etc/etcd; chmod 0750 /etc/etcd");
