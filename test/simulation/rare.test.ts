@@ -202,3 +202,19 @@ test("up: restarts no member while another one has not joined since the first de
   simulation.endFaults();
   expect(await simulation.up()).toBeUndefined();
 });
+
+test("up: lets a member of an abandoned first deploy join only without a downgrade", async () => {
+  resetClock();
+  const covered = new Set<string>();
+  const simulation = new Simulation(firstDefinition(4, V3_6), [], covered);
+  const { project, network } = simulation;
+  await simulation.up({ at: 7 });
+  project.definition = { ...project.definition, members: ["b", "c", "d"] };
+  await simulation.up();
+  expect(network.host("a").disk).toBeDefined();
+  project.definition = firstDefinition(4, V3_5);
+
+  await simulation.repair();
+
+  expect(covered).toContain("join during a downgrade");
+});

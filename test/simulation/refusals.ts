@@ -85,6 +85,8 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
       dataMinors(project).some((minor) => minor > wantedMinor(project)) &&
       project.definition.members.some((name) => {
         const { disk } = project.network.host(name);
+        // A disk can be left from a first deploy that never formed a cluster.
+        if (disk?.cluster !== project.network.current) return true;
         return disk?.cluster.entry(disk.id)?.isLearner !== false || disk.isCorrupt === true;
       }),
     follow: setAdvisedRelease,
