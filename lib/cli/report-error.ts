@@ -72,7 +72,9 @@ const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
 function systemError(error: unknown): ExternalError | undefined {
   if (!(error instanceof Error)) return undefined;
   const { code, syscall, path } = error as NodeJS.ErrnoException;
-  const remedy = SYSTEM_ERRORS[code ?? ""];
+  // On a read-only file system, Node's recursive mkdir fails with ENOENT.
+  const isReadOnly = code === "ENOENT" && syscall === "mkdir";
+  const remedy = SYSTEM_ERRORS[isReadOnly ? "EROFS" : (code ?? "")];
   if (remedy === undefined || syscall === undefined) return undefined;
 
   const call = path === undefined ? syscall : `${syscall} ${path}`;
