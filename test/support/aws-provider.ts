@@ -1,7 +1,7 @@
-/** Finds or downloads the AWS provider, because most tests run Terraform without access to its registry. */
+/** Downloads the AWS provider, because most tests run Terraform without access to its registry. */
 import { existsSync } from "node:fs";
 import { rename, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/binaries/cache";
 import { findOnPath, runProgram } from "../../lib/common/run-program";
 import { terraformBinary } from "../../lib/terraform/terraform-binary";
@@ -21,28 +21,22 @@ export function pathInMirror(version: string): string {
   return join(AWS_PROVIDER, version, `${process.platform}_${architectures[process.arch] ?? process.arch}`);
 }
 
-/** Returns the folder with the provider's program: from a mirror on this machine, conda-forge, or the registry. */
+/** A filesystem mirror with Terraform's unpacked layout. The disk is never searched, because root runs the provider. */
+export const MIRROR_VARIABLE = "CDKTF_ETCD_TEST_PROVIDER_MIRROR";
+
+/** Returns the folder with the provider's program: from {@link MIRROR_VARIABLE}, conda-forge, or the registry. */
 export async function providerFolder(version: string): Promise<string> {
+  const given = process.env[MIRROR_VARIABLE];
+  if (given && existsSync(join(given, pathInMirror(version)))) return resolve(given, pathInMirror(version));
+
   const cached = join(defaultCacheDir(), "test", `provider-aws-${version}`);
   if (existsSync(cached)) return cached;
-  // The search takes seconds, so the other processes of the run inherit its result.
-  const variable = `CDKTF_ETCD_TEST_PROVIDER_${version.replaceAll(".", "_")}`;
-  const found = (process.env[variable] ??= await search(version));
-  if (found !== "") return found;
+
   await withScratchFolder(dirname(cached), "provider-download", async (scratch) => {
     const mirror = (await fromCondaForge(version, scratch)) ?? (await fromRegistry(version, scratch));
     await publishFolder(cached, (folder) => rename(join(mirror, pathInMirror(version)), folder));
   });
   return cached;
-}
-
-/** @returns "" if no mirror has the version */
-async function search(version: string): Promise<string> {
-  const ownProviders = ["(", "-path", "*/.terraform", "-o", "-path", "*/.unfinished-*", ")", "-prune"];
-  const provider = ["-type", "d", "-path", `*/${pathInMirror(version)}`, "-print", "-quit"];
-  // `find` fails if it cannot read a folder, but its output is still valid.
-  const { stdout } = await runProgram("find", ["/", "-xdev", ...ownProviders, "-o", ...provider]);
-  return stdout.trim();
 }
 
 /** @returns a mirror, or undefined without micromamba, or if conda-forge has no build for this machine */
@@ -51,7 +45,9 @@ async function fromCondaForge(version: string, scratch: string): Promise<string 
   const prefix = join(scratch, "conda");
   const provider = `terraform-provider-aws=${version}`;
   const create = ["create", "--yes", "--no-deps", "--prefix", prefix, "--channel=conda-forge", provider];
-  const { failure, stderr } = await runProgram("micromamba", create, { timeoutMs: HANG_MS });
+  // micromamba would keep a second copy of the provider in the home folder.
+  const env = { ...process.env, CONDA_PKGS_DIRS: join(scratch, "packages") };
+  const { failure, stderr } = await runProgram("micromamba", create, { env, timeoutMs: HANG_MS });
   if (failure === undefined) return join(prefix, "plugins");
   console.warn(`micromamba cannot install ${provider}, trying Terraform's registry: ${failure}\n${stderr}`);
   return undefined;
