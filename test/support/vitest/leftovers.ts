@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runProgram } from "../../../lib/common/run-program";
+import { MOUNT_CONTROL_GROUPS } from "../lab/hypervisor/machine-host";
 
 /** Environment variable that identifies the processes of this test run. */
 const MARK = "CDKTF_ETCD_TEST_RUN";
@@ -37,7 +38,7 @@ async function present(mark: string): Promise<Set<string>> {
     found.add(`mount ${mount}`);
   const loops = await runProgram("losetup", ["--list", "--noheadings", "--output", "NAME,BACK-FILE"]);
   for (const loop of loops.stdout.split("\n")) if (loop !== "") found.add(`loop device ${loop}`);
-  const list = "mount -t cgroup2 cgroup2 /sys/fs/cgroup; find /sys/fs/cgroup -name 'cdktf-etcd-*' -type d";
+  const list = `${MOUNT_CONTROL_GROUPS} find /sys/fs/cgroup -name 'cdktf-etcd-*' -type d`;
   const groups = await runProgram("unshare", ["--mount", "--propagation", "private", "sh", "-euc", list]);
   for (const group of groups.stdout.split("\n")) if (group !== "") found.add(`control group ${group}`);
   return found;

@@ -9,13 +9,22 @@ const DISKS = "/media";
 const CONTROL_GROUPS = "/sys/fs/cgroup";
 
 /**
+ * Options such as `nsdelegate` apply to the whole host, and each mount replaces them, so this repeats the current ones:
+ * https://docs.kernel.org/admin-guide/cgroup-v2.html#mounting
+ */
+export const MOUNT_CONTROL_GROUPS = `
+options=$(findmnt --first-only --noheadings --types cgroup2 --output FS-OPTIONS) || options=rw
+mount -t cgroup2 -o "$options" cgroup2 ${CONTROL_GROUPS}
+`;
+
+/**
  * systemd-nspawn uses the control groups at /sys/fs/cgroup. This must be version 2 for systemd 256 and later, but this
  * machine may have version 1, too. /run is separate, because systemd-nspawn leaves files there, and `ip netns` the
  * names of network namespaces.
  */
 const PREPARE = `
 mount -t sysfs sysfs /sys
-mount -t cgroup2 cgroup2 ${CONTROL_GROUPS}
+${MOUNT_CONTROL_GROUPS}
 mount -t tmpfs -o mode=0755 tmpfs ${DISKS}
 mount -t tmpfs -o mode=0755 tmpfs /run
 mkdir /run/netns
@@ -29,7 +38,7 @@ mkdir ${CONTROL_GROUPS}/"$1" ${DISKS}/"$1"
  */
 const SWEEP = `
 cat >/dev/null
-mount -t cgroup2 cgroup2 ${CONTROL_GROUPS}
+${MOUNT_CONTROL_GROUPS}
 attempt=0
 while [ -d ${CONTROL_GROUPS}/"$1" ] && [ "$attempt" -lt 300 ]; do
   find ${CONTROL_GROUPS}/"$1" -depth -type d -exec rmdir {} + 2>/dev/null
