@@ -1,6 +1,9 @@
-/** Records docs/demo.svg from a real cluster on the default ports: node bin/run.js test/docs/record.ts */
+/**
+ * Records docs/lab.svg from `npm run lab`, and docs/tutorial.svg from a local cluster on the default ports:
+ * node bin/run.js test/docs/record.ts
+ */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
+import { execSync, spawnSync } from "node:child_process";
 import { rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
@@ -8,20 +11,23 @@ import Handlebars from "handlebars";
 import { packageRoot } from "../../lib/common/package-root";
 import { temporaryFolder } from "../support/temporary-folder";
 
-const SCREEN_SECONDS = 7;
+const SCREEN_SECONDS = 9;
 const LINE_HEIGHT_PX = 19;
 /** Monospace fonts are about 0.6 times as wide as their size, which is 14 px. */
 const COLUMN_WIDTH_PX = 8.5;
 const MARGIN_PX = 16;
+/** Longer lines wrap, as on a terminal. */
+const ROW = /.{1,120}|^$/gm;
 
 const COLOURS: readonly (readonly [RegExp, string])[] = [
   [/^\$ /, "#79c0ff"],
   [/^✗|is unhealthy/, "#ff7b72"],
-  [/is healthy/, "#7ee787"],
+  [/is healthy|active \(running\)/, "#7ee787"],
+  [/^# /, "#e3b341"],
 ];
 
 /** Runs the commands, and returns what the terminal shows, screen by screen. */
-function record(folder: string): string[] {
+function recordTutorial(folder: string): string[] {
   const env = { ...process.env, PATH: [join(packageRoot(), "bin"), process.env["PATH"]].join(delimiter) };
   const run = (line: string, code = 0): string => {
     const { status, stdout } = spawnSync("sh", ["-c", `${line} 2>&1`], {
@@ -44,8 +50,23 @@ function record(folder: string): string[] {
   }
 }
 
-/** Shows the screens in a loop, line by line. Viewers without CSS animations show the first one. */
-function toSvg(screens: readonly (readonly string[])[]): string {
+/** Returns the tour's screens, without the paragraphs about downloads. */
+function recordLab(): string[] {
+  const output = execSync("npm run -s lab", { cwd: packageRoot(), encoding: "utf8" });
+  const introduction = output.slice(0, output.indexOf("\n\n"));
+  const tour = output.slice(output.indexOf("\n\n$ "));
+
+  return `$ npm run lab\n${introduction}${tour}`
+    .split(/^(?=\$ (?:npx cdktf deploy|on etcd-0 grep))/m)
+    .map((screen) => `# Emulated AWS: a real run of \`npm run lab\`, shortened and sped up\n${screen}`);
+}
+
+/**
+ * Shows the screens in a loop, line by line.
+ * @param still index of the screen for viewers without CSS animations
+ */
+function toSvg(texts: readonly string[], still: number): string {
+  const screens = texts.map((text) => [...(text.trimEnd().match(ROW) ?? [])]);
   const seconds = screens.length * SCREEN_SECONDS;
   const percent = (time: number): string => `${((100 * time) / seconds).toFixed(1)}%`;
   const elements = screens.flatMap((lines, screen) => {
@@ -58,7 +79,7 @@ function toSvg(screens: readonly (readonly string[])[]): string {
       const fill = COLOURS.find(([pattern]) => pattern.test(line))?.[1] ?? "#e6edf3";
       return (
         `<style>@keyframes ${name}{${frames}}</style>` +
-        `<text x="${MARGIN_PX}" y="${(row + 1.5) * LINE_HEIGHT_PX}" fill="${fill}" opacity="${screen === 0 ? 1 : 0}" ` +
+        `<text x="${MARGIN_PX}" y="${(row + 1.5) * LINE_HEIGHT_PX}" fill="${fill}" opacity="${screen === still ? 1 : 0}" ` +
         `style="animation-name:${name}" xml:space="preserve">${Handlebars.escapeExpression(line)}</text>`
       );
     });
@@ -74,8 +95,6 @@ function toSvg(screens: readonly (readonly string[])[]): string {
   ].join("\n");
 }
 
-const screens = record(temporaryFolder("demo"));
-writeFileSync(
-  join(packageRoot(), "docs", "demo.svg"),
-  toSvg(screens.map((text) => text.trimEnd().split("\n"))),
-);
+const docs = join(packageRoot(), "docs");
+writeFileSync(join(docs, "tutorial.svg"), toSvg(recordTutorial(temporaryFolder("demo")), 0));
+writeFileSync(join(docs, "lab.svg"), toSvg(recordLab(), 1));

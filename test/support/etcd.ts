@@ -2,17 +2,19 @@
  * etcd binaries for tests: the latest release of each supported minor version, and 3.4 from Debian to test commands
  * with old clusters. They are downloaded or built once per machine, and kept in the cache.
  */
-import { access, mkdir, rename, writeFile } from "node:fs/promises";
-import { basename, join } from "node:path";
+import { access, mkdir, rename, symlink, writeFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
 import { defaultCacheDir, publishFolder, withScratchFolder } from "../../lib/binaries/cache";
 import { distributionCodename, readAptSources, sourceForSuite } from "../../lib/binaries/debian/apt-sources";
 import { PrivateApt } from "../../lib/binaries/debian/private-apt";
 import { fetchChecksums } from "../../lib/binaries/download";
 import { hostArchitecture, readRelease } from "../../lib/binaries/etcd-source";
 import { unpackEtcdPackages } from "../../lib/binaries/from-package";
+import { resolveEtcd, resolveProgram } from "../../lib/binaries/resolve-etcd";
 import { cachedTarball } from "../../lib/binaries/tarball";
 import {
   checksumsUrl,
+  minorVersion,
   pinnedSha256,
   tarballName,
   tarballUrl,
@@ -47,13 +49,31 @@ export async function etcdBinaries(): Promise<TestEtcd[]> {
   return binaries;
 }
 
-/** The folder with the etcd of the quick tests (quick-setup.ts). */
+/** The folder with the etcd of the quick tests (quick-setup.ts) and of `npm run lab`. */
 export const QUICK_ETCD_VARIABLE = "CDKTF_ETCD_TEST_ETCD";
 
 /** The etcd that most tests use: 3.6. In quick tests, it is the one that `up` would use, and may be 3.5 or 3.7. */
 export function defaultEtcd(): Promise<TestEtcd> {
   const folder = process.env[QUICK_ETCD_VARIABLE];
   return folder === undefined ? etcdOfRelease(DEFAULT_RELEASE) : binariesIn(folder);
+}
+
+/**
+ * Searches PATH, the cache, etcd's releases and the distribution's packages, as for a new local cluster.
+ * @throws ExternalError if none of them has etcd
+ */
+export async function etcdOfUp(): Promise<TestEtcd> {
+  const onProgress = (line: string): void => console.error(line);
+  const { etcd, release } = await resolveEtcd({ hasDefinition: false, onProgress });
+  const members = { release: minorVersion(release), etcd };
+  const etcdctl = await resolveProgram("etcdctl", { members, hasDefinition: false, onProgress });
+  const etcdutl = join(dirname(etcd), "etcdutl");
+  return { release, etcd, etcdctl: etcdctl.file, etcdutl: (await exists(etcdutl)) ? etcdutl : undefined };
+}
+
+/** Fills a folder for {@link QUICK_ETCD_VARIABLE}. */
+export async function linkPrograms(etcd: TestEtcd, folder: string): Promise<void> {
+  for (const name of PROGRAMS) if (etcd[name] !== undefined) await symlink(etcd[name], join(folder, name));
 }
 
 /** etcd 3.6 for a virtual machine. It may not run on this one. */

@@ -13,7 +13,7 @@ const region = "us-east-1";
 
 /** Starts the emulator with an empty bucket, and points the SDK at it. */
 async function startS3(...flags: string[]): Promise<S3> {
-  const args = ["-B", join(__dirname, "../../support/aws/emulator"), "--exit-with-stdin", ...flags];
+  const args = ["-B", join(__dirname, "../../support/aws/emulator"), ...flags];
   const emulator = spawn(await pythonWithMoto(), args, { stdio: ["pipe", "pipe", "inherit"] });
   onTestFinished(() => {
     emulator.kill();

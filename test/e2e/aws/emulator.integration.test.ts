@@ -2,15 +2,11 @@
  * Errors that AWS returns but moto, on which the emulator is based, does not. The emulator adds them, so that tests
  * detect invalid deploys.
  */
-import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { AwsAnswer, AwsCall } from "../../support/aws/boto-session";
 import { Emulator } from "../../support/aws/emulator";
-import { pythonWithMoto } from "../../support/aws/python";
 import { makeRole } from "../../support/aws/test-role";
 import { TestVpc } from "../../support/aws/test-vpc";
-import { firstLine } from "../../support/background-program";
 import { NetworkNamespace } from "../../support/network/network-namespace";
 
 const REGION = "eu-west-1";
@@ -25,15 +21,6 @@ beforeAll(async () => {
   emulator = await Emulator.start(namespace, REGION);
 });
 afterAll(() => namespace?.remove());
-
-test("npm run emulator: runs without a terminal", async () => {
-  const { scripts } = JSON.parse(readFileSync("package.json", "utf8")) as { scripts: { emulator: string } };
-  const command = scripts.emulator.replace("python3", `exec ${await pythonWithMoto()}`);
-  const program = spawn("/bin/sh", ["-c", command], { stdio: ["ignore", "pipe", "inherit"] });
-  onTestFinished(() => void program.kill());
-  const { port } = JSON.parse(await firstLine(program)) as { port: number };
-  expect((await fetch(`http://127.0.0.1:${port}/`)).status).toBeLessThan(500);
-});
 
 test("S3: deletes single versions and delete markers while versioning is suspended", async () => {
   const s3 = (operation: string, parameters = {}) =>

@@ -1,6 +1,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { mkdir, rm, symlink } from "node:fs/promises";
 import { join, relative } from "node:path";
+import { quoteForShell } from "../../../lib/common/messages";
 import { TIMEOUT_VARIABLE } from "../../../lib/terraform/deploy-variables";
 import { installPackage } from "../built-package";
 import { APP, CDKTF, CLI, CliProject, type CliResult, type RunningCli } from "../cli";
@@ -158,6 +159,6 @@ export async function useOwnStack(project: AwsProject): Promise<void> {
 }
 
 function cdktfJson(folder: string, files: readonly string[] = APP): string {
-  const app = ["node", ...files.map((path) => relative(folder, path))].join(" ");
+  const app = ["node", ...files.map((path) => quoteForShell(relative(folder, path)))].join(" ");
   return JSON.stringify({ language: "typescript", app, projectId: "aws", sendCrashReports: "false" });
 }

@@ -43,7 +43,7 @@ export class Emulator {
     options: readonly string[] = [],
   ): Promise<Emulator> {
     const python = await pythonWithMoto();
-    const [file, ...args] = namespace.command([python, PROGRAM, "--exit-with-stdin", ...options], __dirname);
+    const [file, ...args] = namespace.command([python, PROGRAM, ...options], __dirname);
     const program = spawn(file, args, {
       // This machine may have its own metadata service.
       env: { ...process.env, PYTHONDONTWRITEBYTECODE: "1", AWS_EC2_METADATA_DISABLED: "true" },

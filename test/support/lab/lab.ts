@@ -56,6 +56,8 @@ export class Lab {
   readonly cutOffAtBoot = new Set<string>();
   /** Instances that were stopped through AWS while the quorum needed them. */
   readonly unsafeStops: string[] = [];
+  /** Gets a line when a machine starts, stops or gets its volume. */
+  log = (line: string): void => console.log(line);
   private readonly machinesByName = new Map<string, Machine>();
   /** The emulator's instance for each machine. The lab may have replaced it by another one. */
   private readonly emulated = new Map<string, string>();
@@ -311,7 +313,7 @@ export class Lab {
       this.unsafeStops.push(
         `lost quorum: ${machine.name} was stopped while only ${active.length} others were running`,
       );
-    console.log(`${machine.name}: ${machine.instanceId} is off`);
+    this.log(`${machine.name}: ${machine.instanceId} is off`);
   }
 
   private async run(instance: AwsInstance, state: AwsState): Promise<void> {
@@ -325,7 +327,7 @@ export class Lab {
       this.emulated.set(name, instance.id);
       if (this.cutOffAtBoot.delete(name)) await this.cutOff(name);
       await machine.powerOn();
-      console.log(`${name}: ${instance.id} is on, with the address ${machine.address}`);
+      this.log(`${name}: ${instance.id} is booting, with the address ${machine.address}`);
     }
     const attached = state.volumes.find(({ attachments }) =>
       attachments.some(({ instanceId, device }) => instanceId === instance.id && device === "/dev/sdf"),
@@ -334,7 +336,7 @@ export class Lab {
     const volume = new DataVolume(this.host, attached.id, attached.sizeGiB);
     await machine.attach(volume);
     this.volumes.set(name, volume);
-    console.log(`${name}: ${attached.id} is attached`);
+    this.log(`${name}: ${attached.id} is attached`);
   }
 
   private newMachine(instance: AwsInstance): Machine {

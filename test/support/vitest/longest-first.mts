@@ -16,6 +16,7 @@ const LONGEST = [
   "test/e2e/aws/session-manager",
   "test/e2e/aws/upgrades",
   "test/e2e/aws/kernel",
+  "test/tour/",
   "test/e2e/aws/cluster",
   "test/e2e/aws/existing-vpc",
   "test/e2e/aws/acceptance/safety",

@@ -1,6 +1,6 @@
 """An AWS API emulator: moto 5.2.1 with patches for missing and different behavior that matters for etcd clusters.
 
-Prints a line of JSON with its port. With --exit-with-stdin, it exits when its standard input is closed, so that it does not
+Prints a line of JSON with its port. It exits when its standard input is closed, so that it does not
 outlive the program that started it. With --require-tag=KEY, it refuses to create resources without this tag.
 With --require-encryption, it refuses uploads that do not ask for encryption.
 With --all-interfaces, other machines in its network namespace can reach it.
@@ -112,8 +112,7 @@ def main() -> None:
     application = hypervisor.waiting_for_shutdowns(one_at_a_time(at_most_once(application)))
     address = "0.0.0.0" if "--all-interfaces" in sys.argv else "127.0.0.1"
     server = make_server(address, 0, application, threaded=True)
-    if "--exit-with-stdin" in sys.argv:
-        threading.Thread(target=exit_with_stdin, daemon=True).start()
+    threading.Thread(target=exit_with_stdin, daemon=True).start()
     print(json.dumps({"port": server.server_port}), flush=True)
     try:
         server.serve_forever()

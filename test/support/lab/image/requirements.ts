@@ -3,22 +3,10 @@ import { delimiter, join } from "node:path";
 import { defaultCacheDir } from "../../../../lib/binaries/cache";
 import { runProgram, type ProgramResult } from "../../../../lib/common/run-program";
 import { withFileLock } from "./file-lock";
+import HOST_PACKAGES from "./host-packages.json";
 
+/** Debian packages, with the programs that the lab uses. */
 type Packages = Readonly<Record<string, readonly string[]>>;
-
-/** Debian packages that the lab needs on this machine, with the programs that it uses. */
-const HOST_PACKAGES: Packages = {
-  "systemd-container": ["systemd-nspawn"],
-  mmdebstrap: ["mmdebstrap"],
-  "dnsmasq-base": ["dnsmasq"],
-  nftables: ["nft"],
-  iproute2: ["ip"],
-  "util-linux": ["flock", "nsenter", "setpriv", "unshare"],
-  mount: ["losetup", "mount", "umount"],
-  e2fsprogs: ["mkfs.ext4"],
-  "openssh-client": ["ssh", "ssh-keygen"],
-  procps: ["sysctl"],
-};
 
 const INSTALL_ENVIRONMENT = {
   DEBIAN_FRONTEND: "noninteractive",
@@ -64,7 +52,7 @@ function missingPackages(packages: Packages): Map<string, readonly string[]> {
  * if all are installed.
  * @throws Error with the missing programs if the machine has no apt, or apt fails
  */
-export async function ensureHostPackages(packages = HOST_PACKAGES): Promise<void> {
+export async function ensureHostPackages(packages: Packages = HOST_PACKAGES): Promise<void> {
   if (missingPackages(packages).size === 0) return;
   if (!isOnPath("apt-get")) throw new Error(missingText(packages));
   // apt does not wait for the lock of the package lists, so only one process can run it.

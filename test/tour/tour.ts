@@ -1,0 +1,105 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { stripVTControlCharacters } from "node:util";
+import { DEPLOY, lastScreen, readme } from "../support/aws/shared-steps";
+import { startCaptured } from "../support/captured-program";
+import { CDKTF } from "../support/cli";
+import type { Lab } from "../support/lab/lab";
+import { STEP_MS } from "../support/timeouts";
+import { LOG_FILE } from "./report";
+
+const SUGGESTIONS = `
+This shell is in the lab's project. It has no internet access, and your own files are read-only. Try:
+  on etcd-1 systemctl stop etcd   # \`on etcd-1\` alone opens a shell on the machine
+  cdktf-etcd verify               # finds the stopped member
+  on etcd-1 systemctl start etcd
+  sed -i s/1h/2h/ cluster.yaml    # change a setting
+  npx cdktf diff
+  npx cdktf deploy                # restarts no member
+  cdktf-etcd roll                 # replaces the instances one at a time
+  exit                            # removes the lab
+`;
+
+/** Runs commands in the lab's project, for a visitor. */
+export class Tour {
+  private readonly env: NodeJS.ProcessEnv;
+
+  constructor(private readonly lab: Lab) {
+    const bin = join(lab.project.folder, "node_modules", ".bin");
+    mkdirSync(bin, { recursive: true });
+    symlinkSync(CDKTF, join(bin, "cdktf"));
+
+    this.env = {
+      ...lab.project.terraform.env,
+      // The lab's cache is read-only here.
+      CDKTF_ETCD_CACHE_DIR: undefined,
+      LAB_CONTROL_GROUPS: lab.host.controlGroupOf(""),
+    };
+  }
+
+  /** @throws Error if a command fails */
+  async show(): Promise<void> {
+    await this.run(readme("cdktf-etcd pki init"));
+    await this.run(readme("npx cdktf synth"));
+    await this.run(DEPLOY, deploySummary());
+    await this.run("on etcd-0 grep ETCD_INITIAL_CLUSTER= /etc/etcd/etcd.env");
+    await this.run("on etcd-0 systemctl status etcd --lines=0");
+    await this.run(readme("cdktf-etcd verify"));
+  }
+
+  /** Resolves when the visitor leaves the shell. */
+  async openShell(): Promise<void> {
+    const { project } = this.lab;
+    this.lab.log = console.error;
+    writeFileSync(join(homedir(), ".bashrc"), "PS1='lab# '\n");
+    console.log(SUGGESTIONS);
+
+    // `script` gives bash its own terminal, so that Ctrl-C interrupts only the current command.
+    const [file, ...args] = project.namespace.command(["script", "-qc", "bash", "/dev/null"], project.folder);
+    // With CI set, CDKTF hides its question.
+    await once(spawn(file, args, { env: { ...this.env, CI: undefined }, stdio: "inherit" }), "exit");
+  }
+
+  private async run(command: string, print: (line: string) => void = console.log): Promise<void> {
+    const { namespace, folder } = this.lab.project;
+    console.log(`\n$ ${command}`);
+    console.error(`\n$ ${command}`);
+
+    const words = namespace.command(["sh", "-c", `${command} 2>&1`], folder);
+    const { child, result } = startCaptured(words, { cwd: folder, env: this.env }, STEP_MS);
+    for await (const coloured of createInterface({ input: child.stdout! })) {
+      const line = stripVTControlCharacters(coloured).trimEnd();
+      console.error(line);
+      print(line);
+    }
+
+    const { code, output } = await result;
+    if (code === 0) return;
+    throw new Error(
+      [`\`${command}\` failed:`, lastScreen(output), ...(await this.lab.problems())].join("\n"),
+    );
+  }
+}
+
+/** Prints the plan's total, the progress, the check and the outputs. A deploy has thousands of other lines. */
+function deploySummary(): (line: string) => void {
+  let created = 0;
+  let checkLines = 0;
+  return (prefixed) => {
+    // CDKTF starts each line with the stack's name, or with as many spaces.
+    const line = prefixed.replace(/^(lab-aws {2}| {9})/, "");
+    const check = /verify_endpoints \(local-exec\): (?!Executing)(.*)/.exec(line);
+
+    if (line.startsWith("Plan: ")) console.log(`${line} (full output: ${LOG_FILE})`);
+    if (line.includes(": Creation complete") && ++created % 30 === 0)
+      console.log(`${created} resources created`);
+    if (check !== null && ++checkLines === 1)
+      console.log("the check retries until cloud-init has started etcd:");
+    if (check !== null) console.log(check[1]);
+    if (/^(Apply complete!|etcd_\w+ = )/.test(line)) console.log(line);
+  };
+}
