@@ -62,6 +62,6 @@ async function fromRegistry(version: string, scratch: string): Promise<string> {
   const args = ["init", "-backend=false", "-input=false", "-no-color"];
   const { failure, stderr } = await runProgram(terraformBinary(), args, options);
   if (failure !== undefined)
-    throw new Error(`cannot download the AWS provider ${version}: ${failure}\n${stderr}`);
+    throw new Error(`cannot download the AWS provider ${version}:\n${stderr.trim() || failure}`);
   return join(scratch, "providers");
 }

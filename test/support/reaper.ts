@@ -39,6 +39,7 @@ export class Reaper {
 
   /** Resolves when the folder was deleted. */
   async reap(): Promise<void> {
+    if (this.child.exitCode !== null || this.child.signalCode !== null) return;
     this.child.ref();
     const exit = once(this.child, "exit");
     this.child.stdin?.end();

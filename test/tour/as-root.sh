@@ -34,4 +34,5 @@ PATH=$TMPDIR/bin:$PATH
 
 # The emulator and other helpers inherit standard error, so it goes to the log. Descriptor 3 is for our own errors.
 cd "$clone"
-exec node bin/run.js test/tour/main.ts "$launcher" "$npm" 3>&2 2>"$cache/lab.log"
+: >"$cache/lab.log"
+exec node bin/run.js test/tour/main.ts "$launcher" "$npm" 3>&2 2>>"$cache/lab.log"

@@ -1,8 +1,7 @@
 /** The part of `npm run lab` that runs as root. Its arguments are the PIDs of the processes that have started it. */
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { parse } from "yaml";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
 import { Lab } from "../support/lab/lab";
@@ -10,20 +9,8 @@ import { reportError, USER_STDERR } from "./report";
 import { Tour } from "./tour";
 
 const EXIT = { ok: 0, failed: 1, interrupted: 130 } as const;
-
-/**
- * Makes the host's disks read-only in the lab. In a real project, Terraform would find no resources in the emulator,
- * and overwrite the state. /media and /run are the lab's own, and `mountpoint` skips the mounts that they hide.
- */
-const PROTECT_HOST = String.raw`
-mounts=$(findmnt --raw --noheadings --output TARGET)
-while read -r escaped; do
-  printf -v target %b "$escaped"
-  case $target/ in /proc/* | /sys/* | /dev/ | /dev/pts/ | /media/* | /run/*) continue ;; esac
-  if [ "$target" -ef "$1" ] || [ "$target" -ef "$2/node_modules/.cache" ]; then continue; fi
-  if mountpoint -q "$target"; then mount -o remount,bind,ro "$target"; fi
-done <<<"$mounts"
-`;
+/** The clean-up takes a few seconds. */
+const END_TIMEOUT_MS = 30_000;
 
 let lab: Lab | undefined;
 let isEnding = false;
@@ -34,7 +21,6 @@ async function main(): Promise<number> {
   console.log("starting the emulator");
   const shipped = parse(readFileSync("cluster.yaml", "utf8")) as ClusterDefinition;
   lab = await Lab.create({ base: { ...shipped, name: "lab" } });
-  await lab.host.shell('exec bash -euc "$@"', PROTECT_HOST, "bash", tmpdir(), process.cwd());
   // The operator gets this address with the VPC. Until then, a synthesis would warn that it cannot reach the members.
   await lab.host.shell("ip address add 10.40.255.254/32 dev lo");
 
@@ -60,6 +46,7 @@ async function download(): Promise<boolean> {
 async function end(exitCode: number, error?: unknown): Promise<void> {
   if (isEnding) return;
   isEnding = true;
+  setTimeout(() => process.exit(exitCode), END_TIMEOUT_MS);
 
   try {
     // `dispose` alone would wait for machines that are shutting down.
@@ -78,6 +65,10 @@ const fail = (error: unknown): void => void end(EXIT.failed, error);
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, interrupt);
 process.stdout.on("error", interrupt);
 process.on("uncaughtException", fail);
+// After Ctrl-Z and `fg`, nsenter may suspend itself again, because its child was suspended.
+process.on("SIGCONT", () =>
+  setTimeout(() => spawnSync("pkill", ["-CONT", "--parent", `${process.pid}`]), 1000),
+);
 setInterval(() => {
   // A process that has exited stays in /proc until it is reaped, but it has no working directory.
   if (process.argv.slice(2).some((pid) => !existsSync(`/proc/${pid}/cwd`))) interrupt();

@@ -27,9 +27,10 @@ const INTRODUCTION = `The lab deploys three etcd members with \`cdktf deploy\`, 
   Real:     CDKTF, Terraform, the AWS provider, cloud-init, systemd, etcd, and the check through etcd3.
   Emulated: AWS is an emulator (moto), and the machines are Debian containers.
 
-It needs root for the containers. Its first run downloads about 600 MB:
+It needs root for the containers. Its first run downloads about 650 MB:
+  the npm packages, into this clone (130 MB)
   the AWS provider, from ${tools.micromamba ? "conda-forge" : "Terraform's registry"} (up to 320 MB)
-  moto and its dependencies, from PyPI (100 MB)
+  moto and its dependencies, from PyPI (55 MB)
   Debian 13, from your apt mirror (80 MB)
   etcd, from GitHub or your apt mirror (25 MB)
 The cache takes 2 GB. To delete it later, run: ${sudo}rm -r ${CACHE}
@@ -143,6 +144,11 @@ function main() {
 
   // Ctrl-C also reaches the lab, and the prompt must not return before it has cleaned up.
   process.on("SIGINT", () => isRoot && lab.kill("SIGINT"));
+  // Until it has the password, sudo accepts the user's signals. It must not keep reading from the terminal.
+  process.on("SIGTERM", () => {
+    lab.on("error", () => undefined).kill();
+    process.exit(130);
+  });
   lab.on("exit", (code) => {
     if (![0, 1, 130].includes(code))
       console.error(`error: the lab ended unexpectedly\n  see ${CACHE}/lab.log`);

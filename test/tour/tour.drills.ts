@@ -2,7 +2,7 @@
  * `npm run lab` for a visitor with sudo, Node in the home folder, an empty cache, and a shell that is set up for a real
  * project. A mount namespace keeps the visitor's sudo rule, clone and cache away from this machine.
  */
-import { execFileSync, spawn, type ChildProcess } from "node:child_process";
+import { execFileSync, spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
@@ -36,7 +36,7 @@ chown -R nobody home upper
 
 mount -t overlay -o "lowerdir=$checkout,upperdir=upper,workdir=work" overlay "my clone"
 echo 'nobody ALL=(ALL) NOPASSWD: ALL' >sudoers
-echo 'Defaults use_pty' >>sudoers
+echo 'Defaults use_pty, !env_reset' >>sudoers
 chmod 0440 sudoers
 mount --bind sudoers /etc/sudoers
 mount --bind cache /var/cache
@@ -202,6 +202,9 @@ describe.skipIf(labProblem() !== undefined)("npm run lab", { timeout: STEP_MS },
     await expectCleanEnd(() => visit.type("\x03", /The lab is removed/), { hasMachines: false });
     expect(await visit.exitCode).toBe(130);
     expect(visit.output).not.toContain("error");
+    expect(readdirSync(join(folder, "cache/cdktf-etcd-lab/downloads/test"))).not.toContainEqual(
+      expect.stringMatching(/^moto/),
+    );
   });
 
   test("tour: deploys, and shows the boots, the peer list, the unit and the check", async () => {
@@ -221,6 +224,7 @@ describe.skipIf(labProblem() !== undefined)("npm run lab", { timeout: STEP_MS },
   test("shell: verify finds a stopped member", async () => {
     await follow("on etcd-1 systemctl stop");
     expect(await follow("cdktf-etcd verify")).toContain("cluster lab on AWS is unhealthy");
+    expect(await follow("on etcd-1 journalctl")).toContain("Stopped etcd.service");
     await follow("on etcd-1 systemctl start");
     expect(await visit.type("on etcd-7 true\r")).toContain("no machine named etcd-7");
   });
@@ -228,6 +232,9 @@ describe.skipIf(labProblem() !== undefined)("npm run lab", { timeout: STEP_MS },
   test("shell: survives Ctrl-C, and a shell on a machine", async () => {
     await visit.type("on etcd-0 sh -c 'echo started; exec sleep infinity'\r", /^started/m);
     await visit.type("\x03");
+    // The orphan must not block the roll in the next test.
+    await visit.type("on etcd-0 sh -c 'echo started; exec sleep infinity' &\r", /started\n/);
+    await visit.type("kill -9 $!; wait\r", /Killed.*lab# $/s);
     await visit.type("on etcd-0\r", /root@.*# $/);
     await visit.type("etcdctl put colour green\r", /OK\n.*# $/);
     await visit.type("exit\r");
@@ -236,6 +243,7 @@ describe.skipIf(labProblem() !== undefined)("npm run lab", { timeout: STEP_MS },
   test("shell: diff, deploy and roll apply an edit", async () => {
     await follow("sed");
     expect(await follow("npx cdktf diff")).toContain("autoCompactionRetention 1h → 2h");
+    expect(visit.output).not.toContain("version check");
     await follow("npx cdktf deploy", /Approve/);
     expect(await visit.type("\r")).toContain("Apply complete");
     await follow("cdktf-etcd roll", /\[y\/N\]/);
@@ -260,6 +268,12 @@ describe.skipIf(labProblem() !== undefined)("npm run lab", { timeout: STEP_MS },
       expect(await visit.type(`${command}\r`)).toMatch(/read-only|a folder that you can write to/i);
   });
 
+  test("shell: cannot change the host's clock, disks or kernel settings", async () => {
+    expect(await visit.type("on etcd-0 setpriv --dump\r")).toMatch(/bounding set: (?!.*sys_time)/);
+    expect(await visit.type("stat --format=%F /dev/loop0\r")).toContain("character special");
+    expect(await visit.type(": >>/proc/sys/vm/swappiness\r")).toContain("Read-only");
+  });
+
   test("exit: removes everything", async () => {
     await expectCleanEnd(() => follow("exit", /The lab is removed/));
     expect(await visit.exitCode).toBe(0);
@@ -276,6 +290,17 @@ describe.skipIf(labProblem() !== undefined)("npm run lab", { timeout: STEP_MS },
     visit = new Visit("npm run lab");
     await visit.shows(/(is attached.*){3}/s);
     await expectCleanEnd(() => process.kill(-visit.child.pid!, "SIGKILL"));
+  });
+
+  test("SIGTERM to all processes, as at a logout: removes everything", async () => {
+    visit = new Visit("npm run lab");
+    await visit.shows(/(is attached.*){3}/s);
+    await expectCleanEnd(() =>
+      spawnSync(
+        "kill",
+        processTree(visit.child.pid!).map(({ pid }) => `${pid}`),
+      ),
+    );
   });
 
   test("tour: ends by itself without a terminal", async () => {

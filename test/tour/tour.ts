@@ -8,20 +8,24 @@ import { stripVTControlCharacters } from "node:util";
 import { DEPLOY, lastScreen, readme } from "../support/aws/shared-steps";
 import { startCaptured } from "../support/captured-program";
 import { CDKTF } from "../support/cli";
+import { defaultEtcd } from "../support/etcd";
 import type { Lab } from "../support/lab/lab";
 import { STEP_MS } from "../support/timeouts";
 import { LOG_FILE } from "./report";
 
+const CONFINED = ["unshare", "--mount", "--uts", "--ipc", join(__dirname, "confine.sh")];
+
 const SUGGESTIONS = `
-This shell is in the lab's project. It has no internet access, and your own files are read-only. Try:
-  on etcd-1 systemctl stop etcd   # \`on etcd-1\` alone opens a shell on the machine
-  cdktf-etcd verify               # finds the stopped member
+This shell has no internet access and no AWS CLI. Files outside the lab's project are read-only. Try:
+  on etcd-1 systemctl stop etcd     # \`on etcd-1\` alone opens a shell on the machine
+  cdktf-etcd verify                 # finds the stopped member
+  on etcd-1 journalctl -u etcd -n 5 # shows its log
   on etcd-1 systemctl start etcd
-  sed -i s/1h/2h/ cluster.yaml    # change a setting
-  npx cdktf diff
-  npx cdktf deploy                # restarts no member
-  cdktf-etcd roll                 # replaces the instances one at a time
-  exit                            # removes the lab
+  sed -i s/1h/2h/ cluster.yaml      # changes a setting
+  npx cdktf diff                    # look for "Outdated" near the end
+  npx cdktf deploy                  # restarts no member
+  cdktf-etcd roll                   # replaces the instances one at a time, in a few minutes
+  exit                              # removes the lab
 `;
 
 /** Runs commands in the lab's project, for a visitor. */
@@ -37,6 +41,8 @@ export class Tour {
       ...lab.project.terraform.env,
       // The lab's cache is read-only here.
       CDKTF_ETCD_CACHE_DIR: undefined,
+      CDKTF_HOME: homedir(),
+      DISABLE_VERSION_CHECK: "true",
       LAB_CONTROL_GROUPS: lab.host.controlGroupOf(""),
     };
   }
@@ -57,11 +63,19 @@ export class Tour {
     this.lab.log = console.error;
     writeFileSync(join(homedir(), ".bashrc"), "PS1='lab# '\n");
     console.log(SUGGESTIONS);
+    const { etcdutl } = await defaultEtcd();
+    if (etcdutl === undefined)
+      console.log("`cdktf-etcd restore` will not work: this etcd came without etcdutl.\n");
 
     // `script` gives bash its own terminal, so that Ctrl-C interrupts only the current command.
-    const [file, ...args] = project.namespace.command(["script", "-qc", "bash", "/dev/null"], project.folder);
+    const words = [...CONFINED, "script", "-qc", "bash", "/dev/null"];
+    const [file, ...args] = project.namespace.command(words, project.folder);
     // With CI set, CDKTF hides its question.
-    await once(spawn(file, args, { env: { ...this.env, CI: undefined }, stdio: "inherit" }), "exit");
+    const shell = spawn(file, args, { env: { ...this.env, CI: undefined }, stdio: "inherit" });
+    await once(shell, "exit");
+
+    // If `script` is killed, the terminal stays in raw mode.
+    if (shell.exitCode !== 0) spawn("stty", ["sane"], { stdio: "inherit", detached: true });
   }
 
   private async run(command: string, print: (line: string) => void = console.log): Promise<void> {
@@ -69,7 +83,7 @@ export class Tour {
     console.log(`\n$ ${command}`);
     console.error(`\n$ ${command}`);
 
-    const words = namespace.command(["sh", "-c", `${command} 2>&1`], folder);
+    const words = namespace.command([...CONFINED, "sh", "-c", `${command} 2>&1`], folder);
     const { child, result } = startCaptured(words, { cwd: folder, env: this.env }, STEP_MS);
     for await (const coloured of createInterface({ input: child.stdout! })) {
       const line = stripVTControlCharacters(coloured).trimEnd();
@@ -79,8 +93,10 @@ export class Tour {
 
     const { code, output } = await result;
     if (code === 0) return;
+
+    const problems = this.lab.machines.length > 0 ? await this.lab.problems() : [];
     throw new Error(
-      [`\`${command}\` failed:`, lastScreen(output), ...(await this.lab.problems())].join("\n"),
+      [`\`${command}\` failed:`, lastScreen(stripVTControlCharacters(output)), ...problems].join("\n"),
     );
   }
 }

@@ -6,11 +6,12 @@ import { processTree } from "../process-tree";
 /**
  * Process 1 of the namespace. It exits when the test's process closes its standard input. The kernel then kills all
  * other processes in the namespace: https://man7.org/linux/man-pages/man7/pid_namespaces.7.html
+ * It ignores SIGCHLD, so that orphans do not become zombies, which would block a machine's shutdown.
  */
 const INIT = `
 ip link set lo up || exit 1
 echo up
-exec cat
+exec env --ignore-signal=CHLD cat
 `;
 
 const isRoot = process.getuid?.() === 0;

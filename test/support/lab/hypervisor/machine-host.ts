@@ -14,7 +14,7 @@ const CONTROL_GROUPS = "/sys/fs/cgroup";
  */
 export const MOUNT_CONTROL_GROUPS = `
 options=$(findmnt --first-only --noheadings --types cgroup2 --output FS-OPTIONS) || options=rw
-mount -t cgroup2 -o "$options" cgroup2 ${CONTROL_GROUPS}
+[ -e ${CONTROL_GROUPS}/cgroup.controllers ] || mount -t cgroup2 -o "$options" cgroup2 ${CONTROL_GROUPS}
 `;
 
 /**
@@ -34,9 +34,10 @@ mkdir ${CONTROL_GROUPS}/"$1" ${DISKS}/"$1"
 
 /**
  * Removes the control groups, which are not deleted with the namespace. They are busy until the last process has
- * exited.
+ * exited. The script ignores the signals that systemd sends to all processes of a closed session.
  */
 const SWEEP = `
+trap '' TERM HUP
 cat >/dev/null
 ${MOUNT_CONTROL_GROUPS}
 attempt=0

@@ -1,7 +1,20 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import { runProgram } from "../../../../lib/common/run-program";
 import { HANG_MS } from "../../timeouts";
 import { labProblem } from "../image/requirements";
 import { SshLab } from "../ssh/ssh-lab";
+import { MOUNT_CONTROL_GROUPS } from "./machine-host";
+
+test.skipIf(labProblem() !== undefined)("control groups: are mounted with the host's options", async () => {
+  // Real options would apply to this whole machine, so findmnt reads the table of a host with systemd instead.
+  const host = `
+    mount -t tmpfs tmpfs /sys
+    echo '35 24 0:30 / /sys/fs/cgroup rw,nosuid - cgroup2 cgroup2 rw,nsdelegate,memory_recursiveprot' >/sys/table
+    findmnt() { command findmnt --tab-file /sys/table "$@"; }
+    mount() { echo "$@"; }`;
+  const { stdout } = await runProgram("unshare", ["--mount", "sh", "-euc", host + MOUNT_CONTROL_GROUPS]);
+  expect(stdout).toContain("-o rw,nsdelegate,memory_recursiveprot ");
+});
 
 test.skipIf(labProblem() !== undefined)(
   "test machine: shuts down while a command is running on it",
