@@ -39,6 +39,9 @@ echo 'nobody ALL=(ALL) NOPASSWD: ALL' >sudoers
 echo 'Defaults use_pty, !env_reset' >>sudoers
 chmod 0440 sudoers
 mount --bind sudoers /etc/sudoers
+# A host with systemd has these mounts, which the lab hides.
+${MOUNT_CONTROL_GROUPS}
+for hidden in /sys/fs/bpf /sys/kernel/security; do mount -t tmpfs tmpfs "$hidden"; done
 mount --bind cache /var/cache
 mount -t tmpfs tmpfs "real project"
 cd "real project"
@@ -244,7 +247,11 @@ describe.skipIf(labProblem() !== undefined)("npm run lab", { timeout: STEP_MS },
     await follow("sed");
     expect(await follow("npx cdktf diff")).toContain("autoCompactionRetention 1h → 2h");
     expect(visit.output).not.toContain("version check");
+
+    const terminal = printed(/\/dev\/pts\/\d+/, await visit.type("tty\r"));
     await follow("npx cdktf deploy", /Approve/);
+    // CDKTF shows its menu before it switches to raw mode. Until then, Enter arrives as Ctrl-J, which moves down.
+    await expect.poll(() => asRoot(`stty --all --file=${terminal}`), WAIT).toContain("-icrnl");
     expect(await visit.type("\r")).toContain("Apply complete");
     await follow("cdktf-etcd roll", /\[y\/N\]/);
     expect(await visit.type("yes\r")).toContain(HEALTHY);
