@@ -18,6 +18,7 @@ import bucket_metrics
 import bucket_tags
 import capacity
 import cbor_protocol
+import chunked_uploads
 import deploy_permissions
 import hypervisor
 import image_parameters
@@ -79,6 +80,7 @@ def main() -> None:
         access_control,
         bucket_metrics,
         bucket_tags,
+        chunked_uploads,
         deploy_permissions,
         # Before `instances`, which determines the zone.
         capacity,
