@@ -53,6 +53,7 @@ function missingPackage(error: unknown): ExternalError | undefined {
 }
 
 const NOT_PERMITTED = "check the owner and the permissions of the file and its folder";
+const NO_PARENT = "check that the parent folder exists and is not read-only";
 const TOO_MANY_FILES = "close other programs, or raise the limit of open files (ulimit -n)";
 
 /**
@@ -73,8 +74,7 @@ function systemError(error: unknown): ExternalError | undefined {
   if (!(error instanceof Error)) return undefined;
   const { code, syscall, path } = error as NodeJS.ErrnoException;
   // On a read-only file system, Node's recursive mkdir fails with ENOENT.
-  const isReadOnly = code === "ENOENT" && syscall === "mkdir";
-  const remedy = SYSTEM_ERRORS[isReadOnly ? "EROFS" : (code ?? "")];
+  const remedy = code === "ENOENT" && syscall === "mkdir" ? NO_PARENT : SYSTEM_ERRORS[code ?? ""];
   if (remedy === undefined || syscall === undefined) return undefined;
 
   const call = path === undefined ? syscall : `${syscall} ${path}`;

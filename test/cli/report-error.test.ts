@@ -1,4 +1,4 @@
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { constants } from "node:os";
 import { expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
@@ -60,6 +60,12 @@ test("reportError: prints errors of the operating system without a stack trace",
   const [code, errno] = ["EACCES", -constants.errno.EACCES];
   const denied = Object.assign(new Error(code), { code, errno, syscall: "open", path: "/x" });
   expect(report(denied).stderr).toContain("error: open /x: permission denied\n  check the owner");
+});
+
+test("reportError: names both causes of ENOENT from mkdir", () => {
+  const { code, stderr } = report(failureOf(() => mkdirSync(`${__dirname}/missing/child`)));
+  expect(code).toBe(EXIT.external);
+  expect(stderr).toMatch(/^error: mkdir .*\n {2}check that the parent folder exists and is not read-only\n$/);
 });
 
 test("reportError: prints the stack trace of a bug", () => {
