@@ -3,7 +3,7 @@ import { pythonWithMoto } from "../support/aws/python";
 import { PROVIDER_VERSION, providerFolder } from "../support/aws-provider";
 import { etcdOfUp, linkPrograms, QUICK_ETCD_VARIABLE } from "../support/etcd";
 import { rootFileSystem } from "../support/lab/image/root-file-system";
-import { reportError } from "./report";
+import { EXIT_REPORTED, reportError } from "./report";
 
 const PROGRESS_MS = 15_000;
 
@@ -25,7 +25,7 @@ for (const [name, download] of Object.entries(DOWNLOADS)) {
     () => pending.delete(name),
     (error: unknown) => {
       reportError(error);
-      process.exit(1);
+      process.exit(EXIT_REPORTED);
     },
   );
 }

@@ -5,6 +5,9 @@ import { CdktfEtcdError } from "../../lib/common/errors";
 export const LOG_FILE = readlinkSync("/proc/self/fd/2");
 export const USER_STDERR = 3;
 
+/** The exit code of download.ts after it has printed its error. Node and unshare use 1 for their own failures. */
+export const EXIT_REPORTED = 2;
+
 /** Prints an error for the user. Its stack trace goes to the log. */
 export function reportError(error: unknown): void {
   console.error(error);

@@ -32,6 +32,7 @@ cp "$node" "$terraform" home/bin
 cp -r "$(dirname "$(realpath "$npm")")/.." home/npm
 for name in npm npx; do ln -s "../npm/bin/$name-cli.js" "home/bin/$name"; done
 echo 'export AWS_PROFILE=production' >home/.bashrc
+sed 's/^members: .*/members: [red, green, blue]/' "$checkout/cluster.yaml" >upper/cluster.yaml
 chown -R nobody home upper
 
 mount -t overlay -o "lowerdir=$checkout,upperdir=upper,workdir=work" overlay "my clone"
@@ -121,6 +122,17 @@ class Visit {
     return this.output;
   }
 
+  /** Waits for a process whose command line matches a pattern of pgrep, and returns its PID. */
+  runs(pattern: string): Promise<number> {
+    return vi.waitUntil(
+      () => {
+        const matching = spawnSync("pgrep", ["--full", pattern], { encoding: "utf8" }).stdout.split("\n");
+        return processTree(this.child.pid!).find(({ pid }) => matching.includes(`${pid}`))?.pid;
+      },
+      { timeout: LONG_MS, interval: 500 },
+    );
+  }
+
   type(keys: string, until = PROMPT): Promise<string> {
     this.raw = "";
     this.child.stdin!.write(keys);
@@ -201,13 +213,20 @@ describe.skipIf(labProblem() !== undefined)("npm run lab", { timeout: STEP_MS },
 
   test("Ctrl-C: stops the downloads", async () => {
     visit = onTerminal();
-    await visit.shows(/waiting for .*moto/);
+    await visit.runs("pip install");
     await expectCleanEnd(() => visit.type("\x03", /The lab is removed/), { hasMachines: false });
     expect(await visit.exitCode).toBe(130);
     expect(visit.output).not.toContain("error");
     expect(readdirSync(join(folder, "cache/cdktf-etcd-lab/downloads/test"))).not.toContainEqual(
       expect.stringMatching(/^moto/),
     );
+  });
+
+  test("kill of the downloads: exits with 1 and an error", async () => {
+    visit = new Visit("npm run lab");
+    process.kill(await visit.runs("^node .*download.ts"), "SIGKILL");
+    expect(await visit.exitCode, visit.output).toBe(1);
+    expect(visit.output).toContain("error: the downloads ended unexpectedly");
   });
 
   test("tour: deploys, and shows the boots, the peer list, the unit and the check", async () => {
@@ -281,9 +300,23 @@ describe.skipIf(labProblem() !== undefined)("npm run lab", { timeout: STEP_MS },
     expect(await visit.type(": >>/proc/sys/vm/swappiness\r")).toContain("Read-only");
   });
 
-  test("exit: removes everything", async () => {
+  test("exit: removes everything, and ignores the last command's exit code", async () => {
+    await visit.type("false\r");
     await expectCleanEnd(() => follow("exit", /The lab is removed/));
     expect(await visit.exitCode).toBe(0);
+  });
+
+  test("Ctrl-Z: the tour continues after fg", async () => {
+    visit = new Visit(`script -qec "PS1='home> ' bash --norc" /dev/null`);
+    await visit.shows(/home> $/);
+    await visit.type("npm run lab\r", /resources created/);
+    await visit.type("\x1a", /Stopped.*home> /s);
+    expect(await visit.type("fg; exit\r")).toContain(HEALTHY);
+  });
+
+  test("kill of the shell: removes everything, and exits with 1", async () => {
+    await expectCleanEnd(() => visit.type("kill -9 $$\r", /error: the lab's shell ended unexpectedly/));
+    expect(await visit.exitCode, visit.output).toBe(1);
   });
 
   test("kill of npm: removes everything, although the lab belongs to root", async () => {

@@ -57,25 +57,31 @@ export class Tour {
     await this.run(readme("cdktf-etcd verify"));
   }
 
-  /** Resolves when the visitor leaves the shell. */
+  /**
+   * Resolves when the visitor leaves the shell.
+   * @throws Error if the shell cannot start, or is killed
+   */
   async openShell(): Promise<void> {
     const { project } = this.lab;
     this.lab.log = console.error;
-    writeFileSync(join(homedir(), ".bashrc"), "PS1='lab# '\n");
+    // Without the trap, `exit` after a failed command would look like a crash.
+    writeFileSync(join(homedir(), ".bashrc"), "PS1='lab# '\ntrap 'exit 0' EXIT\n");
     console.log(SUGGESTIONS);
     const { etcdutl } = await defaultEtcd();
     if (etcdutl === undefined)
       console.log("`cdktf-etcd restore` will not work: this etcd came without etcdutl.\n");
 
     // `script` gives bash its own terminal, so that Ctrl-C interrupts only the current command.
-    const words = [...CONFINED, "script", "-qc", "bash", "/dev/null"];
+    const words = [...CONFINED, "script", "-qec", "bash", "/dev/null"];
     const [file, ...args] = project.namespace.command(words, project.folder);
     // With CI set, CDKTF hides its question.
     const shell = spawn(file, args, { env: { ...this.env, CI: undefined }, stdio: "inherit" });
     await once(shell, "exit");
+    if (shell.exitCode === 0) return;
 
     // If `script` is killed, the terminal stays in raw mode.
-    if (shell.exitCode !== 0) spawn("stty", ["sane"], { stdio: "inherit", detached: true });
+    spawn("stty", ["sane"], { stdio: "inherit", detached: true });
+    throw new Error("the lab's shell ended unexpectedly");
   }
 
   private async run(command: string, print: (line: string) => void = console.log): Promise<void> {

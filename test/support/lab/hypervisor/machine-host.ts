@@ -17,6 +17,9 @@ options=$(findmnt --first-only --noheadings --types cgroup2 --output FS-OPTIONS)
 [ -e ${CONTROL_GROUPS}/cgroup.controllers ] || mount -t cgroup2 -o "$options" cgroup2 ${CONTROL_GROUPS}
 `;
 
+/** The kernel refuses to remove a control group that has processes. */
+const REMOVE_CONTROL_GROUPS = `find ${CONTROL_GROUPS}/"$1" -depth -type d -exec rmdir {} +`;
+
 /**
  * systemd-nspawn uses the control groups at /sys/fs/cgroup. This must be version 2 for systemd 256 and later, but this
  * machine may have version 1, too. /run is separate, because systemd-nspawn leaves files there, and `ip netns` the
@@ -29,6 +32,8 @@ mount -t tmpfs -o mode=0755 tmpfs ${DISKS}
 mount -t tmpfs -o mode=0755 tmpfs /run
 mkdir /run/netns
 sysctl -qw net.ipv4.ip_forward=1
+# An earlier lab with the same PID may have been killed together with its sweeper.
+[ ! -d ${CONTROL_GROUPS}/"$1" ] || ${REMOVE_CONTROL_GROUPS}
 mkdir ${CONTROL_GROUPS}/"$1" ${DISKS}/"$1"
 `;
 
@@ -42,7 +47,7 @@ cat >/dev/null
 ${MOUNT_CONTROL_GROUPS}
 attempt=0
 while [ -d ${CONTROL_GROUPS}/"$1" ] && [ "$attempt" -lt 300 ]; do
-  find ${CONTROL_GROUPS}/"$1" -depth -type d -exec rmdir {} + 2>/dev/null
+  ${REMOVE_CONTROL_GROUPS} 2>/dev/null
   attempt=$((attempt + 1))
   sleep 0.1
 done

@@ -1,9 +1,10 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { runProgram } from "../../../../lib/common/run-program";
+import { NetworkNamespace } from "../../network/network-namespace";
 import { HANG_MS } from "../../timeouts";
 import { labProblem } from "../image/requirements";
 import { SshLab } from "../ssh/ssh-lab";
-import { MOUNT_CONTROL_GROUPS } from "./machine-host";
+import { controlGroupName, MachineHost, MOUNT_CONTROL_GROUPS } from "./machine-host";
 
 test.skipIf(labProblem() !== undefined)("control groups: are mounted with the host's options", async () => {
   // Real options would apply to this whole machine, so findmnt reads the table of a host with systemd instead.
@@ -14,6 +15,18 @@ test.skipIf(labProblem() !== undefined)("control groups: are mounted with the ho
     mount() { echo "$@"; }`;
   const { stdout } = await runProgram("unshare", ["--mount", "sh", "-euc", host + MOUNT_CONTROL_GROUPS]);
   expect(stdout).toContain("-o rw,nsdelegate,memory_recursiveprot ");
+});
+
+test.skipIf(labProblem() !== undefined)("control groups: replace those of a killed lab", async () => {
+  const namespace = await NetworkNamespace.create();
+  onTestFinished(() => namespace.remove());
+  const stale = `/sys/fs/cgroup/${controlGroupName(namespace.initPid)}/etcd-0`;
+  await runProgram("unshare", ["--mount", "sh", "-euc", `${MOUNT_CONTROL_GROUPS} mkdir -p ${stale}`]);
+
+  const host = await MachineHost.create(namespace);
+  onTestFinished(() => host.sweep());
+
+  expect(await host.shell('ls "$1"', host.controlGroupOf(""))).not.toContain("etcd-0");
 });
 
 test.skipIf(labProblem() !== undefined)(
