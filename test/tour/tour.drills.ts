@@ -213,7 +213,9 @@ describe.skipIf(labProblem() !== undefined)("npm run lab", { timeout: STEP_MS },
 
   test("Ctrl-C: stops the downloads", async () => {
     visit = onTerminal();
-    await visit.runs("pip install");
+    // On a fast machine, pip could finish before the first line of progress.
+    process.kill(await visit.runs("pip install"), "SIGSTOP");
+    await visit.shows(/waiting for .*moto/);
     await expectCleanEnd(() => visit.type("\x03", /The lab is removed/), { hasMachines: false });
     expect(await visit.exitCode).toBe(130);
     expect(visit.output).not.toContain("error");
