@@ -11,7 +11,6 @@ export function packageRoot(): string {
 interface Manifest {
   readonly version: string;
   readonly peerDependencies: Readonly<Record<string, string>>;
-  readonly overrides: Readonly<Record<string, string>>;
 }
 
 export const packageManifest = (): Manifest =>

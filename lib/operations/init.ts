@@ -1,13 +1,13 @@
 import { randomUUID } from "node:crypto";
-import { existsSync, lstatSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { existsSync, lstatSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join, relative, resolve } from "node:path";
 import { stringify } from "yaml";
 import { TARGETS, type Target } from "../cluster/cluster";
 import { examine } from "../cluster/define";
 import { TRAITS } from "../cluster/traits";
 import { DEFAULT_DEFINITION_FILE } from "../common/advice";
 import { orUndefined, UsageError } from "../common/errors";
-import { explainSystemError, quoteForShell } from "../common/messages";
+import { explainSystemError, quoteForShell, singleQuoted } from "../common/messages";
 import { packageManifest, packageRoot } from "../common/package-root";
 import { definitionFile } from "../project/definition-file";
 import { renderTemplate } from "../rendering/template";
@@ -29,8 +29,10 @@ const IGNORED = [
   "!cdktf.out/stacks/*/.terraform.lock.hcl",
 ];
 
-/** CDKTF's command line depends on this package, which does not install on Node 24 and newer. */
+/** The package with which CDKTF's command line starts Terraform. */
 const NODE_PTY = "@cdktf/node-pty-prebuilt-multiarch";
+/** The folder that replaces {@link NODE_PTY}, in `templates` and in the project. Its index.js says why. */
+const SHIM = "wait-for-terraform";
 
 export interface NewProject {
   readonly written: readonly string[];
@@ -66,6 +68,9 @@ export function init(name: string, target: Target): NewProject {
     refuseDifferent("cdktf.json", (text) => text.includes(JSON.stringify(app)));
     const project = { language: "typescript", app, projectId: randomUUID(), sendCrashReports: "false" };
     files.set("cdktf.json", `${JSON.stringify(project, null, 2)}\n`);
+    for (const file of [`${SHIM}/package.json`, `${SHIM}/index.js`]) {
+      files.set(file, readFileSync(join(packageRoot(), "templates", file), "utf8"));
+    }
     // Without this file, npm would change the project of a parent folder.
     if (installed === undefined) files.set("package.json", '{ "private": true }\n');
   }
@@ -74,7 +79,10 @@ export function init(name: string, target: Target): NewProject {
 
   const missing = [...files].filter(([file]) => !exists(file));
   try {
-    for (const [file, text] of missing) writeFileSync(file, text, { flag: "wx" });
+    for (const [file, text] of missing) {
+      mkdirSync(dirname(file), { recursive: true });
+      writeFileSync(file, text, { flag: "wx" });
+    }
   } catch (error) {
     throw explainSystemError("cannot create the project", error);
   }
@@ -114,14 +122,18 @@ function findModules(folder: string): string | undefined {
 
 /** The app must be in the same node_modules as CDKTF, so a project without this package gets a copy. */
 function installCommands(installed: string | undefined): string[] {
-  const { version, overrides, peerDependencies } = packageManifest();
+  const { version, peerDependencies } = packageManifest();
   const peers = Object.entries(peerDependencies).map(([name, range]) => `'${name}@${range}'`);
-  const npm = installed?.startsWith("..") ? `npm --prefix ${dirname(installed)}` : "npm";
-  const override = `${npm} pkg set 'overrides.${NODE_PTY}=${overrides[NODE_PTY]}'`;
-  if (installed !== undefined) return [override, `${npm} install ${peers.join(" ")}`];
+  const root = dirname(installed ?? "node_modules");
+  const npm = root === "." ? "npm" : `npm --prefix ${root}`;
+  const override = [
+    `dependencies.${NODE_PTY}=file:${relative(root, SHIM)}`,
+    `overrides.${NODE_PTY}=$${NODE_PTY}`,
+  ].map((setting) => `${npm} pkg set ${singleQuoted(setting)}`);
+  if (installed !== undefined) return [...override, `${npm} install ${peers.join(" ")}`];
 
   // Only a checkout has the sources, which the script `prepack` builds.
   const scripts = existsSync(join(packageRoot(), "bin")) ? "" : " --ignore-scripts";
   const pack = `npm pack --loglevel=warn${scripts} ${quoteForShell(packageRoot())}`;
-  return [pack, override, `npm install ./cdktf-etcd-${version}.tgz ${peers.join(" ")}`];
+  return [pack, ...override, `npm install ./cdktf-etcd-${version}.tgz ${peers.join(" ")}`];
 }

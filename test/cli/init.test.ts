@@ -1,6 +1,14 @@
 /** test/package/init.integration.test.ts runs the commands that `init` prints. */
 import { execFileSync } from "node:child_process";
-import { appendFileSync, mkdirSync, readFileSync, rmdirSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { TARGETS } from "../../lib/cluster/cluster";
@@ -30,6 +38,13 @@ test("init: is the advice for a missing definition, and defaults to a local clus
 test("init: uses only addresses for documentation (RFC 5737) for SSH", async () => {
   await cli("init", "--target", "ssh");
   for (const { address } of (await loadCluster({})).members) expect(address).toMatch(/^192\.0\.2\./);
+});
+
+test("init: recommends aws.state before the deploy, and its comment is a valid definition", async () => {
+  const { stdout } = await cli("init", "--target", "aws");
+  expect(stdout).toMatch(/aws\.state.*back up terraform\.demo-aws\.tfstate[^]*npx cdktf deploy/);
+  writeFileSync("cluster.yaml", read("cluster.yaml").replace("# state:", "state:"));
+  expect(await loadCluster({})).toMatchObject({ aws: { state: { bucket: "my-terraform-states" } } });
 });
 
 test("init: quotes a name that YAML would not read as a string", async () => {
@@ -74,10 +89,12 @@ test("init: reports a deleted folder without a stack trace", async () => {
 test("init: a second run changes nothing, and prints the commands again", async () => {
   const first = await cli("init", "--target", "aws");
   writeFileSync("package.json", '{ "name": "mine" }');
-  const before = namesHere().map(read);
+  const files = () =>
+    readdirSync(".", { recursive: true, encoding: "utf8" }).filter((name) => /\./.test(name));
+  const before = files().map(read);
   const second = await cli("init", "--target", "aws");
   expect(second.stdout).toBe(first.stdout.replace(/.*/, "all files already exist"));
-  expect(namesHere().map(read)).toEqual(before);
+  expect(files().map(read)).toEqual(before);
 });
 
 test("init: keeps an existing .gitignore, and prints the missing lines", async () => {
@@ -117,7 +134,8 @@ test("init: uses the package of a parent folder", async () => {
   process.chdir("locks");
   const { stdout } = await cli("init", "--target", "aws");
   expect(stdout).not.toContain("npm pack");
-  expect(stdout).toMatch(/^ {2}npm --prefix \.\. pkg set .*\n {2}npm --prefix \.\. install /m);
+  expect(stdout).toMatch(/^( {2}npm --prefix \.\. pkg set .*\n)+ {2}npm --prefix \.\. install /m);
+  expect(stdout).toContain("=file:locks/wait-for-terraform'");
   expect(read("cdktf.json")).toContain('"node ../node_modules/cdktf-etcd/dist/bin/app.js"');
   expect(namesHere()).not.toContain("package.json");
 });

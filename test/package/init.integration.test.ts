@@ -6,6 +6,7 @@ import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { parse, parseDocument } from "yaml";
 import { pack } from "../support/built-package";
 import { CliProject, type CliResult } from "../support/cli";
+import { CdktfTerminal, expectCtrlCKeepsState } from "../support/interrupted-cdktf";
 import { labProblem } from "../support/lab/image/requirements";
 import { SshLab, THREE } from "../support/lab/ssh/ssh-lab";
 import { NetworkNamespace } from "../support/network/network-namespace";
@@ -88,7 +89,9 @@ test("init --target aws: the printed commands install CDKTF and synthesize the s
   expect(Object.keys(resource["aws_instance"]!)).toHaveLength(3);
   expect(JSON.stringify(resource["aws_vpc_security_group_ingress_rule"])).not.toContain("0.0.0.0/0");
   expect(stack).toContain("node node_modules/cdktf-etcd/dist/bin/cdktf-etcd.js verify --post-deploy");
-  expect(await run("cat package-lock.json"), "the override for Node 24").toContain("@lydell/node-pty");
+  const namespace = await NetworkNamespace.create();
+  onTestFinished(() => namespace.remove());
+  await expectCtrlCKeepsState(new CdktfTerminal(project.folder, namespace));
   // Users have this path in their projects, so it must not change.
   expect(await run("cat cdktf.json")).toContain("node node_modules/cdktf-etcd/dist/bin/app.js");
 
@@ -101,5 +104,6 @@ test("init --target aws: the printed commands install CDKTF and synthesize the s
   );
   await run("cd infra", ...commandsUpTo("npx cdktf synth", printed));
   await run("test -f infra/cdktf.out/stacks/shop-aws/cdk.tf.json");
+  await run("test node_modules/@cdktf/node-pty-prebuilt-multiarch -ef infra/wait-for-terraform");
   expect(existsSync(join(project.folder, "infra/node_modules")), "a second copy of CDKTF").toBe(false);
 });

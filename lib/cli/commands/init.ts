@@ -1,4 +1,4 @@
-import { TARGETS, type Target } from "../../cluster/cluster";
+import { stateFileName, TARGETS, type Target } from "../../cluster/cluster";
 import { printLine } from "../../common/print";
 import { oneOf } from "../../project/options";
 import type { CliCommand } from "../common-options";
@@ -25,6 +25,7 @@ async function initialize(name: string, target: Target): Promise<void> {
   printStep("Add these lines to your .gitignore, to keep keys, state and backups out of Git:", notIgnored);
   printStep("Prepare the project:", setup);
 
+  const keepState = `To keep Terraform's state in S3, set aws.state now. Otherwise, back up ${stateFileName({ name, target })} after each deploy.`;
   const steps = {
     local: { "Start the cluster on this machine:": [`${cli} up`] },
     ssh: {
@@ -34,7 +35,9 @@ async function initialize(name: string, target: Target): Promise<void> {
     aws: {
       "Check the region in cluster.yaml, then create the certificates:": [`${cli} pki init`],
       "Install Terraform, the AWS CLI and its Session Manager plugin, then synthesize:": ["npx cdktf synth"],
-      "Deploy with your AWS credentials. AWS charges for the resources:": ["npx cdktf deploy"],
+      [`${keepState}\nThen deploy with your AWS credentials. AWS charges for the resources:`]: [
+        "npx cdktf deploy",
+      ],
     },
   };
   for (const [title, commands] of Object.entries(steps[target])) printStep(title, commands);

@@ -1,0 +1,58 @@
+"use strict";
+/**
+ * Makes an interrupted `cdktf deploy` or `cdktf destroy` wait for Terraform. It comes from cdktf-etcd; keep it in Git.
+ *
+ * cdktf-cli 0.21 runs Terraform in a pseudo-terminal. After Ctrl-C, it exits at once, which closes that terminal. The
+ * kernel then kills Terraform while it rewrites its state, so a state file can be empty, and a lock in S3 stays.
+ * cdktf-cli is archived, and will not get a fix.
+ *
+ * The project's package.json installs this folder in place of cdktf-cli's package for pseudo-terminals, which also does
+ * not install on Node 24 and newer.
+ */
+const pty = require("@lydell/node-pty");
+
+const CTRL_C = "\x03";
+const exitNow = process.exit;
+
+/** Number of Terraform processes. Each stack has its own. */
+let running = 0;
+let isWatching = false;
+let isInterrupted = false;
+
+/** Starts Terraform. cdktf-cli calls no other function. */
+exports.spawn = (...args) => {
+  // After an interrupted destroy, cdktf-cli would go on with the next stack.
+  if (isInterrupted) return { onData() {}, onExit() {}, write() {} };
+  if (!isWatching) watchForInterruptions();
+
+  const terraform = pty.spawn(...args);
+  running++;
+  terraform.onExit(() => {
+    running--;
+    // cdktf-cli would end an interrupted destroy with 0.
+    if (isInterrupted && running === 0) exitNow(1);
+  });
+  return terraform;
+};
+
+function watchForInterruptions() {
+  isWatching = true;
+
+  // For these signals, cdktf-cli sends Ctrl-C to Terraform. It does so only once, so Terraform always saves its state.
+  for (const signal of ["SIGINT", "SIGTERM", "SIGQUIT"]) process.on(signal, onInterrupted);
+  const interrupt = () => process.emit("SIGINT");
+
+  process.on("SIGHUP", interrupt);
+  // While cdktf-cli asks for approval, Ctrl-C is an ordinary key. Without `pause`, the listener would start reading.
+  process.stdin.pause().on("data", (keys) => keys.includes(CTRL_C) && interrupt());
+  process.exit = (code) => (running === 0 ? exitNow(code) : interrupt());
+
+  // A closed terminal or pipe causes errors, which would end this process.
+  for (const stream of [process.stdin, process.stdout, process.stderr]) stream.on("error", () => {});
+}
+
+function onInterrupted() {
+  if (running === 0) exitNow(1);
+  if (!isInterrupted) console.error("waiting for Terraform to stop and save its state");
+  isInterrupted = true;
+}

@@ -1,0 +1,80 @@
+/** Projects keep templates/wait-for-terraform in a fresh checkout, with each version of npm. npm needs its registry. */
+import { readFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { beforeAll, describe, expect, inject, onTestFinished, test } from "vitest";
+import { pack } from "../support/built-package";
+import { startCaptured } from "../support/captured-program";
+import { CdktfTerminal, expectCtrlCKeepsState } from "../support/interrupted-cdktf";
+import { NetworkNamespace } from "../support/network/network-namespace";
+import { succeeds } from "../support/succeeds";
+import { temporaryFolder } from "../support/temporary-folder";
+import { LONG_MS } from "../support/timeouts";
+
+describe.each([10, 11])("npm %i", { timeout: 2 * LONG_MS }, (major) => {
+  let env: NodeJS.ProcessEnv;
+  let tarball: string;
+
+  const newFolder = (): string => temporaryFolder("npm", inject("runFolder"));
+  const run = (cwd: string, script: string): Promise<string> =>
+    succeeds(startCaptured(["sh", "-ec", script], { cwd, env }, LONG_MS).result);
+
+  beforeAll(async () => {
+    const folder = newFolder();
+    // `npm run` passes its own settings on.
+    const inherited = Object.entries(process.env).filter(([name]) => !/^npm_(?!config_registry)/.test(name));
+    const PATH = [join(folder, "node_modules", ".bin"), process.env["PATH"]].join(delimiter);
+    env = {
+      ...Object.fromEntries(inherited),
+      PATH,
+      npm_config_prefer_offline: "true",
+      npm_config_audit: "false",
+    };
+    await run(folder, `npm install --prefix . npm@${major}`);
+    expect(await run(folder, "npm --version")).toMatch(new RegExp(`^${major}\\.`));
+    tarball = await pack();
+  }, LONG_MS);
+
+  /** Installs the packages of a project in a clone of it, and interrupts a deploy there. */
+  async function expectProtectedClone(project: string): Promise<void> {
+    const clone = newFolder();
+    await run(
+      project,
+      `rm -rf node_modules; git init -q; git add .; git checkout-index -a --prefix='${clone}/'`,
+    );
+    await run(clone, "npm ci --include=dev; npm ls @cdktf/node-pty-prebuilt-multiarch");
+
+    const namespace = await NetworkNamespace.create();
+    onTestFinished(() => namespace.remove());
+    await expectCtrlCKeepsState(new CdktfTerminal(clone, namespace));
+  }
+
+  test("a clone of this repository: keeps its state after Ctrl-C", async () => {
+    const project = newFolder();
+    await run(".", `cp -R package.json package-lock.json .npmrc cdktf.json templates '${project}'`);
+    await expectProtectedClone(project);
+  });
+
+  test("a project from init: keeps its state after Ctrl-C", async () => {
+    const project = newFolder();
+    await run(project, `cp '${tarball}' .; npm init -y; npm install ./cdktf-etcd-*.tgz`);
+    const printed = await run(project, "npx cdktf-etcd init --target aws");
+    await run(project, printed.match(/(?<=^ {2})npm .+/gm)?.join("\n") ?? "false");
+    await expectProtectedClone(project);
+  });
+
+  test("examples/README.md: protects a project that already has cdktf-cli", async () => {
+    const project = newFolder();
+    await run(".", `cp '${tarball}' cdktf.json '${project}'`);
+    await run(
+      project,
+      "npm init -y; npm install --ignore-scripts ./cdktf-etcd-*.tgz cdktf constructs cdktf-cli",
+    );
+    const [, step = "false"] =
+      /2\. Install CDKTF's.*?```sh\n(.*?)```/s.exec(readFileSync("examples/README.md", "utf8")) ?? [];
+    await run(
+      project,
+      `${step}\ntest node_modules/@cdktf/node-pty-prebuilt-multiarch -ef wait-for-terraform`,
+    );
+    await expectProtectedClone(project);
+  });
+});
