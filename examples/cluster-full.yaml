@@ -377,7 +377,7 @@ tls:
 
   # How long the certificates of members and clients are valid, from `1m` (one minute) to `3650d`. They are due
   # for renewal in the last third of this time, at most 30 days. Cannot be combined with your own files.
-  # Default: 365d
+  # Default: 1825d
   # lifetime:
 
 # Settings for the target `local`.

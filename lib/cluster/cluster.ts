@@ -43,7 +43,7 @@ export interface Tls {
   readonly pkiFolder: string | undefined;
   /** More DNS names and IP addresses for the members' server certificates. */
   readonly extraNames?: readonly string[] | undefined;
-  /** How long new certificates are valid, apart from CAs. @default - one year */
+  /** How long new certificates are valid, apart from CAs. @default - five years */
   readonly lifetimeMs?: number | undefined;
   readonly client: TlsFiles;
   readonly peer: TlsFiles;

@@ -218,7 +218,7 @@ const tlsKeys = keys({
   /**
    * How long the certificates of members and clients are valid, from `1m` (one minute) to `3650d`. They are due for
    * renewal in the last third of this time, at most 30 days. Cannot be combined with your own files.
-   * @default "365d"
+   * @default "1825d"
    */
   lifetime: days({ min: 60_000, max: 3650 * 86_400_000 }).optional(),
   /**

@@ -5,12 +5,15 @@ import type { Usage } from "../x509/faults";
 export type LeafPurpose = MemberPurpose | "client";
 
 /**
- * Ten years and one year, as kubeadm uses for etcd.
- * https://kubernetes.io/docs/reference/config-api/kubeadm-config.v1beta4/ (`caCertificateValidityPeriod`,
- * `certificateValidityPeriod`)
+ * Lifetime of a CA: ten years, as kubeadm uses for etcd.
+ * https://kubernetes.io/docs/reference/config-api/kubeadm-config.v1beta4/ (`caCertificateValidityPeriod`)
  */
 export const CA_LIFE_MS = 3650 * DAY_MS;
-export const LEAF_LIFE_MS = 365 * DAY_MS;
+/**
+ * Default of `tls.lifetime`: five years. kubeadm uses one year, but renews at each upgrade, whereas our clusters may
+ * run for years without a command. Talos uses ten years for etcd, and Pigsty twenty (`cert_validity`).
+ */
+export const LEAF_LIFE_MS = 1825 * DAY_MS;
 
 /** Members also use their server certificate as clients, to join and to take backups. */
 export function usagesOf(purpose: LeafPurpose): Usage[] {

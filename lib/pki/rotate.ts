@@ -152,7 +152,8 @@ async function ensureOperator(signer: Signer, pki: Pki): Promise<void> {
 }
 
 async function issueWithNewCa(leaf: LeafPlan, signer: Signer, pki: Pki): Promise<void> {
-  replaceLeaf(absolute(leaf, pki), await createLeaf(leaf, validityFrom(pki.now, pki.lifetimeMs), signer));
+  const validity = validityFrom(pki.now, pki.lifetimeMs, endOf(signer.certificate));
+  replaceLeaf(absolute(leaf, pki), await createLeaf(leaf, validity, signer));
 }
 
 /** Lets the new CA sign all certificates from now on, and keeps a copy of the old key. */

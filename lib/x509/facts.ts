@@ -6,7 +6,7 @@ import { DAY_MS } from "../common/time";
 
 /** Leaves time to replace the certificates, and for a second attempt. */
 export const ENDS_SOON_MS = 30 * DAY_MS;
-/** Replacing a CA takes two rollouts to all members and clients. In its last year, certificates expire with the CA. */
+/** Replacing a CA takes two rollouts to all members and clients. Certificates expire with their CA at the latest. */
 export const CA_ENDS_SOON_MS = 180 * DAY_MS;
 
 export const beginOf = (certificate: X509Certificate): Date => new Date(certificate.validFrom);

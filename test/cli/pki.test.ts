@@ -21,7 +21,7 @@ function define(text: string): void {
 }
 
 const day = (days: number): string => daysFromNow(days).toISOString().slice(0, 10);
-const [CA_END, END] = [day(3650), day(365)];
+const [CA_END, END] = [day(3650), day(1825)];
 const until = (line: string): string => `${line}, valid until ${line.includes("-ca.") ? CA_END : END}`;
 
 const ALL = [
@@ -81,7 +81,7 @@ describe("pki: the folder", () => {
 
   test("that `pki renew` uses is that of AWS, even while a local cluster runs", async () => {
     define(ON_AWS);
-    for (const on of [onAws, onLocal]) await ensurePki(on({ members: 1 }), { now: daysFromNow(20 - 365) });
+    for (const on of [onAws, onLocal]) await ensurePki(on({ members: 1 }), { now: daysFromNow(20 - 1825) });
     writeState("local", { name: "demo" });
     const { stdout } = await cli("pki", "renew");
     expect(stdout.match(/^renewed pki\/demo\//gm)).toHaveLength(4);
@@ -169,7 +169,7 @@ describe("pki list", () => {
     const { code, stdout, stderr } = await cli("pki", "list");
     expect(code).toBe(EXIT.ok);
     expect(stderr).toBe("");
-    expect(stdout.replaceAll(CA_END, "(in 10 y.)").replaceAll(END, "(in 1 y.) ")).toMatchSnapshot();
+    expect(stdout.replaceAll(CA_END, "(in 10 y.)").replaceAll(END, "(in 5 y.) ")).toMatchSnapshot();
   });
 
   test("prints JSON", async () => {
@@ -195,7 +195,7 @@ describe("pki list", () => {
 describe("pki renew", () => {
   test("renews certificates that expire soon", async () => {
     define(ONE);
-    await ensurePki(onLocal({ members: 1 }), { now: daysFromNow(20 - 365) });
+    await ensurePki(onLocal({ members: 1 }), { now: daysFromNow(20 - 1825) });
     const soon = `expires in 19 days, on ${day(20)}\n  run cdktf-etcd pki renew`;
     const warnings = [
       `warning: pki/demo.local/members/etcd-0/server.crt ${soon} etcd-0`,

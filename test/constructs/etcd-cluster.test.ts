@@ -296,13 +296,13 @@ describe("certificates", () => {
     await ensurePki(aws(MANAGED));
     expect(unusable(MANAGED)).toBe("");
     const name = "expired";
-    await ensurePki(aws({ name }), { now: days(-400) });
+    await ensurePki(aws({ name }), { now: days(-35 - 1825) });
     expect(unusable({ ...MANAGED, name })).toMatch(/server\.crt expired on[^]*pki init --stack/);
   });
 
   test("that expire soon cause a warning", async () => {
     const name = "old";
-    await ensurePki(aws({ name }), { now: days(-360) });
+    await ensurePki(aws({ name }), { now: days(5 - 1825) });
     const etcd = new EtcdCluster(userStack(), "etcd", { ...MANAGED, name });
     const warnings = etcd.node.metadata
       .filter(({ type }) => type === "@cdktf/warn")

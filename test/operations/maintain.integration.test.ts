@@ -20,8 +20,8 @@ import { Checkout } from "../support/team-checkout";
 
 const plan = planPki(onLocal({ name: "e2e" }));
 const SERVER = plan.layout.server("etcd-2").certFile;
-const DUE = validityFrom(daysFromNow(-345), plan.lifetimeMs);
-const EXPIRED = validityFrom(daysFromNow(-367), plan.lifetimeMs);
+const DUE = validityFrom(daysFromNow(20 - 1825), plan.lifetimeMs);
+const EXPIRED = validityFrom(daysFromNow(-2 - 1825), plan.lifetimeMs);
 
 stopAfterFailure();
 let project: CliProject;
@@ -115,7 +115,7 @@ test("maintain: renews expired certificates with their names and lifetime, and a
   expect(drill).toMatchObject({ outcome: "ok", summary: expect.stringMatching(/^restored /) as string });
   const renewed = new X509Certificate(read(SERVER));
   expect(namesOf(renewed)).toEqual(names);
-  expect((Date.parse(renewed.validTo) - +daysFromNow(365)) / 3_600_000).toBeCloseTo(0, 0);
+  expect((Date.parse(renewed.validTo) - +daysFromNow(1825)) / 3_600_000).toBeCloseTo(0, 0);
   expect(project.pids()).toEqual(pids);
   await project.define();
 });
@@ -130,7 +130,7 @@ test("maintain: renews certificates that work at once, even if its clock is 10 m
   );
   const { output } = await project.run(["maintain"], { env: { NODE_OPTIONS: "--require ./clock.cjs" } });
   expect(output).toContain("renewed 10 certificates");
-  expect(Date.parse(new X509Certificate(read(SERVER)).validTo)).toBeGreaterThan(+daysFromNow(365));
+  expect(Date.parse(new X509Certificate(read(SERVER)).validTo)).toBeGreaterThan(+daysFromNow(1825));
   await project.succeeds("verify");
 });
 

@@ -168,19 +168,19 @@ describe("expiry", () => {
   test("pkiWarnings: reports certificates 30 days before they expire, and after", async () => {
     const project = await PkiProject.withCertificates(CLUSTER);
     await issueCertificates(CLUSTER, { clients: ["my-app"] }, { projectDir: project.folder });
-    expect(warned(project, daysFromNow(334))).toEqual([]);
-    const ends = `expires in 28 days, on ${day(365)}`;
-    expect(warned(project, daysFromNow(336))).toEqual([
+    expect(warned(project, daysFromNow(1825 - 31))).toEqual([]);
+    const ends = `expires in 28 days, on ${day(1825)}`;
+    expect(warned(project, daysFromNow(1825 - 29))).toEqual([
       `${SERVER}.crt ${ends} -> run cdktf-etcd pki renew etcd-0`,
       `${PEER}.crt ${ends} -> run cdktf-etcd pki renew etcd-0`,
       `pki/demo/members/etcd-0/gateway.crt ${ends} -> run cdktf-etcd pki renew etcd-0`,
       `${OPERATOR}.crt ${ends} -> run cdktf-etcd pki renew operator`,
       `pki/demo/clients/my-app.crt ${ends} -> run cdktf-etcd pki renew my-app`,
     ]);
-    const now = daysFromNow(366);
+    const now = daysFromNow(1825 + 1);
     expect(warned(project, now)).toEqual([]);
     expect(told(project, { now }).join("\n")).toMatch(
-      new RegExp(`^${SERVER}.crt expired on ${day(365)} .* -> run cdktf-etcd pki init$`, "m"),
+      new RegExp(`^${SERVER}.crt expired on ${day(1825)} .* -> run cdktf-etcd pki init$`, "m"),
     );
   });
 

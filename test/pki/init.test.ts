@@ -47,7 +47,7 @@ describe("pki init: the first run", () => {
       expect(Date.parse(validFrom)).toBeLessThan(Date.now() - 3_598_000);
       return Math.round((Date.parse(validTo) - Date.parse(validFrom)) / MS_PER_DAY);
     });
-    expect(days).toEqual([3650, 3650, 365, 365, 365, 365]);
+    expect(days).toEqual([3650, 3650, 1825, 1825, 1825, 1825]);
     const keys = certificates.map(({ publicKey }) => publicKey.export({ type: "spki", format: "pem" }));
     expect(new Set(keys).size).toBe(all.length);
     expect(new Set(certificates.map(({ serialNumber }) => serialNumber)).size).toBe(all.length);

@@ -20,9 +20,9 @@ const OF_CLUSTER = [
 test("pki renew: replaces certificates and keys that expire within 30 days, including those of applications", async () => {
   const project = await PkiProject.withCertificates(CLUSTER);
   await issueCertificates(CLUSTER, { clients: ["my-app"] }, { projectDir: project.folder });
-  expect(await renew(project, {}, daysFromNow(334))).toEqual([]);
+  expect(await renew(project, {}, daysFromNow(1825 - 31))).toEqual([]);
 
-  const now = daysFromNow(336);
+  const now = daysFromNow(1825 - 29);
   await issueCertificates(CLUSTER, { clients: ["young"] }, { projectDir: project.folder, now });
   const before = project.contents();
   expect(await renew(project, {}, now)).toEqual([...OF_CLUSTER, "reissued clients/my-app.crt"]);
@@ -38,13 +38,13 @@ test("pki renew: replaces certificates and keys that expire within 30 days, incl
   ]);
   expect(project.issues(CLUSTER, now)).toEqual([]);
   expect(await renew(project, {}, now)).toEqual([]);
-  expect(await renew(project, {}, daysFromNow(800))).toHaveLength(6);
+  expect(await renew(project, {}, daysFromNow(2 * 1825 - 20))).toHaveLength(6);
 });
 
 test("pki renew: replaces certificates by time, by name, or all", async () => {
   const project = await PkiProject.withCertificates(CLUSTER);
-  expect(await renew(project, { withinMs: 364 * MS_PER_DAY })).toEqual([]);
-  expect(await renew(project, { withinMs: 366 * MS_PER_DAY })).toEqual(OF_CLUSTER);
+  expect(await renew(project, { withinMs: 1824 * MS_PER_DAY })).toEqual([]);
+  expect(await renew(project, { withinMs: 1826 * MS_PER_DAY })).toEqual(OF_CLUSTER);
   expect(await renew(project, { names: ["operator"] })).toEqual(["reissued clients/operator.crt"]);
   expect(await renew(project, { all: true })).toEqual(OF_CLUSTER);
   await expect(renew(project, { names: ["operator", "my-app"] })).rejects.toThrow(
@@ -88,9 +88,9 @@ test("tls.lifetime: an edit or its removal renews the certificates once, and onl
   const project = await PkiProject.withCertificates(CLUSTER);
   const reasons = async (lifetime?: string) =>
     (await project.ensure(onLocal({ members: 1, tls: { lifetime } }))).flatMap(({ reason }) => reason ?? []);
-  expect(await reasons("90d")).toEqual(Array(4).fill("has a lifetime of 365d, not 90d"));
+  expect(await reasons("90d")).toEqual(Array(4).fill("has a lifetime of 1825d, not 90d"));
   expect(await reasons("90d")).toEqual([]);
-  expect(await reasons()).toEqual(Array(4).fill("has a lifetime of 90d, not 365d"));
+  expect(await reasons()).toEqual(Array(4).fill("has a lifetime of 90d, not 1825d"));
   expect(await reasons()).toEqual([]);
   expect(await reasons("3650d")).toHaveLength(4);
   expect(await reasons("3650d")).toEqual([]);

@@ -131,3 +131,13 @@ test("rotateCas: replaces expired CAs at once, even if it was killed before any 
     expect(project.read(layout.previousCasFile)).toBe(caFiles(before));
   }
 });
+
+test("rotateCas: issues no certificate that outlasts its new CA", async () => {
+  const project = PkiProject.create();
+  await project.ensure(CLUSTER);
+  await rotateCas(CLUSTER, { projectDir: project.folder, now: daysFromNow(100) });
+  // The old CAs have expired, and those of step 1 have 50 days left.
+  await rotateCas(CLUSTER, { projectDir: project.folder, now: daysFromNow(3700) });
+
+  expect(project.certificate(layout.client("operator")).validTo).toBe(project.certificate(clientCa).validTo);
+});

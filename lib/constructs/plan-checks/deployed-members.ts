@@ -285,7 +285,7 @@ export class DeployedMembers extends Construct {
   keepsInterface({ name }: Member): Postcondition {
     return {
       condition: `\${!contains([for instance in ${this.instances} : instance.id], lookup(self.tags, "${REPLACES_TAG}", ""))}`,
-      errorMessage: `Member ${name} already has an instance, but this deploy would create the member again, and could delete its data. Undo the change of its network, or of the ID or scope of the EtcdCluster. If the cluster was deployed with a different Terraform state, use that state.`,
+      errorMessage: `Member ${name} already has an instance, but this deploy would create the member again, and could delete its data. Undo the change of its network, or of the ID or scope of the EtcdCluster. If the cluster was deployed with a different Terraform state, use that state: see docs/aws.md#the-state of cdktf-etcd.`,
     };
   }
 

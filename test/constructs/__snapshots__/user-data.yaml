@@ -136,8 +136,9 @@ write_files:
 - path: /etc/systemd/system/etcd-sync.timer
   content: |
    [Timer]
-   OnCalendar=hourly
-   RandomizedDelaySec=30min
+   OnCalendar=*:0/5
+   RandomizedDelaySec=1min
+   AccuracySec=1s
 
    [Install]
    WantedBy=timers.target
@@ -182,7 +183,7 @@ write_files:
      rm -rf /usr/local/sbin/.new
      mkdir /usr/local/sbin/.new && cd /usr/local/sbin/.new || return
      /usr/local/sbin/etcd-bucket get programs/programs.sha256 /etc/etcd/programs.sha256 || return
-     echo 'b7ca64aa63c61099f5027a900e636aa3f41c72251765b591d3ba9ae040df9260  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return 2
+     echo 'a064cbb5efa13fb54117e4ea9ca96e48dc9a21c8b65cd17ab202b86e760424ee  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return 2
      sed 's|.* \(.*\)|programs/\1 \1|' /etc/etcd/programs.sha256 | xargs /usr/local/sbin/etcd-bucket get || return
      sha256sum --check --quiet --strict /etc/etcd/programs.sha256 || return 2
      install -m 0644 ./*.* /etc/systemd/system && rm ./*.* && chmod 0755 ./* && sync ./* && mv ./* ..

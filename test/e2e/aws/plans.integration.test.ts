@@ -61,9 +61,9 @@ describe("plan", { timeout: HANG_MS }, () => {
   });
 
   test("reports all problems with the certificates", async () => {
-    const lastYear = new Date(Date.now() - 400 * 24 * 60 * 60 * 1000);
+    const longAgo = new Date(Date.now() - 2000 * 24 * 60 * 60 * 1000);
     const cluster = defineCluster({ ...DEFINITION, target: "aws" });
-    await ensurePki(cluster, { projectDir: project.folder, now: lastYear });
+    await ensurePki(cluster, { projectDir: project.folder, now: longAgo });
     await chmod(file(server("etcd-1").keyFile), 0o644);
     await rm(file(server("etcd-2").certFile));
     await rm(file(peer("etcd-2").keyFile));

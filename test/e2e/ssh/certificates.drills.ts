@@ -79,7 +79,7 @@ describe("certificates", { timeout: STEP_MS, skip: labProblem() !== undefined },
       expect(await daysLeft()).toBeCloseTo(60, 0);
       await lab.define({ tls: undefined });
       await up(lab);
-      expect(await daysLeft()).toBeCloseTo(365, 0);
+      expect(await daysLeft()).toBeCloseTo(1825, 0);
     });
   });
 

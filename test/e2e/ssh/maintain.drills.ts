@@ -42,7 +42,7 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
     await renewCertificates(
       await cluster(),
       { all: true },
-      { projectDir: lab.folder, now: daysFromNow(days - 365) },
+      { projectDir: lab.folder, now: daysFromNow(days - 1825) },
     );
     for (const name of THREE)
       for (const file of ["server.crt", "server.key", "peer.crt", "peer.key", "gateway.crt", "gateway.key"]) {
@@ -61,11 +61,11 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
   beforeAll(async () => {
     lab = await SshLab.create();
     // The CAs must be older than the certificates of `makeDue`.
-    await ensurePki(await cluster(), { projectDir: lab.folder, now: daysFromNow(-400) });
+    await ensurePki(await cluster(), { projectDir: lab.folder, now: daysFromNow(-35 - 1825) });
     await renewCertificates(
       await cluster(),
       { all: true },
-      { projectDir: lab.folder, now: daysFromNow(-350) },
+      { projectDir: lab.folder, now: daysFromNow(15 - 1825) },
     );
     await up(lab);
     await hourlyBackup(lab);
