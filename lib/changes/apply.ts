@@ -258,6 +258,9 @@ function throwCombined(errors: readonly unknown[], { listed }: ClusterState): vo
   const damaged = errors.filter((error) => error instanceof DamagedDataError);
   if (damaged.length > failureTolerance(votersOf(listed).length)) throw new LostDataError(message);
 
-  const remedies = new Set(errors.flatMap(({ remedy }) => remedy ?? []));
-  throw new ExternalError(message, { remedy: [...remedies].join("\n") });
+  // The remedy for lost data is about the whole cluster. It comes last, because `up` adds the restore to it.
+  const lost = errors.findLast((error) => error instanceof LostDataError);
+  const ofMembers = errors.filter((error) => !(error instanceof LostDataError));
+  const remedy = [...new Set([...ofMembers, lost].flatMap((error) => error?.remedy ?? []))].join("\n");
+  throw lost === undefined ? new ExternalError(message, { remedy }) : new LostDataError(message, { remedy });
 }

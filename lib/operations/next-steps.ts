@@ -1,6 +1,6 @@
 /** What the user has to do outside of the cluster, as lines for the end of `up`, `roll` and `restore`. */
 import type { ListedMember } from "../client/member-status";
-import type { Cluster } from "../cluster/cluster";
+import { stateFileName, type Cluster } from "../cluster/cluster";
 import { outputsOf, sshDestination, type ClusterOutputs, type MemberOutput } from "../cluster/outputs";
 import { TRAITS } from "../cluster/traits";
 import { quotedCommand } from "../common/advice";
@@ -8,7 +8,9 @@ import { joinAnd } from "../common/messages";
 
 const TEAMS = "docs/certificates.md#teams-and-ci";
 
-export function afterFirstDeploy({ target, etcd: { backup }, tls }: Cluster): string[] {
+export function afterFirstDeploy(cluster: Cluster): string[] {
+  const { target, etcd, tls } = cluster;
+  const { backup } = etcd;
   if (TRAITS[target].isOnThisMachine) return [];
 
   const backups = backup === undefined ? "take backups, and copy them" : "copy the backups";
@@ -18,6 +20,9 @@ export function afterFirstDeploy({ target, etcd: { backup }, tls }: Cluster): st
   steps.push(`run ${quotedCommand("maintain")} every night: see docs/monitoring.md#maintenance`);
   steps.push("set up alerts: see docs/monitoring.md");
   if (folder !== undefined) steps.push(`back up ${folder}, and share it with your team: see ${TEAMS}`);
+  if ("aws" in cluster && cluster.aws.state === undefined) {
+    steps.push(`back up ${stateFileName(cluster)}, or move it to S3: see docs/aws.md#the-state`);
+  }
   return steps.map((step) => `for production, ${step}`);
 }
 

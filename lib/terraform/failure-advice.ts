@@ -168,6 +168,13 @@ const allAdvice = (): readonly KnownError[] => [
     pattern: /S3 bucket "[^"]*" does not exist|NoSuchBucket/,
     remedy: "create the bucket of aws.state first; Terraform does not create it",
   },
+  {
+    // The provider looks up the AMI only when it creates the instance, and its error does not name it.
+    // https://github.com/hashicorp/terraform-provider-aws/issues/26046
+    pattern:
+      /collecting instance settings: (?:empty result|couldn't find resource|deregistered)|InvalidAMIID\./i,
+    remedy: `the AMI does not exist in this region, or has been deregistered: set another aws.amiId, and run ${quotedCommand("up")}. A member whose instance was being replaced is down until then, but keeps its data`,
+  },
   ...CAPACITY_ADVICE,
   ...CONFLICT_ADVICE,
   {

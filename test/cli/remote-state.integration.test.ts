@@ -92,6 +92,20 @@ describe("a Terraform state in S3", () => {
     expect(stderr).toContain(`cluster demo on AWS is not deployed (no ${STATE})`);
   });
 
+  test("that is missing names the state file of an earlier deploy", async () => {
+    const file = "terraform.demo-aws.tfstate";
+    const state = { version: 4, resources: [{ mode: "managed", type: "aws_vpc", instances: [{}] }] };
+    await writeFile(join(folder, file), JSON.stringify(state));
+    for (const command of ["verify", "up --yes", "down --yes", "backup take"]) {
+      const { code, stderr } = await run(command.split(" "));
+      expect(code, stderr).toBe(4);
+      expect(stderr).toMatch(
+        /state of demo is still in terraform\.demo-aws\.tfstate.*\n.*#move-the-state-to-s3/,
+      );
+    }
+    // The next test shows that the file does not matter once the bucket has the state.
+  });
+
   test("provides the endpoints, even in a new checkout", async () => {
     await deploy(OUTPUTS);
     const withWarning = { TERRAFORM_BINARY_NAME: await openTofuWithWarning(folder) };

@@ -22,6 +22,9 @@ test.each([
     "not authorized to perform: ec2:RunInstances on resource: x with an explicit deny in a service control policy",
     /^a service control policy \(SCP\)/,
   ],
+  ["collecting instance settings: empty result", /^the AMI does not exist/],
+  ["collecting instance settings: couldn't find resource", /^the AMI does not exist/],
+  ["RunInstances, api error InvalidAMIID.NotFound: The image id does not exist", /^the AMI does not exist/],
   ["api error TagPolicyViolation: The tag policy does not allow the specified value", /aws\.tags$/],
   [
     "api error InsufficientVolumeCapacity: There is not enough capacity",

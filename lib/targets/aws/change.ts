@@ -112,8 +112,9 @@ function refuseInfrastructure({ resources }: Plan): void {
   if (first === undefined) return;
 
   const more = others.length === 0 ? "" : ` and ${counted(others.length, "other resource")}`;
-  throw new UsageError(`the definition also changes ${first.address}${more}`, {
-    remedy: "deploy these changes first",
+  throw new UsageError(`the plan also changes ${first.address}${more}`, {
+    remedy:
+      "review and deploy these changes first\nif they remove the tags of another tool, set TF_AWS_IGNORE_TAGS_KEYS instead: see docs/aws.md#tags-of-other-tools of cdktf-etcd",
   });
 }
 

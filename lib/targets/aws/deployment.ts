@@ -126,7 +126,7 @@ export class AwsDeployment implements Deployment {
     if (this.cluster.stack !== undefined) {
       throw new UsageError("`down` does not destroy your own stack", { remedy: "use `npx cdktf destroy`" });
     }
-    if (deleteData) this.checkProtection();
+    if (deleteData || this.session.output !== undefined) this.checkProtection();
 
     // Only Terraform can read a remote state. If it has no resources, `destroy` does nothing.
     const state = stateOf(this.cluster);

@@ -272,22 +272,29 @@ export class AwsMachines implements Machines {
 
   /** The members' disks cannot be read from here, so without a quorum, lost data is one of the possible causes. */
   private timeoutError(name: string, message: string, clusterState: ClusterState): ExternalError {
-    const { hasQuorum, listed, wanted } = clusterState;
+    const { hasQuorum, listed, wanted, actual } = clusterState;
+    // Without a quorum, several members time out together, and share this remedy.
+    const isAffected = (member: string): boolean => member === name || (!hasQuorum && !this.responds(member));
+    const names = actual.map((member) => member.name).filter(isAffected);
+
     const lines = [
-      `to see why, run: ${consoleCommand(this.options.access.outputs, name)}`,
+      ...names.map((member) => `to see why, run: ${consoleCommand(this.options.access.outputs, member)}`),
       WAIT_LONGER,
       "fix the cause or undo the change in the definition, then run the same command again",
     ];
 
-    if (listed.length > 2) {
+    // A removal needs a quorum. Without one, the members' IDs may not be known either.
+    if (hasQuorum && listed.length > 2) {
       for (const { id } of listed.filter((member) => member.name === name)) {
         lines.push(`if its data is damaged, remove the member: ${commandFor("etcdctl")} member remove ${id}`);
       }
     }
 
     const downtime = wanted.length < 3 ? " --allow-downtime" : "";
-    const roll = `${commandFor("roll")} ${name}${downtime}`;
-    lines.push(`if the machine is broken or the member was removed, replace the instance: ${roll}`);
+    for (const member of names) {
+      const roll = `${commandFor("roll")} ${member}${downtime}`;
+      lines.push(`if the machine is broken or the member was removed, replace the instance: ${roll}`);
+    }
     if (hasQuorum) return new ExternalError(message, { remedy: lines.join("\n") });
 
     lines.push("only if the data is damaged, and the cluster has no quorum without it:");

@@ -6,6 +6,7 @@ import { CLUSTER_OUTPUT, parseOutputs } from "../../cluster/outputs";
 import { ExternalError, UsageError } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
 import { definitionFile } from "../../project/definition-file";
+import { readRemains } from "../../project/not-deployed";
 import { splitClusterName } from "../../project/outputs-file";
 import {
   stateInBucket,
@@ -32,7 +33,33 @@ const folderOf = ({ stackOption = "" }: AwsCluster): string => splitClusterName(
 export function stateOf(cluster: AwsCluster): StateLocation {
   const { state } = cluster.aws;
   if (cluster.stack !== undefined) return stateOfStack(folderOf(cluster), (all) => outputIn(all, cluster));
-  return state === undefined ? stateInFile(stateFileName(cluster)) : stateInBucket(state);
+  const file = stateInFile(stateFileName(cluster));
+  if (state === undefined) return file;
+
+  const bucket = stateInBucket(state);
+  const readOutput = async (): Promise<unknown> => {
+    const output = await bucket.readOutput();
+    if (output === undefined) await refuseUnmovedState(cluster, file, bucket);
+    return output;
+  };
+  return { ...bucket, readOutput };
+}
+
+/** @throws {ExternalError} if `aws.state` was added after a deploy, and the resources are still in the old file */
+async function refuseUnmovedState(
+  cluster: AwsCluster,
+  file: StateLocation,
+  bucket: StateLocation,
+): Promise<void> {
+  const { resources } = await readRemains(cluster, file);
+  if (resources.every(({ instances }) => instances.length === 0)) return;
+
+  throw new ExternalError(
+    `the state of ${cluster.name} is still in ${file.name}, not in ${bucket.name} (aws.state)`,
+    {
+      remedy: `to move it, follow docs/aws.md#move-the-state-to-s3 of cdktf-etcd\nif you have already done that, move ${file.name} out of this folder`,
+    },
+  );
 }
 
 /** The names of the output and of all resources depend on the construct's path. */

@@ -49,7 +49,8 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     expect(code, output).toBe(3);
     expect(output).toMatch(/Apply complete! Resources: \d+ added, 0 changed, 0 destroyed/);
     expect(output).toContain("cluster demo on AWS is not verified: no member is reachable");
-    expect(output.match(/^for production, /gm)).toHaveLength(4);
+    expect(output.match(/^for production, /gm)).toHaveLength(5);
+    expect(output).toContain("back up terraform.demo-aws.tfstate");
     expect(output).toContain("run `cdktf-etcd maintain` every night");
     for (const id of Object.values(instanceIds(await life.readBack())))
       expect(output).toMatch(
@@ -263,6 +264,12 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     const { output } = await life.cli("roll", "--yes", "--timeout", "1s");
     await life.project.shell("ip route del local 10.40.0.0/16 dev lo");
     expect(output).toContain("etcd-0: not replaced, because no quorum responds");
+    // All members time out together. Without a quorum, none can be removed.
+    expect(output.match(/get-console-output/g), output).toHaveLength(3);
+    expect(output).not.toContain("member remove");
+    expect(output.match(/only if the data is damaged.*\n.*/g)).toEqual([
+      expect.stringContaining("cdktf-etcd restore --from"),
+    ]);
     expect(instanceIds(await life.readBack())).toEqual(instanceIds(state));
   });
 

@@ -1,8 +1,19 @@
-/** Plans for rare edits of a deployed cluster. cluster/harmful-changes.ts has the common ones. No instance boots. */
-import { readdir, rename } from "node:fs/promises";
+/**
+ * Plans for rare edits of a deployed cluster. cluster/harmful-changes.ts has the common ones. No instance boots.
+ * The tests of the state need the AWS CLI.
+ */
+import { existsSync } from "node:fs";
+import { readdir, readFile, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { DEPLOY_OPTIONS } from "../../support/aws/aws-project";
 import { boundaryArn, enforceDeployPolicy } from "../../support/aws/deploy-policy";
+import { DEPLOYER } from "../../support/aws/emulator";
+import { CDKTF } from "../../support/cli";
+import { WAITING } from "../../support/interrupted-cdktf";
+import { printed } from "../../support/lab/ssh/expectations";
+import { processTree } from "../../support/process-tree";
+import { succeeds } from "../../support/succeeds";
 import { STEP_MS } from "../../support/timeouts";
 import { ClusterLife, type Changes } from "./support/life";
 
@@ -79,5 +90,69 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     const members = ["etcd-0", "other", "etcd-2"].map((name) => ({ name }));
     const { output } = await life.with({ members, aws: { preventDestroy: false } }, () => life.deploy());
     expect(output).toContain("- { name: other, address: A FREE ADDRESS IN 10.40.1.8/29 }");
+  });
+});
+
+describe("Terraform's state", { timeout: STEP_MS }, () => {
+  const FILE = "terraform.demo-aws.tfstate";
+  const BUCKET = "my-terraform-states";
+
+  async function documented(page: string, block: RegExp): Promise<string> {
+    return block.exec(await readFile(join("docs", page), "utf8"))?.[1] ?? expect.fail(`${block} not found`);
+  }
+
+  /** Presses Ctrl-C while the check of a deploy waits for the members. The state must have all other changes. */
+  async function interruptDeploy(team: string): Promise<void> {
+    await life.define({ aws: { tags: { team } } });
+    await life.with({ postDeployCheck: true }, async () => {
+      const deploy = life.project.start([process.execPath, CDKTF, "deploy", ...DEPLOY_OPTIONS], {});
+      await printed(deploy, /verify_endpoints \(local-exec\)/);
+      // The first process is nsenter.
+      process.kill(processTree(deploy.child.pid!)[1]!.pid, "SIGINT");
+      expect(await deploy.result).toMatchObject({ code: 1, output: expect.stringContaining(WAITING) });
+    });
+    expect(await life.synthAndPlan()).toMatchObject({
+      errors: [],
+      actions: [expect.stringContaining("verify_endpoints")],
+    });
+    await succeeds(life.deploy());
+  }
+
+  test("cdktf deploy: keeps the file after Ctrl-C", () => interruptDeploy("red"));
+
+  test("commands: name the file after aws.state was added, and docs/aws.md moves it", async () => {
+    const { project } = life;
+    const create = await documented("aws.md", /## The state.*?```sh\n(.*?)```/s);
+    await succeeds(project.shell(`set -e\n${create}`, { AWS_ACCESS_KEY_ID: "testing" }));
+    const Statement = [
+      JSON.parse(await documented("aws-permissions.md", /```json\n(\{\s+"Sid": "State"[^`]*)/)),
+    ];
+    await project.emulator.response("iam", "put_user_policy", {
+      UserName: DEPLOYER.accessKeyId,
+      PolicyName: "state",
+      PolicyDocument: JSON.stringify({ Version: "2012-10-17", Statement }),
+    });
+    await life.define({ aws: { state: { bucket: BUCKET } } });
+
+    expect((await life.cli("verify")).stderr).toMatch(
+      new RegExp(`still in ${FILE}[^]*#move-the-state-to-s3`),
+    );
+    const move = await documented("aws.md", /### Move the state to S3.*?```sh\n(.*?)```/s);
+    await succeeds(project.shell(`set -e\n${move}`));
+
+    expect(existsSync(join(project.folder, FILE))).toBe(false);
+    expect(await succeeds(life.cli("up", "--dry-run"))).toContain("No changes");
+  });
+
+  test("cdktf deploy: keeps the state in S3 after Ctrl-C, and unlocks it", () => interruptDeploy("blue"));
+
+  test("docs/aws.md: force-unlock removes the lock of a killed deploy", async () => {
+    const lock = { Bucket: BUCKET, Key: "cdktf-etcd/demo-aws.tfstate.tflock", Body: '{"ID":"0b0f5f4e"}' };
+    await life.project.emulator.response("s3", "put_object", lock);
+    const [, id = ""] = /Lock Info:\s+ID: +(\S+)/.exec((await life.synthAndPlan()).errors.join()) ?? [];
+
+    const command = await documented("aws.md", /`(terraform \S+ force-unlock) ID`/);
+    await succeeds(life.project.shell(`echo yes | ${command} ${id}`));
+    expect(await life.synthAndPlan()).toMatchObject({ errors: [] });
   });
 });
