@@ -1,7 +1,7 @@
 /** Endpoints of a deployed cluster, and what `verify` expects of its members. */
 import { existsSync, readFileSync } from "node:fs";
 import { memberUsers } from "../changes/member-users";
-import type { Cluster, TlsFiles } from "../cluster/cluster";
+import type { Cluster, Target, TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
@@ -38,15 +38,22 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
         memberUsers: memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]),
         auth: defined?.auth,
         ...pkiFacts(outputs, outputs.tls),
-        ...(TRAITS[target].startsWithoutAsking && {
-          startMembers: `Run ${quotedCommand("up")}, which starts stopped members.`,
-        }),
+        startRemedy: (member) => startRemedy(target, member),
       },
     },
     tls,
     privateNetwork: TRAITS[target].hasPrivateNetwork,
     outputs,
   };
+}
+
+function startRemedy(target: Target, member: string): string {
+  if (TRAITS[target].startsWithoutAsking) return `Run ${quotedCommand("up")}, which starts stopped members.`;
+
+  // On AWS, commands cannot start etcd on a running instance, so `up` would only wait.
+  const shell = `${quotedCommand("logs")} shows how to open a shell and read the log`;
+  const roll = quotedCommand(`roll ${member}`);
+  return `Unless the instance is still booting, run \`sudo systemctl start etcd\` on it; ${shell}. Or replace it with ${roll}, which keeps its data.`;
 }
 
 function pkiFacts(
@@ -72,7 +79,7 @@ function certificateRemedies(
   const install = {
     local: ". Members use the new certificates without a restart.",
     ssh: `, then ${quotedCommand("up")}.`,
-    aws: `, then ${quotedCommand("up")}. Members fetch the new certificates within two hours, or immediately with \`systemctl start etcd-sync\`.`,
+    aws: `, then ${quotedCommand("up")}. Members fetch the new certificates within six minutes, or immediately with \`systemctl start etcd-sync\`.`,
   }[target];
   return {
     expired: `Run ${quotedCommand("pki renew")}${install}`,

@@ -124,8 +124,8 @@ export async function explainFailure(
     const [tunnel] = clientUrls(connection).flatMap((url) => connection.tunnelFailure?.(url) ?? []);
     if (tunnel !== undefined) return explained(tunnel.kind ?? "unreachable", tunnel.message, tunnel.remedy);
   }
-  if (error.kind === "refused" && expectation?.startMembers !== undefined) {
-    return explained(error.kind, error.message, expectation.startMembers);
+  if (error.kind === "refused" && expectation?.startRemedy !== undefined) {
+    return explained(error.kind, error.message, expectation.startRemedy(expectation.members[0]?.name ?? ""));
   }
   // Without `user`, the problem is that the certificate's user does not exist.
   if (error.kind === "permission-denied" || (error.kind === "wrong-password" && user === undefined)) {

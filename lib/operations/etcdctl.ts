@@ -112,6 +112,8 @@ function environmentFor(connection: EtcdctlConnection, flags: readonly string[])
     // etcdctl rejects a flag whose variable is set.
     ...Object.fromEntries(flags.map((flag) => [variableOf(flag), undefined])),
     ...etcdctlEnvironment(connection),
+    // Our own client ignores HTTPS_PROXY, which is usually set for downloads. etcdctl must take the same route.
+    NO_PROXY: "*",
     // With this variable, etcdctl would use `name:password` as the name.
     ...(connection.user?.includes(":") === true ? { ETCDCTL_PASSWORD: undefined } : {}),
   };

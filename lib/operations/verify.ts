@@ -1,4 +1,5 @@
 /** Checks a cluster, for `verify` and at the end of a deploy. */
+import { isDeepStrictEqual } from "node:util";
 import { ClusterClient, isOutOfReach, settle } from "../client";
 import { listMembers } from "../client/member-status";
 import type { ClusterOutputs } from "../cluster/outputs";
@@ -32,6 +33,10 @@ export interface Verification {
   readonly outputs?: ClusterOutputs | undefined;
   /** Members that were not checked, because they are still joining. */
   readonly joining: readonly ExpectedMember[];
+  /** Names of the members on AWS whose instances lack deployed changes until `roll` replaces them. */
+  readonly outdated: readonly string[];
+  /** When the first certificate in use expires. Only known at the end of a deploy, and if a member has sent one. */
+  readonly earliestExpiry?: Date | undefined;
   /** Commands that show why members did not start. */
   readonly consoleCommands: readonly string[];
 }
@@ -86,6 +91,8 @@ export async function verifyCluster(
         notVerified: aws && (await notVerified("no member is reachable", wayOut, options)),
         outputs,
         joining: connection.expectation?.joining ?? [],
+        outdated: outdatedMembers(outputs),
+        earliestExpiry: options.afterDeploy === true ? earliestExpiry(report) : undefined,
         consoleCommands: outputs === undefined ? [] : await consoleCommands(outputs, report),
       };
     });
@@ -93,6 +100,17 @@ export async function verifyCluster(
     if (options.afterDeploy !== true || !(error instanceof MissingCredentials)) throw error;
     throw await notVerified(error.message, "copy each missing file from a machine that has it", options);
   }
+}
+
+function outdatedMembers(outputs: ClusterOutputs | undefined): string[] {
+  return (outputs?.members ?? [])
+    .filter(({ aws }) => !isDeepStrictEqual(aws?.settings, aws?.definedSettings))
+    .map(({ name }) => name);
+}
+
+function earliestExpiry({ certificates = [] }: VerificationReport): Date | undefined {
+  if (!certificates.some(({ purpose }) => purpose === "server")) return undefined;
+  return new Date(Math.min(...certificates.map(({ expiresAt }) => +expiresAt)));
 }
 
 function beforeRoll(connection: ClusterConnection): ClusterConnection {

@@ -26,7 +26,7 @@ export type ClusterConnection = ClusterEndpoints & {
   /**
    * Whether the cluster may be in a private network that this machine cannot reach. If so, and no endpoint can be
    * reached, the verdict is `unreachable` instead of `unhealthy`. A server that is not etcd, such as a proxy for the
-   * whole network, then counts as not reachable.
+   * whole network, then counts as not reachable. So does a peer port that accepts no connection within a second.
    * @default false
    */
   readonly privateNetwork?: boolean | undefined;
@@ -134,10 +134,10 @@ export interface ClusterExpectation {
    */
   readonly learners?: readonly string[] | undefined;
   /**
-   * How to start members that are not running.
+   * Returns how to start a member that is not running.
    * @default - start etcd on the member, or correct the endpoint
    */
-  readonly startMembers?: string | undefined;
+  readonly startRemedy?: ((memberName: string) => string) | undefined;
   /**
    * How to replace certificates that are not valid at this time.
    * @default - replace their files

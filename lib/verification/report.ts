@@ -100,6 +100,11 @@ export interface PrinterOptions {
    * @default false
    */
   readonly verdictFirst?: boolean | undefined;
+  /**
+   * Lines to print directly before the verdict.
+   * @default - none
+   */
+  readonly notes?: readonly string[] | undefined;
 }
 
 /** The text has no line feed at the end. */

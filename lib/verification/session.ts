@@ -31,8 +31,9 @@ export async function withSession<T>(
   if (options.signal !== undefined) setMaxListeners(0, options.signal);
 
   const endpoints = parseEndpoints(options);
-  const probeOptions = { tls: options.tls, tlsContexts: new TlsContexts(options.tls), callTimeoutMs };
-  const connection = { tls: options.tls, user: options.user, callTimeoutMs: () => callTimeoutMs };
+  const { tls, user, privateNetwork = false } = options;
+  const probeOptions = { tls, tlsContexts: new TlsContexts(tls), callTimeoutMs, privateNetwork };
+  const connection = { tls, user, callTimeoutMs: () => callTimeoutMs };
 
   // Without a definition, only the other members know the peer URLs of one that does not respond.
   let listed: readonly ListedMember[] = [];
@@ -49,17 +50,17 @@ export async function withSession<T>(
       probeOptions,
       listMembers: async (member) => (listed = await listMembers(member)),
       askStatus: async (member) => {
-        const { url } = member.endpoint;
         const askedAt = performance.now();
         const answer = await askStatus(member, {
           ...probeOptions,
           peerUrls: () => peerUrlsOf(member.endpoint) ?? [],
-          privateNetwork: options.privateNetwork ?? false,
           remedies: options.expectation?.certificateRemedies,
         });
         const tookMs = performance.now() - askedAt;
 
-        if (!answer.ok) return { ok: false, problem: withKnownCause(answer.problem, url, options), tookMs };
+        if (!answer.ok) {
+          return { ok: false, problem: withKnownCause(answer.problem, member.endpoint, options), tookMs };
+        }
         return { ...answer, tookMs };
       },
     };
@@ -72,12 +73,16 @@ export async function withSession<T>(
 }
 
 /** The caller may know that a tunnel has failed, or how to start a member that is not running. */
-function withKnownCause(problem: EndpointProblem, url: string, options: ClusterConnection): EndpointProblem {
+function withKnownCause(
+  problem: EndpointProblem,
+  { url, label }: Endpoint,
+  options: ClusterConnection,
+): EndpointProblem {
   const failure = options.tunnelFailure?.(url);
   const known = failure ? restate(problem, failure.kind ?? "unreachable", failure.message, failure) : problem;
   if (known.kind !== "refused" && known.kind !== "disconnected") return known;
 
-  const start = known.kind === "refused" ? options.expectation?.startMembers : undefined;
+  const start = known.kind === "refused" ? options.expectation?.startRemedy?.(label) : undefined;
   // The client's remedy cannot name our commands, so they are added here.
   const remedy = start ?? failure?.remedy ?? `${problem.remedy}${seeLogs()}`;
   return restate(known, known.kind, known.message, { remedy });

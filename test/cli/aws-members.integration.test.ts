@@ -1,10 +1,16 @@
 import { mkdirSync, copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { connect, createServer, type AddressInfo } from "node:net";
 import { dirname } from "node:path";
-import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { pkiLayout } from "../../lib/cluster/pki-layout";
+import { formatDay } from "../../lib/common/time";
+import type { VerificationJson } from "../../lib/verification/printers/json";
 import { defaultEtcd } from "../support/etcd";
 import { cli, inEmptyFolder, writeState } from "../support/in-process";
+import { blackHole } from "../support/network/listeners";
 import { RawCluster } from "../support/raw-cluster";
 
 const layout = pkiLayout({ name: "demo", target: "aws" });
@@ -30,6 +36,11 @@ function define(names: readonly string[]): void {
 
 /** Writes the files of a deploy to AWS, with the running member and these. */
 function deployed(...added: (typeof BOOTING)[]): void {
+  deployedWith({}, ...added);
+}
+
+/** @param changes replace the outputs of each member */
+function deployedWith(changes: object, ...added: (typeof BOOTING)[]): void {
   const { clientAuthority, operator } = cluster.secrets!;
   const tls = { caFile: layout.clientCa.certFile, ...layout.client("operator") };
   mkdirSync(dirname(tls.certFile), { recursive: true });
@@ -41,10 +52,69 @@ function deployed(...added: (typeof BOOTING)[]): void {
     endpoint,
     peerUrl,
     address: "127.0.0.1",
+    ...changes,
   }));
   define(cluster.members.map(({ name }) => name));
   writeState("aws", { schemaVersion: 2, name: "demo", target: "aws", members, learners: [], tls });
 }
+
+test("verify: names the members that wait for roll, but stays healthy", async () => {
+  const ids = { instanceId: "", networkInterfaceId: "", dataVolumeId: "", availabilityZone: "" };
+  const verify = (definedSettings: object, options = "") => {
+    deployedWith({ aws: { ...ids, settings: { "etcd.settings.maxTxnOps": "128" }, definedSettings } });
+    return run(`verify --strict --checks one-leader ${options}`.trim());
+  };
+  const changed = { "etcd.settings.maxTxnOps": "256" };
+
+  const { code, stdout } = await verify(changed);
+  expect(code, stdout).toBe(EXIT.ok);
+  expect(stdout).toMatch(/^outdated: etcd-0; .* run `cdktf-etcd roll`\ncluster demo on AWS is healthy/m);
+  expect((await verify(changed, "--output prometheus")).stdout).not.toContain("outdated");
+  expect((await verify({ "etcd.settings.maxTxnOps": "128" })).stdout).not.toContain("outdated");
+});
+
+test("verify: prints the earliest expiry before its verdict, but only at the end of a deploy", async () => {
+  deployed();
+  const { validTo } = new X509Certificate(readFileSync(cluster.secrets!.operator.certFile));
+  const [, day = ""] =
+    /^earliest certificate expiry: (\S+);.*\ncluster demo on AWS is healthy/m.exec(
+      (await run("verify --post-deploy")).stdout,
+    ) ?? expect.fail("no date");
+  expect(day <= formatDay(new Date(validTo)), `${day} is after ${validTo}`).toBe(true);
+  expect((await run("verify")).stdout).not.toContain("expires on");
+});
+
+test("verify: advises roll for a stopped member", async () => {
+  deployed(BOOTING);
+  const { stdout } = await run("verify --checks member-answers");
+  expect(stdout).toContain("`cdktf-etcd roll booting`");
+  expect(stdout).not.toContain("correct the endpoint");
+});
+
+/** The result of the check of the peer certificate. Its call timeout outlasts the test. */
+async function checkPeerPort(port: number | string) {
+  deployedWith({ peerUrl: `https://127.0.0.1:${port}` });
+  const { stdout } = await cli(..."verify --checks peer-certificate --call-timeout 1h -o json".split(" "));
+  return (JSON.parse(stdout) as VerificationJson).checks.find(({ id }) => id === "peer-certificate");
+}
+
+test("verify: does not wait for a peer port that drops packets", async () => {
+  const firewall = await blackHole();
+  onTestFinished(() => firewall.stop());
+  expect(await checkPeerPort(new URL(firewall.endpoint).port)).toMatchObject({ outcome: "skipped" });
+});
+
+test("verify: checks an open peer port, even if its handshake is slow", async () => {
+  const peerPort = Number(new URL(cluster.members[0]!.peerUrl).port);
+  const slow = createServer((client) => {
+    const member = connect(peerPort, "127.0.0.1");
+    for (const socket of [client, member]) socket.on("error", () => undefined);
+    setTimeout(() => client.pipe(member).pipe(client), 2000);
+  });
+  onTestFinished(() => void slow.close());
+  await once(slow.listen(0, "127.0.0.1"), "listening");
+  expect(await checkPeerPort((slow.address() as AddressInfo).port)).toMatchObject({ outcome: "passed" });
+});
 
 test("verify: accepts joining members only at the end of a deploy", async () => {
   const learner = await cluster.addLearner("learner");

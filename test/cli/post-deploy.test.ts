@@ -64,8 +64,15 @@ test("post-deploy check: names the roll for a new release, and verify fails unti
   const verify = "verify --checks release --call-timeout 60s".split(" ");
   const { code, stdout } = await cli(...verify, "--post-deploy");
   expect(code, stdout).toBe(EXIT.ok);
-  expect(stdout).toMatch(/expected 3.6.999\n.*`cdktf-etcd roll`/);
+  expect(stdout).toMatch(/etcd-0 .*: runs \S+ expected 3.6.999\n.*`cdktf-etcd roll`/);
   expect((await cli(...verify)).code).toBe(EXIT.unhealthy);
+});
+
+test("down: refuses a protected cluster before it plans", async () => {
+  deployed("http://127.0.0.1:1", { tls: false });
+  const { code, stderr } = await cli("down", "--yes", "--no-lock");
+  expect(code, stderr).toBe(EXIT.usage);
+  expect(stderr).toContain("error: aws.preventDestroy protects the data volumes and the bucket of demo");
 });
 
 test("postDeployCheck: false: up still applies auth, and up and roll wait for restarted members", async () => {
@@ -77,6 +84,8 @@ test("postDeployCheck: false: up still applies auth, and up and roll wait for re
     /enabled authentication\ncluster e2e on this machine is not verified.*\n\nTo verify/,
   );
   append("etcd: { settings: { maxTxnOps: 256 } }");
-  expect(await run("up")).toContain("cluster e2e on this machine is healthy");
+  expect(await run("up")).toMatch(
+    /^earliest certificate expiry: .*\ncluster e2e on this machine is healthy/m,
+  );
   expect(await run("roll")).toContain("cluster e2e on this machine is healthy");
 });

@@ -1,6 +1,7 @@
 import { quotedCommand } from "../../common/advice";
 import { joinAnd } from "../../common/messages";
 import { printLine, printStyled } from "../../common/print";
+import { formatDay } from "../../common/time";
 import type { UpResult } from "../../operations/up";
 import type { Verification } from "../../operations/verify";
 import type { PrinterOptions } from "../../verification";
@@ -26,15 +27,17 @@ export function printOutcome({
 }
 
 export function printVerification(
-  { isHealthy, report, notVerified, joining, consoleCommands }: Verification,
+  verification: Verification,
   { format = "table", verbose, verdictFirst }: PrintOptions = {},
 ): ExitCode {
+  const { isHealthy, report, notVerified, joining, consoleCommands } = verification;
   const { color, columns } = terminalOf(process.stdout);
   const advice =
     notVerified && [`error: ${notVerified.message}`, notVerified.remedy].join("\n").replaceAll("\n", "\n  ");
   if (advice !== undefined && verdictFirst === true) printLine(`${advice}\n`);
 
-  printStyled(printers[format](report, { color, columns, verbose, verdictFirst }));
+  const notes = notesOn(verification);
+  printStyled(printers[format](report, { color, columns, verbose, verdictFirst, notes }));
   // One command per line, so that it can be copied.
   if (format === "table" && consoleCommands.length > 0) {
     printLine(["\nTo see why a member did not start, run:", ...consoleCommands].join("\n  "));
@@ -49,4 +52,17 @@ export function printVerification(
   if (advice !== undefined && verdictFirst !== true) printLine(`\n${advice}`);
   if (isHealthy) return EXIT.ok;
   return report.verdict === "unreachable" ? EXIT.unreachable : EXIT.unhealthy;
+}
+
+/** What the user still has to do. These lines are not warnings, which would fail `--strict` and fire alerts. */
+function notesOn({ outdated, earliestExpiry }: Verification): string[] {
+  const notes: string[] = [];
+  if (earliestExpiry !== undefined) {
+    const day = formatDay(earliestExpiry);
+    notes.push(`earliest certificate expiry: ${day}; see docs/certificates.md#renew-certificates`);
+  }
+  if (outdated.length > 0) {
+    notes.push(`outdated: ${joinAnd(outdated)}; to apply the deployed changes, run ${quotedCommand("roll")}`);
+  }
+  return notes;
 }

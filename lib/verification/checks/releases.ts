@@ -41,7 +41,9 @@ export const release: Check = {
       .sort(compareReleases);
     return wrong.map(({ endpoint, status: { version } }) => {
       const reason = `runs ${version}, expected ${pinned}`;
-      if (expectation?.isRollPending === true) return warned(reason, `Run ${quotedCommand("roll")}.`);
+      if (expectation?.isRollPending === true) {
+        return { ...warned(reason, `Run ${quotedCommand("roll")}.`), endpoint };
+      }
       return permanentFailure(reason, adviceToInstall(pinned, version, oldest), endpoint);
     });
   }),

@@ -16,7 +16,7 @@ const DEFAULT_COLUMNS = 100;
  */
 export function renderTable(
   report: VerificationReport,
-  { color = false, columns = 0, verbose = false, verdictFirst = false }: PrinterOptions = {},
+  { color = false, columns = 0, verbose = false, verdictFirst = false, notes = [] }: PrinterOptions = {},
 ): string {
   const lines = new ReportLines(color, columns === 0 ? DEFAULT_COLUMNS : columns);
   const checks = (...outcomes: readonly Outcome[]): CheckReport[] => checksWith(report.checks, ...outcomes);
@@ -35,7 +35,7 @@ export function renderTable(
   const members = [renderMembers(report.endpoints)];
   const problems = verdictFirst ? checks("failed", "warned") : checks("warned", "failed");
   const problemLines = problems.flatMap((check) => lines.ofProblem(check));
-  const verdict = lines.ofVerdict(report);
+  const verdict = [...notes.map(oneLine), ...lines.ofVerdict(report)];
 
   const layout = verdictFirst ? [verdict, problemLines, details] : [members, details, problemLines, verdict];
   return layout

@@ -20,8 +20,6 @@ import { probeEndpoint, type EndpointProbe, type ProbeOptions } from "./ports";
 interface AskStatusOptions extends ProbeOptions {
   /** The peer URLs of this member that are known when it is probed. */
   readonly peerUrls: () => readonly string[];
-  /** Whether a proxy may respond instead of the member. */
-  readonly privateNetwork: boolean;
   readonly remedies: CertificateRemedies | undefined;
 }
 

@@ -1,5 +1,5 @@
 import type { SecureContext } from "node:tls";
-import { addressOf, type Answer, type Endpoint, type TlsOptions } from "../../client";
+import { addressOf, type Address, type Answer, type Endpoint, type TlsOptions } from "../../client";
 import type { ListedMember, StatusAnswer } from "../../client/member-status";
 import { getVersion, type VersionReply } from "../../common/etcd-version";
 import { isSignedByAny } from "../../x509/facts";
@@ -12,7 +12,15 @@ import { NO_HANDSHAKE, probeTls, type TlsContexts, type TlsHandshake } from "./t
 export interface ProbeOptions extends HttpOptions {
   /** Created from `tls`, for handshakes with and without the client certificate. */
   readonly tlsContexts: TlsContexts;
+  /** Whether the members are in a private network, where a proxy or a firewall may be in the way. */
+  readonly privateNetwork: boolean;
 }
+
+/**
+ * How long a peer port in a private network has to accept a connection. A security group drops the packets, so the
+ * wait is usually in vain. A round trip between continents takes about a third of this.
+ */
+const PEER_CONNECT_TIMEOUT_MS = 1000;
 
 /** How an endpoint without a status responds to other requests. */
 export interface EndpointProbe {
@@ -28,8 +36,9 @@ export interface EndpointProbe {
 export async function probeEndpoint(
   endpoint: Endpoint,
   peerUrls: readonly string[],
-  { tlsContexts, callTimeoutMs }: ProbeOptions,
+  options: ProbeOptions,
 ): Promise<EndpointProbe> {
+  const { tlsContexts, callTimeoutMs } = options;
   const [address] = peerUrls
     .filter((url) => !isPlainText(url) && whyUnreachable(endpoint, url) === undefined)
     .map(addressOf);
@@ -37,9 +46,16 @@ export async function probeEndpoint(
     probeTls(endpoint, tlsContexts.own(), callTimeoutMs),
     getVersion(endpoint.address, callTimeoutMs),
     getVersion(endpoint.address, callTimeoutMs, { tls: tlsContexts.bare() }),
-    address && probeTls({ address, serverName: address.host }, tlsContexts.peer(), callTimeoutMs),
+    address && probePeerTls(address, options),
   ]);
   return { tls, inTheClear, overTls, peerChain: peer?.chain ?? [] };
+}
+
+/** The handshake at a peer port, without a client certificate. */
+function probePeerTls(address: Address, options: ProbeOptions): Promise<TlsHandshake> {
+  const { tlsContexts, callTimeoutMs, privateNetwork } = options;
+  const connectTimeoutMs = privateNetwork ? PEER_CONNECT_TIMEOUT_MS : callTimeoutMs;
+  return probeTls({ address, serverName: address.host }, tlsContexts.peer(), callTimeoutMs, connectTimeoutMs);
 }
 
 /** Why this machine cannot reach a peer URL; `undefined` if it may. */
@@ -96,16 +112,15 @@ export async function peerUrlsOf(
 export async function probePeerPort(
   endpoint: Endpoint,
   url: string,
-  { tlsContexts, callTimeoutMs }: ProbeOptions,
+  options: ProbeOptions,
 ): Promise<PeerPort> {
   const why = whyUnreachable(endpoint, url);
   if (why !== undefined) return { url, host: "", unreached: why, tls: NO_HANDSHAKE };
 
   const address = addressOf(url);
-  const { host } = address;
-  const tls = await probeTls({ address, serverName: host }, tlsContexts.peer(), callTimeoutMs);
+  const tls = await probePeerTls(address, options);
   const unreached = tls.connected ? undefined : `${url} is not reachable from this machine`;
-  return { url, host, unreached, tls };
+  return { url, host: address.host, unreached, tls };
 }
 
 /** For a reachable port with TLS. etcd logs each of these attempts. Never rejects. */

@@ -39,11 +39,14 @@ export const NO_HANDSHAKE: TlsHandshake = {
  * Does a TLS handshake and waits until the server accepts or rejects the client certificate. In TLS 1.3, the server
  * checks it after the client's handshake has finished: the next message (a session ticket, HTTP/2 settings or an alert)
  * shows the result.
+ *
+ * @param connectTimeoutMs the part of `timeoutMs` for the TCP connection. @default - all of it
  */
 export function probeTls(
   { address, serverName }: Pick<Endpoint, "address" | "serverName">,
   secureContext: SecureContext,
   timeoutMs: number,
+  connectTimeoutMs = timeoutMs,
 ): Promise<TlsHandshake> {
   return new Promise((resolve) => {
     let result = NO_HANDSHAKE;
@@ -62,6 +65,11 @@ export function probeTls(
 
     // The socket's idle timeout would not limit a server that sends single bytes.
     const timer = setTimeout(() => socket.destroy(), timeoutMs);
+    // Node runs timers before I/O, so a busy process may not have noticed the connection yet.
+    const connectTimer = setTimeout(
+      () => setImmediate(() => result.connected || socket.destroy()),
+      connectTimeoutMs,
+    );
     const accepted = (): void => {
       add({ answer: "accepted" });
       socket.destroy();
@@ -89,6 +97,7 @@ export function probeTls(
     socket.on("end", () => add({ error: result.error ?? "ECONNRESET" }));
     socket.on("close", () => {
       clearTimeout(timer);
+      clearTimeout(connectTimer);
       resolve(result);
     });
   });

@@ -2,6 +2,7 @@
  * The README's path, with its own commands and the shipped cluster.yaml: `cdktf deploy` creates three instances, which
  * boot with real systemd and cloud-init. The tests share this cluster and run in order. This file never leaves CI.
  */
+import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -70,12 +71,20 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
   afterAll(() => lab?.dispose(), STEP_MS);
 
   test("cdktf deploy: boots the members, and shows on its last screen that they are healthy", async () => {
-    await firstDeploy(terminal, "shop");
+    const screen = await firstDeploy(terminal, "shop");
+    const { validTo } = new X509Certificate(readFileSync(lab.tls.certFile));
+    expect(screen).toContain(`earliest certificate expiry: ${new Date(validTo).getUTCFullYear()}-`);
     expect(readFileSync(join(lab.project.stackFolder, ".terraform.lock.hcl"), "utf8")).toMatch(
       /version += "6\./,
     );
     await expectBooted(lab);
     await endsHealthy(terminal, "shop", readme("cdktf-etcd verify"));
+  });
+
+  test("verify and etcdctl: both ignore HTTPS_PROXY", async () => {
+    const proxy = "HTTPS_PROXY=http://127.0.0.1:1";
+    await endsHealthy(terminal, "shop", `${proxy} cdktf-etcd verify --wait`);
+    await terminal.succeeds(`${proxy} cdktf-etcd etcdctl --command-timeout=1m member list`);
   });
 
   test("render: prints the user data that the machine has booted with", async () => {
@@ -127,7 +136,10 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
         expect(lastScreen(output)).toContain("cluster shop on AWS is healthy");
         const roll = printed(/cdktf-etcd roll[\w -]*/, lastScreen(output));
         expect(instanceIds()).toEqual(before);
-        await endsHealthy(terminal, "shop", `${roll} --yes`);
+        expect(await terminal.succeeds("cdktf-etcd verify --wait")).toContain(
+          "outdated: etcd-0, etcd-1 and etcd-2; to apply the deployed changes, run `cdktf-etcd roll`",
+        );
+        expect(await endsHealthy(terminal, "shop", `${roll} --yes`)).not.toContain("outdated:");
         for (const machine of lab.machines)
           expect(await machine.run(["cat", "/etc/etcd/etcd.env"])).toContain("ETCD_MAX_TXN_OPS=256");
       },
@@ -160,7 +172,7 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
     const output = await terminal.fails(`CDKTF_ETCD_TIMEOUT=5s ${DEPLOY}`);
     expect(output).toContain("cluster shop on AWS is unhealthy");
     expect(output).toContain("aws ec2 get-console-output");
-    await lab.machine("etcd-1").run(["systemctl", "start", "etcd"]);
+    await lab.machine("etcd-1").run(printed(/systemctl start etcd/, output).split(" "));
   });
 
   test("cdktf destroy: is refused, and deletes nothing", async () => {

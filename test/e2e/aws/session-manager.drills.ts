@@ -6,6 +6,7 @@ import { useFirewall } from "../../support/aws/firewall";
 import { printed } from "../../support/aws/shared-steps";
 import { expectRestored } from "../../support/lab/backups";
 import { expectBooted, Lab } from "../../support/lab/lab";
+import { REGION } from "../../support/lab/lab-definition";
 import { useRealPrograms } from "../../support/lab/services/session-manager";
 import { succeeds } from "../../support/succeeds";
 import { STEP_MS } from "../../support/timeouts";
@@ -14,13 +15,21 @@ import {
   expectNoLoss,
   IN_LAB,
   instanceIds,
+  setKey,
   shareLab,
   shell,
   startLoad,
   useDeployPolicy,
+  WAIT,
 } from "./support/shared-lab";
 
 let lab: Lab;
+
+const HEALTHY = "cluster demo on AWS is healthy";
+
+/** The arguments of the first advised command that matches. */
+const advised = (command: RegExp, output: string): string[] =>
+  printed(new RegExp(`(?<=\`cdktf-etcd )${command.source}[^\`]*`), output).split(" ");
 
 describe("only through Session Manager", IN_LAB, () => {
   shareLab(() => lab);
@@ -108,7 +117,73 @@ describe("only through Session Manager", IN_LAB, () => {
     expect(await lab.verify()).toMatchObject({ code: 1, report: { endpoints } });
     expect(await succeeds(project.run(["backup", "take"]))).toMatch(/^saved \d/m);
 
-    const advice = printed(/(?<=`cdktf-etcd )up[^`]*/, (await project.run(["verify"])).output);
-    expect(await succeeds(lab.change(...advice.split(" ")))).toContain("cluster demo on AWS is healthy");
+    const advice = advised(/up/, (await project.run(["verify"])).output);
+    expect(await succeeds(lab.change(...advice))).toContain(HEALTHY);
+  });
+
+  test("roll: replaces a stopped member as verify advises, and can keep the tags of another tool", async () => {
+    const { project } = lab;
+    const { instances, volumes } = await project.readBack();
+    const tag = {
+      Resources: [...instances, ...volumes].map(({ id }) => id),
+      Tags: [{ Key: "CreatedBy", Value: "ci" }],
+    };
+    await project.emulator.response("ec2", "create_tags", tag);
+    await shell(lab, "etcd-1", "systemctl stop etcd");
+
+    const roll = advised(/roll/, (await project.run(["verify"])).output);
+    expect(roll).toEqual(["roll", "etcd-1"]);
+    expect((await lab.change(...roll)).output).toMatch(/the plan also changes[^]*TF_AWS_IGNORE_TAGS_KEYS/);
+
+    const variable = printed(/TF_AWS_IGNORE_TAGS_KEYS=[\w,]+/, await readFile("docs/aws.md", "utf8"));
+    const rolled = project.shell(`${variable} $CLI ${roll.join(" ")} --yes`);
+    expect(await succeeds(lab.syncDuring(rolled))).toContain(HEALTHY);
+    expect((await project.readBack()).volumes.filter(({ tags }) => "CreatedBy" in tags)).toHaveLength(
+      volumes.length - 1,
+    );
+
+    // The other advice. The deploy removes the tags.
+    await succeeds(lab.change("up"));
+    expect(await succeeds(lab.change("roll"))).toContain(HEALTHY);
+  });
+
+  test("roll: names a deregistered AMI, and up repairs the member with another one", async () => {
+    const { emulator } = lab.project;
+    const copy = { SourceImageId: lab.cluster.aws.amiId, SourceRegion: REGION, Name: "company" };
+    const { ImageId } = await emulator.response("ec2", "copy_image", copy);
+    await emulator.response("ec2", "deregister_image", { ImageId });
+    await setKey(lab, ["aws", "amiId"], ImageId);
+    const load = await startLoad(lab);
+
+    const { output } = await lab.change("roll", "etcd-1");
+    expect(output).toContain("has been deregistered: set another aws.amiId");
+    await setKey(lab, ["aws", "amiId"], lab.cluster.aws.amiId);
+    expect(await succeeds(lab.change(...advised(/up/, output)))).toContain(HEALTHY);
+    await expectNoLoss(lab, load);
+  });
+
+  test("pki renew and up: repair a cluster whose certificates have expired, as verify advises", async () => {
+    const { project } = lab;
+    await etcdctl(lab, "put /app/colour red");
+    const before = instanceIds(lab);
+
+    // The lifetime must outlast this deploy.
+    await setKey(lab, ["tls"], { lifetime: "4m" });
+    await succeeds(lab.change("up"));
+    for (const { name } of lab.machines) await shell(lab, name, "systemctl start etcd-sync");
+    await setKey(lab, ["tls"], {});
+
+    const expired = expect.stringContaining("the member's certificate expired on");
+    await expect
+      .poll(async () => (await lab.verify()).report.endpoints, { ...WAIT, interval: 10_000 })
+      .toMatchObject(Array(3).fill({ problem: { message: expired } }));
+    const { output } = await project.run(["verify"]);
+    console.log(output);
+
+    // From here on, only the members' own timers fetch certificates.
+    await succeeds(project.run(advised(/pki renew/, output)));
+    expect(await succeeds(lab.change(...advised(/up/, output)))).toContain(HEALTHY);
+    expect(instanceIds(lab)).toEqual(before);
+    expect(await etcdctl(lab, "get /app/colour --print-value-only"), "lost write").toBe("red");
   });
 });

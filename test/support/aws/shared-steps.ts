@@ -27,19 +27,20 @@ export const readme = (words: string): string =>
 
 export const DEPLOY = `${readme("npx cdktf deploy")} ${UNATTENDED}`;
 
-/** Runs a command whose last screen must say that the cluster is healthy. */
-export async function endsHealthy(shell: Shell, cluster: string, line: string): Promise<void> {
+/** Runs a command whose last screen must say that the cluster is healthy, and returns that screen. */
+export async function endsHealthy(shell: Shell, cluster: string, line: string): Promise<string> {
   const screen = lastScreen(await shell.succeeds(line));
   assert.ok(
     screen.includes(`cluster ${cluster} on AWS is healthy`),
     `${line} printed no verdict:\n${screen}`,
   );
+  return screen;
 }
 
-export async function firstDeploy(shell: Shell, cluster: string): Promise<void> {
+export async function firstDeploy(shell: Shell, cluster: string): Promise<string> {
   await shell.succeeds(readme("cdktf-etcd pki init"));
   await shell.succeeds(readme("npx cdktf synth"));
-  await endsHealthy(shell, cluster, DEPLOY);
+  return endsHealthy(shell, cluster, DEPLOY);
 }
 
 export const MARKER = { key: "/app/colour", value: "green" } as const;

@@ -48,7 +48,7 @@ export async function startTimeSeconds(connection: ClusterConnection, member: st
 }
 
 /** Writes during an action, checks that each member has all acknowledged writes, and returns their number. */
-export async function whileWriting(run: Commands, action: () => Promise<void>): Promise<number> {
+export async function whileWriting(run: Commands, action: () => Promise<unknown>): Promise<number> {
   const acknowledged: string[] = [];
   const done = new AbortController();
   let lastError: unknown;
