@@ -21,6 +21,9 @@ beforeAll(async () => {
 
   examples = (await readdir("examples")).filter((file) => file.endsWith(".ts"));
   for (const file of examples) await cp(join("examples", file), join(project, file));
+  const [inReadme = ""] = /(?<=```ts\n)[^`]*/.exec(await readFile("README.md", "utf8")) ?? [];
+  await writeFile(join(project, "readme.ts"), inReadme);
+  const files = [...examples, "readme.ts"];
   const compilerOptions = {
     target: "es2022",
     module: "node16",
@@ -28,7 +31,7 @@ beforeAll(async () => {
     exactOptionalPropertyTypes: true,
     types: ["node"],
   };
-  await writeFile(join(project, "tsconfig.json"), JSON.stringify({ compilerOptions, files: examples }));
+  await writeFile(join(project, "tsconfig.json"), JSON.stringify({ compilerOptions, files }));
 }, HANG_MS);
 afterAll(() => rm(project, { recursive: true }));
 
@@ -81,4 +84,11 @@ test("examples: terraform validate accepts the stack", { timeout: HANG_MS }, asy
   } finally {
     await terraform.remove();
   }
+});
+
+test("README.md: its TypeScript synthesizes three instances", async () => {
+  await node("readme.js");
+  const { resource } = JSON.parse(await stackText("platform")) as { resource: Record<string, object> };
+  expect(Object.keys(resource["aws_instance"]!)).toHaveLength(3);
+  expect(await stackText("platform")).toContain('"etcd-cluster": "orders"');
 });

@@ -115,7 +115,7 @@ test("README.md: at most 150 lines, each under 120 columns", () => {
 });
 
 test("README.md: commands need no options with the definition for SSH", async () => {
-  const [definition = ""] = /(?<=```yaml\n)[^`]*/.exec(textOf("README.md")) ?? [];
+  const definition = textOf("examples/ssh.yaml");
   inEmptyFolder();
   writeFileSync("cluster.yaml", definition);
   for (const line of ["pki init", "pki list", "monitoring"]) {
