@@ -50,22 +50,17 @@ function recordTutorial(folder: string): string[] {
   }
 }
 
-/** Returns the tour's screens, without the paragraphs about downloads. */
+/** Returns the tour's screens, from the deploy on. */
 function recordLab(): string[] {
   const output = execSync("npm run -s lab", { cwd: packageRoot(), encoding: "utf8" });
-  const introduction = output.slice(0, output.indexOf("\n\n"));
-  const tour = output.slice(output.indexOf("\n\n$ "));
-
-  return `$ npm run lab\n${introduction}${tour}`
-    .split(/^(?=\$ (?:npx cdktf deploy|on etcd-0 grep))/m)
+  return output
+    .slice(output.indexOf("$ npx cdktf deploy"))
+    .split(/^(?=\$ on etcd-0 grep)/m)
     .map((screen) => `# Emulated AWS: a real run of \`npm run lab\`, shortened and sped up\n${screen}`);
 }
 
-/**
- * Shows the screens in a loop, line by line.
- * @param still index of the screen for viewers without CSS animations
- */
-function toSvg(texts: readonly string[], still: number): string {
+/** Shows the screens in a loop, line by line. Viewers without CSS animations show the first one. */
+function toSvg(texts: readonly string[]): string {
   const screens = texts.map((text) => [...(text.trimEnd().match(ROW) ?? [])]);
   const seconds = screens.length * SCREEN_SECONDS;
   const percent = (time: number): string => `${((100 * time) / seconds).toFixed(1)}%`;
@@ -79,7 +74,7 @@ function toSvg(texts: readonly string[], still: number): string {
       const fill = COLOURS.find(([pattern]) => pattern.test(line))?.[1] ?? "#e6edf3";
       return (
         `<style>@keyframes ${name}{${frames}}</style>` +
-        `<text x="${MARGIN_PX}" y="${(row + 1.5) * LINE_HEIGHT_PX}" fill="${fill}" opacity="${screen === still ? 1 : 0}" ` +
+        `<text x="${MARGIN_PX}" y="${(row + 1.5) * LINE_HEIGHT_PX}" fill="${fill}" opacity="${screen === 0 ? 1 : 0}" ` +
         `style="animation-name:${name}" xml:space="preserve">${Handlebars.escapeExpression(line)}</text>`
       );
     });
@@ -96,5 +91,5 @@ function toSvg(texts: readonly string[], still: number): string {
 }
 
 const docs = join(packageRoot(), "docs");
-writeFileSync(join(docs, "tutorial.svg"), toSvg(recordTutorial(temporaryFolder("demo")), 0));
-writeFileSync(join(docs, "lab.svg"), toSvg(recordLab(), 1));
+writeFileSync(join(docs, "tutorial.svg"), toSvg(recordTutorial(temporaryFolder("demo"))));
+writeFileSync(join(docs, "lab.svg"), toSvg(recordLab()));

@@ -253,6 +253,14 @@ describe.skipIf(labProblem() !== undefined)("npm run lab", { timeout: STEP_MS },
     expect(await visit.type("on etcd-7 true\r")).toContain("no machine named etcd-7");
   });
 
+  test("shell: a member rejoins after reboot -f", async () => {
+    const started = "on etcd-2 systemctl show etcd --property=InvocationID --value\r";
+    const before = printed(/[0-9a-f]{32}/, await visit.type(started));
+    await follow("on etcd-2 reboot -f");
+    await expect.poll(() => visit.type(started), WAIT).toMatch(new RegExp(`(?!${before})[0-9a-f]{32}`));
+    expect(await visit.type("cdktf-etcd verify --wait\r")).toContain(HEALTHY);
+  });
+
   test("shell: survives Ctrl-C, and a shell on a machine", async () => {
     await visit.type("on etcd-0 sh -c 'echo started; exec sleep infinity'\r", /^started/m);
     await visit.type("\x03");

@@ -16,11 +16,13 @@ import { LOG_FILE } from "./report";
 const CONFINED = ["unshare", "--mount", "--uts", "--ipc", join(__dirname, "confine.sh")];
 
 const SUGGESTIONS = `
-This shell has no internet access and no AWS CLI. Files outside the lab's project are read-only. Try:
+This shell has no internet access and no AWS CLI. Files outside the lab's project are read-only.
+The lab cannot power a machine on, so do not use poweroff. It cannot upgrade etcd either. Try:
   on etcd-1 systemctl stop etcd     # \`on etcd-1\` alone opens a shell on the machine
   cdktf-etcd verify                 # finds the stopped member
   on etcd-1 journalctl -u etcd -n 5 # shows its log
   on etcd-1 systemctl start etcd
+  on etcd-2 reboot -f               # crashes the machine; its member rejoins by itself
   sed -i s/1h/2h/ cluster.yaml      # changes a setting
   npx cdktf diff                    # look for "Outdated" near the end
   npx cdktf deploy                  # restarts no member
