@@ -135,8 +135,8 @@ describe("only through Session Manager", IN_LAB, () => {
     expect(roll).toEqual(["roll", "etcd-1"]);
     expect((await lab.change(...roll)).output).toMatch(/the plan also changes[^]*TF_AWS_IGNORE_TAGS_KEYS/);
 
-    const variable = printed(/TF_AWS_IGNORE_TAGS_KEYS=[\w,]+/, await readFile("docs/aws.md", "utf8"));
-    const rolled = project.shell(`${variable} $CLI ${roll.join(" ")} --yes`);
+    const keys = printed(/(?<=TF_AWS_IGNORE_TAGS_KEYS=)[\w,]+/, await readFile("docs/aws.md", "utf8"));
+    const rolled = project.run([...roll, "--yes"], { TF_AWS_IGNORE_TAGS_KEYS: keys });
     expect(await succeeds(lab.syncDuring(rolled))).toContain(HEALTHY);
     expect((await project.readBack()).volumes.filter(({ tags }) => "CreatedBy" in tags)).toHaveLength(
       volumes.length - 1,
