@@ -27,6 +27,8 @@ exports.spawn = (...args) => {
 
   const terraform = pty.spawn(...args);
   running++;
+  // cdktf-cli would hide the rest of the output, which says what to do if the state cannot be saved.
+  terraform.onData((text) => isInterrupted && process.stderr.write(text));
   terraform.onExit(() => {
     running--;
     // cdktf-cli would end an interrupted destroy with 0.

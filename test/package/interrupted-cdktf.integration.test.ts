@@ -73,10 +73,32 @@ describe.each(["a file", "S3"] as const)("with the state in %s", (backend) => {
   });
 });
 
-test("docs/aws.md: the command for CI ends after Terraform, even if nothing reads its output", async () => {
+test("cdktf deploy: shows Terraform's advice if it cannot save the state after Ctrl-C", async () => {
+  const terminal = await newTerminal("S3");
+  await terminal.startAndSuspend(DEPLOY);
+  const Bucket = terminal.bucket?.name;
+  await emulator.response("s3", "delete_object", { Bucket, Key: "state.tflock" });
+  await emulator.response("s3", "delete_object", { Bucket, Key: "state" });
+  await emulator.response("s3", "delete_bucket", { Bucket });
+  terminal.pressCtrlC();
+  await terminal.resume();
+
+  await terminal.shows("terraform state push errored.tfstate");
+});
+
+test("cdktf deploy: keeps the state if Ctrl-C also ends the reader of its output", async () => {
+  const terminal = await newTerminal();
+  await terminal.startAndSuspend(`${DEPLOY} 2>&1 | tee deploy.log`);
+  terminal.pressCtrlC();
+  await terminal.resume();
+
+  expect(await terminal.state()).toEqual(INTERRUPTED);
+});
+
+test("docs/aws.md: the command for CI ends after Terraform", async () => {
   const command = printed(/[\w./]+cdktf deploy --auto-approve/, readFileSync("docs/aws.md", "utf8"));
   const terminal = await newTerminal();
-  await terminal.startAndSuspend(`${command} STACKS </dev/null 2>&1 | true; (exit \${PIPESTATUS[0]})`);
+  await terminal.startAndSuspend(`${command} STACKS </dev/null >deploy.log 2>&1`);
   terminal.terminate("process");
   await terminal.resume();
 

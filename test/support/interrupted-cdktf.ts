@@ -51,7 +51,7 @@ export class CdktfTerminal {
   constructor(
     private readonly folder: string,
     namespace: NetworkNamespace,
-    private readonly bucket?: StateBucket,
+    readonly bucket?: StateBucket,
   ) {
     writeFileSync(join(folder, "small.cjs"), PROGRAM);
     const env = {
