@@ -125,7 +125,7 @@ export async function explainFailure(
     if (tunnel !== undefined) return explained(tunnel.kind ?? "unreachable", tunnel.message, tunnel.remedy);
   }
   if (error.kind === "refused" && expectation?.startRemedy !== undefined) {
-    return explained(error.kind, error.message, expectation.startRemedy(expectation.members[0]?.name ?? ""));
+    return explained(error.kind, error.message, expectation.startRemedy("MEMBER"));
   }
   // Without `user`, the problem is that the certificate's user does not exist.
   if (error.kind === "permission-denied" || (error.kind === "wrong-password" && user === undefined)) {
