@@ -20,5 +20,5 @@ aws:
   dataVolume:
     size: 20GiB
   # Recommended before the first deploy: keep Terraform's state in your own S3 bucket (Terraform 1.10 or newer).
-  # Otherwise, back up the state file after each deploy. Without the state, commands cannot change the cluster.
+  # Otherwise, back up the state file after each change. Without the state, commands cannot change the cluster.
   # state: { bucket: my-terraform-states }

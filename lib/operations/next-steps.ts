@@ -21,7 +21,9 @@ export function afterFirstDeploy(cluster: Cluster): string[] {
   steps.push("set up alerts: see docs/monitoring.md");
   if (folder !== undefined) steps.push(`back up ${folder}, and share it with your team: see ${TEAMS}`);
   if ("aws" in cluster && cluster.aws.state === undefined) {
-    steps.push(`back up ${stateFileName(cluster)}, or move it to S3: see docs/aws.md#the-state`);
+    steps.push(
+      `back up ${stateFileName(cluster)} after each change, or move it to S3: see docs/aws.md#the-state`,
+    );
   }
   return steps.map((step) => `for production, ${step}`);
 }

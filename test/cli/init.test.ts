@@ -42,7 +42,7 @@ test("init: uses only addresses for documentation (RFC 5737) for SSH", async () 
 
 test("init: recommends aws.state before the deploy, and its comment is a valid definition", async () => {
   const { stdout } = await cli("init", "--target", "aws");
-  expect(stdout).toMatch(/aws\.state.*back up terraform\.demo-aws\.tfstate[^]*npx cdktf deploy/);
+  expect(stdout).toMatch(/aws\.state.*\n.*back up terraform\.demo-aws\.tfstate[^]*npx cdktf deploy/);
   writeFileSync("cluster.yaml", read("cluster.yaml").replace("# state:", "state:"));
   expect(await loadCluster({})).toMatchObject({ aws: { state: { bucket: "my-terraform-states" } } });
 });

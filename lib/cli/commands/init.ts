@@ -1,4 +1,5 @@
 import { stateFileName, TARGETS, type Target } from "../../cluster/cluster";
+import { TRAITS } from "../../cluster/traits";
 import { printLine } from "../../common/print";
 import { oneOf } from "../../project/options";
 import type { CliCommand } from "../common-options";
@@ -24,8 +25,8 @@ async function initialize(name: string, target: Target): Promise<void> {
   printLine(written.length === 0 ? "all files already exist" : `wrote ${written.join(", ")}`);
   printStep("Add these lines to your .gitignore, to keep keys, state and backups out of Git:", notIgnored);
   printStep("Prepare the project:", setup);
+  if (TRAITS[target].needsCdktf) printLine(`\n${stateAdvice(stateFileName({ name, target }))}`);
 
-  const keepState = `To keep Terraform's state in S3, set aws.state now. Otherwise, back up ${stateFileName({ name, target })} after each deploy.`;
   const steps = {
     local: { "Start the cluster on this machine:": [`${cli} up`] },
     ssh: {
@@ -35,9 +36,7 @@ async function initialize(name: string, target: Target): Promise<void> {
     aws: {
       "Check the region in cluster.yaml, then create the certificates:": [`${cli} pki init`],
       "Install Terraform, the AWS CLI and its Session Manager plugin, then synthesize:": ["npx cdktf synth"],
-      [`${keepState}\nThen deploy with your AWS credentials. AWS charges for the resources:`]: [
-        "npx cdktf deploy",
-      ],
+      "Deploy with your AWS credentials. AWS charges for the resources:": ["npx cdktf deploy"],
     },
   };
   for (const [title, commands] of Object.entries(steps[target])) printStep(title, commands);
@@ -46,6 +45,13 @@ async function initialize(name: string, target: Target): Promise<void> {
     printStep("To run cdktf-etcd without npx, as the docs do:", [`export PATH="$PWD/${modules}/.bin:$PATH"`]);
   }
 }
+
+const stateAdvice = (stateFile: string): string =>
+  [
+    "Keep Terraform's state: set aws.state in cluster.yaml before the first deploy.",
+    `Otherwise, back up ${stateFile} after each change.`,
+    "Commit the folder wait-for-terraform, which protects the state after Ctrl-C.",
+  ].join("\n");
 
 function printStep(title: string, lines: readonly string[]): void {
   if (lines.length > 0) for (const line of ["", title, ...lines.map((text) => `  ${text}`)]) printLine(line);
