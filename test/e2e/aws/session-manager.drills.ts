@@ -168,7 +168,7 @@ describe("only through Session Manager", IN_LAB, () => {
     const before = instanceIds(lab);
 
     // The lifetime must outlast this deploy.
-    await setKey(lab, ["tls"], { lifetime: "4m" });
+    await setKey(lab, ["tls"], { lifetime: "6m" });
     await succeeds(lab.change("up"));
     for (const { name } of lab.machines) await shell(lab, name, "systemctl start etcd-sync");
     await setKey(lab, ["tls"], {});
