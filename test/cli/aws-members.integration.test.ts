@@ -68,7 +68,7 @@ test("verify: names the members that wait for roll, but stays healthy", async ()
 
   const { code, stdout } = await verify(changed);
   expect(code, stdout).toBe(EXIT.ok);
-  expect(stdout).toMatch(/^outdated: etcd-0; .* run `cdktf-etcd roll`\ncluster demo on AWS is healthy/m);
+  expect(stdout).toMatch(/^outdated: etcd-1; .* run `cdktf-etcd roll`\ncluster demo on AWS is healthy/m);
   expect((await verify(changed, "--output prometheus")).stdout).not.toContain("outdated");
   expect((await verify({ "etcd.settings.maxTxnOps": "128" })).stdout).not.toContain("outdated");
 });

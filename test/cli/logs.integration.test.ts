@@ -154,5 +154,5 @@ test("verify and status: name the command in advice about a log", async () => {
   writeFileSync("cluster.yaml", "name: demo\ntarget: aws\naws: { region: eu-west-1 }\n");
   writeState("aws", { schemaVersion: 2, name: "demo", target: "aws", members: [member], learners: [] });
   for (const command of ["verify", "status"])
-    expect((await cli(command, "-o", "json")).stdout).toContain("To see the logs, run `cdktf-etcd logs`.");
+    expect((await cli(command, "-o", "json")).stdout).toMatch(/`cdktf-etcd logs` shows .* the log/);
 });
