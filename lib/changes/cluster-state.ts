@@ -1,6 +1,7 @@
 /** What a target observes of a cluster. Each machine has one name here: the target matches it by a key of its own. */
 import type { ListedMember, MemberStatus } from "../client/member-status";
 import { quorum } from "../cluster/cluster";
+import { largestGroup } from "../verification/group-by";
 
 /** A member as it should run. */
 export interface WantedMember {
@@ -82,6 +83,20 @@ export const findByName = <T extends { name: string }>(members: readonly T[], na
 
 export const votersOf = (listed: readonly ListedMember[]): ListedMember[] =>
   listed.filter(({ isLearner }) => !isLearner);
+
+/**
+ * The members that name the leader which most of them name. In a tie, the higher term wins. A leader whose disk hangs
+ * still names itself after it was replaced, and a member that has formed its own cluster can have any term.
+ *
+ * @returns the leader first, because followers may not have applied the last change yet; empty if none has a leader
+ */
+export function leaderAndFollowers<T extends { readonly status: MemberStatus }>(members: readonly T[]): T[] {
+  const latestFirst = members
+    .filter(({ status }) => status.leaderId !== undefined)
+    .sort((a, b) => Number(b.status.raftTerm - a.status.raftTerm));
+  const group = largestGroup(latestFirst, ({ status }) => status.leaderId);
+  return group.sort((a, b) => Number(b.status.isLeader) - Number(a.status.isLeader));
+}
 
 /**
  * Decides who the members are, and whether they have a quorum.

@@ -11,7 +11,7 @@ import {
   type HashedMember,
   type HashOptions,
 } from "../verification/probes/hashes";
-import type { Corruption } from "./cluster-state";
+import { leaderAndFollowers, type Corruption } from "./cluster-state";
 
 const HASH_TIMEOUT_MS = 30_000;
 /** Hashes also differ while the members compact their history. */
@@ -44,7 +44,7 @@ export async function compareData(
       answer.ok ? [{ client: clients[index]!, status: answer.value[0], listed: answer.value[1] }] : [],
     );
 
-    const { listed = [] } = found.find(({ status }) => status.isLeader) ?? found[0] ?? {};
+    const { listed = [] } = leaderAndFollowers(found)[0] ?? found[0] ?? {};
     const voterIds = listed.flatMap(({ id, isLearner }) => (isLearner ? [] : id));
     const voters = voterIds.flatMap((id) => found.find(({ status }) => status.memberId === id) ?? []);
     const raised = voters.flatMap(({ status }) => status.alarms).filter(({ type }) => type === "CORRUPT");
@@ -93,9 +93,9 @@ export function repairOf({ members, majority, alarms, voterIds }: DataComparison
   const memberIds = voterIds.filter((id) => {
     const member = members.find(({ status }) => status.memberId === id);
     if (member !== undefined && majority.includes(member)) return false;
-    // Different releases may hash the same data differently.
+    // Different releases may hash the same data differently. But after an alarm, this may be a copy of corrupt data.
     const hasSameRelease = majority.some(({ status }) => status.version === member?.status.version);
-    return alarms.includes(id) || (member?.hash !== undefined && hasSameRelease);
+    return alarms.includes(id) || (member?.hash !== undefined && (hasSameRelease || alarms.length > 0));
   });
   return memberIds.length + alarms.length === 0 ? undefined : { memberIds, alarms };
 }

@@ -1,4 +1,4 @@
-import { EndpointProblem, type ClusterClient, type MemberClient } from "../client";
+import { EndpointProblem, type ClusterClient } from "../client";
 import { getStatus, listMembers, type ListedMember, type MemberStatus } from "../client/member-status";
 import { failureTolerance } from "../cluster/cluster";
 import { ExternalError } from "../common/errors";
@@ -9,7 +9,7 @@ import { haveSameAddress } from "../verification/addresses";
 import { votersOf } from "./cluster-state";
 import { downtimeError } from "./guards";
 import { untilHealthy, type WaitOptions } from "./health";
-import { decimal } from "./membership";
+import { handOver, moveLeader, type Handover } from "./leadership";
 
 export interface DefragmentedMember {
   readonly name: string;
@@ -46,9 +46,12 @@ export async function defragment(
   { signal, onLine, timeoutMs, allowDowntime, isWorthIt = hasFreeSpace }: DefragmentOptions,
 ): Promise<DefragmentedMember[]> {
   const problem = "members can only be defragmented while all of them are healthy";
-  const untilAllHealthy = (): Promise<void> =>
-    untilHealthy(connection, { signal, onLine, timeoutMs, problem });
-  await untilAllHealthy();
+  const actions: Omit<Handover, "leader" | "next"> = {
+    moveLeader: (to) => moveLeader(client, to),
+    untilHealthy: (options) => untilHealthy(connection, { ...options, signal, onLine }),
+    onLine,
+  };
+  const checked = await actions.untilHealthy({ timeoutMs, problem });
 
   const listed = (await client.hedged(listMembers)).value;
   if (failureTolerance(votersOf(listed).length) === 0) {
@@ -80,7 +83,7 @@ export async function defragment(
       continue;
     }
 
-    if (before.isLeader) await handOver(member, client, listed);
+    if (before.isLeader) await handOverFirst(before.memberId, listed, checked, actions);
     const startedAt = performance.now();
     await member
       .call((etcd, call) => etcd.maintenance.defragment(call), {
@@ -93,7 +96,7 @@ export async function defragment(
     const { dbSizeBytes } = await getStatus(member);
     onLine(`${name}: ${humanizeBytes(before.dbSizeBytes)} → ${humanizeBytes(dbSizeBytes)} in ${took}`);
     results.push({ name, bytesBefore: before.dbSizeBytes, bytesAfter: dbSizeBytes });
-    await untilAllHealthy();
+    await actions.untilHealthy({ timeoutMs, problem });
   }
 
   reportMissed(listed, reached, onLine);
@@ -170,26 +173,23 @@ const hasFreeSpace = (status: MemberStatus): boolean =>
   freePercent(status) >= MIN_FREE_PERCENT || status.alarms.some(({ type }) => type === "NOSPACE");
 
 /** Makes another member the leader, if there is one that can vote. */
-async function handOver(
-  leader: MemberClient,
-  client: ClusterClient,
+async function handOverFirst(
+  leaderId: string,
   listed: readonly ListedMember[],
+  checked: readonly MemberStatus[],
+  actions: Omit<Handover, "leader" | "next">,
 ): Promise<void> {
-  const { memberId } = await getStatus(leader);
-  const checked = await Promise.all(client.all.map(async (member) => (await getStatus(member)).memberId));
+  const leader = listed.find(({ id }) => id === leaderId);
+  const isChecked = ({ id }: ListedMember): boolean => checked.some(({ memberId }) => memberId === id);
   // With --endpoints, the others may not have been checked. If the next leader does not respond, etcd reports an error.
-  const next = listed
-    .filter(({ id, isLearner }) => id !== memberId && !isLearner)
-    .toSorted((a, b) => Number(checked.includes(b.id)) - Number(checked.includes(a.id)))[0];
-  if (next === undefined) return;
+  const others = votersOf(listed).filter(({ id }) => id !== leaderId);
+  const next = others.find(isChecked) ?? others[0];
+  if (leader === undefined || next === undefined) return;
 
-  try {
-    await leader.call((etcd, call) => etcd.maintenance.moveLeader({ targetID: decimal(next.id) }, call));
-  } catch (error) {
-    if (!(error instanceof EndpointProblem)) throw error;
-    throw new ExternalError(`the leader was not defragmented, because it cannot hand over to ${next.name}`, {
-      remedy: `check ${next.name}, and run the same command again`,
-      cause: error,
-    });
-  }
+  const cause = await handOver({ ...actions, leader, next });
+  if (cause === undefined) return;
+  throw new ExternalError(`the leader was not defragmented, because it cannot hand over to ${next.name}`, {
+    remedy: `check ${next.name}, and run the same command again`,
+    cause,
+  });
 }

@@ -1,11 +1,12 @@
 /** The requests with which a change talks to etcd. A simulation replaces them with a model. */
-import { ClusterClient, untilAborted } from "../client";
-import type { ListedMember } from "../client/member-status";
+import { ClusterClient, settle, untilAborted } from "../client";
+import { passThroughRaft, type ListedMember, type MemberStatus } from "../client/member-status";
 import type { Progress } from "../common/print";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
 import { compareData, type DataComparison } from "./corruption";
 import { CANCEL_DOWNGRADE, prepareDowngrade } from "./downgrade";
 import { untilHealthy, type HealthOptions } from "./health";
+import { moveLeader } from "./leadership";
 import { updateUsers, type MemberUsers } from "./member-users";
 import { addLearner, decimal, send, type EtcdRequest, type NewMember } from "./membership";
 
@@ -21,7 +22,10 @@ export interface EtcdApi {
   /** Waits until a learner has all data, and gives it a vote. `onWait` is called meanwhile, and can throw to stop. */
   promote(via: Via, member: ListedMember, catchUpMs: number, onWait: () => Promise<void>): Promise<void>;
   remove(via: Via, member: ListedMember): Promise<void>;
-  untilHealthy(members: Via, options: HealthOptions): Promise<void>;
+  /** @returns the statuses of the members, which all name the same leader */
+  untilHealthy(members: Via, options: HealthOptions): Promise<readonly MemberStatus[]>;
+  /** Tries once to make a member the leader, and fails with an `EndpointProblem`. The leader must be in `via`. */
+  moveLeader(via: Via, to: ListedMember): Promise<void>;
   compareData(members: Via, options?: { readonly evenIfLarge: boolean }): Promise<DataComparison>;
   /** Clears the alarms CORRUPT of these members. */
   disarm(via: Via, memberIds: readonly string[]): Promise<void>;
@@ -56,12 +60,14 @@ export function etcdApi(credentials: () => Credentials, { signal, onLine }: Prog
         catchUpMs,
         onWait,
       }),
-    remove: (via, { id, name }) =>
-      sendVia(via, {
-        purpose: `remove ${name} from the cluster`,
-        call: ({ cluster }, call) => cluster.memberRemove({ ID: decimal(id) }, call),
-        done: /member not found/,
+    remove: (via, member) =>
+      withClient(via, async (client) => {
+        await send(client, removeRequest(member), signal);
+        // A member stores that an entry is committed only with the next one. If the last voter were killed before
+        // that, it would wait forever for the vote of the removed one.
+        await Promise.all(client.all.map((other) => settle(passThroughRaft(other))));
       }),
+    moveLeader: (via, to) => withClient(via, (client) => moveLeader(client, to)),
     untilHealthy: (members, options) => untilHealthy(connect(members), { ...options, signal, onLine }),
     compareData: (members, options) =>
       withClient(members, ({ all }) =>
@@ -72,6 +78,14 @@ export function etcdApi(credentials: () => Credentials, { signal, onLine }: Prog
       withClient(members, (client) => prepareDowngrade(client, version, { signal, timeoutMs })),
     cancelDowngrade: (via) => sendVia(via, CANCEL_DOWNGRADE),
     updateUsers: (via, users) => withClient(via, (client) => updateUsers(client, users, { signal, onLine })),
+  };
+}
+
+function removeRequest({ id, name }: ListedMember): EtcdRequest {
+  return {
+    purpose: `remove ${name} from the cluster`,
+    call: ({ cluster }, call) => cluster.memberRemove({ ID: decimal(id) }, call),
+    done: /member not found/,
   };
 }
 

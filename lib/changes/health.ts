@@ -3,11 +3,17 @@ import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import type { Progress } from "../common/print";
-import { verify, type ClusterConnection } from "../verification";
+import type { ClusterConnection, MemberStatus, VerificationReport, VerifyOptions } from "../verification";
+import type { Check } from "../verification/check";
+import { oneLeader, raftTerm } from "../verification/checks/leader";
+import { raftLag } from "../verification/checks/raft-lag";
+import { raftRequest } from "../verification/checks/raft-request";
+import { sameData } from "../verification/checks/same-data";
+import { withSession } from "../verification/session";
+import { REQUIRED_CHECKS, verifyOnce } from "../verification/verify";
 import { needsRoot } from "./membership";
 
-/** Checks that matter for the quorum. `member-answers`, `no-alarms` and `authentication` always run. */
-const CHECKS = ["one-leader", "raft-term", "raft-lag"];
+const QUORUM_CHECKS = [oneLeader, raftTerm, raftLag, raftRequest];
 /** The repair of corrupt data depends on all members, and only some are checked here. */
 export const seeVerify = (): string => `run ${quotedCommand("verify")}, and follow its advice`;
 const POLL_MS = 100;
@@ -33,27 +39,30 @@ export interface HealthOptions {
  * Waits until members are healthy, so that the next change cannot cost the quorum.
  *
  * @param check a simulation replaces it with a model
+ * @returns the statuses of the members, which all name the same leader
  * @throws {ExternalError} if they are not healthy in time, or waiting cannot help
  */
 export async function untilHealthy(
   connection: ClusterConnection,
   { signal, onLine, timeoutMs, problem, isRepair = false, onUnhealthy }: HealthOptions & Progress,
-  check = verify,
-): Promise<void> {
+  check = runChecks,
+): Promise<MemberStatus[]> {
   const began = performance.now();
   let isReported = false;
-  const failuresOf = async (checks: readonly string[]) =>
-    (await check({ ...connection, signal, checks, evenIfLarge: false, onNotice: onLine })).checks
+  const options = { ...connection, signal, evenIfLarge: false, onNotice: onLine };
+  const failuresIn = ({ checks }: VerificationReport) =>
+    checks
       .flatMap(({ id, results }) => results.map((result) => ({ id, ...result })))
       // A full database does not endanger the quorum, and the way out needs changes.
       .filter(({ outcome, kind }) => outcome === "failed" && kind !== "no-space")
       .filter(({ kind }) => !(isRepair && kind === "corrupt"));
 
   for (;;) {
-    let failures = await failuresOf(CHECKS);
+    const report = await check(QUORUM_CHECKS, options);
+    let failures = failuresIn(report);
     // Hashes block writes, so they are not part of the polling.
-    if (failures.length === 0) failures = await failuresOf(["same-data"]);
-    if (failures.length === 0) return;
+    if (failures.length === 0) failures = failuresIn(await check([sameData], options));
+    if (failures.length === 0) return report.endpoints.flatMap(({ status }) => status ?? []);
 
     await onUnhealthy?.();
     const reasons = joinAnd(failures.map(({ endpoint = "", reason }) => `${endpoint} ${reason}`.trim()));
@@ -76,3 +85,6 @@ export async function untilHealthy(
     signal.throwIfAborted();
   }
 }
+
+const runChecks = (checks: readonly Check[], options: VerifyOptions): Promise<VerificationReport> =>
+  withSession(options, (session) => verifyOnce(session, [...REQUIRED_CHECKS, ...checks], options));

@@ -4,7 +4,7 @@ import { getStatus, listMembers } from "../client/member-status";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
-import type { MembersAnswer, WantedMember } from "./cluster-state";
+import { leaderAndFollowers, type MembersAnswer, type WantedMember } from "./cluster-state";
 import { WAIT_LONGER } from "./time-limit";
 
 /**
@@ -47,15 +47,15 @@ export async function askMembers(
     const denied = answers.find((answer) => !answer.ok && isAboutUser(answer.problem.kind));
     if (denied?.ok === false) throw new ExternalError(denied.problem.message, { remedy: needsRoot() });
 
-    const statuses = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
-    // Followers may not have applied the last change yet.
-    const best =
-      statuses.find(({ isLeader }) => isLeader) ?? statuses.find(({ leaderId }) => leaderId !== undefined);
-    if (best?.leaderId === undefined) return undefined;
-
-    const first = client.all[answers.findIndex((answer) => answer.ok && answer.value === best)];
-    const list = await settle(client.hedged(listMembers, { first }));
-    return list.ok ? { leaderId: best.leaderId, listed: list.value.value, statuses } : undefined;
+    const responding = answers.flatMap((answer, index) =>
+      answer.ok ? { member: client.all[index]!, status: answer.value } : [],
+    );
+    const statuses = responding.map(({ status }) => status);
+    for (const { member, status } of leaderAndFollowers(responding)) {
+      const list = await settle(listMembers(member));
+      if (list.ok) return { leaderId: status.leaderId!, listed: list.value, statuses };
+    }
+    return undefined;
   });
 }
 

@@ -10,6 +10,7 @@ import { findByName, isUnavailable, isUnreachable, votersOf, type ClusterState }
 import { isCorrupt, isWanted, type Step } from "./compare";
 import { notComparedError } from "./data-guard";
 import type { WaitOptions } from "./health";
+import { handOver, type Handover } from "./leadership";
 import {
   LostDataError,
   RemovedMemberError,
@@ -227,25 +228,34 @@ async function refuseUnstartedVoter(memberName: string, context: StepContext): P
   );
 }
 
-/** Waits for the other voters, so that two members are never unavailable at once. */
-async function untilOthersHealthy(
-  name: string,
-  { state, machines, timeoutMs, requireCompared }: StepContext,
-): Promise<void> {
+/** Waits for the other voters, so that two members are never unavailable at once. A leader then hands over. */
+async function untilOthersHealthy(name: string, context: StepContext): Promise<void> {
+  const { state, machines, timeoutMs, requireCompared, onLine } = context;
   const others = votersOf(othersThan(name, state.listed)).filter(
     (voter) => voter.clientUrls.length > 0 && !isCorrupt(voter, state) && !isUnreachable(voter.name, state),
   );
-  if (others.length === 0) return;
+  const [next] = others;
+  if (next === undefined) return;
 
-  await machines.etcd.untilHealthy(others, {
-    timeoutMs,
-    problem: `the other members are not healthy, so ${name} is not changed`,
-    isRepair: state.corruption !== undefined,
-    onUnhealthy: async () => {
-      const stopped = (await machines.observe()).actual.filter(({ isRunning }) => !isRunning);
-      const hasStopped = state.actual.some((before) => before.isRunning && findByName(stopped, before.name));
-      if (hasStopped) throw new StateChangedError();
-    },
-  });
+  const onUnhealthy = async (): Promise<void> => {
+    const now = await machines.observe();
+    const stopped = now.actual.filter(({ isRunning }) => !isRunning);
+    const hasStopped = state.actual.some((before) => before.isRunning && findByName(stopped, before.name));
+    // The others cannot become healthy without the vote of this member, whose disk may hang.
+    const isVoteMissing = !now.hasQuorum && others.length < quorum(votersOf(state.listed).length);
+    if (hasStopped || isVoteMissing) throw new StateChangedError();
+  };
+  const isRepair = state.corruption !== undefined;
+  const untilHealthy: Handover["untilHealthy"] = (options) =>
+    machines.etcd.untilHealthy(others, { ...options, isRepair, onUnhealthy });
+
+  const problem = `the other members are not healthy, so ${name} is not changed`;
+  const [status] = await untilHealthy({ timeoutMs, problem });
   await requireCompared();
+
+  const leader = state.listed.find(({ id }) => id === status?.leaderId);
+  if (leader?.name !== name) return;
+  // If the move fails, the others elect a leader when this one stops.
+  const moveLeader = (to: ListedMember): Promise<void> => machines.etcd.moveLeader([leader, next], to);
+  await handOver({ leader, next, moveLeader, untilHealthy, onLine });
 }

@@ -122,6 +122,18 @@ export async function listAlarms(member: MemberClient): Promise<Alarm[]> {
 }
 
 /**
+ * Resolves when the member has stored and applied a new entry of its log. The list of alarms goes through Raft, but
+ * writes no key, needs no role, and works during alarms. It is requested twice, because a member can apply an entry
+ * while it still stores it (`raftNode.start` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/raft.go).
+ *
+ * @throws EndpointProblem
+ */
+export async function passThroughRaft(member: MemberClient): Promise<void> {
+  await listAlarms(member);
+  await listAlarms(member);
+}
+
+/**
  * Sends a request without the user if possible, because a login needs a quorum. Only 3.4.42, 3.5.28, 3.6.0 and later
  * require a user: https://etcd.io/blog/2026/mar20-patch-release/
  */

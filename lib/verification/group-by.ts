@@ -13,7 +13,7 @@ export function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K
   return groups;
 }
 
-/** Items whose key is `undefined` belong to no group. */
+/** Items whose key is `undefined` belong to no group. In a tie, the group of the earlier item wins. */
 export function largestGroup<T>(items: readonly T[], key: (item: T) => unknown): T[] {
   const keyed = items.filter((item) => key(item) !== undefined);
   const groups = keyed.map((item) => keyed.filter((other) => key(other) === key(item)));

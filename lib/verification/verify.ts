@@ -104,7 +104,7 @@ export async function verifyOnce(
 }
 
 /** The results of the other checks depend on these. */
-const REQUIRED_CHECKS: readonly Check[] = [memberAnswers, noAlarms, authentication];
+export const REQUIRED_CHECKS: readonly Check[] = [memberAnswers, noAlarms, authentication];
 
 /** @throws UsageError for an unknown ID, and if a required check would be skipped */
 export function selectChecks({ checks = "all", skip = [] }: VerifyOptions): Check[] {

@@ -1,8 +1,11 @@
 /** What replacements on AWS, defragmentation and backups do while members of a real cluster have failed. */
-import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { backUpFirst } from "../../lib/backups/take";
+import { leaderAndFollowers } from "../../lib/changes/cluster-state";
 import { StateChangedError } from "../../lib/changes/machines";
+import { askMembers } from "../../lib/changes/membership";
 import { ClusterClient } from "../../lib/client";
+import type { MemberStatus } from "../../lib/client/member-status";
 import { AwsMachines } from "../../lib/targets/aws/machines";
 import { LocalBackupStore } from "../../lib/targets/local/backups";
 import { findLocalTools } from "../../lib/targets/local/find-etcd";
@@ -95,6 +98,37 @@ test("defrag: pauses no member while another is down", async () => {
   const { stdout, stderr } = await cli("defrag", "--timeout", "1ms", ...cluster.cliOptions);
   expect(stderr).toContain("members can only be defragmented while all of them are healthy");
   expect(stdout).not.toMatch(/^etcd-\d:/m);
+});
+
+test("askMembers: one member with its own cluster and a higher term does not outvote two", async () => {
+  await stopThird();
+  const flags = ["--heartbeat-interval=10", "--election-timeout=50"];
+  const alone = await RawCluster.start({
+    binaries: await defaultEtcd(),
+    size: 1,
+    namePrefix: "alone",
+    flags,
+  });
+  onTestFinished(() => alone.stop());
+  const termOf = async (one: RawCluster) => Number((await one.statusOf(one.members[0]!)).raftTerm);
+  while ((await termOf(alone)) <= (await termOf(cluster))) await alone.members[0]!.restart();
+
+  // A busy machine can cause an election.
+  await vi.waitFor(async () => {
+    const answer = await askMembers([...alone.endpoints, ...cluster.endpoints], {});
+    expect(answer?.listed.map(({ name }) => name).toSorted()).toEqual(["etcd-1", "etcd-2", "etcd-3"]);
+  }, WAIT);
+});
+
+test("leaderAndFollowers: the higher term decides only a tie", () => {
+  const member = (memberId: string, leaderId: string, raftTerm: bigint) => ({
+    status: { memberId, leaderId, raftTerm, isLeader: memberId === leaderId } as MemberStatus,
+  });
+  const replaced = [member("a", "a", 2n), member("b", "a", 2n)];
+  const elected = [member("c", "d", 3n), member("d", "d", 3n)];
+
+  expect(leaderAndFollowers([...replaced, ...elected])).toEqual(elected.toReversed());
+  expect(leaderAndFollowers([elected[1]!, ...replaced])).toEqual(replaced);
 });
 
 /** Takes a backup of etcd-1. By default, `restore` only selects the kind `regular`. */

@@ -40,7 +40,9 @@ test("up: enables a downgrade after the backup, and before the first restart", a
 });
 
 test("up: observes the members, and checks their health, before each restart", async () => {
-  const calls = await callsOf(V3_7, 0, /observe|health|stop|start/);
+  const calls = await callsOf(V3_7, 0, /observe|health|move|stop|start/);
 
-  expect(calls.join(" ")).toMatch(/^((observe health )+stop start ){3}observe$/);
+  expect(calls.join(" ")).toMatch(
+    /^((observe health )+stop start ){2}(observe health )+move health stop start observe$/,
+  );
 });

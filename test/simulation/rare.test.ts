@@ -218,3 +218,51 @@ test("up: lets a member of an abandoned first deploy join only without a downgra
 
   expect(covered).toContain("join during a downgrade");
 });
+
+test("up: replaces a copy of the corrupt leader that runs a newer release, after that leader has crashed", async () => {
+  resetClock();
+  const trace: string[] = [];
+  const simulation = new Simulation(firstDefinition(3, V3_5), trace, new Set());
+  await simulation.up();
+  const edits = [
+    { edit: "new names", choice: 0 },
+    { edit: "release", choice: 1 },
+  ] as const;
+  simulation.change({ edits, faults: [] });
+
+  const beforeFirstJoin = 14;
+  await simulation.up({ at: beforeFirstJoin, fault: { fault: "corrupt the data", machine: 0 } });
+  expect(simulation.network.host("d").disk?.isCorrupt).toBe(true);
+  fail(simulation, ["crash", 0]);
+  simulation.endFaults();
+
+  await simulation.repair().catch((cause: unknown) => {
+    throw new Error(`${String(cause)}\n${trace.join("\n")}`, { cause });
+  });
+});
+
+test.each([
+  ["follower", 2, "c"],
+  ["leader", 0, "a"],
+])(
+  "up: changes no other member while the disk of a %s hangs, but removes that one",
+  async (_, machine, sick) => {
+    resetClock();
+    const simulation = new Simulation(firstDefinition(3, V3_6), [], new Set());
+    const { project, network } = simulation;
+    await simulation.up();
+    const without = (name: string) => ({
+      ...project.definition,
+      members: ["a", "b", "c"].filter((one) => one !== name),
+    });
+    fail(simulation, ["hang the disk", machine]);
+    network.settle();
+
+    project.definition = without("b");
+    expect((await simulation.up())?.message).toContain("so b is not changed");
+
+    project.definition = without(sick);
+    expect(await simulation.up()).toBeUndefined();
+    expect(network.current?.entries.map(({ host }) => host)).toEqual(project.definition.members);
+  },
+);

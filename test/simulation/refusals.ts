@@ -52,6 +52,10 @@ function lacksMajority({ network }: Project, isUsable: (host: Host) => boolean):
 const frozenHosts = ({ network }: Project): Host[] =>
   network.running.filter(({ process }) => process!.isFrozen);
 
+function thawAll({ project }: User): void {
+  for (const { process } of frozenHosts(project)) process!.isFrozen = false;
+}
+
 export const REFUSALS: Readonly<Record<string, Refusal>> = {
   "bad setting": {
     pattern: /invalid authToken/,
@@ -113,7 +117,13 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
   "frozen members": {
     pattern: /no quorum, so|not healthy.*does not respond|unhealthy cluster|its data is damaged/,
     isTrue: (project) => frozenHosts(project).length > 0 && !isServing(project),
-    follow: ({ project }) => frozenHosts(project).forEach(({ process }) => (process!.isFrozen = false)),
+    follow: thawAll,
+  },
+  // It seems to be available, so its removal comes after the steps that wait for it.
+  "hung disk of a member that leaves": {
+    pattern: /does not complete a request|no leader|unhealthy cluster|not all members have prepared/,
+    isTrue: (project) => frozenHosts(project).some(({ process }) => process!.lastAnswer !== undefined),
+    follow: thawAll,
   },
   "lost data": {
     pattern: /is missing or not reachable|no quorum, so|(start|create).*is needed again/,

@@ -57,6 +57,13 @@ test("up: keeps the data and the quorum, and repairs every sequence of edits, fa
   // rare.test.ts and large.test.ts have these.
   const rare = ["removal of the old release", "corrupt member that was stopped"];
   const refusals = Object.keys(REFUSALS).filter((one) => !rare.includes(one));
-  const expected = [...steps, "promote", "enable the downgrade", "cancel the", ...refusals];
+  const expected = [
+    ...steps,
+    "promote",
+    "move the leadership",
+    "enable the downgrade",
+    "cancel the",
+    ...refusals,
+  ];
   expectCovered(covered, expected);
 });

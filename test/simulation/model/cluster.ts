@@ -1,4 +1,5 @@
 /** A model of etcd: members, votes, elections, versions and data. It checks the invariants whenever time passes. */
+import type { ListedMember, MemberStatus } from "../../../lib/client/member-status";
 import { advance } from "./clock";
 
 /** Long enough for several polls without a leader. */
@@ -53,6 +54,15 @@ export interface Process {
   readonly settings: Settings;
   readonly startedAt: number;
   isFrozen: boolean;
+  /** If its disk hangs, it is frozen for its peers, but still tells clients what it knew before. */
+  lastAnswer?: MemberAnswer | undefined;
+}
+
+/** What a member reports without a quorum. */
+export interface MemberAnswer {
+  readonly host: string;
+  readonly status: MemberStatus;
+  readonly listed: ListedMember[];
 }
 
 export interface Host {
@@ -71,6 +81,7 @@ export class Cluster {
   entries: Entry[];
   /** The members name it until the next election, even if it has failed. */
   leader: Process | undefined;
+  term = 0;
   electionAt: number | undefined;
   /** The minor version; 0 until the leader has heard from all members. */
   version = 0;
@@ -203,6 +214,7 @@ export class Network {
       ? cluster.voters.flatMap((one) => this.processOf(one) ?? [])
       : [];
     cluster.leader = candidates.sort((a, b) => b.data.revision - a.data.revision)[0];
+    cluster.term += 1;
     cluster.electionAt = undefined;
     if (cluster.leader !== undefined && cluster.leader.data.revision < cluster.revision)
       throw new Violation(`lost write: the new leader ${cluster.leader.data.id} lacks acknowledged writes`);

@@ -1,10 +1,13 @@
 /** What can happen to the machines, between runs or during one. */
 import fc from "fast-check";
 import type { Host, Network } from "./cluster";
+import { answerOf } from "./requests";
 
 const FAULTS = {
   crash: (host) => (host.process = undefined),
-  freeze: ({ process }) => process && (process.isFrozen = true),
+  freeze: ({ process }) => process && Object.assign(process, { isFrozen: true, lastAnswer: undefined }),
+  "hang the disk": ({ name, process }, network) =>
+    process && Object.assign(process, { lastAnswer: answerOf(network, name), isFrozen: true }),
   thaw: ({ process }) => process && (process.isFrozen = false),
   "delete the data while it runs": (host) => (host.disk = undefined),
   "lose the data": (host) => (host.process = host.disk = undefined),

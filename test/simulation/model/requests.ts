@@ -1,14 +1,16 @@
 /** etcd's responses, including its rejections. */
-import type { MembersAnswer } from "../../../lib/changes/cluster-state";
+import { leaderAndFollowers, type MembersAnswer } from "../../../lib/changes/cluster-state";
 import { compareData, type DataComparison } from "../../../lib/changes/corruption";
 import type { EtcdApi } from "../../../lib/changes/etcd-api";
 import { untilHealthy, type HealthOptions } from "../../../lib/changes/health";
-import type { MemberClient } from "../../../lib/client";
+import { EndpointProblem, type MemberClient } from "../../../lib/client";
 import type { ListedMember, MemberStatus } from "../../../lib/client/member-status";
 import { ExternalError } from "../../../lib/common/errors";
 import { pollUntil } from "../../../lib/common/poll";
-import type { FindingKind, VerificationReport, VerifyOptions } from "../../../lib/verification";
+import type { FindingKind, VerificationReport } from "../../../lib/verification";
+import type { Check } from "../../../lib/verification/check";
 import { isCostlyToHash, type HashOptions } from "../../../lib/verification/probes/hashes";
+import { REQUIRED_CHECKS } from "../../../lib/verification/verify";
 import {
   clientUrlOf,
   hostOf,
@@ -17,6 +19,7 @@ import {
   peerUrlOf,
   type Cluster,
   type Entry,
+  type MemberAnswer,
   type Network,
 } from "./cluster";
 import type { Run } from "./run";
@@ -65,7 +68,7 @@ function statusOf(network: Network, { cluster, entry }: Responder): MemberStatus
         : `3.${cluster.downgradeTo}.0`,
     dbSizeBytes: DATABASE_BYTES,
     dbSizeInUseBytes: network.isLarge ? DATABASE_BYTES : 2 ** 20,
-    raftTerm: 1n,
+    raftTerm: BigInt(cluster.term),
     raftIndex: 1n,
     raftAppliedIndex: 1n,
     revision: BigInt(data.revision),
@@ -76,12 +79,23 @@ function statusOf(network: Network, { cluster, entry }: Responder): MemberStatus
 
 export const DATABASE_BYTES = 2 ** 30;
 
+/** The status and the member list, which a member also returns while its disk hangs. */
+export function answerOf(network: Network, host: string): MemberAnswer | undefined {
+  const { process } = network.host(host);
+  if (process?.isFrozen === true) return process.lastAnswer;
+
+  const one = responder(network, host);
+  return one && { host, status: statusOf(network, one), listed: listOf(one.cluster) };
+}
+
+const answersOf = (network: Network, via: Via): MemberAnswer[] =>
+  via.flatMap(({ clientUrls: [url] }) => (url === undefined ? [] : (answerOf(network, hostOf(url)) ?? [])));
+
 export function askMembers(network: Network): MembersAnswer | undefined {
-  const responders = network.running.flatMap(({ name }) => responder(network, name) ?? []);
-  const { cluster } = responders.find((one) => one.cluster.leader !== undefined) ?? {};
-  if (cluster?.leader === undefined) return undefined;
-  const statuses = responders.map((one) => statusOf(network, one));
-  return { leaderId: cluster.leader.data.id, listed: listOf(cluster), statuses };
+  const answers = network.running.flatMap(({ name }) => answerOf(network, name) ?? []);
+  const [best] = leaderAndFollowers(answers);
+  const statuses = answers.map(({ status }) => status);
+  return best && { leaderId: best.status.leaderId!, listed: best.listed, statuses };
 }
 
 const KINDS: Readonly<Record<string, FindingKind>> = {
@@ -89,25 +103,40 @@ const KINDS: Readonly<Record<string, FindingKind>> = {
   "no-alarms": "corrupt",
 };
 
-/** The failed checks of `verify`. */
-function reportOf(network: Network, members: Via, options: VerifyOptions): VerificationReport {
-  const responders = respondersOf(network, members);
-  const hashes = new Set(responders.map(({ entry }) => network.processOf(entry)!.data.isCorrupt));
-  const isCostly = isCostlyToHash(
-    responders.map((one) => ({ client: undefined as never, status: statusOf(network, one) })),
-  );
-  const isCompared = options.checks!.includes("same-data") && (!isCostly || options.evenIfLarge !== false);
+/** The statuses, and those of the selected checks that fail. */
+function reportOf(network: Network, members: Via, selected: readonly Check[]): VerificationReport {
+  const answers = answersOf(network, members);
+  const statuses = answers.map(({ status }) => status);
+  const processes = answers.map(({ host }) => network.host(host).process!);
+  const differ = (values: readonly unknown[]): boolean => new Set(values).size > 1;
+
+  const leaders = statuses.map(({ leaderId }) => leaderId);
+  const isStuck = processes.some(({ isFrozen, data }) => isFrozen || !network.isServing(data.cluster));
+  // With different releases, different hashes are only a warning.
+  const isCompared =
+    !isCostlyToHash(statuses.map((status) => ({ client: undefined as never, status }))) &&
+    !differ(statuses.map(({ version }) => version));
   const reasons = {
-    "member-answers": responders.length < members.length && "a member does not respond",
-    "one-leader": responders.some(({ cluster }) => !network.isServing(cluster)) && "no leader",
-    "same-data": isCompared && hashes.size > 1 && "the members have different data",
-    "no-alarms": responders.some(({ cluster }) => cluster.alarms.length > 0) && "alarm CORRUPT",
+    "member-answers": answers.length < members.length && "a member does not respond",
+    "one-leader": (leaders.includes(undefined) || differ(leaders)) && "no leader",
+    "raft-request": isStuck && "a member does not complete a request",
+    "same-data":
+      isCompared && differ(processes.map(({ data }) => data.isCorrupt)) && "the members have different data",
+    "no-alarms": statuses.some(({ alarms }) => alarms.length > 0) && "alarm CORRUPT",
   };
+
+  const hasRun = [...REQUIRED_CHECKS, ...selected].map(({ id }) => id);
   const checks = Object.entries(reasons).flatMap(([id, reason]) =>
-    reason === false ? [] : { id, results: [{ outcome: "failed", kind: KINDS[id], reason }] },
+    reason === false || !hasRun.includes(id)
+      ? []
+      : { id, results: [{ outcome: "failed", kind: KINDS[id], reason }] },
   );
-  return { checks } as unknown as VerificationReport;
+  return { checks, endpoints: answers } as unknown as VerificationReport;
 }
+
+/** etcd only checks its connections to the members, which stay open while a disk hangs. */
+const seemsConnected = (network: Network, entry: Entry): boolean =>
+  answerOf(network, entry.host)?.status.memberId === entry.id || network.isConnected(entry);
 
 class Rejection extends Error {}
 
@@ -124,7 +153,7 @@ export class ModelEtcdApi implements EtcdApi {
         if (cluster.entries.some(({ isLearner }) => isLearner))
           throw new Rejection("too many learner members");
         // The rule of etcd 3.5, which is the strictest.
-        if (!cluster.voters.every((one) => this.network.isConnected(one)))
+        if (!cluster.voters.every((one) => seemsConnected(this.network, one)))
           throw new Rejection("unhealthy cluster");
         cluster.addLearner(name);
       }
@@ -149,7 +178,7 @@ export class ModelEtcdApi implements EtcdApi {
       const entry = cluster.entry(id);
       if (entry === undefined) return;
       const staying = cluster.voters.filter((one) => one !== entry);
-      const connected = staying.filter((one) => this.network.isConnected(one));
+      const connected = staying.filter((one) => seemsConnected(this.network, one));
       if (this.network.isConnected(entry)) {
         if (!entry.isLearner && connected.length < majorityOf(staying.length))
           throw new Rejection("unhealthy cluster");
@@ -159,7 +188,7 @@ export class ModelEtcdApi implements EtcdApi {
     });
   }
 
-  untilHealthy(members: Via, options: HealthOptions): Promise<void> {
+  untilHealthy(members: Via, options: HealthOptions): Promise<MemberStatus[]> {
     const { run } = this;
     return untilHealthy(
       { endpoints: [] },
@@ -172,12 +201,23 @@ export class ModelEtcdApi implements EtcdApi {
     );
   }
 
+  moveLeader(via: Via, { id, name }: ListedMember): Promise<void> {
+    const { network } = this;
+    return this.run.change(`move the leadership to ${name}`, () => {
+      const { cluster } = respondersOf(network, via).find((one) => statusOf(network, one).isLeader) ?? {};
+      const entry = cluster?.entry(id);
+      if (!cluster || !entry || entry.isLearner || !network.isServing(cluster) || !network.isConnected(entry))
+        throw new EndpointProblem("unknown", "the leadership was not moved", { detail: "" });
+      cluster.leader = network.processOf(entry);
+      cluster.term += 1;
+    });
+  }
+
   async compareData(via: Via, options?: HashOptions): Promise<DataComparison> {
     const { network, run } = this;
     const members = await run.read("compare data", () =>
-      respondersOf(network, via).map((one) => {
-        const { host } = one.entry;
-        const { isCorrupt = false, revision } = network.processOf(one.entry)!.data;
+      answersOf(network, via).map(({ host, status, listed }) => {
+        const { isCorrupt = false, revision } = network.host(host).process!.data;
         const hashKv = () => {
           network.hashed.push(host);
           const compacted = network.isCompacting ? network.hashed.length : -1;
@@ -190,7 +230,7 @@ export class ModelEtcdApi implements EtcdApi {
         const etcd = { maintenance: { client: { exec: hashKv } }, kv: { range: () => Promise.resolve({}) } };
         const call = (request: (client: object) => unknown) => request(etcd);
         const client = { endpoint: { label: host }, call } as unknown as MemberClient;
-        return { client, status: statusOf(network, one), listed: listOf(one.cluster) };
+        return { client, status, listed };
       }),
     );
     return compareData(

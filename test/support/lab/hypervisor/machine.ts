@@ -169,6 +169,12 @@ export class Machine {
     await this.waitUntilExited();
   }
 
+  /** PID of a service's first process, outside of the machine. */
+  async pidOf(service: string): Promise<number> {
+    const group = this.host.outside(this.host.controlGroupOf(this.name));
+    return parseInt(await readFile(`${group}/payload/system.slice/${service}/cgroup.procs`, "utf8"), 10);
+  }
+
   /** Suspends all processes of the machine. */
   freeze(): Promise<void> {
     return this.control("cgroup.freeze", "1");

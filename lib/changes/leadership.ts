@@ -1,0 +1,58 @@
+/** How a leader hands over before it is changed. */
+import { settle, type ClusterClient, type EndpointProblem } from "../client";
+import type { ListedMember, MemberStatus } from "../client/member-status";
+import { ExternalError } from "../common/errors";
+import type { HealthOptions } from "./health";
+import { decimal } from "./membership";
+
+/** Long enough for a few requests that time out, but short, because a follower that is cut off serves nothing. */
+const HANDOVER_TIMEOUT_MS = 15_000;
+
+export interface Handover {
+  readonly leader: ListedMember;
+  /** A voter that has just passed the health check. */
+  readonly next: ListedMember;
+  /** Rejects with an `EndpointProblem` if the leadership was not moved. */
+  readonly moveLeader: (to: ListedMember) => Promise<void>;
+  /** Repeats that health check. */
+  readonly untilHealthy: (options: HealthOptions) => Promise<readonly MemberStatus[]>;
+  readonly onLine: (line: string) => void;
+}
+
+/**
+ * Moves the leadership, and checks that the others follow the new leader. Only this shows whether the followers can
+ * reach each other: etcd needs minutes to notice dropped packets between them.
+ *
+ * @returns the problem if the leadership was not moved
+ * @throws {ExternalError} if the others do not follow; it first tries to move the leadership back
+ */
+export async function handOver(handover: Handover): Promise<EndpointProblem | undefined> {
+  const { leader, next, moveLeader, untilHealthy, onLine } = handover;
+  const moved = await settle(moveLeader(next));
+  if (!moved.ok) return moved.problem;
+  onLine(`${leader.name}: moved the leadership to ${next.name}`);
+
+  try {
+    const problem = `not all members follow ${next.name}, so ${leader.name} is not changed`;
+    await untilHealthy({ timeoutMs: HANDOVER_TIMEOUT_MS, problem });
+    return undefined;
+  } catch (error) {
+    if ((await settle(moveLeader(leader))).ok) onLine(`${leader.name}: took the leadership back`);
+    if (!(error instanceof ExternalError)) throw error;
+    throw new ExternalError(error.message, {
+      remedy: `check that ${next.name} and the other members can reach each other's peer ports, then run the same command again`,
+      cause: error,
+    });
+  }
+}
+
+/**
+ * Asks the leader among the client's members to hand over. The others reject this request.
+ *
+ * @throws {EndpointProblem}
+ */
+export async function moveLeader(client: ClusterClient, to: ListedMember): Promise<void> {
+  await client.hedged((member) =>
+    member.call((etcd, call) => etcd.maintenance.moveLeader({ targetID: decimal(to.id) }, call)),
+  );
+}

@@ -1,0 +1,28 @@
+import { isAboutUser, settle } from "../../client";
+import { passThroughRaft } from "../../client/member-status";
+import { checkEach, failed, passed, skipped, type Check } from "../check";
+
+/**
+ * Each voter completes a request through Raft. Changes wait for this, because a member whose disk hangs still returns
+ * its status. `verify` has `write-read` instead, which does not work during alarms.
+ */
+export const raftRequest: Check = {
+  id: "raft-request",
+  title: "requests through Raft",
+  run: (context) =>
+    checkEach(context, async ({ client }, { isLearner, leaderId }) => {
+      if (isLearner) return skipped("learners do not accept this request");
+      // The request would wait for its whole timeout, and `one-leader` fails anyway.
+      if (leaderId === undefined) return skipped("has no leader");
+
+      const answer = await settle(passThroughRaft(client));
+      if (answer.ok) return passed("completed");
+
+      const { kind, message, remedy } = answer.problem;
+      if (isAboutUser(kind)) return { ...failed(message, remedy), permanent: true };
+      return failed(
+        "does not complete a request through Raft",
+        "Check the member's disk, and the network between the members: see docs/recovery.md#a-hung-disk.",
+      );
+    }),
+};
