@@ -54,5 +54,6 @@ export function saveSnapshotOf(
     }
   };
 
-  return member.call(save, { callTimeoutMs: Infinity, needsQuorum: false });
+  const client = member.forSnapshots();
+  return client.call(save, { callTimeoutMs: Infinity, needsQuorum: false }).finally(() => client.close());
 }

@@ -13,6 +13,8 @@ export interface MemberClientOptions {
   readonly user?: UserCredentials | undefined;
   /** Timeout for a call that begins now. */
   readonly callTimeoutMs: () => number;
+  /** See {@link MemberClient.forSnapshots}. @default false */
+  readonly isForSnapshots?: boolean | undefined;
 }
 
 export interface CallOptions {
@@ -123,6 +125,14 @@ export class MemberClient {
     });
   }
 
+  /**
+   * Returns a new client for this member, which is fast over long distances but does not notice a dead connection. The
+   * caller must limit the time without data, and close the client.
+   */
+  forSnapshots(): MemberClient {
+    return new MemberClient(this.endpoint, { ...this.options, isForSnapshots: true });
+  }
+
   /** Reports that the member does not respond, so that the next call opens a new connection. */
   suspect(): void {
     this.failedAt = performance.now();
@@ -151,8 +161,8 @@ export class MemberClient {
   }
 
   private open(): Connection {
-    const { tls, user, callTimeoutMs } = this.options;
-    const connect = (): Etcd3 => openEtcd3(this.endpoint, { tls, leftMs: callTimeoutMs });
+    const { tls, user, callTimeoutMs, isForSnapshots } = this.options;
+    const connect = (): Etcd3 => openEtcd3(this.endpoint, { tls, leftMs: callTimeoutMs, isForSnapshots });
     const etcd = connect();
     const login = user === undefined ? undefined : new Login(etcd, connect(), user, callTimeoutMs);
     return { etcd, login, uses: 0, isAbandoned: false };

@@ -9,14 +9,33 @@ interface Etcd3Options {
   readonly tls?: TlsOptions | undefined;
   /** Timeout for a call that begins now. It does not apply to streams. */
   readonly leftMs: () => number;
+  readonly isForSnapshots?: boolean | undefined;
 }
+
+const CALL_OPTIONS = {
+  // With the default of 64 kB, a large response from a distant member mostly waits. A much larger window would not pass
+  // through Session Manager within the timeout of a ping.
+  "grpc-node.flow_control_window": 262_144,
+  // etcd does not allow more than one ping in 5 s (--grpc-keepalive-min-time).
+  "grpc.keepalive_time_ms": 6000,
+  "grpc.keepalive_timeout_ms": 2000,
+};
+
+/**
+ * A window of 16 MiB, to which that of etcdctl can grow: `bdpLimit` in grpc-go's internal/transport/bdp_estimator.go.
+ * There are no pings, because their answers would wait behind a whole window of data.
+ */
+const SNAPSHOT_OPTIONS = { "grpc-node.flow_control_window": 16 * 2 ** 20 };
 
 /**
  * Creates a client for one endpoint. Each call is one attempt with one deadline. The first call connects.
  *
  * @throws UsageError for an invalid certificate or key
  */
-export function openEtcd3({ url, address, serverName }: Endpoint, { tls, leftMs }: Etcd3Options): Etcd3 {
+export function openEtcd3(
+  { url, address, serverName }: Endpoint,
+  { tls, leftMs, isForSnapshots }: Etcd3Options,
+): Etcd3 {
   // Loaded on first use, because it is slow.
   const { Etcd3 } = lazyRequire("etcd3") as typeof import("etcd3");
   const { noop } = lazyRequire("cockatiel") as typeof import("cockatiel");
@@ -39,13 +58,8 @@ export function openEtcd3({ url, address, serverName }: Endpoint, { tls, leftMs 
       "grpc.enable_channelz": 0,
       // No limit, like etcd's own client. gRPC's default is 4 MiB, which a few thousand keys can exceed.
       "grpc.max_receive_message_length": -1,
-      // With the default of 64 kB, a snapshot from a distant member mostly waits. A much larger window would not pass
-      // through Session Manager within the timeout of a ping.
-      "grpc-node.flow_control_window": 262_144,
+      ...(isForSnapshots ? SNAPSHOT_OPTIONS : CALL_OPTIONS),
       ...(isTunnel ? tunnelOptions(url, serverName) : {}),
-      // etcd does not allow more than one ping in 5 s (--grpc-keepalive-min-time).
-      "grpc.keepalive_time_ms": 6000,
-      "grpc.keepalive_timeout_ms": 2000,
       // By default, gRPC waits up to 120 s before it reconnects.
       "grpc.initial_reconnect_backoff_ms": 100,
       "grpc.max_reconnect_backoff_ms": 500,

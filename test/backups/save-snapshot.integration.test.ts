@@ -1,14 +1,19 @@
-/** Snapshots of a real member, through a proxy that answers pings but holds the data back, like a slow disk. */
+/** Snapshots of a real member with a slow disk or a slow link. */
 import { once } from "node:events";
+import { rmSync } from "node:fs";
 import { connect, createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { checksumState } from "../../lib/backups/checksum";
 import { saveSnapshotOf } from "../../lib/backups/save-snapshot";
 import { ClusterClient } from "../../lib/client";
 import { defaultEtcd } from "../support/etcd";
 import { fill } from "../support/fill";
+import { slowLink } from "../support/network/slow-link";
 import { RawCluster } from "../support/raw-cluster";
+import { temporaryFolder } from "../support/temporary-folder";
 import { LONG_MS, WAIT } from "../support/timeouts";
 
 /** The real limits would make each test take minutes. */
@@ -19,11 +24,11 @@ let cluster: RawCluster;
 beforeAll(async () => {
   cluster = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });
   const options = { endpoints: [cluster.members[0]!.endpoint], callTimeoutMs: WAIT.timeout };
-  await ClusterClient.with(options, ({ all }) => fill(all[0]!, 200, 10_000));
+  await ClusterClient.with(options, ({ all }) => fill(all[0]!, 100, 10_000));
 }, LONG_MS);
 afterAll(() => cluster.stop(), LONG_MS);
 
-/** Starts a snapshot. The proxy passes on its first bytes, at no more than 400 kB/s. */
+/** Starts a snapshot through a proxy that answers pings, and passes on its first bytes at no more than 400 kB/s. */
 async function startSnapshot(passedBytes: number) {
   const proxy = createServer().listen(0, "127.0.0.1");
   await once(proxy, "listening");
@@ -55,12 +60,25 @@ test(
     const { saved, lines, headers, windowBytes } = await startSnapshot(Infinity);
     await saved;
     expect(lines.join("\n")).toMatch(
-      /^receiving a snapshot of (2\.\d MB) from \S+(\nreceived [\d.]+ [kM]B of \1)+$/,
+      /^receiving a snapshot of (1\.\d MB) from \S+(\nreceived [\d.]+ [kM]B of \1)+$/,
     );
     expect(headers).not.toHaveProperty("grpc-timeout");
-    expect(windowBytes).toBe(262_144);
+    expect(windowBytes).toBe(16 * 2 ** 20);
   },
 );
+
+test("snapshot: arrives at 0.1 MB/s, where the answer to a ping would wait behind its data", async () => {
+  const link = await slowLink(cluster.members[0]!.endpoint, { roundTripMs: 300, bytesPerSecond: 100_000 });
+  const folder = temporaryFolder("snapshot");
+  onTestFinished(() => link.stop());
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+
+  const file = join(folder, "db");
+  const progress = { signal: new AbortController().signal, onLine: () => undefined };
+  const options = { endpoints: [link.endpoint], callTimeoutMs: WAIT.timeout };
+  await ClusterClient.with(options, ({ all }) => saveSnapshotOf(all[0]!, file, progress));
+  expect(await checksumState(file, progress.signal)).toBe("whole");
+});
 
 test.each([0, 100_000])(
   "snapshot: fails and is closed if no data follows %i bytes",
