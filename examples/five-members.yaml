@@ -8,6 +8,7 @@ members: 5
 
 etcd:
   settings:
+    # A compressed backup must fit in 5 GiB, the limit of one upload to S3.
     quotaBackendBytes: 8GiB
 
 aws:

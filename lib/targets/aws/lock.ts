@@ -5,12 +5,15 @@ import { ExternalError } from "../../common/errors";
 import { pollUntil } from "../../common/poll";
 import type { Progress } from "../../common/print";
 import { lockedBy, runName } from "../lock";
-import { BucketClient, type BucketAddress } from "./backups/bucket-client";
+import { BucketClient, CHECK_NETWORK, isTransient, type BucketAddress } from "./backups/bucket-client";
 
 /** How long the lock of a killed run blocks the next one. */
 const TTL_MS = 30_000;
 const RENEW_MS = 5000;
 const POLL_MS = 1000;
+
+const NEEDED_CREDENTIALS =
+  "use AWS credentials in the environment that allow s3:ListBucket, s3:GetEncryptionConfiguration, s3:GetObject and s3:PutObject for this bucket, and kms:Decrypt and kms:GenerateDataKey for its key; a role that only Terraform's provider assumes is not used";
 
 /**
  * Lets one run at a time change a cluster. The lock is an object in the bucket, which its holder keeps rewriting. It
@@ -37,9 +40,9 @@ export class BucketLock {
     } catch (error) {
       if (!(error instanceof ExternalError) || !(error.cause instanceof Error)) throw error;
       if (error.cause.name === "NoSuchBucket") return undefined;
+      const advice = isTransient(error.cause) ? CHECK_NETWORK : NEEDED_CREDENTIALS;
       throw new ExternalError(`cannot lock the cluster: ${error.message}`, {
-        remedy:
-          "use AWS credentials in the environment that allow s3:ListBucket, s3:GetEncryptionConfiguration, s3:GetObject and s3:PutObject for this bucket, and kms:Decrypt and kms:GenerateDataKey for its key; a role that only Terraform's provider assumes is not used\nif no other run is changing the cluster, you can add --no-lock instead",
+        remedy: `${advice}\nif no other run is changing the cluster, you can add --no-lock instead`,
         cause: error,
       });
     }

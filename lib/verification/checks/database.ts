@@ -28,7 +28,7 @@ const failAbove = 0.95;
 /** "8GiB is a suggested maximum size": https://etcd.io/docs/v3.5/dev-guide/limit/#storage-size-limit */
 const raiseQuota = (): string =>
   hasDefinition()
-    ? `raise etcd.settings.quotaBackendBytes (recommended maximum: 8GiB) and run ${quotedCommand("up")}`
+    ? `raise etcd.settings.quotaBackendBytes (recommended maximum: 8GiB; on AWS, a compressed backup must fit in 5 GiB) and run ${quotedCommand("up")}`
     : "raise etcd's --quota-backend-bytes (recommended maximum: 8 GiB)";
 
 /** A long history takes more than etcdctl's default timeout of 5 s. */

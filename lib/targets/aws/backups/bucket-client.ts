@@ -1,13 +1,28 @@
 import type * as Sdk from "@aws-sdk/client-s3";
+import type * as Cockatiel from "cockatiel";
 import type * as ProxyAgent from "https-proxy-agent";
 import { setMaxListeners } from "node:events";
 import { createReadStream, createWriteStream, statSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
+import { quotedCommand } from "../../../common/advice";
 import { ExternalError } from "../../../common/errors";
 import { lazyRequire } from "../../../common/lazy-require";
+import { humanizeBytes } from "../../../common/messages";
 import { proxyFor } from "../../../common/proxy";
+
+/** S3's limit for one PUT: https://docs.aws.amazon.com/AmazonS3/latest/userguide/upload-objects.html */
+const MAX_UPLOAD_BYTES = 5 * 2 ** 30;
+/** Three attempts in all, as the SDK makes for other requests. */
+const TRANSFER_RETRIES = 2;
+const RETRY_DELAY_MS = 1000;
+/** The errors of the network that the SDK retries: service-error-classification in @smithy/core. */
+const NETWORK_CODE = /^E(CONNRESET|CONNREFUSED|PIPE|TIMEDOUT|HOSTUNREACH|NETUNREACH|NOTFOUND|AI_AGAIN)$/;
+
+export const CHECK_NETWORK = "check your network, and whether S3 has an outage";
+
+type RequestError = NodeJS.ErrnoException & Partial<Pick<Sdk.S3ServiceException, "$metadata">>;
 
 export interface ObjectVersion {
   readonly key: string;
@@ -37,6 +52,11 @@ export class BucketClient {
     this.s3 = new S3({
       region,
       requestHandler: { connectionTimeout: 10_000, socketTimeout: 120_000, ...agent },
+    });
+    // Without a logger, the SDK does not print that it cannot retry an upload. `transfer` retries it.
+    this.s3.middlewareStack.add((next, context) => {
+      delete context.logger;
+      return next;
     });
     this.name = bucket;
 
@@ -102,7 +122,7 @@ export class BucketClient {
 
   /** Only the owner can read the file. */
   download(object: ObjectVersion, file: string, { decompress = false, offsetBytes = 0 } = {}): Promise<void> {
-    return this.attempt("download", object.key, async () => {
+    return this.transfer("download", object.key, async () => {
       const Range = offsetBytes === 0 ? undefined : `bytes=${offsetBytes}-`;
       const { Body } = await this.s3.getObject({ ...this.input(object), Range }, this.options);
       const output = createWriteStream(file, { mode: 0o600 });
@@ -110,11 +130,21 @@ export class BucketClient {
     });
   }
 
-  upload(file: string, key: string): Promise<ObjectVersion> {
-    return this.attempt("upload", key, async () => {
+  async upload(file: string, key: string): Promise<ObjectVersion> {
+    const { size } = statSync(file);
+    if (size > MAX_UPLOAD_BYTES) {
+      const reason = `its ${humanizeBytes(size)} exceed S3's limit of 5 GiB for one upload`;
+      throw new ExternalError(`cannot upload ${this.url(key)}: ${reason}`, {
+        remedy: `for smaller backups, compact the cluster's history, then run ${quotedCommand("defrag")}`,
+      });
+    }
+
+    return this.transfer("upload", key, async () => {
       const destination = await this.destination(key);
-      const content = { ContentLength: statSync(file).size, Body: createReadStream(file) };
-      const { VersionId } = await this.s3.putObject({ ...destination, ...content }, this.options);
+      const Body = createReadStream(file);
+      const { VersionId } = await this.s3
+        .putObject({ ...destination, ContentLength: size, Body }, this.options)
+        .finally(() => Body.destroy());
       return { key, versionId: VersionId };
     });
   }
@@ -152,21 +182,43 @@ export class BucketClient {
     };
   }
 
+  /** Retries a transfer from its start. The SDK retries neither the upload of a stream nor a broken download. */
+  private transfer<T>(verb: string, key: string, request: () => Promise<T>): Promise<T> {
+    const { ConstantBackoff, handleWhen, retry } = lazyRequire("cockatiel") as typeof Cockatiel;
+    // The SDK sets `attempts` if it has already retried the request.
+    const failures = handleWhen((error: RequestError) => isTransient(error) && !error.$metadata?.attempts);
+    const policy = retry(failures, {
+      maxAttempts: TRANSFER_RETRIES,
+      backoff: new ConstantBackoff(RETRY_DELAY_MS),
+    });
+    return this.attempt(verb, key, () => policy.execute(request, this.options.abortSignal));
+  }
+
   private async attempt<T>(verb: string, key: string, request: () => Promise<T>): Promise<T> {
     try {
       return await request();
     } catch (error) {
       this.options.abortSignal?.throwIfAborted();
-      const { message, code, name } = error as NodeJS.ErrnoException;
+      const { message, code, name } = error as RequestError;
       throw new ExternalError(`cannot ${verb} ${this.url(key)}: ${message || (code ?? name)}`, {
-        // Errors of the network and the file system have a code.
-        ...(code === undefined && {
-          remedy: "check your AWS credentials, and their permissions for the bucket",
-        }),
+        remedy: remedyFor(error as RequestError),
         cause: error,
       });
     }
   }
+}
+
+/** Whether the network or S3 itself has failed. S3 reports a stalled upload as `RequestTimeout`, with status 400. */
+export function isTransient({ name, code = "", $metadata }: RequestError): boolean {
+  const isTimeout = name === "TimeoutError" || name === "RequestTimeout";
+  return isTimeout || NETWORK_CODE.test(code) || ($metadata?.httpStatusCode ?? 0) >= 500;
+}
+
+function remedyFor(error: RequestError): string | undefined {
+  if (isTransient(error)) return CHECK_NETWORK;
+  // Errors of the file system, of TLS and of gzip have a code.
+  if (error.code !== undefined) return undefined;
+  return "check your AWS credentials, and their permissions for the bucket";
 }
 
 function ignoring(...names: readonly string[]): (error: Error) => undefined {
