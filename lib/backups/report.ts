@@ -5,8 +5,8 @@ import { checksumState, GZIP_SIZE_BYTES, isEndOfSnapshot } from "./checksum";
 import { futureWarnings, isInFuture, oldestFirst } from "./select";
 import { temporaryFile, withTemporaryFolder } from "./snapshot-file";
 
-/** `verify` may run every minute, so it reads only the end of larger backups. */
-const MAX_DOWNLOAD_BYTES = 32 * 2 ** 20;
+/** `verify` may run every minute, so it reads only the end of larger backups. `maintain` tests the whole file. */
+const MAX_DOWNLOAD_BYTES = 2 ** 20;
 
 /** What `verify` needs to know about a store. */
 export async function reportBackups(

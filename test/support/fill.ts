@@ -3,7 +3,7 @@ import type { MemberClient } from "../../lib/client";
 import { MAX_HASHED_BYTES } from "../../lib/cluster/etcd-release";
 
 /** Size of a snapshot with its checksum, of which `verify` reads only the end. */
-export const LARGE_SNAPSHOT_BYTES = 33 * 2 ** 20 + 32;
+export const LARGE_SNAPSHOT_BYTES = 2 * 2 ** 20 + 32;
 
 /** Shell commands for a member's machine, after which the database is too large for routine hashes. */
 export const FILL_ABOVE_LIMIT = `for key in $(seq ${Math.ceil(MAX_HASHED_BYTES / 1e6) + 2}); do
