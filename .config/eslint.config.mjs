@@ -55,7 +55,7 @@ const onlyIn = [
     reason: "only lib/constructs and lib/targets use CDKTF, so that the rest works without it",
   },
   {
-    packages: /^(etcd3|cockatiel)(\/|$)/,
+    packages: /^etcd3(\/|$)/,
     folders: ["lib/client", "lib/verification", "lib/discovery"],
     reason: "use lib/client",
   },
@@ -83,6 +83,12 @@ const restricted = (folder) => ({
 const directWrite = {
   selector: "CallExpression[callee.object.property.name=/^std(out|err)$/][callee.property.name='write']",
   message: "Use lib/common/print.ts, which escapes text from other programs.",
+};
+
+const collectedTimeout = {
+  selector:
+    "CallExpression[callee.object.name='AbortSignal'][callee.property.name='any'] MemberExpression[object.name='AbortSignal'][property.name='timeout']",
+  message: "Node 20 collects this signal as garbage, so it never fires. Use withTimeout from lib/client.",
 };
 
 const COMMAND =
@@ -267,20 +273,22 @@ export default tseslint.config(
     files: ["lib/**/*.ts"],
     ignores: ["lib/common/print.ts", "lib/cli/output/*.ts"],
     rules: {
-      "no-restricted-syntax": ["error", bareCommand, directWrite],
+      "no-restricted-syntax": ["error", collectedTimeout, bareCommand, directWrite],
     },
   },
   // A later list of a rule replaces the earlier one.
   {
     files: ["lib/{cli,operations,connection}/**/*.ts"],
-    rules: { "no-restricted-syntax": ["error", bareCommand, directWrite, targetComparison] },
+    rules: {
+      "no-restricted-syntax": ["error", collectedTimeout, bareCommand, directWrite, targetComparison],
+    },
   },
   {
     files: ["lib/cli/output/*.ts"],
-    rules: { "no-restricted-syntax": ["error", bareCommand, targetComparison] },
+    rules: { "no-restricted-syntax": ["error", collectedTimeout, bareCommand, targetComparison] },
   },
   // Applications use lib/client, and have no options of the CLI.
-  { files: ["lib/client/*.ts"], rules: { "no-restricted-syntax": ["error", directWrite] } },
+  { files: ["lib/client/*.ts"], rules: { "no-restricted-syntax": ["error", collectedTimeout, directWrite] } },
   {
     files: ["lib/**/*.ts", "bin/*.{ts,js}"],
     rules: { curly: ["error", "multi-line"], "no-nested-ternary": "error", complexity: ["error", 20] },

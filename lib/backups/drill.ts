@@ -4,7 +4,7 @@ import { closeSync, openSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { pause } from "../client";
+import { pause, withTimeout } from "../client";
 import { compareReleases, minorVersion } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
 import {
@@ -95,7 +95,7 @@ async function metricsAfterStart(label: string, { tools, folder, signal }: Works
   const log = text(etcd.stderr);
   await once(etcd, "spawn");
 
-  const stop = AbortSignal.any([signal, AbortSignal.timeout(TOOL_TIMEOUT_MS)]);
+  const stop = withTimeout(signal, TOOL_TIMEOUT_MS);
   const descriptor = openSync(folder, "r");
   const socketPath = isTooLong ? `/proc/self/fd/${descriptor}/${SOCKETS.metrics}` : socket;
   try {

@@ -24,6 +24,16 @@ export async function untilAborted<T>(promise: Promise<T>, signal: AbortSignal |
   });
 }
 
+/**
+ * Returns a signal that is aborted with `signal`, or after `ms`. Inside `AbortSignal.any`, Node 20 would collect an
+ * `AbortSignal.timeout` as garbage, and it would never fire.
+ */
+export function withTimeout(signal: AbortSignal, ms: number): AbortSignal {
+  const timeout = new AbortController();
+  setTimeout(() => timeout.abort(new Error(`timed out after ${ms / 1000} s`)), ms).unref();
+  return AbortSignal.any([signal, timeout.signal]);
+}
+
 /** Waits until the time is up or the signal is aborted. @returns false if it was aborted */
 export async function pause(ms: number, signal: AbortSignal | undefined): Promise<boolean> {
   if (ms > 0) {

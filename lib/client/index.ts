@@ -9,7 +9,7 @@ export {
   type FullAccess,
 } from "./auth";
 export { classify, timedOut } from "./classify";
-export { pause, untilAborted, withDeadline } from "./deadline";
+export { pause, untilAborted, withDeadline, withTimeout } from "./deadline";
 export { addressOf, parseEndpoints, type Address, type Endpoint } from "./endpoint";
 export { openSnapshot, requestStatus } from "./etcd3-fixes";
 export { keyValueOf, prefixRange, type KeyRange, type KeyValue } from "./key-value";

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { untilAborted } from "../client";
+import { untilAborted, withTimeout } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { TRAITS } from "../cluster/traits";
 import type { ConnectionOptions } from "../connection/connect";
@@ -30,7 +30,7 @@ export function backupsToVerify(
     const cluster = await definitionOf(deployed, options);
     if (cluster?.etcd.backup === undefined) return undefined;
 
-    const signal = AbortSignal.any([interruption, AbortSignal.timeout(TIMEOUT_MS)]);
+    const signal = withTimeout(interruption, TIMEOUT_MS);
     const io = { signal, onLine: () => undefined, ask: () => Promise.resolve() };
     const open = { deployed, timeoutMs: TIMEOUT_MS };
     const reading = (await targetOf(cluster)).withBackups(open, io, (store) =>
