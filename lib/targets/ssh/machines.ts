@@ -19,6 +19,7 @@ import { failureTolerance, hasManagedPki } from "../../cluster/cluster";
 import { tarballUrl, type Architecture } from "../../cluster/etcd-release";
 import { commandFor, quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
+import { withHeartbeat } from "../../common/heartbeat";
 import { joinAnd } from "../../common/messages";
 import type { Progress } from "../../common/print";
 import { keepsTrust, checkOperatorKey, operatorTls } from "../../project/trust";
@@ -211,13 +212,17 @@ export class SshMachines implements Machines {
     const files = await this.downloadEtcd();
     // From here on, `down` finds what is on the machines.
     await fleet.save();
-    await Promise.all(
-      unstaged.map(async ([host, { sha256 }]) => {
-        io.onLine(`${host.label}: installing etcd ${fleet.cluster.etcd.release}`);
-        await host.run([["stage", sha256]], files.get(sha256));
-        this.staged.add(host);
-      }),
-    );
+    // Without the caller's `onStep`, a restore keeps the name of its own step.
+    await withHeartbeat({ signal: io.signal, onLine: io.onLine }, async ({ onStep }) => {
+      onStep?.("installing etcd");
+      await Promise.all(
+        unstaged.map(async ([host, { sha256 }]) => {
+          io.onLine(`${host.label}: installing etcd ${fleet.cluster.etcd.release}`);
+          await host.run([["stage", sha256]], files.get(sha256));
+          this.staged.add(host);
+        }),
+      );
+    });
   }
 
   async start(
