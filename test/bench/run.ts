@@ -2,6 +2,7 @@ import Table from "cli-table3";
 import { cpus } from "node:os";
 import { benchBackup } from "./backup";
 import { benchDeadMembers } from "./dead-members";
+import { benchDistance } from "./distance";
 import { benchLarge } from "./large/steps";
 import { benchRestore } from "./restore";
 import { benchRoll } from "./roll";
@@ -27,6 +28,7 @@ const benches: Readonly<Record<string, () => string[][] | Promise<string[][]>>> 
   dead: () => benchDeadMembers(FEW_ROUNDS),
   services: async () => [...(await benchServices(ROUNDS, false)), ...(await benchServices(ROUNDS, true))],
   backup: () => benchBackup(1),
+  distance: () => benchDistance(FEW_ROUNDS),
 };
 
 /**
