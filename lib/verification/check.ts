@@ -32,6 +32,8 @@ export type FindingKind =
   | "gateway-rejects-anonymous"
   /** Skipped, because the cluster does not have what the check is about. */
   | "not-applicable"
+  /** Passed, with figures that the verbose output shows for each member. */
+  | "measurement"
   /** A security check has no result. */
   | "unfinished";
 
@@ -103,6 +105,8 @@ export interface CheckedMember {
 export interface CheckContext extends HashOptions, ProbeOptions {
   readonly expectation: ClusterExpectation | undefined;
   readonly members: readonly CheckedMember[];
+  /** IDs of the checks that the user has asked for by name. @default - none */
+  readonly namedChecks?: readonly string[] | undefined;
   /** The responses of all endpoints: settles with the slowest one. */
   readonly facts: Promise<readonly MemberFacts[]>;
   readonly keys: TemporaryKeys;

@@ -131,10 +131,11 @@ export function selectChecks({ checks = "all", skip = [] }: VerifyOptions): Chec
 /** Sends the first requests and returns at once, so that each check waits only for the responses that it needs. */
 function startRequests(session: Session, options: VerifyOptions): CheckContext {
   const members = session.members.map((client) => askMember(client, session, options));
-  const isComparisonRequested = options.checks !== "all" && options.checks?.includes(sameData.id);
+  const namedChecks = options.checks === "all" ? undefined : options.checks;
 
   return {
     members,
+    namedChecks,
     expectation: options.expectation,
     facts: Promise.all(members.map(factsOf)),
     keys: new TemporaryKeys(session.probeOptions.callTimeoutMs),
@@ -143,7 +144,7 @@ function startRequests(session: Session, options: VerifyOptions): CheckContext {
     backups: options.backups && once(options.backups),
     userName: options.user?.name,
     signal: options.signal,
-    evenIfLarge: options.evenIfLarge ?? isComparisonRequested,
+    evenIfLarge: options.evenIfLarge ?? namedChecks?.includes(sameData.id),
     onNotice: options.onNotice,
   };
 }

@@ -58,16 +58,20 @@ groups:
           summary: cluster $cluster has an alarm, and refuses writes
 
       # mixin: 500 ms for the write-ahead log, 250 ms for commits.
+      # A few stalls above a second cause elections, but do not change the percentile. The nearest bucket is 1.024 s.
       - alert: EtcdSlowDisk
         expr: |
           histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd-$cluster"}[5m])) > 0.5
           or
           histogram_quantile(0.99,
             rate(etcd_disk_backend_commit_duration_seconds_bucket{job="etcd-$cluster"}[5m])) > 0.25
+          or
+          increase(etcd_disk_wal_fsync_duration_seconds_count{job="etcd-$cluster"}[30m]) - ignoring (le)
+            increase(etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd-$cluster", le="1.024"}[30m]) >= 3
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.member }} of cluster $cluster waits {{ $value | humanizeDuration }} for its disk"
+          summary: "{{ $labels.member }} of cluster $cluster has a slow disk"
 
       # verify says when a certificate is due. `maintain` then has two nights, or half of the time that is left.
       # The last values count for an hour, because a run that cannot reach the cluster reports none.

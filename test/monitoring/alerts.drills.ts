@@ -156,6 +156,27 @@ describe("alerts", { timeout: HANG_MS }, () => {
     await prometheus.untilResolved("EtcdSlowDisk");
   });
 
+  test("EtcdSlowDisk: a member's log stalls a few times, and verify shows the count", async () => {
+    const cluster = await WatchedCluster.create();
+    const { project, prometheus } = cluster;
+    // The stalls end too soon for the percentile to fire the alert.
+    await cluster.watch({ speedUp: 15 });
+    startLoad(cluster);
+    const member = (await leaderOf(cluster)) === "etcd-0" ? "etcd-1" : "etcd-0";
+    const { command, env } = await debianTool("strace");
+    const delay = ["-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_exit=1200000"];
+    const strace = project.startProgram([...command, "-f", ...delay, "-p", String(project.pid(member))], {
+      env,
+    });
+    const buckets = `etcd_disk_wal_fsync_duration_seconds_bucket{member="${member}", le=~"1.024|.Inf"}`;
+    await expect.poll(() => prometheus.query(`max(${buckets}) - min(${buckets}) >= 4`), WAIT).toHaveLength(1);
+    strace.child.kill();
+
+    expect(await prometheus.untilFiring("EtcdSlowDisk")).toContainEqual(expect.objectContaining({ member }));
+    const report = (await cluster.run("verify --checks disk-latency --verbose")).replaceAll(/\s+/g, " ");
+    expect(report).toMatch(new RegExp(`${member}( \\S+)?: WAL fsync [^)]*, [1-9]\\d* above 1 s`));
+  });
+
   test("EtcdCertificateNotRenewed: fires before the certificates expire", async () => {
     const cluster = await WatchedCluster.create({ tls: { lifetime: "3m" } });
     const { prometheus } = cluster;

@@ -42,12 +42,18 @@ function certificate(renewal: number, expiry: number, untilMinute = Infinity): M
   };
 }
 
-/** A histogram in which a share of the samples takes about a second. */
-const disk = (name: string, slowShare: number): Metrics => ({
-  [etcd(`etcd_disk_${name}_duration_seconds_bucket`, 1, ',le="0.128"')]: (at) => at * 1000 * (1 - slowShare),
-  [etcd(`etcd_disk_${name}_duration_seconds_bucket`, 1, ',le="1.024"')]: (at) => at * 1000,
-  [etcd(`etcd_disk_${name}_duration_seconds_bucket`, 1, ',le="+Inf"')]: (at) => at * 1000,
-});
+/** A histogram with 1000 samples a minute. A share of them takes up to a second, and the stalls take two. */
+function disk(name: string, slowShare: number, stalls: (minute: number) => number = () => 0): Metrics {
+  const metric = `etcd_disk_${name}_duration_seconds`;
+  const all: Series = (at) => at * 1000 + stalls(at);
+  return {
+    [etcd(`${metric}_bucket`, 1, ',le="0.128"')]: (at) => at * 1000 * (1 - slowShare),
+    [etcd(`${metric}_bucket`, 1, ',le="1.024"')]: (at) => at * 1000,
+    [etcd(`${metric}_bucket`, 1, ',le="2.048"')]: all,
+    [etcd(`${metric}_bucket`, 1, ',le="+Inf"')]: all,
+    [etcd(`${metric}_count`, 1)]: all,
+  };
+}
 
 /** A member that is down from one minute until before another. */
 function member(index: number, from = Infinity, until = Infinity, leader: Series = () => 0): Metrics {
@@ -158,6 +164,21 @@ const CASES: readonly Case[] = [
     firing: { 5: ["EtcdAlarmActive"] },
   },
   { title: "a slow log", metrics: disk("wal_fsync", 0.1), firing: { 11: ["EtcdSlowDisk"] } },
+  {
+    title: "three stalls of the log in three minutes",
+    metrics: disk("wal_fsync", 0, (at) => Math.min(at, 3)),
+    firing: { 13: ["EtcdSlowDisk"], 35: [] },
+  },
+  {
+    title: "two stalls of the log",
+    metrics: disk("wal_fsync", 0, (at) => Math.min(at, 2)),
+    firing: { 40: [] },
+  },
+  {
+    title: "a slow log that also stalls",
+    metrics: disk("wal_fsync", 0.1, (at) => at),
+    firing: { 11: ["EtcdSlowDisk"], 20: ["EtcdSlowDisk"] },
+  },
   { title: "slow commits", metrics: disk("backend_commit", 0.1), firing: { 11: ["EtcdSlowDisk"] } },
   {
     title: "a certificate for a year, two days after it was due",

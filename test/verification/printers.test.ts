@@ -63,6 +63,20 @@ describe("table", () => {
     expect(renderTable({ ...slow, checks: [...skipped, ...failed] })).not.toContain("skipped");
   });
 
+  test.each(["passed", "warned"] as const)(
+    "prints each member's measurement with `verbose`: %s",
+    (outcome) => {
+      const report = reportOfMany(3, () => ({ outcome, reason: "6 stalls" }));
+      const checks = report.checks.map(({ results: [first, ...others], ...check }) => {
+        const measured = { ...first!, outcome: "passed", kind: "measurement", reason: "2 stalls" } as const;
+        return { ...check, outcome, title: "disk", results: [measured, ...others] };
+      });
+
+      expect(renderTable({ ...report, checks }, { verbose: true })).toMatch(/^✓ disk of etcd-\d: 2 stalls$/m);
+      expect(renderTable({ ...report, checks })).not.toContain("2 stalls");
+    },
+  );
+
   test("wraps checks to the width of the terminal, 100 columns by default", () => {
     expect(renderTable(sampleReport, { columns: 50, verbose: true })).toMatchSnapshot();
     for (const columns of [40, 80, undefined])

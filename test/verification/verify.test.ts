@@ -1,5 +1,6 @@
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import {
+  renderTable,
   verify,
   waitUntilHealthy,
   type ClusterExpectation,
@@ -13,7 +14,7 @@ import { blackHole } from "../support/network/listeners";
 import { RawCluster } from "../support/raw-cluster";
 import { check, failedChecks, failures } from "./support/reports";
 
-/** Skipped without TLS, a definition file, backups and AWS. */
+/** Skipped without TLS, a definition file, backups, AWS and a hundred writes. */
 const SKIPPED = [
   "auth-setting",
   "gateway-access",
@@ -21,6 +22,7 @@ const SKIPPED = [
   "peer-certificate",
   "snapshot-age",
   "os-image",
+  "disk-latency",
 ];
 /** For members that respond: the machine that runs the tests may be busy. */
 const LONG_TIMEOUT = { callTimeoutMs: 20_000 };
@@ -48,6 +50,12 @@ test("verify: a healthy cluster passes every check, and no keys or leases remain
   expect(report.verdict).toBe("healthy");
   expect(await keysLeft()).toBe("");
   expect(await cluster.etcdctl(["lease", "list"])).toContain("found 0 leases");
+});
+
+test("verify: mentions an unmeasured disk only if that check is requested, and does not fail", async () => {
+  const requested = await verify({ expectation, ...LONG_TIMEOUT, checks: ["disk-latency"], strict: true });
+  expect(renderTable(requested)).toMatch(/is healthy: .*; skipped: disk-latency$/);
+  expect(renderTable(await verify({ expectation, ...LONG_TIMEOUT }))).not.toContain("disk");
 });
 
 test("verify: reports a killed member, and checks the others", async () => {

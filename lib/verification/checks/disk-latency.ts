@@ -1,5 +1,13 @@
 import { formatTime } from "../../common/time";
-import { checkEachByMetrics, passed, skipped, warned, type Check, type Finding } from "../check";
+import {
+  checkEachByMetrics,
+  notApplicable,
+  passed,
+  skipped,
+  warned,
+  type Check,
+  type Finding,
+} from "../check";
 import type { Metrics } from "../probes/metrics";
 
 /** etcd's recommended 99th percentiles: https://etcd.io/docs/v3.5/faq/#performance */
@@ -14,6 +22,8 @@ type Write = (typeof writes)[number];
 const QUANTILE = 0.99;
 /** With fewer samples, the 99th percentile is the slowest one, which may be a single hiccup during the start. */
 const MIN_OBSERVATIONS = 100;
+/** etcd's default election timeout. A few such writes cause elections, but do not change the 99th percentile. */
+const STALL_SECONDS = 1;
 
 /**
  * A slow disk is only a warning: if it affects the cluster, other checks time out. The histograms start with the
@@ -22,28 +32,36 @@ const MIN_OBSERVATIONS = 100;
 export const diskLatency: Check = {
   id: "disk-latency",
   title: "disk latency",
-  run: (context) => checkEachByMetrics(context, checkDisks),
+  run: (context) => {
+    const isNamed = context.namedChecks?.includes(diskLatency.id);
+    return checkEachByMetrics(context, (metrics) => checkDisks(metrics, isNamed));
+  },
 };
 
-function checkDisks(metrics: Metrics): Finding[] {
-  const verdicts = writes.map((write) => checkDisk(write, metrics));
-  const slow = verdicts.filter(({ outcome }) => outcome === "warned");
-  if (slow.length > 0) return slow;
-  const report = verdicts.some(({ outcome }) => outcome === "skipped") ? skipped : passed;
-  return [report(verdicts.map(({ reason }) => reason).join(", "))];
+export function checkDisks(metrics: Metrics, isNamed = false): Finding[] {
+  const verdicts = writes.map((write) => checkDisk(write, metrics, isNamed));
+  if (verdicts.some(({ outcome }) => outcome === "warned")) return verdicts;
+  const verdict = verdicts.find(({ outcome }) => outcome === "skipped") ?? verdicts[0]!;
+  return [{ ...verdict, reason: verdicts.map(({ reason }) => reason).join(", ") }];
 }
 
-export function checkDisk({ name, metric, limitMs }: Write, metrics: Metrics): Finding {
+function checkDisk({ name, metric, limitMs }: Write, metrics: Metrics, isNamed: boolean): Finding {
   const total = metrics.histogram(metric);
   if (total === undefined) return skipped(`${name} latency is not reported`);
+
+  // Stalls do not change the outcome, because they may have happened months ago.
+  const stalls = `${total.countAbove(STALL_SECONDS)} above ${STALL_SECONDS} s`;
   if (total.count < MIN_OBSERVATIONS) {
-    return passed(`${name} not measured yet (${total.count} of ${MIN_OBSERVATIONS} samples)`);
+    const reason = `${name} not measured yet (${total.count} of ${MIN_OBSERVATIONS} samples, ${stalls})`;
+    // This is normal after each deploy, so the verdict mentions it only if the user has asked for this check.
+    return isNamed ? skipped(reason) : notApplicable(reason);
   }
 
   const p99Ms = (total.quantile(QUANTILE) ?? 0) * 1000;
   const decimals = p99Ms < 10 ? 1 : 0;
-  const reason = `${name} p99 ${p99Ms.toFixed(decimals)} ms (${total.count} samples since ${startOf(metrics)})`;
-  if (p99Ms < limitMs) return passed(reason);
+  const samples = `${total.count} samples since ${startOf(metrics)}, ${stalls}`;
+  const reason = `${name} p99 ${p99Ms.toFixed(decimals)} ms (${samples})`;
+  if (p99Ms < limitMs) return { ...passed(reason), kind: "measurement" };
   return warned(
     `${reason}; recommended: below ${limitMs} ms`,
     "Use a dedicated, faster disk (SSD). If the disk is fast enough, etcd needs more CPU. Restarting the member resets the measurement.",

@@ -22,7 +22,7 @@ export function renderTable(
   const checks = (...outcomes: readonly Outcome[]): CheckReport[] => checksWith(report.checks, ...outcomes);
 
   const others = [
-    ...checks("passed").flatMap((check) => lines.ofCheck(check)),
+    ...report.checks.flatMap(passedParts).flatMap((check) => lines.ofCheck(check)),
     ...withSameReason(checks("skipped")).flatMap((check) => lines.ofCheck(check)),
     ...groupSkipped(checks("passed", "warned", "failed")).flatMap((group) => lines.ofSkipped(group)),
   ];
@@ -42,6 +42,19 @@ export function renderTable(
     .filter((paragraph) => paragraph.length > 0)
     .map((paragraph) => paragraph.join("\n"))
     .join("\n\n");
+}
+
+/** A check if it passed. Measurements count as one check for each member, even if a different member has a problem. */
+function passedParts(check: CheckReport): CheckReport[] {
+  const measurements = check.results.filter(({ kind }) => kind === "measurement");
+  if (measurements.length === 0) return checksWith([check], "passed");
+
+  return measurements.map((result) => ({
+    ...check,
+    title: `${check.title} of ${result.member ?? result.endpoint}`,
+    outcome: "passed",
+    results: [result],
+  }));
 }
 
 /** Merges skipped checks that give the same reason for the same members. */

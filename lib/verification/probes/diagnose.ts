@@ -188,7 +188,7 @@ function closedConnection(problem: EndpointProblem, { tls, inTheClear }: Endpoin
 }
 
 const CHECK_SILENT_MEMBER =
-  "If other members are down, start them: it may be waiting for a quorum. Otherwise, check its log and the endpoint, and restart it if it is frozen.";
+  "If other members are down, start them: it may be waiting for a quorum. Otherwise, check its disk, its log and the endpoint, and restart it if it is frozen.";
 
 /** The port accepts connections, but does not respond. One cause is that the peers reject the member's certificate. */
 function diagnoseSilence({ problem, probe, tls, remedies, callTimeoutMs }: Evidence): EndpointProblem {

@@ -86,6 +86,12 @@ export class Histogram {
     return this.buckets.at(-1)?.count ?? 0;
   }
 
+  /** The number of observations that are known to be above a value: those above the bucket that contains it. */
+  countAbove(value: number): number {
+    const bucket = this.buckets.find(({ upperBound }) => upperBound >= value);
+    return this.count - (bucket?.count ?? this.count);
+  }
+
   /**
    * An estimate of the quantile `q`, like Prometheus' `histogram_quantile`: linear within a bucket, and the last finite
    * bound for larger values. https://github.com/prometheus/prometheus/blob/v2.55.0/promql/quantile.go

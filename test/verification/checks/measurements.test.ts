@@ -1,7 +1,8 @@
 /** Limits of checks that use measurements. */
 import { describe, expect, test } from "vitest";
+import type { Finding } from "../../../lib/verification/check";
 import { checkFragmentation, checkSize, freeSpaceRemedy } from "../../../lib/verification/checks/database";
-import { checkDisk } from "../../../lib/verification/checks/disk-latency";
+import { checkDisks } from "../../../lib/verification/checks/disk-latency";
 import { checkLag } from "../../../lib/verification/checks/raft-lag";
 import { Metrics } from "../../../lib/verification/probes/metrics";
 import { describeFindings } from "../support/facts";
@@ -51,35 +52,51 @@ test.each([
 });
 
 describe("disk-latency", () => {
-  const fsync = { name: "WAL fsync", metric: "etcd_disk_wal_fsync_duration_seconds", limitMs: 10 } as const;
-  /** A histogram with `counts[i]` syncs of up to 2^i ms, with etcd's buckets. */
-  const metrics = (counts: Readonly<Record<number, number>>): Metrics => {
+  type Counts = Readonly<Record<number, number>>;
+
+  /** A histogram with `counts[i]` samples of up to 2^i ms, with etcd's buckets. */
+  function histogram(name: string, counts: Counts): string[] {
+    const metric = `etcd_disk_${name}_duration_seconds`;
     let count = 0;
-    const buckets = Array.from({ length: 14 }, (_, index) => {
+    const buckets = Array.from({ length: 15 }, (_, index) => {
       count += counts[index] ?? 0;
-      return `${fsync.metric}_bucket{le="${0.001 * 2 ** index}"} ${count}`;
+      return `${metric}_bucket{le="${index === 14 ? "+Inf" : 0.001 * 2 ** index}"} ${count}`;
     });
-    const total = [
-      `${fsync.metric}_bucket{le="+Inf"} ${count}`,
-      `${fsync.metric}_sum 1`,
-      `${fsync.metric}_count ${count}`,
-    ];
+    return [`# TYPE ${metric} histogram`, ...buckets, `${metric}_sum 1`, `${metric}_count ${count}`];
+  }
+
+  function check(syncs: Counts, commits: Counts): Finding[] {
     const start = ["# TYPE process_start_time_seconds gauge", "process_start_time_seconds 1.79548498937e+09"];
-    return new Metrics([...start, `# TYPE ${fsync.metric} histogram`, ...buckets, ...total, ""].join("\n"));
-  };
-  const since = "samples since 2026-11-24 01:49 UTC)";
+    const lines = [...start, ...histogram("wal_fsync", syncs), ...histogram("backend_commit", commits), ""];
+    return checkDisks(new Metrics(lines.join("\n")));
+  }
+
+  const since = "samples since 2026-11-24 01:49 UTC";
+  const [FAST, SLOW, FEW] = [{ 0: 900, 3: 100 }, { 0: 900, 5: 100 }, { 12: 99 }];
 
   test.each([
-    ["fast", { 0: 900, 3: 100 }, `passed: WAL fsync p99 7.6 ms (1000 ${since}`],
-    ["slow", { 0: 900, 5: 100 }, `warned: WAL fsync p99 30 ms (1000 ${since}; recommended: below 10 ms`],
-    ["hardly used", { 12: 99 }, "passed: WAL fsync not measured yet (99 of 100 samples)"],
-    ["slow for 1% of the writes", { 0: 99, 12: 1 }, `passed: WAL fsync p99 1.0 ms (100 ${since}`],
-  ])("a disk that is %s", (_what, counts, expected) => {
-    expect(describeFindings([checkDisk(fsync, metrics(counts))])).toEqual([expected]);
+    ["fast", FAST, `passed: WAL fsync p99 7.6 ms (1000 ${since}, 0 above 1 s)`],
+    ["slow", SLOW, `warned: WAL fsync p99 30 ms (1000 ${since}, 0 above 1 s); recommended: below 10 ms`],
+    ["hardly used", FEW, "skipped: WAL fsync not measured yet (99 of 100 samples, 99 above 1 s)"],
+    [
+      "stalled for 1% of the writes",
+      { 0: 990, 10: 4, 11: 5, 14: 1 },
+      `passed: WAL fsync p99 1.0 ms (1000 ${since}, 6 above 1 s)`,
+    ],
+  ])("a disk that is %s", (_what, syncs, expected) => {
+    expect(describeFindings(check(syncs, FAST))[0]).toContain(expected);
   });
 
-  test("is skipped without measurements", () => {
-    expect(checkDisk(fsync, new Metrics("")).outcome).toBe("skipped");
+  test("keeps the figures of the log if only the commits are slow", () => {
+    expect(check(FAST, SLOW)).toMatchObject([
+      { outcome: "passed", kind: "measurement" },
+      { outcome: "warned" },
+    ]);
+  });
+
+  test("is skipped without enough measurements", () => {
+    expect(check(FAST, FEW)).toMatchObject([{ outcome: "skipped" }]);
+    expect(checkDisks(new Metrics(""))).toMatchObject([{ outcome: "skipped" }]);
   });
 });
 
