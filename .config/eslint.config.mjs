@@ -165,6 +165,7 @@ export default tseslint.config(
                 "./common/columns.ts",
                 "./common/etcd-version.ts",
                 "./common/errors.ts",
+                "./common/heartbeat.ts",
                 "./common/lazy-require.ts",
                 "./common/messages.ts",
                 "./common/time.ts",

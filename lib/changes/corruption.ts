@@ -46,7 +46,10 @@ export async function compareData(
 
     const { listed = [] } = leaderAndFollowers(found)[0] ?? found[0] ?? {};
     const voterIds = listed.flatMap(({ id, isLearner }) => (isLearner ? [] : id));
-    const voters = voterIds.flatMap((id) => found.find(({ status }) => status.memberId === id) ?? []);
+    const voters = voterIds.flatMap((id) => {
+      const member = found.find(({ status }) => status.memberId === id);
+      return member === undefined ? [] : { ...member, name: listed.find((entry) => entry.id === id)?.name };
+    });
     const raised = voters.flatMap(({ status }) => status.alarms).filter(({ type }) => type === "CORRUPT");
     const alarms = [...new Set(raised.map(({ memberId }) => memberId))];
     if (voters.length < 2 || (isCostlyToHash(voters) && !evenIfLarge)) return judge(voters, alarms, voterIds);

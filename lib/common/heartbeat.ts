@@ -8,14 +8,16 @@ export interface StepProgress extends Progress {
   readonly onStep?: ((step?: string) => void) | undefined;
 }
 
+type StepOutput = Pick<StepProgress, "onLine" | "onStep">;
+
 interface Asking {
   readonly ask?: (question: string, expected?: string) => Promise<void>;
 }
 
 /** Prints the current step whenever `work` has been silent for too long, except during a question. */
-export async function withHeartbeat<Io extends StepProgress & Asking, T>(
+export async function withHeartbeat<Io extends StepOutput & Asking, T>(
   io: Io,
-  work: (io: Io & StepProgress) => Promise<T>,
+  work: (io: Io & StepOutput) => Promise<T>,
 ): Promise<T> {
   if (io.onStep !== undefined) return work(io);
 

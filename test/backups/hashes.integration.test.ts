@@ -22,6 +22,7 @@ test(
 
     expect((await follow(advice)).match(/requests may pause/g)).toHaveLength(3);
     expect(await total()).toBe(before + 3);
+    for (const index of [0, 1, 2]) expect(await hashes(index, "hash"), "reads before HashKV").toBe(1);
 
     // A member without data would get a copy of the leader's.
     const damaged = await leader();

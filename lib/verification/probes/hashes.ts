@@ -3,6 +3,7 @@ import type { ICallable } from "etcd3";
 import { settle, type Answer, type CallOptions, type EndpointProblem, type MemberClient } from "../../client";
 import type { MemberStatus } from "../../client/member-status";
 import { MAX_HASHED_BYTES } from "../../cluster/etcd-release";
+import { withHeartbeat } from "../../common/heartbeat";
 import { largestGroup } from "../group-by";
 
 export interface HashOptions {
@@ -11,11 +12,13 @@ export interface HashOptions {
    * @default - only if `checks` names `same-data`
    */
   readonly evenIfLarge?: boolean | undefined;
-  /** Called before each member hashes such a database. @default - nothing is reported */
+  /** Gets the progress while the members hash such a database. @default - nothing is reported */
   readonly onNotice?: ((line: string) => void) | undefined;
 }
 
 export interface HashedMember {
+  /** @default - the label of its endpoint */
+  readonly name?: string | undefined;
   readonly client: MemberClient;
   readonly status: MemberStatus;
   /** `undefined` if its data could not be compared. */
@@ -86,14 +89,33 @@ async function hashEach(members: Members, revision: bigint, options: RoundOption
     return Promise.all(members.map(({ client }) => settle(hashKv(client, revision, { callTimeoutMs }))));
   }
 
-  const answers: Answer<Hash>[] = [];
-  for (const { client, status } of members) {
-    onNotice?.(`${client.endpoint.label}: comparing its data; requests may pause`);
-    // etcd reads one page of 4 kB at a time, and a network disk can take a millisecond for each.
-    const readMs = Math.ceil(status.dbSizeBytes / 4096);
-    answers.push(await settle(hashKv(client, revision, { callTimeoutMs: callTimeoutMs + readMs })));
-  }
-  return answers;
+  return withHeartbeat({ onLine: (line) => onNotice?.(line) }, async ({ onLine, onStep }) => {
+    const answers: Answer<Hash>[] = [];
+    for (const [index, { client, status, name = client.endpoint.label }] of members.entries()) {
+      // etcd reads one page of 4 kB at a time, and a network disk can take a millisecond for each.
+      const call = { callTimeoutMs: callTimeoutMs + Math.ceil(status.dbSizeBytes / 4096) };
+
+      onLine(`${name}: reading its data (member ${index + 1} of ${members.length})`);
+      onStep?.(`reading the data of ${name}`);
+      await fillPageCache(client, call);
+
+      onLine(`${name}: comparing its data; requests may pause`);
+      onStep?.(`comparing the data of ${name}`);
+      answers.push(await settle(hashKv(client, revision, call)));
+    }
+    return answers;
+  });
+}
+
+/**
+ * Lets the member read its database, so that HashKV does not wait for the disk while it blocks writes. Hash reads the
+ * same pages in a transaction of its own (`Hash` in server/storage/backend/backend.go). It is meant for tests, so its
+ * result and its errors are ignored.
+ */
+async function fillPageCache(client: MemberClient, call: CallOptions): Promise<void> {
+  await settle(
+    client.call(({ maintenance }, options) => maintenance.hash(options), { ...call, needsQuorum: false }),
+  );
 }
 
 /** The hash of all keys of this member at a revision; 0 is the latest one. */

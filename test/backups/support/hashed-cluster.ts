@@ -26,10 +26,10 @@ export async function hashedCluster({ members = 3, ...options }: ProjectOptions 
     statuses,
     leader: async () => (await statuses()).findIndex(({ isLeader }) => isLeader),
 
-    /** How many hashes the member has computed since its start. */
-    hashes: async (index: number): Promise<number> => {
+    /** How many hashes the member has computed since its start. `hash_rev` counts HashKV, and `hash` counts Hash. */
+    hashes: async (index: number, metric: "hash_rev" | "hash" = "hash_rev"): Promise<number> => {
       const metrics = await (await fetch(`${endpoints[index]}/metrics`)).text();
-      return Number(/^etcd_mvcc_hash_rev_duration_seconds_count (\d+)/m.exec(metrics)![1]);
+      return Number(new RegExp(`^etcd_mvcc_${metric}_duration_seconds_count (\\d+)`, "m").exec(metrics)![1]);
     },
 
     growAboveLimit: async (): Promise<void> => {

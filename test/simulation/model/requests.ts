@@ -227,7 +227,8 @@ export class ModelEtcdApi implements EtcdApi {
             header: { revision },
           });
         };
-        const etcd = { maintenance: { client: { exec: hashKv } }, kv: { range: () => Promise.resolve({}) } };
+        const maintenance = { client: { exec: hashKv }, hash: () => Promise.resolve({}) };
+        const etcd = { maintenance, kv: { range: () => Promise.resolve({}) } };
         const call = (request: (client: object) => unknown) => request(etcd);
         const client = { endpoint: { label: host }, call } as unknown as MemberClient;
         return { client, status, listed };
