@@ -23,7 +23,7 @@ interface StepLimits {
 
 interface ApplyOptions extends StepLimits, TimeLimit {
   /** What the plan knows, and the machines cannot observe. */
-  readonly planned: Pick<ClusterState, "restart" | "corruption" | "compared">;
+  readonly planned: Pick<ClusterState, "restart" | "corruption" | "compared" | "provenSound">;
   /** Is called whenever steps are due. */
   readonly beforeSteps?: (state: ClusterState) => Promise<void>;
 }
@@ -68,6 +68,7 @@ class Rollout {
   private readonly restart: Set<string>;
   private corruption: ClusterState["corruption"];
   private compared: ClusterState["compared"];
+  private provenSound: ClusterState["provenSound"];
   /** Whether no leader was elected in time, e.g. because the members' certificates were moved with the project. */
   private cannotElect = false;
 
@@ -79,6 +80,7 @@ class Rollout {
     this.restart = new Set(options.planned.restart);
     this.corruption = options.planned.corruption;
     this.compared = options.planned.compared;
+    this.provenSound = options.planned.provenSound;
   }
 
   /** It also cancels an abandoned downgrade, which the plan cannot know about if the members were stopped. */
@@ -94,8 +96,8 @@ class Rollout {
 
     if (observed.hasQuorum) this.cannotElect = false;
     const mustRestartTogether = observed.mustRestartTogether === true || this.cannotElect;
-    const { restart, corruption, compared } = this;
-    return { restart, ...observed, corruption, compared, mustRestartTogether };
+    const { restart, corruption, compared, provenSound } = this;
+    return { restart, ...observed, corruption, compared, provenSound, mustRestartTogether };
   }
 
   dueSteps(steps: readonly Step[], state: ClusterState): readonly Step[] {
@@ -134,6 +136,7 @@ class Rollout {
     for (const step of steps) {
       done.set(describeStep(step), step);
       this.restart.delete(step.member);
+      this.provenSound = this.provenSound?.filter((name) => name !== step.member);
       // A new member has a copy of data that was compared.
       if (step.kind === "add") this.compared = this.compared?.concat(step.member);
       if (step.kind === "disarm") this.corruption = undefined;
@@ -159,6 +162,7 @@ class Rollout {
 
     const findings = await inspectData(now, this.machines.etcd, { evenIfLarge: true });
     this.compared = findings.compared;
+    this.provenSound = findings.provenSound;
     const isLeaving = ({ name }: ListedMember): boolean => step.kind !== "restart" && name === step.member;
     const corrupt = present.find(
       (voter) => isCorrupt(voter, findings) && !isCorrupt(voter, now) && !isLeaving(voter),

@@ -65,6 +65,8 @@ export interface ClusterState {
   readonly corruption?: Corruption | undefined;
   /** Names of the members that need no further comparison in this run. @default - it has not compared the data */
   readonly compared?: readonly string[] | undefined;
+  /** Names of the members whose hash was the majority's in this run, until their next step. @default - none */
+  readonly provenSound?: readonly string[] | undefined;
   /** Whether members with the old and the new settings cannot connect to each other. @default false */
   readonly mustRestartTogether?: boolean | undefined;
   /** They get no steps. In `actual`, they are stopped and have no data. @default - none */

@@ -11,7 +11,7 @@ import { planSteps, isCorrupt, type Step } from "./compare";
 import { isUndecided, repairOf, type DataComparison } from "./corruption";
 import type { EtcdApi } from "./etcd-api";
 
-export type DataFindings = Pick<ClusterState, "corruption" | "compared">;
+export type DataFindings = Pick<ClusterState, "corruption" | "compared" | "provenSound">;
 
 /** Whether the step copies data, discards it, or declares it sound. */
 const choosesData = ({ kind }: Step): boolean => !["create", "start", "restart"].includes(kind);
@@ -60,7 +60,14 @@ export async function inspectData(
   }
 
   const compared = present.filter((entry) => !unknown.includes(entry) && !isCorrupt(entry, { corruption }));
-  return { corruption, compared: compared.map(({ name }) => name) };
+  const provenSound = present.filter((entry) => isProvenSound(entry, comparison)).map(({ name }) => name);
+  return { corruption, compared: compared.map(({ name }) => name), provenSound };
+}
+
+/** `compared` is wider: it includes learners, and members whose hash no other member has confirmed. */
+function isProvenSound({ id }: ListedMember, { majority, sound }: DataComparison): boolean {
+  const member = sound.find(({ status }) => status.memberId === id);
+  return member?.hash !== undefined && majority.includes(member);
 }
 
 /**

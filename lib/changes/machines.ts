@@ -14,6 +14,12 @@ export interface StartOptions {
    * @default false
    */
   readonly withAllOthers?: boolean;
+  /**
+   * Whether this is a planned restart of a member whose data this run has found sound. Then a target can skip the
+   * initial corruption check, which blocks the writes of the other members.
+   * @default false
+   */
+  readonly isProvenSound?: boolean | undefined;
 }
 
 /** The machines of a cluster's members. */

@@ -135,7 +135,7 @@ async function restart(step: Step, context: StepContext): Promise<void> {
     await untilOthersHealthy(name, context);
   }
   await machines.stop(name);
-  await machines.start(step, { withAllOthers, timeoutMs });
+  await machines.start(step, { withAllOthers, isProvenSound: state.provenSound?.includes(name), timeoutMs });
 }
 
 async function add(step: Step, context: StepContext): Promise<void> {

@@ -1,7 +1,7 @@
 /** Databases above the limit for hashes, whose corruption no alarm and no health check reports. */
 import { expect, test } from "vitest";
 import { resetClock, useSimulatedClock } from "./model/clock";
-import { RELEASES } from "./model/cluster";
+import { RELEASES, type Network } from "./model/cluster";
 import { firstDefinition, type Edit } from "./model/edits";
 import { Killed } from "./model/run";
 import { Simulation } from "./simulation";
@@ -79,6 +79,21 @@ test.each(EDITS)("up: only restarts members if compactions prevent the compariso
   expect(error?.message ?? "done").toMatch(edit === "setting" ? "done" : "cannot compare the data");
   expect(simulation.network.current?.entries.map(({ host }) => host)).toEqual(["a", "b", "c"]);
   expect(simulation.network.hashed).toHaveLength(6);
+});
+
+test.each<[string, (network: Network) => unknown, string[]]>([
+  ["all agree", () => undefined, ["a", "b", "c"]],
+  ["compactions prevent the comparison", (network) => (network.isCompacting = true), []],
+  ["c is corrupt", (network) => (network.host("c").disk!.isCorrupt = true), ["a", "b"]],
+  ["c is stopped", (network) => (network.host("c").process = undefined), ["a", "b"]],
+])("up: restarts only members of a majority as proven sound: %s", async (_, cause, expected) => {
+  const simulation = await editedCluster("setting");
+  cause(simulation.network);
+  simulation.network.settle();
+
+  expect(await simulation.up()).toBeUndefined();
+
+  expect(simulation.network.startedAsSound.toSorted()).toEqual(expected);
 });
 
 test("up: keeps damaged data if the other members cannot be compared", async () => {

@@ -227,7 +227,7 @@ export class SshMachines implements Machines {
 
   async start(
     { member: name, kind }: Step,
-    { existingCluster, withAllOthers = false, timeoutMs }: StartOptions,
+    { existingCluster, withAllOthers = false, isProvenSound = false, timeoutMs }: StartOptions,
   ): Promise<void> {
     const { fleet } = this;
     const { onLine, signal } = this.io;
@@ -238,7 +238,7 @@ export class SshMachines implements Machines {
 
     onLine(kind === "restart" ? `${name}: restarting` : `${name}: starting`);
     const install = this.installations.get(host)?.install(installed, existingCluster) ?? [];
-    const skipCheck: Call[] = withAllOthers ? [["skip_corrupt_check"]] : [];
+    const skipCheck: Call[] = withAllOthers || isProvenSound ? [["skip_corrupt_check"]] : [];
     // This is one call, so that a lost connection does not leave the member stopped.
     let result = await host.change(["stop_etcd"], ...install, ...skipCheck, start);
 

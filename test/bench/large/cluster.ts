@@ -39,7 +39,12 @@ export class LargeCluster {
 
   static async create(project: CliProject, sizeMB: number): Promise<LargeCluster> {
     mkdirSync(join(project.folder, "tmp"));
-    await project.define({ etcd: { settings: { quotaBackendBytes: `${Math.max(2 * sizeMB, 512)}MiB` } } });
+    // Only local clusters have no initial check by default.
+    const settings = {
+      quotaBackendBytes: `${Math.max(2 * sizeMB, 512)}MiB`,
+      initialCorruptCheck: true,
+    } as const;
+    await project.define({ etcd: { settings } });
     const { code, output } = await runCommand(project, "up");
     if (code !== 0) throw new Error(`cannot create the cluster:\n${output}`);
 

@@ -134,6 +134,8 @@ export class Network {
   isCompacting = false;
   /** The machine of each hash that a comparison has requested. */
   hashed: string[] = [];
+  /** The members that were started as proven sound. */
+  startedAsSound: string[] = [];
   /** Is called when a different cluster begins to serve. */
   onNewCluster = (cluster: Cluster): void => {
     if (this.current !== undefined)

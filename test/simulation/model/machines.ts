@@ -112,7 +112,7 @@ export class ModelMachines implements Machines {
 
   start(
     { member: name, kind }: Pick<Step, "member" | "kind">,
-    { existingCluster }: Partial<StartOptions> = {},
+    { existingCluster, isProvenSound }: Partial<StartOptions> = {},
   ): Promise<void> {
     return this.run.change(`start ${name}`, () => {
       const host = this.network.host(name);
@@ -120,6 +120,7 @@ export class ModelMachines implements Machines {
       if (kind !== "create" && kind !== "add" && host.disk === undefined)
         throw new ExternalError(`${name} has just lost its data`);
       if (host.process !== undefined) return;
+      if (isProvenSound === true) this.network.startedAsSound.push(name);
       const { members, settings: defined } = this.project.definition;
       const initialCluster = existingCluster ?? members.map((one) => `${one}=${peerUrlOf(one)}`).join(",");
       // A member that leaves starts as it did the last time.
