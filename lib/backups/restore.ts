@@ -219,12 +219,10 @@ async function prepare(
 }
 
 /** Saves what an unfinished restore has replaced. Lost disks may be why the user starts over, so this only warns. */
-function completeUndo(unfinished: Restore, context: Context): Promise<Restore> {
-  return saveFinalState(unfinished, context).catch(() => {
-    context.signal.throwIfAborted();
-    laterWrites(unfinished, context).forEach((line) => context.onLine(`warning: ${line}`));
-    return unfinished;
-  });
+async function completeUndo(unfinished: Restore, context: Context): Promise<Restore> {
+  const { record } = await saveFinalState(unfinished, context);
+  laterWrites(record, context).forEach((line) => context.onLine(`warning: ${line}`));
+  return record;
 }
 
 /** After this error, the next run finds the revision of the undo in the list of backups, and chooses a higher one. */
@@ -251,7 +249,11 @@ async function stop(record: Restore, running: RunningState, context: Context): P
 
   const canWait =
     running.isCurrent === true && unsaved.every(({ revision = 0 }) => revision < record.revision);
-  if (!canWait) stopped = requireHigherRevision(await saveFinalState(stopped, context));
+  if (!canWait) {
+    const saved = await saveFinalState(stopped, context);
+    if (saved.failure !== undefined) throw saved.failure as Error;
+    stopped = requireHigherRevision(saved.record);
+  }
 
   signal.throwIfAborted();
   await machines.write({ ...stopped, phase: "switching" });
@@ -293,18 +295,22 @@ async function finish(record: Restore, context: Context): Promise<Restore> {
 async function saveBothStates(done: Restore, context: Context): Promise<Restore> {
   const { machines, io, signal, onLine } = context;
   const isRestored = `the data is restored, so do not restore again; run ${quotedCommand("backup take")}, then ${quotedCommand("verify")}`;
-  const remedy = [...undoAdvice(done, context), isRestored].join("\n");
-  addToRunContext({ afterInterruption: remedy });
+  const adviceFor = (state: Restore): string => [...undoAdvice(state, context), isRestored].join("\n");
+  addToRunContext({ afterInterruption: adviceFor(done) });
 
   let record = done;
   try {
     // After a kill, this line is all that the user has.
     laterWrites(done, context).forEach((line) => onLine(`saving the final state; ${line}`));
-    record = await saveFinalState(done, context);
-    if (record.undo !== done.undo) await machines.write(record);
+    const saved = await saveFinalState(done, context);
+    record = saved.record;
+    addToRunContext({ afterInterruption: adviceFor(record) });
+    if (done.unsaved?.length) await machines.write(record);
+    if (saved.failure !== undefined) throw saved.failure as Error;
   } catch (cause) {
     signal.throwIfAborted();
-    // The advice of the cause may be to repeat the command, which would restore again.
+    // The advice of the cause may be to repeat the command, which can restore again.
+    const remedy = adviceFor(record);
     throw new ExternalError(`cannot save the final state: ${reasonOf(cause)}`, { remedy, cause });
   }
   undoAdvice(record, context).forEach((line) => onLine(line));

@@ -56,20 +56,26 @@ export function saveRunningState(context: Context): Promise<RunningState> {
   });
 }
 
-/**
- * Stores the newest usable database of `record.unsaved` as the undo.
- *
- * @returns the record with this undo, which the caller has to write
- * @throws if the undo lacks writes of a database that is not damaged
- */
+interface FinalState {
+  /** The record with the newest undo, even after a failure. The caller has to write it. */
+  readonly record: Restore;
+  /** Why the undo lacks writes of a database that is not damaged. */
+  readonly failure?: unknown;
+}
+
+/** Stores the newest usable database of `record.unsaved` as the undo. It throws only if it is interrupted. */
 export async function saveFinalState(
   { unsaved = [], ...record }: Restore,
   context: Context,
-): Promise<Restore> {
+): Promise<FinalState> {
   const { io, machines } = context;
   let { undo } = record;
   const isMissing = (database: OldDatabase): boolean => rankOf(database) > revisionOf(undo);
   const failedCopies = new Map<OldDatabase, unknown>();
+  const failWith = (failure: unknown): FinalState => ({
+    record: { ...record, undo, unsaved: unsaved.filter(isMissing) },
+    failure,
+  });
 
   for (const database of unsaved) {
     if (!isMissing(database)) break;
@@ -96,16 +102,16 @@ export async function saveFinalState(
       context.onLine(`saved the final state of ${database.member} as ${undo}`);
     } catch (error) {
       context.signal.throwIfAborted();
-      if (!(error instanceof DamagedSnapshotError || failedCopies.has(database))) throw error;
+      if (!(error instanceof DamagedSnapshotError || failedCopies.has(database))) return failWith(error);
       context.onLine(`warning: ${reasonOf(error)}`);
     } finally {
       io.rmSync(file, { force: true });
     }
   }
 
-  for (const [database, error] of failedCopies) if (isMissing(database)) throw error;
+  for (const [database, error] of failedCopies) if (isMissing(database)) return failWith(error);
   const lacksWrites = unsaved.some(({ revision = -1 }) => revision > revisionOf(undo));
-  return { ...record, undo, undoMayLackWrites: lacksWrites || record.undoMayLackWrites };
+  return { record: { ...record, undo, undoMayLackWrites: lacksWrites || record.undoMayLackWrites } };
 }
 
 /** The release of the replaced data. After a restore to an older release, it is newer than the tools. */

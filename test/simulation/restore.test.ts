@@ -42,113 +42,117 @@ const sequences = fc.record({
 
 const UNFINISHED = "a restore of this cluster is not finished";
 
+type Sequence = typeof sequences extends fc.Arbitrary<infer T> ? T : never;
+
+async function play(
+  { size, hasWrongClock, rounds, givesUp }: Sequence,
+  trace: string[],
+  covered: Set<string>,
+): Promise<void> {
+  if (hasWrongClock) resetClock(Date.UTC(2020, 0));
+  const simulation = new Simulation(firstDefinition(size, RELEASES[1]), trace, covered);
+  const { project, network } = simulation;
+  const restores = new Restores(project);
+  simulation.allowsDowntime = true;
+  expect(await simulation.up()).toBeUndefined();
+  const backups = [0, 1].map(() => {
+    network.settle();
+    return backupName(addBackup(project, "regular", network.current!.revision));
+  });
+  /** Index in `restores.replaced` of the first restore since the last finished one. */
+  let unfinishedSince = 0;
+
+  const restore = (request: RestoreRequest, interruption?: Interruption): Promise<Error | undefined> => {
+    const command = async (run: Run): Promise<void> => {
+      let failure: CdktfEtcdError | undefined;
+      await runRestore(restores, run, request)
+        .catch((error: unknown) => Promise.reject((failure = error as CdktfEtcdError)))
+        .finally(() => {
+          if (run.lines.some((line) => line.startsWith("continuing"))) covered.add("continued");
+          if (project.restore?.phase !== "done" || !run.lines.some((line) => line.startsWith("restored")))
+            return;
+          expect(restores.sources.get(network.current!), "the restored backup").toBe(request.name);
+          const lines = [...run.lines, ...(failure?.remedy?.split("\n") ?? [])];
+          const undos = project.backups.filter((one) =>
+            lines.some((line) => line.endsWith(`--from ${backupName(one)}`)),
+          );
+          if (failure !== undefined) {
+            const { token } = project.restore;
+            expect(failure.remedy).toMatch(
+              new RegExp(`to undo this.*\n.*before-${token}[^]*do not restore again`),
+            );
+            return void covered.add("final state not saved");
+          }
+
+          const { revision = 0, token } = restores.replaced[unfinishedSince] ?? {};
+          const hasOldData = undos.some((one) => one.revision >= revision && one.revision < revision + 1e6);
+          // A disk can fail after the first member has moved its data. A learner at revision 0 has no writes to lose.
+          const existing = [...restores.oldData.values()].some(
+            (data) => revision > 0 && data.revision === revision && !data.isDamaged,
+          );
+          expect(hasOldData || !existing, `lost write: no printed undo has the data before ${token}`).toBe(
+            true,
+          );
+          if (undos.length > 1) covered.add("two undos");
+        })
+        .finally(() => {
+          if (project.restore?.phase === "done") unfinishedSince = restores.replaced.length;
+        });
+    };
+    const title = `restore --from ${backups.indexOf(request.name!)}${request.startOver === true ? " --start-over" : ""}`;
+    return simulation.run(title, command, interruption);
+  };
+
+  /** @returns whether it has refused to run */
+  const up = async (interruption?: Interruption): Promise<boolean> => {
+    const { isMixed } = restores;
+    const isRefused = (await simulation.up(interruption))?.message === UNFINISHED;
+    if (isMixed) expect(isRefused, "up refuses mixed data").toBe(true);
+    if (isRefused) covered.add("up refused");
+    return isRefused;
+  };
+
+  let name = backups[0]!;
+  for (const round of rounds) {
+    simulation.change(round);
+    if (round.command !== "up") name = backups[round.backup]!;
+    if (round.command === "up") await up(round.interruption);
+    else await restore({ name, startOver: round.command !== "restore" }, round.interruption);
+  }
+
+  simulation.endFaults();
+  const { phase, replacesUnfinished } = project.restore ?? {};
+  if (givesUp && phase !== "switching" && replacesUnfinished !== true) {
+    expect(restores.isMixed, "mixed data").toBe(false);
+    if (phase === "stopping") covered.add("abandoned");
+    return simulation.repair();
+  }
+  const error = (await restore({ name })) as CdktfEtcdError | undefined;
+  if (error?.remedy?.includes("do not restore again") === true) {
+    expect(error.message).toMatch(/the database of . is gone/);
+  } else if (error !== undefined) {
+    const { entries = [] } = [...restores.sources.keys()].at(-1) ?? {};
+    const { members } = project.definition;
+    const isIntact =
+      entries.length === members.length &&
+      entries.every(({ id, host }) => {
+        const { disk } = network.host(host);
+        const data = restores.prepared.get(`${project.restore?.token}/${host}`) ?? disk;
+        return members.includes(host) && data?.id === id && data.isDamaged !== true;
+      });
+    expect([isIntact, error.remedy], error.message).toEqual([false, expect.stringContaining("--start-over")]);
+    covered.add("started over");
+    expect(await restore({ name, startOver: true })).toBeUndefined();
+  }
+  expect(restores.sources.get(network.current!), "the restored backup").toBe(name);
+  const restored = network.current!.entries.map(({ host }) => host);
+  expect(restored.toSorted(), "the restored members").toEqual(project.definition.members.toSorted());
+  await simulation.repair();
+}
+
 test("restore: keeps an undo, never mixes old and new data, and finishes after any interruption", async () => {
   const covered = new Set<string>();
-
-  await forAll(sequences, 250, async ({ size, hasWrongClock, rounds, givesUp }, trace) => {
-    if (hasWrongClock) resetClock(Date.UTC(2020, 0));
-    const simulation = new Simulation(firstDefinition(size, RELEASES[1]), trace, covered);
-    const { project, network } = simulation;
-    const restores = new Restores(project);
-    simulation.allowsDowntime = true;
-    expect(await simulation.up()).toBeUndefined();
-    const backups = [0, 1].map(() => {
-      network.settle();
-      return backupName(addBackup(project, "regular", network.current!.revision));
-    });
-    /** Index in `restores.replaced` of the first restore since the last finished one. */
-    let unfinishedSince = 0;
-
-    const restore = (request: RestoreRequest, interruption?: Interruption): Promise<Error | undefined> => {
-      const command = async (run: Run): Promise<void> => {
-        let failure: CdktfEtcdError | undefined;
-        await runRestore(restores, run, request)
-          .catch((error: unknown) => Promise.reject((failure = error as CdktfEtcdError)))
-          .finally(() => {
-            if (run.lines.some((line) => line.startsWith("continuing"))) covered.add("continued");
-            if (project.restore?.phase !== "done" || !run.lines.some((line) => line.startsWith("restored")))
-              return;
-            expect(restores.sources.get(network.current!), "the restored backup").toBe(request.name);
-            const lines = [...run.lines, ...(failure?.remedy?.split("\n") ?? [])];
-            const undos = project.backups.filter((one) =>
-              lines.some((line) => line.endsWith(`--from ${backupName(one)}`)),
-            );
-            if (failure !== undefined) {
-              const { token } = project.restore;
-              expect(failure.remedy).toMatch(
-                new RegExp(`to undo this.*\n.*before-${token}[^]*do not restore again`),
-              );
-              return void covered.add("final state not saved");
-            }
-
-            const { revision = 0, token } = restores.replaced[unfinishedSince] ?? {};
-            const hasOldData = undos.some((one) => one.revision >= revision && one.revision < revision + 1e6);
-            // A disk can fail after the first member has moved its data. A learner at revision 0 has no writes to lose.
-            const existing = [...restores.oldData.values()].some(
-              (data) => revision > 0 && data.revision === revision && !data.isDamaged,
-            );
-            expect(hasOldData || !existing, `lost write: no printed undo has the data before ${token}`).toBe(
-              true,
-            );
-            if (undos.length > 1) covered.add("two undos");
-          })
-          .finally(() => {
-            if (project.restore?.phase === "done") unfinishedSince = restores.replaced.length;
-          });
-      };
-      const title = `restore --from ${backups.indexOf(request.name!)}${request.startOver === true ? " --start-over" : ""}`;
-      return simulation.run(title, command, interruption);
-    };
-
-    /** @returns whether it has refused to run */
-    const up = async (interruption?: Interruption): Promise<boolean> => {
-      const { isMixed } = restores;
-      const isRefused = (await simulation.up(interruption))?.message === UNFINISHED;
-      if (isMixed) expect(isRefused, "up refuses mixed data").toBe(true);
-      if (isRefused) covered.add("up refused");
-      return isRefused;
-    };
-
-    let name = backups[0]!;
-    for (const round of rounds) {
-      simulation.change(round);
-      if (round.command !== "up") name = backups[round.backup]!;
-      if (round.command === "up") await up(round.interruption);
-      else await restore({ name, startOver: round.command !== "restore" }, round.interruption);
-    }
-
-    simulation.endFaults();
-    const { phase, replacesUnfinished } = project.restore ?? {};
-    if (givesUp && phase !== "switching" && replacesUnfinished !== true) {
-      expect(restores.isMixed, "mixed data").toBe(false);
-      if (phase === "stopping") covered.add("abandoned");
-      return simulation.repair();
-    }
-    const error = (await restore({ name })) as CdktfEtcdError | undefined;
-    if (error?.remedy?.includes("do not restore again") === true) {
-      expect(error.message).toMatch(/the database of . is gone/);
-    } else if (error !== undefined) {
-      const { entries = [] } = [...restores.sources.keys()].at(-1) ?? {};
-      const { members } = project.definition;
-      const isIntact =
-        entries.length === members.length &&
-        entries.every(({ id, host }) => {
-          const { disk } = network.host(host);
-          const data = restores.prepared.get(`${project.restore?.token}/${host}`) ?? disk;
-          return members.includes(host) && data?.id === id && data.isDamaged !== true;
-        });
-      expect([isIntact, error.remedy], error.message).toEqual([
-        false,
-        expect.stringContaining("--start-over"),
-      ]);
-      covered.add("started over");
-      expect(await restore({ name, startOver: true })).toBeUndefined();
-    }
-    expect(restores.sources.get(network.current!), "the restored backup").toBe(name);
-    const restored = network.current!.entries.map(({ host }) => host);
-    expect(restored.toSorted(), "the restored members").toEqual(project.definition.members.toSorted());
-    await simulation.repair();
-  });
+  await forAll(sequences, 250, (sequence, trace) => play(sequence, trace, covered));
 
   const expected = [
     "continued",
@@ -159,6 +163,39 @@ test("restore: keeps an undo, never mixes old and new data, and finishes after a
     "final state not saved",
   ];
   expectCovered(covered, expected);
+});
+
+// Found with the seed 27001.
+test("restore: prints the final state that it has saved, even if a different database is gone", async () => {
+  const sequence: Sequence = {
+    size: 4,
+    hasWrongClock: false,
+    rounds: [
+      {
+        edits: [],
+        faults: [
+          { fault: "delete the data while it runs", machine: 2 },
+          { fault: "damage the data", machine: 5 },
+        ],
+        command: "restore",
+        backup: 0,
+        interruption: { at: 27, fault: undefined },
+      },
+      {
+        edits: [],
+        faults: [{ fault: "lose the data", machine: 4 }],
+        command: "restore",
+        backup: 0,
+        interruption: { at: 9, fault: { fault: "delete the data while it runs", machine: 1 } },
+      },
+    ],
+    givesUp: false,
+  };
+  const covered = new Set<string>();
+
+  await play(sequence, [], covered);
+
+  expect([...covered]).toEqual(expect.arrayContaining(["continued", "started over", "two undos"]));
 });
 
 test("restore: the revision never goes back, even if the members overtake it during any step", async () => {
