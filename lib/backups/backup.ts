@@ -51,6 +51,12 @@ export function parseBackupName(name: string): BackupFacts | undefined {
   return { kind: kind as BackupKind, time, member, revision: Number(revision), keys: Number(keys), release };
 }
 
+/** A file that was downloaded again has a different time. */
+export const isSameBackup = (known: BackupFacts, given: BackupFacts): boolean =>
+  known.revision === given.revision &&
+  known.keys === given.keys &&
+  (given.kind === "imported" || known.time === given.time);
+
 /** Where the backups of one cluster are. Failures are `ExternalError`s. */
 export interface BackupStore {
   /** For messages: a folder or a URL. */
@@ -92,6 +98,10 @@ export interface Restore {
   readonly replacesUnfinished?: boolean | undefined;
   /** Name of the backup that undoes the restore. */
   readonly undo?: string | undefined;
+  /** Name of the live snapshot, which is `undo` until the final state is saved. */
+  readonly liveUndo?: string | undefined;
+  /** Whether the replaced data is kept only in the old data directories. */
+  readonly withoutUndo?: boolean | undefined;
   /** The databases with writes that `undo` lacks so far, newest first. */
   readonly unsaved?: readonly OldDatabase[] | undefined;
   /** Whether too many members were killed or damaged, so that the last writes may only be in their write-ahead logs. */
@@ -138,7 +148,8 @@ export function stopStateOf(names: readonly string[]): StopState {
  * snapshot from a member with a quorum, `copyOldDatabase` directly follows `stop`.
  *
  * After an interruption, the next run repeats `start` if the phase is `switching`. In any other phase, or for a
- * different backup, it begins again with a new token.
+ * different backup, it begins again with a new token. Before that, it may call `copyOldDatabase` and `write` for the
+ * last restore, to complete its undo.
  */
 export interface RestoreMachines {
   /** The members that it restores. @default - those of the definition */

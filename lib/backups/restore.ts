@@ -1,24 +1,24 @@
 import { createHash, randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { basename } from "node:path";
-import { timeLimitMs, WAIT_LONGER } from "../changes/time-limit";
-import { isAboutUser, readRevision, settle } from "../client";
+import { timeLimitMs } from "../changes/time-limit";
 import { initialCluster, quorum } from "../cluster/cluster";
 import { compareReleases } from "../cluster/etcd-release";
 import { labelOf } from "../cluster/traits";
 import { addToRunContext, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
-import { pollUntil } from "../common/poll";
 import { printWarning } from "../common/print";
-import { verify } from "../verification";
-import { disarmRestoredAlarms } from "./alarms";
-import { backupName, parseBackupName, type BackupFacts, type Restore } from "./backup";
+import { backupName, isSameBackup, parseBackupName, type Restore } from "./backup";
+import { findMistake, mistakeError } from "./repeat";
 import { review, type RestoreContext, type Source } from "./review";
 import { formatTime, selectBackup, type BackupQuery } from "./select";
+import { untilServing } from "./serving";
 import { explainFileError, requireTemporarySpace, unpack, type Snapshot } from "./snapshot-file";
-import { backupTime, fetchSnapshot, PROBE_KEY } from "./take";
+import { backupTime, fetchSnapshot } from "./take";
 import {
+  completeUndo,
+  hasUnsaved,
   laterWrites,
   newerThan,
   revisionOf,
@@ -26,13 +26,15 @@ import {
   saveRunningState,
   UNDO_IO,
   undoAdvice,
+  undoError,
   type RunningState,
 } from "./undo";
+import { offerWithoutUndo, UndoError } from "./undo-error";
 
 export interface RestoreRequest extends BackupQuery {
   /** Snapshots or members' databases on this machine. The one with the highest revision is restored. */
   readonly files?: readonly [string, ...string[]] | undefined;
-  /** Do not continue an unfinished restore. */
+  /** Do not continue an unfinished restore, and do not refuse to repeat a finished one. */
   readonly startOver?: boolean | undefined;
 }
 
@@ -43,7 +45,6 @@ type Context = RestoreContext & { readonly io: RestoreIo };
 
 /** The first release whose etcdutl has `--bump-revision`. */
 const OLDEST_RELEASE = "3.5.10";
-const POLL_MS = 200;
 /** The bump that https://etcd.io/docs/v3.6/op-guide/recovery/ recommends. */
 const REVISION_GAP = 1_000_000_000;
 
@@ -75,6 +76,7 @@ export function unfinishedRestoreError(record: Restore): ExternalError {
  * Replaces the data of all members, or continues an interrupted restore. Nothing is deleted.
  *
  * @param last the latest restore, read while the caller holds the cluster's lock
+ * @throws {UsageError} if it would repeat a finished restore, or restore an incomplete undo
  */
 export async function restore(
   request: RestoreRequest,
@@ -85,21 +87,29 @@ export async function restore(
   const context = { ...given, io, timeoutMs: timeLimitMs(given, source.snapshot.sizeBytes) };
 
   const mayContinue = request.startOver !== true && last?.members === membersHash(context);
-  if (mayContinue && last.phase === "switching" && isSame(last.backup, source.facts)) {
+  if (mayContinue && last.phase === "switching" && isSameBackup(last.backup, source.facts)) {
     context.onLine(`continuing the restore of ${backupName(last.backup)}`);
     await context.users?.review(source.snapshot);
     io.rmSync(source.snapshot.file);
-    return finish(last, context);
+    return finish(last, request, context);
   }
 
-  const { presentRevision, ...reviewed } = await io.review(source, last, context);
+  if (last !== undefined && request.startOver !== true) {
+    const mistake = await findMistake(source.facts, last, context);
+    if (mistake !== undefined) {
+      io.rmSync(source.snapshot.file);
+      throw mistakeError(mistake, await completeUndo(last, context), context);
+    }
+  }
+
+  const { presentRevision, ...reviewed } = await io.review(source, last, context).catch(offerWithoutUndo);
   await context.confirm();
 
   const [prepared, running] = await withAdvice(
     "no member was stopped; to retry, run the same command again",
     context,
     () => prepare(reviewed, presentRevision, last, context),
-  );
+  ).catch(offerWithoutUndo);
 
   // During a takeover, `up` would create an empty cluster.
   const mayBeNew = presentRevision === 0 && source.facts.kind === "imported";
@@ -109,27 +119,31 @@ export async function restore(
     `members may be stopped; run the same command again to continue${cancel}`,
     context,
     () => stop(prepared, running, context),
-  );
+  ).catch(offerWithoutUndo);
 
-  return finish(stopped, context);
+  return finish(stopped, request, context);
 }
 
 /** Does the checks of a restore, and prints what it would change. */
 export async function rehearse(
   request: RestoreRequest,
   last: Restore | undefined,
-  context: RestoreContext,
+  { io = IO, ...given }: RestoreContext & Partial<Context>,
 ): Promise<void> {
-  await review(await openSource(request, last, { ...context, io: IO }), last, context);
+  const context = { ...given, io };
+  const source = await openSource(request, last, context);
+
+  if (last !== undefined && request.startOver !== true) {
+    const mistake = await findMistake(source.facts, last, context);
+    if (mistake !== undefined) throw mistakeError(mistake, last, context);
+  }
+
+  await io.review(source, last, context).catch(offerWithoutUndo);
   context.onLine("dry run passed; no member was changed");
 }
 
 const membersHash = ({ cluster }: Context): string =>
   createHash("sha256").update(initialCluster(cluster.members).split(",").sort().join()).digest("hex");
-
-/** A file that was downloaded again has a different time. */
-const isSame = (a: BackupFacts, b: BackupFacts): boolean =>
-  a.revision === b.revision && a.keys === b.keys && (b.kind === "imported" || a.time === b.time);
 
 async function openSource(
   { files, name, at }: RestoreRequest,
@@ -187,10 +201,12 @@ async function prepare(
   previous: Restore | undefined,
   context: Context,
 ): Promise<[Restore, RunningState]> {
-  const { cluster, store, machines, io } = context;
-  const last = previous?.phase === "switching" ? await completeUndo(previous, context) : previous;
+  const { cluster, store, machines, io, withoutUndo } = context;
+  const last = previous && (await reportPrevious(previous, context));
 
-  const known = [...(await store.list()), snapshot].map(({ revision }) => revision);
+  const known = [...(await store.list()), snapshot, ...(last?.unsaved ?? [])].map(
+    ({ revision = 0 }) => revision,
+  );
   const revision = restoredRevision(Math.max(presentRevision, last?.revision ?? 0, ...known));
   if (!Number.isSafeInteger(revision)) throw new ExternalError("revisions above 2^53 are not supported");
   const record: Restore = {
@@ -202,6 +218,7 @@ async function prepare(
     phase: "stopping",
     replacesUnfinished: hasMixedData(last),
     firstUndo: hasMixedData(last) ? (last?.firstUndo ?? last?.undo) : undefined,
+    withoutUndo,
   };
 
   // Preparing deletes the data that the unfinished restore needs, so that one must not be continued any more.
@@ -212,22 +229,26 @@ async function prepare(
   context.onStep?.("preparing the restored data");
   await machines.prepare(record, snapshot);
   io.rmSync(snapshot.file);
-  io.requireTemporarySpace(machines.databaseBytes);
+  if (withoutUndo === true) return [record, { corrupt: [] }];
 
+  io.requireTemporarySpace(machines.databaseBytes);
   const running: RunningState = presentRevision === 0 ? { corrupt: [] } : await saveRunningState(context);
-  return [requireHigherRevision({ ...record, undo: running.undo }), running];
+  return [requireHigherRevision({ ...record, undo: running.undo, liveUndo: running.undo }), running];
 }
 
-/** Saves what an unfinished restore has replaced. Lost disks may be why the user starts over, so this only warns. */
-async function completeUndo(unfinished: Restore, context: Context): Promise<Restore> {
-  const { record } = await saveFinalState(unfinished, context);
-  laterWrites(record, context).forEach((line) => context.onLine(`warning: ${line}`));
+/** Completes and prints the undo of an interrupted restore, whose record is about to be replaced. */
+async function reportPrevious(previous: Restore, context: Context): Promise<Restore> {
+  const wasInterrupted =
+    previous.phase === "switching" || (previous.phase === "done" && hasUnsaved(previous));
+  if (!wasInterrupted) return previous;
+
+  const record = await completeUndo(previous, context);
+  undoAdvice(record, context, "the previous restore").forEach((line) => context.onLine(line));
   return record;
 }
 
-/** After this error, the next run finds the revision of the undo in the list of backups, and chooses a higher one. */
-function requireHigherRevision(record: Restore): Restore {
-  const present = revisionOf(record.undo);
+/** After this error, the next run finds the revision in the backups or the record, and chooses a higher one. */
+function requireHigherRevision(record: Restore, present = revisionOf(record.undo)): Restore {
   if (present < record.revision) return record;
   throw new ExternalError(`the members are at revision ${present}, which is higher than expected`);
 }
@@ -249,9 +270,14 @@ async function stop(record: Restore, running: RunningState, context: Context): P
 
   const canWait =
     running.isCurrent === true && unsaved.every(({ revision = 0 }) => revision < record.revision);
-  if (!canWait) {
+  if (record.withoutUndo === true) {
+    // No backup will have these revisions, so the next run needs them from the record.
+    await machines.write(stopped);
+    const present = Math.max(0, ...databases.map(({ revision = 0 }) => revision));
+    stopped = requireHigherRevision(record, present);
+  } else if (!canWait) {
     const saved = await saveFinalState(stopped, context);
-    if (saved.failure !== undefined) throw saved.failure as Error;
+    if (saved.failure !== undefined) throw undoError(saved.failure);
     stopped = requireHigherRevision(saved.record);
   }
 
@@ -260,11 +286,11 @@ async function stop(record: Restore, running: RunningState, context: Context): P
   return stopped;
 }
 
-async function finish(record: Restore, context: Context): Promise<Restore> {
+async function finish(record: Restore, { startOver }: RestoreRequest, context: Context): Promise<Restore> {
   const { cluster, machines, io, onLine } = context;
   const done: Restore = { ...record, phase: "done" };
-  const advice =
-    "the restore is not finished; run the same command again to continue it, or add --start-over if a member has lost its new data";
+  const again = startOver === true ? "again without --start-over" : "again";
+  const advice = `the restore is not finished; run the same command ${again} to continue it, or add --start-over if a member has lost its new data`;
   const users = await withAdvice(advice, context, async () => {
     context.onStep?.("starting the members");
     await machines.start(record, context.timeoutMs);
@@ -300,13 +326,15 @@ async function saveBothStates(done: Restore, context: Context): Promise<Restore>
 
   let record = done;
   try {
-    // After a kill, this line is all that the user has.
-    laterWrites(done, context).forEach((line) => onLine(`saving the final state; ${line}`));
-    const saved = await saveFinalState(done, context);
-    record = saved.record;
-    addToRunContext({ afterInterruption: adviceFor(record) });
-    if (done.unsaved?.length) await machines.write(record);
-    if (saved.failure !== undefined) throw saved.failure as Error;
+    if (hasUnsaved(done) && context.withoutUndo !== true) {
+      // After a kill, this line is all that the user has.
+      laterWrites(done, context).forEach((line) => onLine(`saving the final state; ${line}`));
+      const saved = await saveFinalState(done, context);
+      record = saved.record;
+      addToRunContext({ afterInterruption: adviceFor(record) });
+      await machines.write(record);
+      if (saved.failure !== undefined) throw saved.failure as Error;
+    }
   } catch (cause) {
     signal.throwIfAborted();
     // The advice of the cause may be to repeat the command, which can restore again.
@@ -330,39 +358,6 @@ async function saveBothStates(done: Restore, context: Context): Promise<Restore>
   return record;
 }
 
-async function untilServing(
-  revision: number,
-  { withClient, signal, timeoutMs, onLine }: RestoreContext,
-): Promise<void> {
-  await withClient(async ({ all }, connection) => {
-    for (const member of all) {
-      let problem = "";
-      const serves = async (): Promise<boolean> => {
-        const alarms = await settle(disarmRestoredAlarms(member, onLine));
-        const mustRetry = !alarms.ok && !isAboutUser(alarms.problem.kind);
-        const read = mustRetry ? alarms : await settle(readRevision(member, PROBE_KEY));
-        problem = read.ok ? "still serves the old data" : read.problem.message;
-        // The backup may have different users. A member checks them only after it has joined a quorum.
-        return read.ok ? read.value >= revision : isAboutUser(read.problem.kind);
-      };
-
-      if (!(await pollUntil(serves, { signal, timeoutMs, intervalMs: POLL_MS }))) {
-        throw new ExternalError(`${member.endpoint.label}: ${problem}`, { remedy: WAIT_LONGER });
-      }
-    }
-
-    // The members have skipped their initial corruption check.
-    const { checks } = await verify({ ...connection, checks: ["same-data"], evenIfLarge: false });
-    const { results = [] } = checks.find(({ id }) => id === "same-data") ?? {};
-    const differing = results.find(({ outcome }) => outcome === "failed");
-    if (differing !== undefined) {
-      throw new ExternalError(`${differing.endpoint ?? "the restored members"}: ${differing.reason}`, {
-        remedy: "to restore the data again, add --start-over",
-      });
-    }
-  });
-}
-
 /** Adds the state of the cluster to the error of a step. */
 async function withAdvice<T>(advice: string, { signal }: RestoreContext, step: () => Promise<T>): Promise<T> {
   try {
@@ -372,7 +367,8 @@ async function withAdvice<T>(advice: string, { signal }: RestoreContext, step: (
       ? new ExternalError("interrupted")
       : explainFileError("cannot restore", cause);
     if (!(error instanceof CdktfEtcdError)) throw error;
-    throw new ExternalError(error.message, {
+    const Failure = cause instanceof UndoError && !signal.aborted ? UndoError : ExternalError;
+    throw new Failure(error.message, {
       remedy: [error.remedy, advice].filter(Boolean).join("\n"),
       cause,
     });

@@ -31,6 +31,8 @@ export interface RestoreContext extends BackupContext, TimeLimit {
   readonly operator: () => Operator;
   /** What the definition and `pki/` require of the users. @default - nothing */
   readonly users?: RestoredUsers;
+  /** Neither save the present data, nor complete the undo of an earlier restore. @default false */
+  readonly withoutUndo?: boolean | undefined;
   /** Throws unless the user agrees. */
   readonly confirm: () => Promise<void>;
 }
@@ -60,15 +62,15 @@ export async function review(
   last: Restore | undefined,
   context: RestoreContext,
 ): Promise<Review> {
-  const { cluster, onLine } = context;
-  requireTemporarySpace(context.machines.databaseBytes, original);
+  const { cluster, onLine, withoutUndo = false } = context;
+  requireTemporarySpace(withoutUndo ? 0 : context.machines.databaseBytes, original);
   const snapshot = await fitIntoQuota(original, context);
   const { keys } = await drill(snapshot, context);
   onLine(`checked ${snapshot.label}: revision ${snapshot.revision}, ${formatCount(keys, "key")}`);
 
   context.onStep?.("reading the present state");
   const { member, authentication } = (await readPresentState(facts, last, context)) ?? {};
-  requireTemporarySpace(member?.sizeBytes ?? 0, snapshot);
+  requireTemporarySpace(withoutUndo ? 0 : (member?.sizeBytes ?? 0), snapshot);
 
   const [defined, restored] = [cluster.members, context.machines.members ?? cluster.members].map((members) =>
     joinAnd(members.map(({ name }) => name).toSorted()),
@@ -79,6 +81,7 @@ export async function review(
   }
 
   onLine(`will be lost: ${describeLoss({ ...facts, revision: snapshot.revision }, member, last)}`);
+  if (withoutUndo) onLine("warning: no undo is saved; the present data stays in the old data directories");
   if (member?.hasQuorum === false && member.revision > snapshot.revision) {
     onLine(
       `${member.name} has newer data; to keep it, first run \`${commandFor("backup take")} --without-quorum\``,

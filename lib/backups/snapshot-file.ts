@@ -18,6 +18,7 @@ import { DELETE_OLD_DATA, explainSystemError, humanizeBytes, reasonOf } from "..
 import { runProgram, type ProgramResult } from "../common/run-program";
 import { checksumState, firstBytes, isDamagedGzip, isDatabase, isGzip } from "./checksum";
 import { storageVersion, usedBytes } from "./database-format";
+import { UndoError } from "./undo-error";
 
 /** For the largest databases. */
 export const TOOL_TIMEOUT_MS = 3_600_000;
@@ -110,7 +111,9 @@ export function requireTemporarySpace(databaseBytes: number, backup?: Snapshot):
   const neededBytes = 2 * Math.max(databaseBytes, sizeBytes) + OVERHEAD_BYTES;
   if (freeBytes >= neededBytes) return;
 
-  throw new ExternalError(
+  const hasRoomForBackup = freeBytes >= 2 * sizeBytes + OVERHEAD_BYTES;
+  const Failure = hasRoomForBackup ? UndoError : ExternalError;
+  throw new Failure(
     `the restore needs ${humanizeBytes(neededBytes)} in ${tmpdir()}, which has ${humanizeBytes(freeBytes)} free`,
     { remedy: "set TMPDIR to a folder with more space" },
   );

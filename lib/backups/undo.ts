@@ -3,15 +3,23 @@ import { rmSync } from "node:fs";
 import { EndpointProblem } from "../client";
 import { minorVersion, PINNED_RELEASES } from "../cluster/etcd-release";
 import { commandFor } from "../common/advice";
+import { CdktfEtcdError } from "../common/errors";
 import { reasonOf } from "../common/messages";
 import { backupName, parseBackupName, type OldDatabase, type Restore } from "./backup";
 import type { RestoreContext } from "./review";
-import { checkSnapshot, DamagedSnapshotError, isNewerThanTools, temporaryFile } from "./snapshot-file";
+import {
+  checkSnapshot,
+  DamagedSnapshotError,
+  explainFileError,
+  isNewerThanTools,
+  temporaryFile,
+} from "./snapshot-file";
 import { backupTime, sourceMembers, storeSnapshot, takeBackup } from "./take";
+import { UndoError } from "./undo-error";
 
 /** A simulation replaces these with a model. */
 export const UNDO_IO = { temporaryFile, rmSync, checkSnapshot, storeSnapshot, sourceMembers, takeBackup };
-type Context = RestoreContext & { readonly io: typeof UNDO_IO };
+export type UndoContext = RestoreContext & { readonly io: typeof UNDO_IO };
 
 /** EIO, as Node, dd and gzip report it. A retry would not help, and a broken disk must not block the restore. */
 const READ_ERROR = /(i\/o|input\/output) error/i;
@@ -36,8 +44,18 @@ export function newerThan({ undo, corrupt }: RunningState, databases: readonly O
     .sort((a, b) => rankOf(b) - rankOf(a));
 }
 
-export function saveRunningState(context: Context): Promise<RunningState> {
-  return context.withClient(async (client) => {
+export const hasUnsaved = ({ unsaved = [] }: Restore): boolean => unsaved.length > 0;
+
+/** Marks a failure as one that `--without-undo` avoids. Bugs stay as they are. */
+export function undoError(cause: unknown): unknown {
+  const error = explainFileError("cannot save the undo", cause);
+  return error instanceof CdktfEtcdError
+    ? new UndoError(error.message, { remedy: error.remedy, cause })
+    : error;
+}
+
+export async function saveRunningState(context: UndoContext): Promise<RunningState> {
+  const saving = context.withClient(async (client) => {
     const [member, ...others] = await context.io.sourceMembers(client);
     const corrupt = member.isSuspect ? [] : others.flatMap(({ name, isSuspect }) => (isSuspect ? name : []));
 
@@ -54,6 +72,9 @@ export function saveRunningState(context: Context): Promise<RunningState> {
       return { corrupt };
     }
   });
+  return saving.catch((cause: unknown) => {
+    throw undoError(cause);
+  });
 }
 
 interface FinalState {
@@ -66,7 +87,7 @@ interface FinalState {
 /** Stores the newest usable database of `record.unsaved` as the undo. It throws only if it is interrupted. */
 export async function saveFinalState(
   { unsaved = [], ...record }: Restore,
-  context: Context,
+  context: UndoContext,
 ): Promise<FinalState> {
   const { io, machines } = context;
   let { undo } = record;
@@ -114,17 +135,40 @@ export async function saveFinalState(
   return { record: { ...record, undo, undoMayLackWrites: lacksWrites || record.undoMayLackWrites } };
 }
 
+/** Saves the final state that an interrupted restore has left. Lost disks may be the reason, so this only warns. */
+export async function completeUndo(last: Restore, context: UndoContext): Promise<Restore> {
+  if (!hasUnsaved(last) || context.withoutUndo === true) return last;
+  const warn = (error: unknown): void => {
+    context.signal.throwIfAborted();
+    context.onLine(`warning: cannot complete the undo of the last restore: ${reasonOf(error)}`);
+  };
+
+  const { record, failure } = await saveFinalState(last, context);
+  if (failure !== undefined) warn(failure);
+  if (record.undo !== last.undo || !hasUnsaved(record)) await context.machines.write(record).catch(warn);
+  return record;
+}
+
 /** The release of the replaced data. After a restore to an older release, it is newer than the tools. */
-function releaseOf(undo: Restore["undo"], fileVersion: string | undefined, { tools }: Context): string {
+function releaseOf(undo: Restore["undo"], fileVersion: string | undefined, { tools }: UndoContext): string {
   const known = [parseBackupName(undo ?? "")?.release, fileVersion];
   return known.find((version) => isNewerThanTools(version, tools)) ?? tools.release;
 }
 
-/** How to undo a restore, and where to find the writes that the undo lacks. */
-export function undoAdvice(record: Restore, context: Context): string[] {
+/**
+ * How to undo a restore, and where to find the writes that the undo lacks.
+ *
+ * @param which names the restore
+ */
+export function undoAdvice(record: Restore, context: UndoContext, which = "this"): string[] {
   const { undo, firstUndo, undoMayLackWrites = false } = record;
-  const lines = undo === undefined ? [] : [`to undo this, ${howToRestore(undo, context)}`];
+  const lines = undo === undefined ? [] : [`to undo ${which}, ${howToRestore(undo, context)}`];
 
+  if (record.withoutUndo === true) {
+    lines.push(
+      `no undo was saved; to undo ${which}, pass member/snap/db of the old data directories to --from: ${context.machines.oldDataOf(record)}`,
+    );
+  }
   lines.push(...laterWrites(record, context));
   if (undo !== undefined && undoMayLackWrites) {
     lines.push(
@@ -138,12 +182,12 @@ export function undoAdvice(record: Restore, context: Context): string[] {
 }
 
 /** @returns one line until the final state is saved, and none after that */
-export function laterWrites(record: Restore, { machines }: Context): string[] {
-  if (!record.unsaved?.length) return [];
+export function laterWrites(record: Restore, { machines }: UndoContext): string[] {
+  if (!hasUnsaved(record)) return [];
   return [`the writes after ${record.undo} are in the old data directories: ${machines.oldDataOf(record)}`];
 }
 
-function howToRestore(name: string, { cluster, tools }: Context): string {
+function howToRestore(name: string, { cluster, tools }: UndoContext): string {
   const run = `run: ${commandFor("restore")} --from ${name}`;
   const { release = tools.release } = parseBackupName(name) ?? {};
   if (!isNewerThanTools(release, tools)) return run;

@@ -4,7 +4,7 @@ export const EXIT = {
   ok: 0,
   /** The cluster is reachable, but unhealthy. */
   unhealthy: 1,
-  /** Invalid definition or options; nothing was changed. */
+  /** Invalid definition or options, or a repeated restore; no member was changed. */
   usage: 2,
   /** No endpoint is reachable from this machine. */
   unreachable: 3,

@@ -59,8 +59,10 @@ export interface RestoreOptions extends BackupOptions, Pick<ClusterOptions, "loc
    * @default - the latest backup
    */
   readonly from?: string | readonly string[] | undefined;
-  /** Do not continue an unfinished restore. @default false */
+  /** Do not continue an unfinished restore, and do not refuse to repeat a finished one. @default false */
   readonly startOver?: boolean | undefined;
+  /** Do not back up the present data. It stays in the old data directories. @default false */
+  readonly withoutUndo?: boolean | undefined;
   /** How long to wait for the restored members. @default - 10m, or 2m locally, plus 2m per GB of data */
   readonly timeout?: string | undefined;
 }
@@ -265,7 +267,7 @@ export interface RestoreResult extends Restore, Pick<UpResult, "verification" | 
  * verifies the cluster, unless the backup has locked the user out.
  *
  * @returns the record of the restore, with the name of the backup that undoes it
- * @throws {UsageError} if the backup does not exist or does not fit, or the user does not agree
+ * @throws {UsageError} if the backup does not exist, does not fit or is already restored, or the user does not agree
  * @throws {ExternalError} if the cluster is locked, or a step fails
  */
 export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResult> {
@@ -300,7 +302,7 @@ export function rehearseRestore(options: RestoreOptions, io: Io): Promise<void> 
 
 async function withRestore<T>(
   mode: "read" | "change",
-  { from = [], startOver, ...options }: RestoreOptions,
+  { from = [], startOver, withoutUndo, ...options }: RestoreOptions,
   io: Io,
   work: (
     request: RestoreRequest,
@@ -332,6 +334,7 @@ async function withRestore<T>(
       work(request, last, {
         ...context,
         cluster,
+        withoutUndo,
         savedMembers: deployment.savedMembers,
         machines: deployment.restoreMachines(leader),
         timeoutMs: open.timeoutMs,

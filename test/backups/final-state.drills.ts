@@ -89,13 +89,36 @@ test.for([
       await project.run(`${command} ${LONG_TIMEOUT}`);
     expect(await project.run("up")).toContain("no changes");
 
-    await project.restore(undo);
-    await project.restore(
-      `--from ${folders
-        .split(", ")
-        .map((folder) => `${folder}/member/snap/db`)
-        .join(" ")}`,
+    const pids = project.cli.pids();
+    expect(await project.run(`${RESTORE} ${undo} --dry-run`, 2)).toContain(folders);
+    const refusal = await project.run(`${RESTORE} ${undo}`, 2);
+    expect(project.cli.pids()).toEqual(pids);
+    await project.restore(/lacks the last writes.*\n.*to undo .* (--from .*)/.exec(refusal)![1]);
+    await expectOldWrites();
+  },
+);
+
+test(
+  "restore: names --without-undo if the undo cannot be saved, and then the old data",
+  { timeout: LONG_MS },
+  async () => {
+    const { project, expectOldWrites } = await busyCluster(":");
+    // The check of the backup passes, and those of the present data fail.
+    const { cli } = project;
+    const failsSecondCheck = `[ "$2" != status ] || mkdir ${cli.folder}/checked || kill -KILL $$`;
+    await cli.write("etcdutl", `#!/bin/sh\n${failsSecondCheck}\nexec ${cli.etcd.etcdutl} "$@"\n`);
+    expect(await project.run(RESTORE, 4)).toMatch(
+      /to retry, run the same command again\n.*add --without-undo/,
     );
+
+    await cli.write("etcdutl", `#!/bin/sh\nexec ${cli.etcd.etcdutl} "$@"\n`);
+    const { output } = await project.restore("--without-undo");
+    expect(await project.run("backup")).not.toContain("before-restore");
+
+    const [, file, folders = ""] =
+      /no undo was saved.* pass (\S+) .* --from: (.*)/.exec(output) ?? expect.fail(output);
+    const files = folders.split(", ").map((folder) => `${folder}/${file}`);
+    await project.restore(`--from ${files.join(" ")}`);
     await expectOldWrites();
   },
 );
@@ -134,6 +157,7 @@ test(
       const { code, output } = await restoreIn(neededMegabytes - 50, options);
       const [, megabytes, folder] = /needs (\d+) MB in (.*), which has .*\n.*set TMPDIR/.exec(output) ?? [];
       expect([code, folder], output).toEqual([4, temporaryFolder]);
+      expect(output.includes("add --without-undo"), output).toBe(options.includes(small));
       neededMegabytes = Number(megabytes);
     }
     expect(cli.pids()).toEqual(pids);
@@ -142,5 +166,8 @@ test(
     expect(code, output).toBe(0);
     expect(output).toContain("saved the final state");
     expect(output).not.toContain("warning: cannot");
+
+    const withoutUndo = await restoreIn(200, `--from ${small} --without-undo`);
+    expect(withoutUndo.code, withoutUndo.output).toBe(0);
   },
 );

@@ -4,6 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient, pause, settle } from "../../lib/client";
 import { ServiceRegistry } from "../../lib/discovery";
 import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
+import { CLI } from "../support/cli";
 import { LONG_MS, WAIT } from "../support/timeouts";
 
 /** Writes until the members stop. @returns the acknowledged keys */
@@ -21,8 +22,18 @@ async function writeUntilStopped(project: BackupProject): Promise<string[]> {
   }
 }
 
+/** Restores the latest backup, with Ctrl-C before the final state is saved. */
+async function interruptedRestore({ cli, temporaryFolder }: BackupProject): Promise<string> {
+  const program = [process.execPath, CLI[0], join(__dirname, "../support/interrupted-cli.ts")];
+  const args = ["SIGINT", "restored cluster", ...`restore --yes ${LONG_TIMEOUT}`.split(" ")];
+  const options = { env: { TMPDIR: temporaryFolder }, timeoutMs: LONG_MS };
+  const { code, output } = await cli.startProgram([...program, ...args], options).result;
+  expect(code, output).toBe(130);
+  return output;
+}
+
 test(
-  "restore: discovery follows two restores and the undo, which has every acknowledged write",
+  "restore: refuses a repeat and completes its undo, and discovery follows three restores",
   { timeout: LONG_MS },
   async () => {
     const project = await BackupProject.create({ members: 1 });
@@ -56,19 +67,25 @@ test(
     await live.ready();
     await expectInstances("live", "new");
 
-    const [written, first] = await Promise.all([writeUntilStopped(project), project.restore()]);
-    expect(first.output).toMatch(/will be lost: [\d,]+ revisions since/);
+    const [written, first] = await Promise.all([writeUntilStopped(project), interruptedRestore(project)]);
+    expect(first).toMatch(/will be lost: [\d,]+ revisions since/);
     await expectInstances("live", "old");
     await live.update({ endpoint: "http://restored" });
     await put("between");
+
+    const pids = project.cli.pids();
+    const refusal = await project.run(`restore --yes --from ${backup} ${LONG_TIMEOUT}`, 2);
+    const [, undo] =
+      /already restored\n.*to undo .* restore (.*)\n.*add --start-over/.exec(refusal) ?? expect.fail(refusal);
+    expect(project.cli.pids()).toEqual(pids);
     await expectInstances("between", "live", "old");
 
-    const second = await project.restore(`--from ${backup}`);
-    expect(second.revision).toBeGreaterThan(first.revision + 1000);
+    const second = await project.restore(`--from ${backup} --start-over`);
+    expect(second.revision).toBeGreaterThan(Number(/revision is now (\d+)/.exec(first)?.[1]) + 1000);
     await expectInstances("live", "old");
     expect(await project.keys()).toEqual([]);
 
-    expect((await project.restore(first.undo)).revision).toBeGreaterThan(second.revision + 1000);
+    expect((await project.restore(undo)).revision).toBeGreaterThan(second.revision + 1000);
     await expectInstances("live", "new");
     expect(await project.keys(), "lost write").toEqual(expect.arrayContaining(written));
     expect(readdirSync(project.temporaryFolder).filter((name) => name.startsWith("etcd-backup"))).toEqual([]);

@@ -3,14 +3,14 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { backupName } from "../../lib/backups/backup";
 import type { RestoreRequest } from "../../lib/backups/restore";
-import type { CdktfEtcdError } from "../../lib/common/errors";
+import { CdktfEtcdError, UsageError } from "../../lib/common/errors";
 import { resetClock, useSimulatedClock } from "./model/clock";
 import { RELEASES } from "./model/cluster";
 import { editOf, firstDefinition } from "./model/edits";
 import { ALL_FAULTS, faultOf } from "./model/faults";
 import { expectCovered, forAll } from "./model/property";
 import { Restores, runRestore } from "./model/restore";
-import { Run } from "./model/run";
+import { Killed, Run } from "./model/run";
 import { addBackup } from "./model/up";
 import { Simulation, type Interruption } from "./simulation";
 
@@ -29,6 +29,10 @@ const round = fc.record({
   interruption: fc.option(
     fc.record({ at: fc.nat(80), fault: fc.option(anyFault, { nil: undefined, freq: 2 }) }),
     { nil: undefined },
+  ),
+  brokenWrite: fc.oneof(
+    { arbitrary: fc.constant(undefined), weight: 2 },
+    fc.record({ after: fc.nat(4), isStored: fc.boolean() }),
   ),
 });
 
@@ -61,46 +65,64 @@ async function play(
   });
   /** Index in `restores.replaced` of the first restore since the last finished one. */
   let unfinishedSince = 0;
+  /** The same for the last finished restore, including the unfinished ones that it has replaced. */
+  let finishedSince = 0;
 
-  const restore = (request: RestoreRequest, interruption?: Interruption): Promise<Error | undefined> => {
-    const command = async (run: Run): Promise<void> => {
-      let failure: CdktfEtcdError | undefined;
-      await runRestore(restores, run, request)
-        .catch((error: unknown) => Promise.reject((failure = error as CdktfEtcdError)))
-        .finally(() => {
-          if (run.lines.some((line) => line.startsWith("continuing"))) covered.add("continued");
-          if (project.restore?.phase !== "done" || !run.lines.some((line) => line.startsWith("restored")))
-            return;
-          expect(restores.sources.get(network.current!), "the restored backup").toBe(request.name);
-          const lines = [...run.lines, ...(failure?.remedy?.split("\n") ?? [])];
-          const undos = project.backups.filter((one) =>
-            lines.some((line) => line.endsWith(`--from ${backupName(one)}`)),
-          );
-          if (failure !== undefined) {
-            const { token } = project.restore;
-            expect(failure.remedy).toMatch(
-              new RegExp(`to undo this.*\n.*before-${token}[^]*do not restore again`),
-            );
-            return void covered.add("final state not saved");
-          }
+  /** @param since index in `restores.replaced` of the data that a printed undo must have */
+  const expectUndo = (lines: readonly string[], since: number): void => {
+    const undos = project.backups.filter((one) =>
+      lines.some((line) => line.endsWith(`--from ${backupName(one)}`)),
+    );
+    const { revision = 0, token } = restores.replaced[since] ?? {};
+    const hasOldData = undos.some((one) => one.revision >= revision && one.revision < revision + 1e6);
+    // A disk can fail after the first member has moved its data. A learner at revision 0 has no writes to lose.
+    const existing = [...restores.oldData.values()].some(
+      (data) => revision > 0 && data.revision === revision && !data.isDamaged,
+    );
+    expect(hasOldData || !existing, `lost write: no printed undo has the data before ${token}`).toBe(true);
+    if (undos.length > 1) covered.add("two undos");
+  };
 
-          const { revision = 0, token } = restores.replaced[unfinishedSince] ?? {};
-          const hasOldData = undos.some((one) => one.revision >= revision && one.revision < revision + 1e6);
-          // A disk can fail after the first member has moved its data. A learner at revision 0 has no writes to lose.
-          const existing = [...restores.oldData.values()].some(
-            (data) => revision > 0 && data.revision === revision && !data.isDamaged,
-          );
-          expect(hasOldData || !existing, `lost write: no printed undo has the data before ${token}`).toBe(
-            true,
-          );
-          if (undos.length > 1) covered.add("two undos");
-        })
-        .finally(() => {
-          if (project.restore?.phase === "done") unfinishedSince = restores.replaced.length;
-        });
+  const restore = async (
+    request: RestoreRequest,
+    interruption?: Interruption,
+  ): Promise<Error | undefined> => {
+    const last = project.restore;
+    const isRepeat = last?.phase === "done" && backupName(last.backup) === request.name && !request.startOver;
+    const mustRefuse = isRepeat && network.isServing(network.current!) && interruption === undefined;
+    let printed: readonly string[] = [];
+    const command = (run: Run): Promise<unknown> => {
+      printed = run.lines;
+      return runRestore(restores, run, request);
     };
+
     const title = `restore --from ${backups.indexOf(request.name!)}${request.startOver === true ? " --start-over" : ""}`;
-    return simulation.run(title, command, interruption);
+    const error = await simulation.run(title, command, interruption);
+    const remedy = error instanceof CdktfEtcdError ? error.remedy : undefined;
+    const lines = [...printed, ...(remedy?.split("\n") ?? [])];
+    trace.push(...lines.map((line) => `  > ${line}`));
+    if (lines.some((line) => line.startsWith("continuing"))) covered.add("continued");
+
+    if (mustRefuse) expect(error, "lost write: a finished restore is repeated").toBeInstanceOf(UsageError);
+    if (error instanceof UsageError) {
+      expect([isRepeat, project.restore?.token]).toEqual([true, last?.token]);
+      expectUndo(lines, finishedSince);
+      covered.add("repeat refused");
+    }
+
+    if (project.restore?.phase === "done" && unfinishedSince < restores.replaced.length) {
+      [finishedSince, unfinishedSince] = [unfinishedSince, restores.replaced.length];
+      if (remedy?.startsWith("the restore is not finished") === true) covered.add("partly written");
+    }
+    if (error instanceof Killed || !lines.some((line) => line.startsWith("restored"))) return error;
+
+    expect(restores.sources.get(network.current!), "the restored backup").toBe(request.name);
+    if (error !== undefined) {
+      expect(remedy).toMatch(/to undo this[^]*do not restore again/);
+      covered.add("final state not saved");
+    }
+    expectUndo(lines, finishedSince);
+    return error;
   };
 
   /** @returns whether it has refused to run */
@@ -115,19 +137,23 @@ async function play(
   let name = backups[0]!;
   for (const round of rounds) {
     simulation.change(round);
+    restores.brokenWrite = round.brokenWrite;
     if (round.command !== "up") name = backups[round.backup]!;
     if (round.command === "up") await up(round.interruption);
     else await restore({ name, startOver: round.command !== "restore" }, round.interruption);
   }
 
   simulation.endFaults();
+  restores.brokenWrite = undefined;
   const { phase, replacesUnfinished } = project.restore ?? {};
   if (givesUp && phase !== "switching" && replacesUnfinished !== true) {
     expect(restores.isMixed, "mixed data").toBe(false);
     if (phase === "stopping") covered.add("abandoned");
     return simulation.repair();
   }
-  const error = (await restore({ name })) as CdktfEtcdError | undefined;
+  let error = (await restore({ name })) as CdktfEtcdError | undefined;
+  if (error instanceof UsageError)
+    error = (await restore({ name, startOver: true })) as CdktfEtcdError | undefined;
   if (error?.remedy?.includes("do not restore again") === true) {
     expect(error.message).toMatch(/the database of . is gone/);
   } else if (error !== undefined) {
@@ -161,6 +187,8 @@ test("restore: keeps an undo, never mixes old and new data, and finishes after a
     "abandoned",
     "started over",
     "final state not saved",
+    "repeat refused",
+    "partly written",
   ];
   expectCovered(covered, expected);
 });
@@ -180,6 +208,7 @@ test("restore: prints the final state that it has saved, even if a different dat
         command: "restore",
         backup: 0,
         interruption: { at: 27, fault: undefined },
+        brokenWrite: undefined,
       },
       {
         edits: [],
@@ -187,6 +216,7 @@ test("restore: prints the final state that it has saved, even if a different dat
         command: "restore",
         backup: 0,
         interruption: { at: 9, fault: { fault: "delete the data while it runs", machine: 1 } },
+        brokenWrite: undefined,
       },
     ],
     givesUp: false,
@@ -198,29 +228,36 @@ test("restore: prints the final state that it has saved, even if a different dat
   expect([...covered]).toEqual(expect.arrayContaining(["continued", "started over", "two undos"]));
 });
 
-test("restore: the revision never goes back, even if the members overtake it during any step", async () => {
-  const outcomes = new Set<string | undefined>();
+test.for([
+  ["restore", false, [undefined, "no member was stopped", "members may be stopped"]],
+  ["restore --without-undo", true, [undefined, "members may be stopped"]],
+] as const)(
+  "%s: the revision never goes back, even if the members overtake it during any step",
+  async ([, withoutUndo, expected]) => {
+    const outcomes = new Set<string | undefined>();
 
-  for (let at = 0; at < 40; at += 1) {
-    resetClock(Date.UTC(2020, 0));
-    const simulation = new Simulation(firstDefinition(3, RELEASES[1]), [], new Set());
-    const { project, network } = simulation;
-    const restores = new Restores(project);
-    await simulation.up();
-    const old = network.current!;
-    const name = backupName(addBackup(project, "regular", old.revision));
-    const fault = (): void => {
-      if (network.isServing(old)) old.revision += 2e9;
-      network.pass(0);
-    };
+    for (let at = 0; at < 40; at += 1) {
+      resetClock(Date.UTC(2020, 0));
+      const simulation = new Simulation(firstDefinition(3, RELEASES[1]), [], new Set());
+      const { project, network } = simulation;
+      const restores = new Restores(project);
+      await simulation.up();
+      const old = network.current!;
+      const name = backupName(addBackup(project, "regular", old.revision));
+      const fault = (): void => {
+        if (network.isServing(old)) old.revision += 5e9;
+        network.pass(0);
+      };
 
-    const run = new Run(network, [], { at, fault });
-    const error = (await run.outcome(runRestore(restores, run, { name }))) as CdktfEtcdError | undefined;
-    outcomes.add(error?.remedy?.split(";")[0]);
-    if (error !== undefined)
-      await simulation.run("restore", (again) => runRestore(restores, again, { name }));
-    expect(network.current!.revision).toBeGreaterThan(old.revision);
-  }
+      const run = new Run(network, [], { at, fault });
+      const error = (await run.outcome(runRestore(restores, run, { name, withoutUndo }))) as
+        CdktfEtcdError | undefined;
+      outcomes.add(error?.remedy?.split(";")[0]);
+      if (error !== undefined)
+        await simulation.run("restore", (again) => runRestore(restores, again, { name, withoutUndo }));
+      expect(network.current!.revision).toBeGreaterThan(old.revision);
+    }
 
-  expect([...outcomes]).toEqual([undefined, "no member was stopped", "members may be stopped"]);
-});
+    expect([...outcomes]).toEqual(expected);
+  },
+);

@@ -14,7 +14,8 @@ export function declare(program: CliCommand, run: Run): void {
     .option("--from <file...>", "name of a backup, or snapshot files or members' databases")
     .commonOptions("machine", "user", "cert", "key", "callTimeout")
     .option("--timeout <duration>", "time limit per step (default: 10m, or 2m locally, plus 2m per GB)")
-    .option("--start-over", "do not continue an unfinished restore")
+    .option("--start-over", "repeat a finished restore, or do not continue an unfinished one")
+    .option("--without-undo", "do not back up the present data; it stays in the old data directories")
     .commonOptions("dryRun", "noLock")
     .option("-y, --yes", "restore without asking for the cluster's name")
     .action((options: RestoreOptions & ConfirmOptions & { dryRun?: boolean }) =>

@@ -28,6 +28,8 @@ const restoreSchema = z.object({
   phase: z.enum(["stopping", "switching", "done"]),
   replacesUnfinished: z.boolean().optional(),
   undo: backupFile.optional(),
+  liveUndo: backupFile.optional(),
+  withoutUndo: z.boolean().optional(),
   unsaved: z.array(oldDatabase).readonly().optional(),
   undoMayLackWrites: z.boolean().optional(),
   firstUndo: backupFile.optional(),

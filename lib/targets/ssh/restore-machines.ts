@@ -33,7 +33,7 @@ export class SshRestore implements RestoreMachines {
   }
 
   async write(restore: Restore): Promise<void> {
-    // The record comes last, because after it, a second run would restore again.
+    // The record comes last, because after it, a second run would not clean up.
     if (restore.phase === "done" && this.fleet.record.restore?.phase !== "done") await this.cleanUp();
     this.io.signal.throwIfAborted();
     await this.fleet.save({ restore });

@@ -1,11 +1,13 @@
 /** Runs the real sequence of `restore` against the model. */
 import {
   backupName,
+  type Backup,
+  type BackupKind,
   type OldDatabase,
   type Restore,
   type RestoreMachines,
 } from "../../../lib/backups/backup";
-import { restore, type RestoreIo, type RestoreRequest } from "../../../lib/backups/restore";
+import { rehearse, restore, type RestoreIo, type RestoreRequest } from "../../../lib/backups/restore";
 import type { RestoreContext } from "../../../lib/backups/review";
 import { DamagedSnapshotError, type Snapshot } from "../../../lib/backups/snapshot-file";
 import { unaskedMember } from "../../../lib/changes/cluster-state";
@@ -25,6 +27,13 @@ const snapshotOf = (file: string, revision: number): Snapshot => ({
   version: undefined,
 });
 
+/** A write of the record that fails. Over SSH, enough machines may have got it, so that the next run reads it. */
+export interface BrokenWrite {
+  /** How many writes succeed before it. */
+  readonly after: number;
+  readonly isStored: boolean;
+}
+
 /** What restores leave on the machines, and the invariants that span several runs. */
 export class Restores {
   /** The new data directories, by token and member. */
@@ -37,6 +46,10 @@ export class Restores {
   readonly replaced: { readonly token: string; readonly revision: number }[] = [];
   /** Whether a restore has moved data, and its members have not served since. */
   isMixed = false;
+  /** It applies to each run. */
+  brokenWrite: BrokenWrite | undefined;
+  /** Whether the store has no room for an undo. */
+  isStoreFull = false;
 
   constructor(readonly project: Project) {
     const { network } = project;
@@ -63,6 +76,7 @@ class ModelRestoreMachines implements RestoreMachines {
   hasLiveUndo = false;
   /** Whether clients wait for the start, and nothing justifies a delay. */
   mustHurry = false;
+  private writes = 0;
   private readonly project: Project;
   private readonly network: Network;
 
@@ -76,7 +90,12 @@ class ModelRestoreMachines implements RestoreMachines {
 
   async write(record: Restore): Promise<void> {
     if (record.phase === "done") await new ModelMachines(this.project, this.run).observe();
-    await this.run.read(`write the phase ${record.phase}`, () => (this.project.restore = record));
+    await this.run.read(`write the phase ${record.phase}`, () => {
+      const { after, isStored = true } = this.restores.brokenWrite ?? {};
+      const isBroken = this.writes++ === after;
+      if (isStored || !isBroken) this.project.restore = record;
+      if (isBroken) throw new ExternalError("the record is partly written");
+    });
   }
 
   async prepare({ token, bumpRevision }: Restore, { file, revision }: Snapshot): Promise<void> {
@@ -156,7 +175,8 @@ class ModelRestoreMachines implements RestoreMachines {
         const revision = Math.max(0, ...readableDisks(network).map(({ disk }) => disk!.revision));
         const undo = project.backups.find((one) => backupName(one) === project.restore?.undo);
         const isPending = project.restore?.unsaved?.some((one) => one.revision === revision) === true;
-        if ((undo?.revision ?? 0) < revision && (undo === undefined || !isPending))
+        const isLost = (undo?.revision ?? 0) < revision && (undo === undefined || !isPending);
+        if (isLost && project.restore?.withoutUndo !== true)
           throw new Violation(`lost write: no undo has revision ${revision}`);
         restores.replaced.push({ token, revision });
         restores.isMixed = true;
@@ -168,8 +188,13 @@ class ModelRestoreMachines implements RestoreMachines {
   }
 }
 
-function ioOf(project: Project, run: Run, machines: ModelRestoreMachines): RestoreIo {
+function ioOf(restores: Restores, run: Run, machines: ModelRestoreMachines): RestoreIo {
+  const { project } = restores;
   const { network } = project;
+  const store = (kind: BackupKind, revision: number): Backup => {
+    if (restores.isStoreFull && kind === "before-restore") throw new ExternalError("the undo is too large");
+    return addBackup(project, kind, revision);
+  };
   const presentRevision = (): number =>
     Math.max(
       0,
@@ -208,12 +233,11 @@ function ioOf(project: Project, run: Run, machines: ModelRestoreMachines): Resto
     takeBackup: ({ revision, hasQuorum }, kind) =>
       run.read("take a backup", () => {
         machines.hasLiveUndo = hasQuorum;
-        return addBackup(project, kind, revision);
+        return store(kind, revision);
       }),
     checkSnapshot: readDatabase,
     unpack: notModelled,
-    storeSnapshot: ({ revision, label }, { kind }) =>
-      run.read(`store ${label}`, () => addBackup(project, kind, revision)),
+    storeSnapshot: ({ revision, label }, { kind }) => run.read(`store ${label}`, () => store(kind, revision)),
     untilServing: async (revision) => {
       const allServe = (): boolean => project.definition.members.every((name) => serves(name, revision));
       if (!(await poll(() => run.read("read the revisions", allServe))))
@@ -222,12 +246,19 @@ function ioOf(project: Project, run: Run, machines: ModelRestoreMachines): Resto
   };
 }
 
-export function runRestore(restores: Restores, run: Run, request: RestoreRequest): Promise<Restore> {
+export interface ModelRequest extends RestoreRequest {
+  readonly withoutUndo?: boolean;
+  readonly dryRun?: boolean;
+}
+
+export function runRestore(restores: Restores, run: Run, request: ModelRequest): Promise<unknown> {
   const { project } = restores;
   const release = project.definition.settings["etcd.release"]!;
   const machines = new ModelRestoreMachines(restores, run);
-  return restore(request, project.restore, {
-    io: ioOf(project, run, machines),
+  const command = request.dryRun === true ? rehearse : restore;
+  return command(request, project.restore, {
+    io: ioOf(restores, run, machines),
+    withoutUndo: request.withoutUndo,
     machines,
     store: storeOf(project),
     cluster: {

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import { parseRevision, stopStateOf, type Restore, type RestoreMachines } from "../../../backups/backup";
 import { withCompressed, type Snapshot } from "../../../backups/snapshot-file";
+import { UndoError } from "../../../backups/undo-error";
 import { stopLeaderLast } from "../../../changes/stop-all";
 import { WAIT_LONGER } from "../../../changes/time-limit";
 import { replyKeys, RESTORE_KEYS, RESTORE_POLL_SECONDS } from "../../../cluster/bucket";
@@ -45,6 +46,8 @@ interface Request {
 interface Reply {
   readonly id: string;
   readonly error?: string;
+  /** Whether the error is only that the volume has no room for a copy of the present database. */
+  readonly isAboutUndo?: unknown;
   readonly databaseBytes?: unknown;
   /** Output of `last_revision`, if the stopped member has a database. */
   readonly revision?: unknown;
@@ -179,7 +182,7 @@ export class AwsRestoreMachines implements RestoreMachines {
 
   private async send(
     step: Request["step"],
-    { token, bumpRevision }: Restore,
+    { token, bumpRevision, withoutUndo }: Restore,
     details: { members?: readonly string[]; sizeBytes?: number } = {},
   ): Promise<Request> {
     const { members } = this.outputs;
@@ -188,6 +191,7 @@ export class AwsRestoreMachines implements RestoreMachines {
       step,
       token,
       bumpRevision,
+      withoutUndo,
       initialCluster: initialCluster(members),
       members: members.map(({ name }) => name),
       ...details,
@@ -230,7 +234,8 @@ export class AwsRestoreMachines implements RestoreMachines {
         const reply = (await this.bucket.readJson(replyKeys({ name }).reply))?.value as Reply | undefined;
         if (reply?.id !== id) continue;
         if (reply.error !== undefined) {
-          throw new ExternalError(`${name}: step ${step} failed: ${reply.error}`);
+          const Failure = reply.isAboutUndo === true ? UndoError : ExternalError;
+          throw new Failure(`${name}: step ${step} failed: ${reply.error}`);
         }
 
         replies.set(name, reply);

@@ -155,6 +155,8 @@ export class Run {
   private async repair(command: string, runs: number): Promise<string> {
     for (let run = 1; ; run += 1) {
       const { code, output } = await this.command(command);
+      // The check of the writes shows whether the backup was really restored, and only once.
+      if (code === 2 && output.includes("is already restored")) return output;
       const problem = code === 0 ? await this.problemAfter(command) : `exit code ${code}`;
       if (problem === undefined) return output;
       if (run === runs) expect.fail(`\`${command}\` does not repair the cluster: ${problem}\n${output}`);

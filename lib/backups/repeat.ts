@@ -1,0 +1,45 @@
+/** Keeps "run the same command again" from discarding the writes since a finished restore. */
+import { CdktfEtcdError, UsageError } from "../common/errors";
+import { backupName, isSameBackup, parseBackupName, type BackupFacts, type Restore } from "./backup";
+import { AccessDeniedError } from "./take";
+import { hasUnsaved, undoAdvice, type UndoContext } from "./undo";
+
+/** @returns why restoring this backup after `last` is probably a mistake, or undefined if it is not */
+export async function findMistake(
+  facts: BackupFacts,
+  last: Restore,
+  context: UndoContext,
+): Promise<string | undefined> {
+  if (last.phase === "stopping") return undefined;
+
+  const incomplete = incompleteUndos(last).find((undo) => isSameBackup(undo, facts));
+  if (incomplete !== undefined) return `${backupName(incomplete)} lacks the last writes before the restore`;
+
+  if (last.phase !== "done" || !isSameBackup(last.backup, facts)) return undefined;
+  return (await isServing(last, context)) ? `${backupName(last.backup)} is already restored` : undefined;
+}
+
+export function mistakeError(mistake: string, last: Restore, context: UndoContext): UsageError {
+  const anyway = "no member was stopped; to restore it anyway, add --start-over";
+  return new UsageError(mistake, {
+    remedy: [...undoAdvice(last, context, "the last restore"), anyway].join("\n"),
+  });
+}
+
+/** The undos that an interrupted restore may have printed before it had saved the final state. */
+function incompleteUndos(last: Restore): BackupFacts[] {
+  const names = [last.liveUndo, last.undo].filter((name) => name !== last.undo || hasUnsaved(last));
+  return names.flatMap((name) => parseBackupName(name ?? "") ?? []);
+}
+
+/** Whether the restored cluster has a quorum. If not, the same backup may be the only way to recover. */
+async function isServing({ revision }: Restore, { withClient, io }: UndoContext): Promise<boolean> {
+  try {
+    const members = await withClient((client) => io.sourceMembers(client));
+    return members.some((member) => member.hasQuorum && member.revision >= revision);
+  } catch (error) {
+    if (!(error instanceof CdktfEtcdError) || error instanceof UsageError) throw error;
+    // The backup may have different users. A member checks them only after it has joined a quorum.
+    return error instanceof AccessDeniedError;
+  }
+}
