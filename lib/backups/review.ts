@@ -62,15 +62,16 @@ export async function review(
   last: Restore | undefined,
   context: RestoreContext,
 ): Promise<Review> {
-  const { cluster, onLine, withoutUndo = false } = context;
-  requireTemporarySpace(withoutUndo ? 0 : context.machines.databaseBytes, original);
+  const { cluster, onLine, withoutUndo } = context;
+  const undoBytes = (databaseBytes = 0): number => (withoutUndo ? 0 : databaseBytes);
+  requireTemporarySpace(undoBytes(context.machines.databaseBytes), original);
   const snapshot = await fitIntoQuota(original, context);
   const { keys } = await drill(snapshot, context);
   onLine(`checked ${snapshot.label}: revision ${snapshot.revision}, ${formatCount(keys, "key")}`);
 
   context.onStep?.("reading the present state");
   const { member, authentication } = (await readPresentState(facts, last, context)) ?? {};
-  requireTemporarySpace(withoutUndo ? 0 : (member?.sizeBytes ?? 0), snapshot);
+  requireTemporarySpace(undoBytes(member?.sizeBytes), snapshot);
 
   const [defined, restored] = [cluster.members, context.machines.members ?? cluster.members].map((members) =>
     joinAnd(members.map(({ name }) => name).toSorted()),
