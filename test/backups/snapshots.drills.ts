@@ -46,7 +46,8 @@ test(
       [v35, v36],
     ] as const) {
       await use(into);
-      await project.restore(`--from ${from.release}`);
+      // Files with the same revision and number of keys count as the same backup.
+      await project.restore(`--from ${from.release} --start-over`);
       expect(await project.keys(), "lost write").toEqual([`/app/${from.release}`]);
     }
 

@@ -199,6 +199,7 @@ describe("faults on AWS", IN_LAB, () => {
     await lab.define({ members: 3 });
     expect(output).toMatch(/data of etcd-0, etcd-1 and etcd-2\nto change the members to .*etcd-4, run/);
     expect(output).toMatch(/etcd-1: .* of free space[^]*no member was stopped/);
+    expect(output, "even the backup has no room").not.toContain("--without-undo");
     expect(await shell(lab, "etcd-0", "ls /var/lib/etcd")).not.toContain("prepared");
     await shell(lab, "etcd-1", "rm /var/lib/etcd/filler");
     expect((await load.check()).problems).toEqual([]);

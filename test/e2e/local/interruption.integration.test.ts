@@ -91,7 +91,9 @@ test(
     await project.succeeds("roll", "etcd-0");
 
     await project.succeeds("backup", "take");
-    expect(await interruptAt("spawn", "restore", "--yes")).toBe("to continue, run the same command again");
+    expect(await interruptAt("spawn", "restore", "--yes", "--start-over")).toBe(
+      "to continue, run the same command again without --start-over",
+    );
     expect(await interruptAt("restored cluster", "restore", "--yes")).toBe(
       "the data is restored, so do not restore again; run `cdktf-etcd backup take`, then `cdktf-etcd verify`",
     );
