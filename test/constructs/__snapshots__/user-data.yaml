@@ -183,7 +183,7 @@ write_files:
      rm -rf /usr/local/sbin/.new
      mkdir /usr/local/sbin/.new && cd /usr/local/sbin/.new || return
      /usr/local/sbin/etcd-bucket get programs/programs.sha256 /etc/etcd/programs.sha256 || return
-     echo 'e7f158f0219c7c0fc96f1e7c1fdf28284699e20dd3d00c1a554b17407f689368  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return 2
+     echo '2f61f23ca5c54b35bb724ffed003f4311e7499f983aceebd5b2c8ae561b02d0c  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return 2
      sed 's|.* \(.*\)|programs/\1 \1|' /etc/etcd/programs.sha256 | xargs /usr/local/sbin/etcd-bucket get || return
      sha256sum --check --quiet --strict /etc/etcd/programs.sha256 || return 2
      install -m 0644 ./*.* /etc/systemd/system && rm ./*.* && chmod 0755 ./* && sync ./* && mv ./* ..
