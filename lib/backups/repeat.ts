@@ -20,7 +20,7 @@ export async function findMistake(
 }
 
 export function mistakeError(mistake: string, last: Restore, context: UndoContext): UsageError {
-  const anyway = "no member was stopped; to restore it anyway, add --start-over";
+  const anyway = "no member was stopped; to restore this backup anyway, add --start-over";
   return new UsageError(mistake, {
     remedy: [...undoAdvice(last, context, "the last restore"), anyway].join("\n"),
   });

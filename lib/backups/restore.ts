@@ -86,8 +86,7 @@ export async function restore(
   const source = await openSource(request, last, { ...given, io });
   const context = { ...given, io, timeoutMs: timeLimitMs(given, source.snapshot.sizeBytes) };
 
-  const mayContinue = request.startOver !== true && last?.members === membersHash(context);
-  if (mayContinue && last.phase === "switching" && isSameBackup(last.backup, source.facts)) {
+  if (last !== undefined && isContinued(last, request, source, context)) {
     context.onLine(`continuing the restore of ${backupName(last.backup)}`);
     await context.users?.review(source.snapshot);
     io.rmSync(source.snapshot.file);
@@ -133,6 +132,11 @@ export async function rehearse(
   const context = { ...given, io };
   const source = await openSource(request, last, context);
 
+  if (last !== undefined && isContinued(last, request, source, context)) {
+    context.onLine(`dry run: this would continue the unfinished restore of ${backupName(last.backup)}`);
+    return;
+  }
+
   if (last !== undefined && request.startOver !== true) {
     const mistake = await findMistake(source.facts, last, context);
     if (mistake !== undefined) throw mistakeError(mistake, last, context);
@@ -141,6 +145,17 @@ export async function rehearse(
   await io.review(source, last, context).catch(offerWithoutUndo);
   context.onLine("dry run passed; no member was changed");
 }
+
+const isContinued = (
+  last: Restore,
+  { startOver }: RestoreRequest,
+  { facts }: Source,
+  context: Context,
+): boolean =>
+  startOver !== true &&
+  last.phase === "switching" &&
+  last.members === membersHash(context) &&
+  isSameBackup(last.backup, facts);
 
 const membersHash = ({ cluster }: Context): string =>
   createHash("sha256").update(initialCluster(cluster.members).split(",").sort().join()).digest("hex");

@@ -82,6 +82,14 @@ test.for(["switching", "done"] as const)(
   },
 );
 
+test("restore --dry-run: says that it would continue an unfinished restore", async () => {
+  const { project, name, restore, restoreUntil } = await setUp();
+  await restoreUntil("switching");
+
+  expect((await restore({ name, dryRun: true })).output).toContain("would continue the unfinished restore");
+  expect(project.restore?.phase).toBe("switching");
+});
+
 test("restore --dry-run: refuses a repeat and an incomplete undo, and changes nothing", async () => {
   const { project, name, restore, restoreUntil } = await setUp();
   await restoreUntil("done");

@@ -37,7 +37,7 @@ export const oneLeader: Check = {
     if (views.size > 1) {
       const details = describeGroups([...views].map(([id, labels]) => [nameOf(id), labels]));
       const reason = `the members report ${views.size} different leaders (${details})`;
-      const remedy = `This is normal during an election. If it persists, a member is partitioned: check the members' logs.${seeLogs()}`;
+      const remedy = `This is normal during an election. If it persists, a member is partitioned, or its disk hangs: check the members' logs and disks.${seeLogs()}`;
       return [...leaderless, failed(reason, remedy)];
     }
 
