@@ -1,4 +1,5 @@
 /** Keeps "run the same command again" from discarding the writes since a finished restore. */
+import { quotedCommand } from "../common/advice";
 import { CdktfEtcdError, UsageError } from "../common/errors";
 import { backupName, isSameBackup, parseBackupName, type BackupFacts, type Restore } from "./backup";
 import { AccessDeniedError } from "./take";
@@ -10,8 +11,6 @@ export async function findMistake(
   last: Restore,
   context: UndoContext,
 ): Promise<string | undefined> {
-  if (last.phase === "stopping") return undefined;
-
   const incomplete = incompleteUndos(last).find((undo) => isSameBackup(undo, facts));
   if (incomplete !== undefined) return `${backupName(incomplete)} lacks the last writes before the restore`;
 
@@ -20,9 +19,13 @@ export async function findMistake(
 }
 
 export function mistakeError(mistake: string, last: Restore, context: UndoContext): UsageError {
-  const anyway = "no member was stopped; to restore this backup anyway, add --start-over";
+  const next =
+    last.phase === "done"
+      ? `if the last restore was interrupted, back up its data with ${quotedCommand("backup take")}`
+      : `the last restore is not finished; to finish it, run ${quotedCommand(`restore --from ${backupName(last.backup)}`)}`;
+  const anyway = "this run changed no member; to restore this backup anyway, add --start-over";
   return new UsageError(mistake, {
-    remedy: [...undoAdvice(last, context, "the last restore"), anyway].join("\n"),
+    remedy: [...undoAdvice(last, context, "the last restore"), next, anyway].join("\n"),
   });
 }
 

@@ -253,9 +253,8 @@ async function prepare(
 
 /** Completes and prints the undo of an interrupted restore, whose record is about to be replaced. */
 async function reportPrevious(previous: Restore, context: Context): Promise<Restore> {
-  const wasInterrupted =
-    previous.phase === "switching" || (previous.phase === "done" && hasUnsaved(previous));
-  if (!wasInterrupted) return previous;
+  const hasIncompleteUndo = hasUnsaved(previous) && previous.withoutUndo !== true;
+  if (previous.phase !== "switching" && !hasIncompleteUndo) return previous;
 
   const record = await completeUndo(previous, context);
   undoAdvice(record, context, "the previous restore").forEach((line) => context.onLine(line));
@@ -289,9 +288,9 @@ async function stop(record: Restore, running: RunningState, context: Context): P
     // No backup will have these revisions, so the next run needs them from the record.
     await machines.write(stopped);
     const present = Math.max(0, ...databases.map(({ revision = 0 }) => revision));
-    stopped = requireHigherRevision(record, present);
+    stopped = requireHigherRevision({ ...stopped, unsaved: undefined }, present);
   } else if (!canWait) {
-    const saved = await saveFinalState(stopped, context);
+    const saved = await saveFinalState(stopped, context, { mayBeReplaced: false });
     if (saved.failure !== undefined) throw undoError(saved.failure);
     stopped = requireHigherRevision(saved.record);
   }

@@ -84,10 +84,15 @@ interface FinalState {
   readonly failure?: unknown;
 }
 
-/** Stores the newest usable database of `record.unsaved` as the undo. It throws only if it is interrupted. */
+/**
+ * Stores the newest usable database of `record.unsaved` as the undo. It throws only if it is interrupted.
+ *
+ * @param options.mayBeReplaced whether a machine may already have the restored data
+ */
 export async function saveFinalState(
   { unsaved = [], ...record }: Restore,
   context: UndoContext,
+  { mayBeReplaced = true } = {},
 ): Promise<FinalState> {
   const { io, machines } = context;
   let { undo } = record;
@@ -113,7 +118,7 @@ export async function saveFinalState(
       const snapshot = await io.checkSnapshot(file, label, context);
       if (snapshot.revision <= revisionOf(undo)) continue;
       // Without an old data directory, the machine has sent the restored data.
-      if (record.phase !== "stopping" && snapshot.revision >= record.revision) {
+      if (mayBeReplaced && snapshot.revision >= record.revision) {
         throw new DamagedSnapshotError(label, "its old data directory is missing");
       }
 
@@ -170,7 +175,7 @@ export function undoAdvice(record: Restore, context: UndoContext, which = "this"
     );
   }
   lines.push(...laterWrites(record, context));
-  if (undo !== undefined && undoMayLackWrites) {
+  if ((undo !== undefined || record.withoutUndo === true) && undoMayLackWrites) {
     lines.push(
       `warning: the undo may lack the last writes, because members were killed or damaged; the write-ahead logs in the old data directories have them: ${context.machines.oldDataOf(record)}`,
     );

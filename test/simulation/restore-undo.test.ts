@@ -52,7 +52,7 @@ test("restore: a repeat after a partly written record keeps the new writes, and 
 
   expect([code, hasAllWrites(undo)], output).toEqual(["ERR_USAGE", true]);
   expect(network.current).toBe(restored);
-  expect(output).toContain("add --start-over");
+  expect(output).toMatch(/backup take.*\n.*add --start-over/);
   expect((await restore({ name, startOver: true })).code).toBeUndefined();
   expect(network.current).not.toBe(restored);
 });
@@ -114,6 +114,25 @@ test.for(["--start-over", "a different backup"])("restore: %s first completes th
 
   expect(output).toMatch(/to undo the previous restore[^]*restored cluster[^]*to undo this/);
   expect(hasAllWrites(undo)).toBe(true);
+});
+
+test("restore: completes the undo of an unfinished restore even after a failed --start-over", async () => {
+  const { project, restores, name, restore, restoreUntil, hasAllWrites } = await setUp();
+  await restoreUntil("switching");
+  const live = project.restore?.undo;
+  restores.isStoreFull = true;
+  restores.brokenWrite = { after: 0, isStored: true };
+  await restore({ name, startOver: true });
+  expect(project.restore?.phase).toBe("stopping");
+  restores.isStoreFull = false;
+  restores.brokenWrite = undefined;
+
+  const refusal = await restore({ name: live, dryRun: true });
+  const [, advised] = /lacks the last writes[^]*not finished; .* --from (\S+)`/.exec(refusal.output) ?? [];
+  expect(advised, refusal.output).toBe(name);
+  const { code, output, undo } = await restore({ name: advised });
+
+  expect([code, hasAllWrites(undo)], output).toEqual([undefined, true]);
 });
 
 test("restore: repeats a finished restore if the cluster does not serve", async () => {
