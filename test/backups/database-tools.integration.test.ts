@@ -5,12 +5,14 @@ import { parseRevision } from "../../lib/backups/backup";
 import { drill } from "../../lib/backups/drill";
 import { unpack } from "../../lib/backups/snapshot-file";
 import { ClusterClient } from "../../lib/client";
+import * as deadlines from "../../lib/client/deadline";
 import * as programs from "../../lib/common/run-program";
 import { renderTemplate } from "../../lib/rendering/template";
 import { BackupProject } from "../support/backup-project";
 import { fill } from "../support/fill";
 import { LONG_MS } from "../support/timeouts";
 
+const { withTimeout } = deadlines;
 const { runProgram } = programs;
 
 async function lastRevision(file: string): Promise<number | undefined> {
@@ -82,8 +84,7 @@ test("backups: a tool that times out neither proves a backup nor calls it damage
   vi.spyOn(programs, "runProgram").mockImplementation((file, args, options) =>
     runProgram(file, args, file === hanging ? { ...options, timeoutMs: 100 } : options),
   );
-  const timeout = AbortSignal.timeout(100);
-  vi.spyOn(AbortSignal, "timeout").mockReturnValue(timeout);
+  vi.spyOn(deadlines, "withTimeout").mockImplementation((signal) => withTimeout(signal, 100));
 
   await expect(unpack(backup, "it", workspace({ etcdutl: hanging }))).rejects.toThrow(
     /^cannot check it .*timed out/,

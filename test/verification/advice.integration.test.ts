@@ -65,9 +65,13 @@ test(
     expect(await isHealthy()).toBe(true);
 
     // Compacting does not help if all keys are current. The advice then names the quota.
-    await writeUntilFull((round) => `key-${round}`);
-    await follow(project, await advice(project, options));
-    const { stdout } = await project.run(["verify", ...options]);
+    // Free pages also count for the quota, so the keys may not fill enough of it the first time.
+    let stdout = "";
+    for (let attempt = 0; attempt < 3 && !stdout.includes("quotaBackendBytes"); attempt += 1) {
+      await writeUntilFull((round) => `key-${attempt}-${round}`);
+      await follow(project, await advice(project, options));
+      ({ stdout } = await project.run(["verify", ...options]));
+    }
     expect(stdout).toContain("etcd.settings.quotaBackendBytes");
     await project.define(withQuota("16MiB"));
     await moveDefinition();

@@ -147,10 +147,10 @@ test("defrag: names the members that the endpoints do not lead to, and fails thr
   expect(balanced.stderr).toMatch(/etcd-2 was not defragmented: \S+ may be a load balancer/);
   const advised = await defrag(...(/--endpoints \S+/.exec(balanced.stderr)?.[0].split(" ") ?? []));
   expect(advised.code, advised.stderr).toBe(0);
-  expect(advised.stdout.match(/^etcd\S+/gm)?.toSorted()).toEqual(["etcd-1:", "etcd-2:"]);
+  expect(advised.stdout.match(/^etcd\S+(?= (?!moved))/gm)?.toSorted()).toEqual(["etcd-1:", "etcd-2:"]);
 
   const twice = await defrag("--endpoints", `${second},${second.replace("127.0.0.1", "localhost")}`);
-  expect(twice.stdout.match(/^etcd-2:/gm)).toHaveLength(1);
+  expect(twice.stdout.match(/^etcd-2: (?!moved)/gm)).toHaveLength(1);
   expect(twice.stdout + twice.stderr).toContain(
     "etcd-1 was not defragmented: the endpoints lead to only 1 of 2 members",
   );
