@@ -61,6 +61,7 @@ export class Simulation implements User {
     trace.push(`${title} ${formatDefinition(this.project.definition)}`);
     const run = new Run(network, trace, {
       at,
+      isHang: fault?.fault === "hang the disk",
       fault: fault && (() => trace.push(`  ${inject(fault, network)}`)),
     });
     const error = await run.outcome(command(run));

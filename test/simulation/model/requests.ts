@@ -196,6 +196,7 @@ export class ModelEtcdApi implements EtcdApi {
       (selected) =>
         run.read("check health", () => {
           run.hasUnseenFault = false;
+          if (selected.some(({ id }) => id === "raft-request")) run.hasUnseenHang = false;
           return reportOf(this.network, members, selected);
         }),
     );

@@ -13,6 +13,8 @@ export interface Interruption {
   readonly at: number;
   /** @default - the run is killed */
   readonly fault?: (() => void) | undefined;
+  /** Whether the fault is a hung disk. @default false */
+  readonly isHang?: boolean;
 }
 
 export class Run {
@@ -28,6 +30,8 @@ export class Run {
   hasUnseenFault = false;
   /** Only the machines show that files are gone. */
   hasUnobservedFault = false;
+  /** Only a request through Raft shows that a disk hangs. */
+  hasUnseenHang = false;
   private isKilled = false;
   private points = 0;
   private calls = 0;
@@ -63,7 +67,8 @@ export class Run {
         hadMajority === true &&
         !network.hasConnectedMajority(cluster) &&
         !this.allowsDowntime &&
-        !this.hasUnseenFault
+        !this.hasUnseenFault &&
+        !this.hasUnseenHang
       )
         throw new Violation(`lost quorum: after "${title}", too few voters run`);
       return result;
@@ -113,6 +118,7 @@ export class Run {
     if (this.interruption.fault !== undefined) {
       this.interruption.fault();
       this.hasUnseenFault = this.hasUnobservedFault = true;
+      this.hasUnseenHang = this.interruption.isHang === true;
       return;
     }
     this.trace.push("  kill -9");
