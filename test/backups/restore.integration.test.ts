@@ -76,7 +76,10 @@ test(
     const pids = project.cli.pids();
     const refusal = await project.run(`restore --yes --from ${backup} ${LONG_TIMEOUT}`, 2);
     const [, undo] =
-      /already restored\n.*to undo .* restore (.*)\n.*add --start-over/.exec(refusal) ?? expect.fail(refusal);
+      /already restored\n.*to undo .* restore (.*)\n.*`cdktf-etcd backup take`\n.*add --start-over/.exec(
+        refusal,
+      ) ?? expect.fail(refusal);
+    await project.take();
     expect(project.cli.pids()).toEqual(pids);
     await expectInstances("between", "live", "old");
 

@@ -266,3 +266,25 @@ test.each([
     expect(network.current?.entries.map(({ host }) => host)).toEqual(project.definition.members);
   },
 );
+
+test("up: fails safely if an upgrade is undone without a quorum, after a killed removal has completed it", async () => {
+  resetClock();
+  const covered = new Set<string>();
+  const simulation = new Simulation(firstDefinition(3, V3_6), [], covered);
+  const { project, network } = simulation;
+  await simulation.up();
+  const { definition } = project;
+  fail(simulation, ["freeze", 0], ["hang the disk", 1]);
+  project.definition = { members: ["a", "c"], settings: { "etcd.release": V3_7 } };
+  network.settle();
+  simulation.allowsDowntime = true;
+  const afterRemoval = 31;
+  await simulation.up({ at: afterRemoval });
+  fail(simulation, ["crash", 0]);
+  project.definition = definition;
+  simulation.endFaults();
+
+  await simulation.repair();
+
+  expect(covered).toContain("undone upgrade after an interrupted removal");
+});

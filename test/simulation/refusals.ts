@@ -32,6 +32,12 @@ function setAdvisedRelease({ project }: User, { remedy = "" }: CdktfEtcdError): 
   project.definition = withSetting(project.definition, "etcd.release", /\d+\.\d+\.\d+/.exec(remedy)![0]);
 }
 
+/** Undoes the edit that went back by one minor version. */
+function restoreNextRelease({ project }: User): void {
+  const previous = RELEASES.find((one) => minorOf(one) === wantedMinor(project) + 1);
+  project.definition = withSetting(project.definition, "etcd.release", previous);
+}
+
 const removeSetting =
   (key: string) =>
   ({ project }: User): void => {
@@ -106,13 +112,19 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
       }),
     follow: setAdvisedRelease,
   },
+  // Without a quorum, `up` cannot know that the removal of the last old member has completed the upgrade.
+  "undone upgrade after an interrupted removal": {
+    pattern: /invalid downgrade/,
+    isTrue: (project) =>
+      !isServing(project) &&
+      project.network.current!.version > wantedMinor(project) &&
+      project.savedMembers.some(({ id }) => project.network.current!.entry(id) === undefined),
+    follow: restoreNextRelease,
+  },
   "downgrade without all members": {
     pattern: /not all members have prepared/,
     isTrue: ({ network }) => network.current!.entries.some((one) => !network.isConnected(one)),
-    follow: ({ project }) => {
-      const previous = RELEASES.find((one) => minorOf(one) === wantedMinor(project) + 1);
-      project.definition = withSetting(project.definition, "etcd.release", previous);
-    },
+    follow: restoreNextRelease,
   },
   "frozen members": {
     pattern: /no quorum, so|not healthy.*does not respond|unhealthy cluster|its data is damaged/,

@@ -55,7 +55,11 @@ test("up: keeps the data and the quorum, and repairs every sequence of edits, fa
 
   const steps = ["create", "start", "replace", "disarm", "add", "restart", "remove"];
   // rare.test.ts and large.test.ts have these.
-  const rare = ["removal of the old release", "corrupt member that was stopped"];
+  const rare = [
+    "removal of the old release",
+    "corrupt member that was stopped",
+    "undone upgrade after an interrupted removal",
+  ];
   const refusals = Object.keys(REFUSALS).filter((one) => !rare.includes(one));
   const expected = [
     ...steps,
