@@ -4,6 +4,8 @@ import {
   dataVolumeKey,
   memberPrefix,
   PROGRAM_PREFIX,
+  replyKeys,
+  RESTORE_KEYS,
   STATUS_PREFIX,
   statusPrefix,
   tarballKey,
@@ -207,7 +209,7 @@ function roleName({ name }: AwsMember): string {
   return `etcd-${name}`;
 }
 
-/** A policy for the member's own objects, the tarball and the programs. */
+/** A policy for the member's own objects, the tarball, the programs and a restore. */
 function memberStatements(cluster: AwsCluster, member: AwsMember, bucketArn: string, keyArn: string) {
   const objects = (...keys: string[]) => keys.map((key) => `${bucketArn}/${key}`);
   const read = objects(
@@ -215,13 +217,15 @@ function memberStatements(cluster: AwsCluster, member: AwsMember, bucketArn: str
     `${statusPrefix(member)}*`,
     `${PROGRAM_PREFIX}*`,
     tarballKey(cluster),
+    RESTORE_KEYS.request,
+    RESTORE_KEYS.backup,
   );
-  const written = objects(`${statusPrefix(member)}*`);
+  const written = objects(`${statusPrefix(member)}*`, `${replyKeys(member).all}*`);
   const onlyFor = (resources: string[]) => ({
     StringEquals: { "kms:ViaService": `s3.${cluster.aws.region}.amazonaws.com` },
     StringLike: { "kms:EncryptionContext:aws:s3:arn": resources },
   });
-  const list = { StringLike: { "s3:prefix": [`${STATUS_PREFIX}*`] } };
+  const list = { StringLike: { "s3:prefix": [`${STATUS_PREFIX}*`, RESTORE_KEYS.request] } };
   return [
     { Effect: "Allow", Action: "s3:GetObject", Resource: read },
     { Effect: "Allow", Action: "s3:PutObject", Resource: written },
