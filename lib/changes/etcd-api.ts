@@ -9,6 +9,7 @@ import { untilHealthy, type HealthOptions } from "./health";
 import { moveLeader } from "./leadership";
 import { updateUsers, type MemberUsers } from "./member-users";
 import { addLearner, decimal, send, type EtcdRequest, type NewMember } from "./membership";
+import { promote } from "./promotion";
 
 export type Credentials = Pick<ClusterConnection, "tls" | "user" | "connectTo">;
 
@@ -52,14 +53,8 @@ export function etcdApi(credentials: () => Credentials, { signal, onLine }: Prog
   return {
     withClient,
     addLearner: (via, member) => withClient(via, (client) => addLearner(client, member, signal)),
-    promote: (via, { id, name }, catchUpMs, onWait) =>
-      sendVia(via, {
-        purpose: `give ${name} a vote`,
-        call: ({ cluster }, call) => cluster.memberPromote({ ID: decimal(id) }, call),
-        done: /can only promote a learner member$/,
-        catchUpMs,
-        onWait,
-      }),
+    promote: (via, learner, catchUpMs, onWait) =>
+      withClient(via, (others) => promote({ learner, others, withClient, catchUpMs, onWait, signal })),
     remove: (via, member) =>
       withClient(via, async (client) => {
         await send(client, removeRequest(member), signal);
