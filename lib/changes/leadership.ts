@@ -7,6 +7,8 @@ import { decimal } from "./membership";
 
 /** Long enough for a few requests that time out, but short, because a follower that is cut off serves nothing. */
 const HANDOVER_TIMEOUT_MS = 15_000;
+/** After dropped packets, Linux waits up to 120 s before it sends them again (`TCP_RTO_MAX`). */
+const RECONNECT_ADVICE = "after you repair the network, the members can take 2 minutes to reconnect";
 
 export interface Handover {
   readonly leader: ListedMember;
@@ -40,7 +42,7 @@ export async function handOver(handover: Handover): Promise<EndpointProblem | un
     if ((await settle(moveLeader(leader))).ok) onLine(`${leader.name}: took the leadership back`);
     if (!(error instanceof ExternalError)) throw error;
     throw new ExternalError(error.message, {
-      remedy: `check that ${next.name} and the other members can reach each other's peer ports, then run the same command again`,
+      remedy: `check that ${next.name} and the other members can reach each other's peer ports, then run the same command again\n${RECONNECT_ADVICE}`,
       cause: error,
     });
   }

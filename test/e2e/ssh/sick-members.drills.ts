@@ -16,7 +16,7 @@ import {
 import { CLI, SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
 import { hangDisk } from "../../support/slow-disk";
 import { stopAfterFailure } from "../../support/stop-after-failure";
-import { STEP_MS, WAIT } from "../../support/timeouts";
+import { SLOW_MS, STEP_MS, WAIT } from "../../support/timeouts";
 
 let lab: SshLab;
 
@@ -32,6 +32,12 @@ async function leader(): Promise<string | undefined> {
 
 async function makeLeader(name: string): Promise<void> {
   await etcdctl(lab, "move-leader", (await voters(lab))[name]!);
+}
+
+/** Waits until no connection to the peer is waiting to send dropped packets again. */
+async function untilReconnected(name: string, peer: string): Promise<void> {
+  const connections = () => lab.on(name, `ss -Htin state established dst ${lab.address(peer)}`);
+  await expect.poll(connections, { timeout: SLOW_MS, interval: 2000 }).not.toContain("backoff:");
 }
 
 /** Runs a command that must fail, and stop no member. @returns its output */
@@ -62,12 +68,13 @@ describe("three machines", { timeout: STEP_MS, skip: labProblem() !== undefined 
     await vi.waitFor(async () => expect(await leader()).toBe("etcd01"), WAIT);
 
     await lab.define({ members: ["etcd02", "etcd03"] });
-    expect(await stopsNone(...UP)).toContain("so etcd01 is not changed");
+    expect(await stopsNone(...UP)).toMatch(/so etcd01 is not changed[^]*2 minutes to reconnect/);
     await expectVoters(lab, THREE);
     await lab.define({ members: THREE });
 
     await lab.firewall("etcd02");
     await lab.firewall("etcd03");
+    await Promise.all([untilReconnected("etcd02", "etcd03"), untilReconnected("etcd03", "etcd02")]);
     expect(await underLoad(lab, () => lab.succeeds(...roll))).toContain("etcd01: moved the leadership to");
   });
 
