@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { ClusterClient } from "../../lib/client";
 import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
 import { WriteLoad } from "../support/load/write-load";
-import { LONG_MS, WAIT } from "../support/timeouts";
+import { HANG_MS, LONG_MS, WAIT } from "../support/timeouts";
 
 const RESTORE = `restore --yes ${LONG_TIMEOUT}`;
 
@@ -145,7 +145,7 @@ test(
     const restoreIn = (megabytes: number, options: string) =>
       cli.shell(
         `unshare --mount sh -c 'mount -t tmpfs -o size=${megabytes}000000 tmpfs "$TMPDIR" && exec "$@"' - $CLI ${RESTORE} ${options}`,
-        { env: { TMPDIR: temporaryFolder } },
+        { env: { TMPDIR: temporaryFolder }, timeoutMs: HANG_MS },
       );
 
     const pids = cli.pids();
