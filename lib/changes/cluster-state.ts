@@ -103,7 +103,7 @@ export function leaderAndFollowers<T extends { readonly status: MemberStatus }>(
 /**
  * Decides who the members are, and whether they have a quorum.
  *
- * @param recorded the member list that was last saved; it only counts without an answer
+ * @param recorded the member list that was last saved; it only counts without a quorum
  */
 export function membershipOf(
   actual: readonly ActualMember[],
@@ -123,8 +123,15 @@ export function membershipOf(
       statuses.some((status) => status.memberId === id && status.leaderId === leaderId) ||
       (name !== "" && !actual.some((machine) => machine.name === name)),
   );
-  const hasQuorum = following.length >= quorum(voters.length);
-  return { listed, statuses, hasQuorum, leaderId: hasQuorum ? leaderId : undefined };
+  if (following.length >= quorum(voters.length)) return { listed, statuses, hasQuorum: true, leaderId };
+
+  // A member whose disk hangs has missed the last removal. The saved list has the removed member as a learner.
+  const savedLearners = new Set(recorded.filter(({ isLearner }) => isLearner).map(({ id }) => id));
+  return {
+    listed: listed.map((member) => (savedLearners.has(member.id) ? { ...member, isLearner: true } : member)),
+    statuses,
+    hasQuorum: false,
+  };
 }
 
 /** If the first deploy was interrupted, a quorum of its members may have accepted writes after that. */

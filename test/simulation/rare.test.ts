@@ -289,21 +289,22 @@ test("up: fails safely if an upgrade is undone without a quorum, after a killed 
   expect(covered).toContain("undone upgrade after an interrupted removal");
 });
 
-test("up: brings the quorum back if a hung member still lists a removed one, and adds that one in a later run", async () => {
-  resetClock();
-  const covered = new Set<string>();
-  const simulation = new Simulation(firstDefinition(5, V3_5), [], covered);
-  const { project, network } = simulation;
-  await simulation.up();
-  fail(simulation, ["crash", 0], ["hang the disk", 2]);
-  project.definition = { ...project.definition, members: ["f", "g", "h", "i", "j"] };
-  const afterRemoval = 11;
-  await simulation.up({ at: afterRemoval, fault: { fault: "crash", machine: 1 } });
-  project.definition = { ...project.definition, members: ["a", "g", "h", "i", "j"] };
-  simulation.endFaults();
+test.each(["crash", "damage the data"] as const)(
+  "up: adds a removed member again that a hung one still lists, after a third fault: %s",
+  async (fault) => {
+    resetClock();
+    const simulation = new Simulation(firstDefinition(5, V3_5), [], new Set());
+    const { project, network } = simulation;
+    await simulation.up();
+    fail(simulation, ["crash", 0], ["hang the disk", 2]);
+    project.definition = { ...project.definition, members: ["f", "g", "h", "i", "j"] };
+    const afterRemoval = 11;
+    await simulation.up({ at: afterRemoval, fault: { fault, machine: 1 } });
+    project.definition = { ...project.definition, members: ["a", "g", "h", "i", "j"] };
+    simulation.endFaults();
 
-  await simulation.repair();
+    await simulation.repair();
 
-  expect(covered).toContain("removed member that a hung one still lists");
-  expect(network.current?.voters.map(({ host }) => host).sort()).toEqual(project.definition.members);
-});
+    expect(network.current?.voters.map(({ host }) => host).sort()).toEqual(project.definition.members);
+  },
+);

@@ -137,17 +137,6 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
     isTrue: (project) => frozenHosts(project).some(({ process }) => process!.lastAnswer !== undefined),
     follow: thawAll,
   },
-  // Without a quorum, only the hung member names a leader, so its list counts. etcd rejects the removed member.
-  "removed member that a hung one still lists": {
-    pattern: /start, not running: .* is needed again/,
-    isTrue: (project) =>
-      isServing(project) &&
-      frozenHosts(project)
-        .flatMap(({ process }) => process!.lastAnswer?.listed ?? [])
-        .filter(({ name }) => project.definition.members.includes(name))
-        .some(({ id }) => project.network.current!.entry(id) === undefined),
-    follow: () => undefined,
-  },
   "lost data": {
     pattern: /is missing or not reachable|no quorum, so|(start|create).*is needed again/,
     isTrue: (project) => lacksMajority(project, () => true),

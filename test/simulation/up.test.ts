@@ -59,7 +59,6 @@ test("up: keeps the data and the quorum, and repairs every sequence of edits, fa
     "removal of the old release",
     "corrupt member that was stopped",
     "undone upgrade after an interrupted removal",
-    "removed member that a hung one still lists",
   ];
   const refusals = Object.keys(REFUSALS).filter((one) => !rare.includes(one));
   const expected = [

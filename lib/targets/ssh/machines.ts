@@ -127,13 +127,14 @@ export class SshMachines implements Machines {
       }
     }
 
-    const known = (answer?.listed ?? fleet.record.members).map((member) => this.identify(member));
+    const recorded = fleet.record.members.map((member) => this.identify(member));
+    const known = answer?.listed.map((member) => this.identify(member)) ?? recorded;
     const actual = fleet.hosts.map((host) => ({
       ...fleet.installedOn(host),
       name: host.label,
       peerUrl: known.find(({ peerUrls }) => this.hostAt(peerUrls[0]) === host)?.peerUrls[0],
     }));
-    const membership = membershipOf(actual, answer && { ...answer, listed: known }, known);
+    const membership = membershipOf(actual, answer && { ...answer, listed: known }, recorded);
     this.hasQuorum = membership.hasQuorum;
 
     const trust = wantedTrust(fleet.cluster);
