@@ -120,7 +120,7 @@ describe("at CDKTF's question", () => {
   test("one Ctrl-C ends the command, and unlocks the state", async () => {
     const terminal = await ask();
     await terminal.shows("Dismiss");
-    terminal.suspend();
+    await terminal.suspend();
     terminal.pressCtrlC();
     await terminal.resume();
 
@@ -132,7 +132,7 @@ describe("at CDKTF's question", () => {
   test("a closed terminal unlocks the state", async () => {
     const terminal = await ask();
     await terminal.shows("Dismiss");
-    terminal.suspend();
+    await terminal.suspend();
     terminal.close();
     await terminal.resume();
 

@@ -104,15 +104,18 @@ export class CdktfTerminal {
     await this.type(line);
     await expect.poll(() => existsSync(join(this.folder, "blocked")) || this.output, WAIT).toBe(true);
     for (const file of ["block", "blocked"]) rmSync(join(this.folder, file));
-    this.suspend();
+    await this.suspend();
   }
 
-  suspend(): void {
+  async suspend(): Promise<void> {
     // The first three processes are nsenter, script and the shell.
     this.pids = this.processes()
       .slice(3)
       .map(({ pid }) => pid);
-    process.kill(this.terraform(), "SIGSTOP");
+    const terraform = this.terraform();
+    process.kill(terraform, "SIGSTOP");
+    // If both signals are pending, Linux delivers SIGINT first, and `resume` would not see it.
+    await expect.poll(() => isPending(terraform, "SIGSTOP"), WAIT).toBe(false);
   }
 
   pressCtrlC(): void {
