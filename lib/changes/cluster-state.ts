@@ -90,14 +90,18 @@ export const votersOf = (listed: readonly ListedMember[]): ListedMember[] =>
  * The members that name the leader which most of them name. In a tie, the higher term wins. A leader whose disk hangs
  * still names itself after it was replaced, and a member that has formed its own cluster can have any term.
  *
- * @returns the leader first, because followers may not have applied the last change yet; empty if none has a leader
+ * @returns the leader first, and then the followers that have applied the most, because the others may lack the last
+ *   change; empty if none has a leader
  */
 export function leaderAndFollowers<T extends { readonly status: MemberStatus }>(members: readonly T[]): T[] {
   const latestFirst = members
     .filter(({ status }) => status.leaderId !== undefined)
     .sort((a, b) => Number(b.status.raftTerm - a.status.raftTerm));
   const group = largestGroup(latestFirst, ({ status }) => status.leaderId);
-  return group.sort((a, b) => Number(b.status.isLeader) - Number(a.status.isLeader));
+  const applied = ({ status }: T): number => Number(status.raftAppliedIndex ?? status.raftIndex);
+  return group.sort(
+    (a, b) => Number(b.status.isLeader) - Number(a.status.isLeader) || applied(b) - applied(a),
+  );
 }
 
 /**
@@ -125,13 +129,8 @@ export function membershipOf(
   );
   if (following.length >= quorum(voters.length)) return { listed, statuses, hasQuorum: true, leaderId };
 
-  // A member whose disk hangs has missed the last removal. The saved list has the removed member as a learner.
-  const savedLearners = new Set(recorded.filter(({ isLearner }) => isLearner).map(({ id }) => id));
-  return {
-    listed: listed.map((member) => (savedLearners.has(member.id) ? { ...member, isLearner: true } : member)),
-    statuses,
-    hasQuorum: false,
-  };
+  // The answer may come from a member whose disk hangs, and which has missed the last changes.
+  return { listed: recorded.length > 0 ? recorded : listed, statuses, hasQuorum: false };
 }
 
 /** If the first deploy was interrupted, a quorum of its members may have accepted writes after that. */

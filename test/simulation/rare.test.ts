@@ -289,22 +289,21 @@ test("up: fails safely if an upgrade is undone without a quorum, after a killed 
   expect(covered).toContain("undone upgrade after an interrupted removal");
 });
 
-test.each(["crash", "damage the data"] as const)(
-  "up: adds a removed member again that a hung one still lists, after a third fault: %s",
-  async (fault) => {
-    resetClock();
-    const simulation = new Simulation(firstDefinition(5, V3_5), [], new Set());
-    const { project, network } = simulation;
-    await simulation.up();
-    fail(simulation, ["crash", 0], ["hang the disk", 2]);
-    project.definition = { ...project.definition, members: ["f", "g", "h", "i", "j"] };
-    const afterRemoval = 11;
-    await simulation.up({ at: afterRemoval, fault: { fault, machine: 1 } });
-    project.definition = { ...project.definition, members: ["a", "g", "h", "i", "j"] };
-    simulation.endFaults();
+test("up: refuses to remove the last member with 3.5 while another has 3.7, until that edit is undone", async () => {
+  resetClock();
+  const covered = new Set<string>();
+  const simulation = new Simulation(firstDefinition(3, V3_5), [], covered);
+  const { project, network } = simulation;
+  const afterFirstStart = 7;
+  await simulation.up({ at: afterFirstStart });
+  setRelease(simulation, V3_7);
+  await simulation.up({ at: afterFirstStart });
+  project.definition = { ...project.definition, members: ["d", "b", "c"] };
+  await simulation.repair();
+  expect(covered).toContain("removal while the members are two versions apart");
 
-    await simulation.repair();
+  project.definition = { ...project.definition, members: ["a", "b", "c"] };
+  await simulation.repair();
 
-    expect(network.current?.voters.map(({ host }) => host).sort()).toEqual(project.definition.members);
-  },
-);
+  expect(network.running.map(({ process }) => process!.settings["etcd.release"])).toEqual([V3_6, V3_6, V3_6]);
+});

@@ -101,6 +101,13 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
       }),
     follow: setAdvisedRelease,
   },
+  // This takes an interrupted first deploy. No release is accepted until the removal is undone.
+  "removal while the members are two versions apart": {
+    pattern: /the last member with that version leaves/,
+    isTrue: (project) =>
+      Math.max(...dataMinors(project)) - Math.min(...dataMinors(project)) > 1 &&
+      REFUSALS["removal of the old release"]!.isTrue(project),
+  },
   "removal of the old release": {
     pattern: /the last member with that version leaves/,
     isTrue: (project) =>

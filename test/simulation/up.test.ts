@@ -57,6 +57,7 @@ test("up: keeps the data and the quorum, and repairs every sequence of edits, fa
   // rare.test.ts and large.test.ts have these.
   const rare = [
     "removal of the old release",
+    "removal while the members are two versions apart",
     "corrupt member that was stopped",
     "undone upgrade after an interrupted removal",
   ];
