@@ -87,7 +87,8 @@ export class AwsMachines implements Machines {
     const endpoints = rows.flatMap((row) => (row.status === undefined ? [] : row.endpoint));
     const answer = await askMembers(endpoints, this.options.access.connection);
     const clusterState = this.assume((name) => this.responds(name));
-    const membership = membershipOf(clusterState.actual, answer, this.listed);
+    // No list is saved here. The one from Terraform lacks the IDs and learners, so any answer is better.
+    const membership = membershipOf(clusterState.actual, answer, answer?.listed ?? this.listed);
     this.listed = membership.listed;
     return { ...clusterState, ...membership };
   }
