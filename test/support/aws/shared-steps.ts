@@ -54,6 +54,7 @@ export async function restoreMarker(
   await etcdctl(`del ${MARKER.key}`);
   assert.equal(await read(), "", "the marker was not deleted");
   await shell.succeeds("cdktf-etcd backup get");
-  await shell.succeeds("cdktf-etcd restore --yes");
+  // In the lab, all members share one disk. While it delays a commit, none of them reports its status.
+  await shell.succeeds("cdktf-etcd restore --yes --call-timeout 60s");
   assert.equal(await read(), MARKER.value, "lost write: the marker was not restored");
 }
