@@ -54,7 +54,6 @@ export async function restoreMarker(
   await etcdctl(`del ${MARKER.key}`);
   assert.equal(await read(), "", "the marker was not deleted");
   await shell.succeeds("cdktf-etcd backup get");
-  // In the lab, all members share one disk. While it delays a commit, none of them reports its status.
-  await shell.succeeds("cdktf-etcd restore --yes --call-timeout 60s");
+  await shell.succeeds("cdktf-etcd restore --yes");
   assert.equal(await read(), MARKER.value, "lost write: the marker was not restored");
 }
