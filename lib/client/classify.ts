@@ -18,7 +18,7 @@ const renewServer = "Replace the certificate file. etcd reloads it without a res
 const trustedClient =
   "Use a client certificate that is signed by the member's client CA (--trusted-ca-file).";
 
-/** "Call cancelled" means that the member, which knows the deadline as well, gave up first. */
+/** The member knows the deadline as well. If it gives up first, the text is "context deadline…" or "Call cancelled". */
 const DEADLINE = /DEADLINE_EXCEEDED|Deadline exceeded|CANCELLED: Call cancelled/i;
 
 /** A call that needs a quorum has timed out. */
@@ -216,7 +216,7 @@ const rows: readonly Row[] = [
   },
   {
     kind: "no-quorum",
-    pattern: /etcdserver: request timed out|context deadline exceeded|leader changed/,
+    pattern: /etcdserver: request timed out|UNKNOWN: context deadline exceeded|leader changed/,
     message: "no quorum: the request was not committed",
     remedy: restoreQuorum,
   },

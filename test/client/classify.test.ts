@@ -45,8 +45,11 @@ describe("classify", () => {
     expect(problem.remedy).toBeTruthy();
   });
 
-  test("distinguishes a timeout of a member from a missing quorum", () => {
-    const error = new Error("4 DEADLINE_EXCEEDED: Deadline exceeded after 2.002s");
+  test.each([
+    ["client", "Deadline exceeded after 2.002s"],
+    ["member", "context deadline exceeded"],
+  ])("distinguishes a timeout that the %s reports from a missing quorum", (_, text) => {
+    const error = new Error(`4 DEADLINE_EXCEEDED: ${text}`);
     expect(classify(error, { callTimeoutMs: 1500, needsQuorum: false }).message).toBe(
       "no response within 1500 ms",
     );
