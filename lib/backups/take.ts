@@ -1,7 +1,14 @@
 import { rmSync } from "node:fs";
 import { compareData } from "../changes/corruption";
 import { needsRoot } from "../changes/membership";
-import { isAboutUser, readRevision, settle, type ClusterClient, type MemberClient } from "../client";
+import {
+  isAboutUser,
+  isOutOfReach,
+  readRevision,
+  settle,
+  type ClusterClient,
+  type MemberClient,
+} from "../client";
 import { getStatus, listMembers } from "../client/member-status";
 import { MAX_INSPECTED_KEYS } from "../cluster/bucket";
 import { quotedCommand } from "../common/advice";
@@ -86,7 +93,8 @@ export async function sourceMembers({ all }: ClusterClient): Promise<[SourceMemb
   const problems = answers.flatMap((answer) => (answer.ok ? [] : [answer.problem]));
   const denied = problems.find(({ kind }) => isAboutUser(kind));
   if (denied !== undefined) throw new AccessDeniedError(denied.message, { remedy: needsRoot() });
-  throw problems[0] as Error;
+  // The problem of a running member says more, e.g. whether a retry may help.
+  throw (problems.find(({ kind }) => kind !== "refused" && !isOutOfReach(kind)) ?? problems[0]) as Error;
 }
 
 async function describeMember(client: MemberClient): Promise<SourceMember> {

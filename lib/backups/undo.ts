@@ -1,6 +1,6 @@
 /** Saves the data that a restore replaces: a live snapshot first, and then the database of a stopped member. */
 import { rmSync } from "node:fs";
-import { EndpointProblem } from "../client";
+import { EndpointProblem, type ClusterClient } from "../client";
 import { minorVersion, PINNED_RELEASES } from "../cluster/etcd-release";
 import { commandFor } from "../common/advice";
 import { CdktfEtcdError } from "../common/errors";
@@ -23,6 +23,9 @@ export type UndoContext = RestoreContext & { readonly io: typeof UNDO_IO };
 
 /** EIO, as Node, dd and gzip report it. A retry would not help, and a broken disk must not block the restore. */
 const READ_ERROR = /(i\/o|input\/output) error/i;
+
+/** With the default call timeout, the members get 15 s. */
+const STALL_ATTEMPTS = 3;
 
 export interface RunningState extends Pick<Restore, "undo"> {
   /** Names of the members whose data must not become the undo. */
@@ -54,9 +57,29 @@ export function undoError(cause: unknown): unknown {
     : error;
 }
 
+/** Whether a member did not respond in time. For a login with a password, that looks like a missing quorum. */
+const isTimeout = (error: unknown): boolean =>
+  error instanceof EndpointProblem && (error.kind === "timed-out" || error.kind === "no-quorum");
+
+/**
+ * Asks the members again if none responds in time. The restore has just written the new data to all their disks, and
+ * even the status of etcd 3.6 waits for a busy disk. A new run would write that data again.
+ */
+async function sourcesAfterStall(client: ClusterClient, { io, signal, onLine }: UndoContext) {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await io.sourceMembers(client);
+    } catch (error) {
+      if (!isTimeout(error) || attempt === STALL_ATTEMPTS) throw error;
+      signal.throwIfAborted();
+      onLine("no member has responded in time; trying again");
+    }
+  }
+}
+
 export async function saveRunningState(context: UndoContext): Promise<RunningState> {
   const saving = context.withClient(async (client) => {
-    const [member, ...others] = await context.io.sourceMembers(client);
+    const [member, ...others] = await sourcesAfterStall(client, context);
     const corrupt = member.isSuspect ? [] : others.flatMap(({ name, isSuspect }) => (isSuspect ? name : []));
 
     try {
