@@ -1,16 +1,11 @@
-import { readFile, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { memberPrefix } from "../../lib/cluster/bucket";
-import type { AwsCluster } from "../../lib/cluster/cluster";
 import { TestAuthority, type CertificateFiles } from "../support/certificates";
-import { aws } from "../support/definitions";
-import { defaultEtcd, type TestEtcd } from "../support/etcd";
+import { defaultEtcd } from "../support/etcd";
 import { isRoot } from "../support/private-machine";
-import { temporaryFolder } from "../support/temporary-folder";
 import { SLOW_MS } from "../support/timeouts";
-import { Ec2Surroundings } from "./support/ec2-surroundings";
-import { JoiningMember } from "./support/joining-member";
+import type { JoiningMember } from "./support/joining-member";
+import { RealCluster } from "./support/real-cluster";
 
 const LONG_POLL = { timeout: 60_000, interval: 500 };
 
@@ -19,72 +14,6 @@ interface ListedMember {
   readonly name?: string;
   readonly isLearner?: boolean;
   readonly peerURLs: readonly string[];
-}
-
-/** Three real members, each with its own machine and role, and their bucket. */
-class RealCluster {
-  private constructor(
-    readonly surroundings: Ec2Surroundings,
-    readonly members: readonly [JoiningMember, JoiningMember, JoiningMember],
-    readonly clientCa: TestAuthority,
-    private readonly folder: string,
-  ) {}
-
-  static async create(etcd: TestEtcd): Promise<RealCluster> {
-    const cluster = aws({ etcd: { release: etcd.release } });
-    const surroundings = await Ec2Surroundings.create(cluster);
-    const folder = temporaryFolder("join-program");
-    try {
-      const clientCa = await uploadCertificates(surroundings, cluster, folder);
-      const create = (index: number) =>
-        JoiningMember.create(surroundings, cluster, cluster.members[index]!, etcd);
-      const members = [await create(0), await create(1), await create(2)] as const;
-      return new RealCluster(surroundings, members, clientCa, folder);
-    } catch (error) {
-      await surroundings.remove();
-      await rm(folder, { recursive: true });
-      throw error;
-    }
-  }
-
-  /** Removed with the cluster. */
-  newFolder(name: string): string {
-    return join(this.folder, name);
-  }
-
-  async remove(): Promise<void> {
-    await this.surroundings.remove();
-    for (const { machine } of this.members) await machine.remove();
-    await rm(this.folder, { recursive: true });
-  }
-}
-
-async function uploadCertificates(
-  surroundings: Ec2Surroundings,
-  cluster: AwsCluster,
-  folder: string,
-): Promise<TestAuthority> {
-  const clientCa = await TestAuthority.create(join(folder, "client"));
-  const peerCa = await TestAuthority.create(join(folder, "peer"));
-  for (const member of cluster.members) {
-    const names = [member.address, "127.0.0.1", "localhost"];
-    const server = await clientCa.issue(`${member.name}-server`, { names });
-    const peer = await peerCa.issue(`${member.name}-peer`, { names });
-    const gateway = await clientCa.issue(`${member.name}-gateway`);
-    const files = {
-      "client-ca.crt": clientCa.caFile,
-      "server.crt": server.certFile,
-      "server.key": server.keyFile,
-      "peer-ca.crt": peerCa.caFile,
-      "peer.crt": peer.certFile,
-      "peer.key": peer.keyFile,
-      "gateway.crt": gateway.certFile,
-      "gateway.key": gateway.keyFile,
-    };
-    for (const [name, file] of Object.entries(files))
-      await surroundings.put(`${memberPrefix(member)}${name}`, await readFile(file, "utf8"));
-  }
-  return clientCa;
 }
 
 async function listed(asked: JoiningMember): Promise<ListedMember[]> {
@@ -186,6 +115,52 @@ printf '#!/bin/sh\\n[ "$2" != add ] && exec /usr/local/bin/real "$@"' >etcdctl; 
     const idBefore = await idOf(first, third);
     await third.kill();
     await third.succeed("rm -rf /var/lib/etcd/data/member/wal");
+    await third.startUntilReady();
+    await expectToBeBack(first, third, idBefore);
+  });
+
+  test("joins beside a member with line feeds in its name, and does not write that name", async () => {
+    const name = "etcd-2=a,b\nPYTHONPATH=/tmp\nLAST";
+    const idBefore = await idOf(first, third);
+    const firstId = await idOf(first, first);
+    const secondId = await idOf(first, second);
+    await second.kill();
+    await second.succeed("mv /usr/local/bin/etcd /usr/local/bin/real");
+    await second.machine.install("/usr/local/bin/etcd", `#!/bin/sh\nETCD_NAME='${name}' exec real`);
+    await second.startUntilReady();
+    await third.loseVolume();
+
+    await third.startUntilReady();
+
+    const lines = (await third.succeed("cat /run/etcd/join.env")).split("\n");
+    expect(lines).toHaveLength(2);
+    expect(lines[1]).toContain(`${firstId}=${first.member.peerUrl}`);
+    expect(lines[1]).toContain(`${secondId}=${second.member.peerUrl}`);
+    // The new member learns the names from the cluster.
+    expect((await listed(third)).map((member) => member.name).sort()).toEqual(["etcd-0", "etcd-2", name]);
+
+    await second.kill();
+    await second.succeed("mv /usr/local/bin/real /usr/local/bin/etcd");
+    await second.startUntilReady();
+    await expectToBeBack(first, third, idBefore);
+  });
+
+  test("refuses a peer URL with special characters before any change, until it is corrected", async () => {
+    const idBefore = await idOf(first, third);
+    const id = await idOf(first, second);
+    const update = (urls: string) => first.etcdctl("member", "update", id, `--peer-urls=${urls}`);
+    await update(`${second.member.peerUrl},https://a$(id)":2380`);
+    await third.loseVolume();
+
+    const { exitCode, stderr } = await third.runJoin();
+
+    expect(exitCode).toBe(1);
+    expect(stderr).toContain(`member ${id} has the invalid peer URL 'https://a$(id)":2380'`);
+    expect(stderr).toContain(`\`etcdctl member update ${id} --peer-urls=URL\``);
+    expect(await third.succeed("cat /run/etcd/join.env")).toBe("");
+    expect(await idOf(first, third)).toBe(idBefore);
+
+    await update(second.member.peerUrl);
     await third.startUntilReady();
     await expectToBeBack(first, third, idBefore);
   });
