@@ -1,5 +1,6 @@
 /** Finds a Python with the tests' packages, or creates a virtual environment in the test cache. */
-import { existsSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { defaultCacheDir, publishFolder } from "../../../lib/binaries/cache";
 import { runProgram } from "../../../lib/common/run-program";
@@ -15,6 +16,17 @@ export async function pythonWithMoto(): Promise<string> {
   const python = await pythonWith(`moto-${MOTO_RELEASE}`, [`moto[server]==${MOTO_RELEASE}`]);
   if (!(await hasMoto(python))) throw new Error(`${python} is broken: remove its environment and try again`);
   return python;
+}
+
+/**
+ * Returns the Python program of a virtual environment with the packages in `python-locks/NAME.txt`. To update that file,
+ * run the command at its top in its folder, with `--upgrade`.
+ */
+export function pythonWithLocked(name: string): Promise<string> {
+  const lock = join(__dirname, "..", "python-locks", `${name}.txt`);
+  const digest = createHash("sha256").update(readFileSync(lock)).digest("hex").slice(0, 12);
+  // A build from source would download and run build tools that are not in the lock.
+  return pythonWith(`${name}-${digest}`, ["--require-hashes", "--only-binary=:all:", "--requirement", lock]);
 }
 
 /**
