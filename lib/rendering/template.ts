@@ -41,7 +41,7 @@ function compile(name: string): CompiledTemplate {
     knownHelpersOnly: true,
     knownHelpers: { block: true },
   });
-  const partials = Object.fromEntries(PARTIALS.map((file) => [file, read(`scripts/${file}`).trimEnd()]));
+  const partials = Object.fromEntries(PARTIALS.map((file) => [file, read(`scripts/${file}`)]));
   return (context) => template(context, { helpers: { block }, partials });
 }
 

@@ -10,6 +10,7 @@ import { renderTemplate } from "../../lib/rendering/template";
 import { renderMemberFiles, renderUserData } from "../../lib/rendering/user-data";
 import { debianTool } from "../support/debian-tools";
 import { aws, REGION, TLS } from "../support/definitions";
+import { ruff } from "../support/ruff";
 import { temporaryFolder } from "../support/temporary-folder";
 import { SLOW_MS } from "../support/timeouts";
 import { NASTY_VALUES } from "./support/nasty-values";
@@ -115,8 +116,17 @@ test("examples/team: has no shellcheck warnings", FIRST_RUN, async () => {
   expect(failure, stdout).toBeUndefined();
 });
 
+const pythonPrograms = () => pathsOf(({ content }) => content.startsWith("#!/usr/bin/python3\n"));
+
+test.for(["check", "format --diff"])("programs: pass ruff %s", FIRST_RUN, async (command) => {
+  const options = ["--no-cache", "--config", join(__dirname, "../../.config/ruff.toml")];
+  const args = [...command.split(" "), ...options, ...pythonPrograms()];
+  const { failure, stdout } = await runProgram(await ruff(), args);
+  expect(failure, stdout).toBeUndefined();
+});
+
 test("programs: are valid for Python 3.9", async () => {
-  const programs = pathsOf(({ content }) => content.startsWith("#!/usr/bin/python3\n"));
+  const programs = pythonPrograms();
   expect(programs).toHaveLength(4);
   const check =
     "import ast, sys\nfor name in sys.argv[1:]: ast.parse(open(name).read(), feature_version=(3, 9))";

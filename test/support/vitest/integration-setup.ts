@@ -7,6 +7,7 @@ import { ensureHostPackages, labProblem } from "../lab/image/requirements";
 import { rootFileSystem } from "../lab/image/root-file-system";
 import { Reaper } from "../reaper";
 import { areAllRun, isCi } from "../skip";
+import { ruff } from "../ruff";
 import { temporaryFolder } from "../temporary-folder";
 import { terraformBinary } from "../terraform";
 import { watchForLeftovers } from "./leftovers";
@@ -29,6 +30,7 @@ export default async function setup(project: TestProject): Promise<() => Promise
     etcdBinaries(),
     olderEtcd(),
     pythonWithMoto(),
+    ruff(),
     providerFolder(PROVIDER_VERSION),
     machineImage(),
     ...(["shellcheck", "cloud-init", "systemd-analyze", "prometheus"] as const).map(debianTool),
