@@ -1,3 +1,4 @@
+import { RELEASE_PREFIX } from "../cluster/bucket";
 import {
   hasManagedPki,
   tlsFilesOf,
@@ -20,6 +21,17 @@ import { programFile, renderTemplate, textFile, unitFile } from "./template";
  * @see https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instancedata-add-user-data.html
  */
 export const USER_DATA_LIMIT_BYTES = 16_384;
+
+/**
+ * Regular expressions with which plans read the user data of deployed instances. Each has one group. A plan skips its
+ * check if there is no match, so they must keep matching the user data of earlier versions.
+ */
+export const USER_DATA_PATTERNS = {
+  peerScheme: "ETCD_INITIAL_ADVERTISE_PEER_URLS=(https?)://",
+  release: "etcd-v([0-9.]+)-linux-",
+  /** Has no match if the members download etcd from a URL. */
+  tarballKey: `etcd-install (${RELEASE_PREFIX}[^ ]+)`,
+} as const;
 
 /**
  * The user data of a member (`#cloud-config`). It contains no CDKTF tokens, and is the same at each synthesis.

@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
+import { tarballKey } from "../../lib/cluster/bucket";
 import type { AwsCluster } from "../../lib/cluster/cluster";
 import type { AwsDefinition, ClusterDefinition } from "../../lib/cluster/definition";
 import { renderEnvFile } from "../../lib/rendering/env-file";
@@ -10,6 +11,7 @@ import {
   renderMemberFiles,
   renderUserData,
   USER_DATA_LIMIT_BYTES,
+  USER_DATA_PATTERNS,
   renderUserDataFiles,
 } from "../../lib/rendering/user-data";
 import { aws, local, REGION, TLS } from "../support/definitions";
@@ -32,7 +34,7 @@ describe("user data", () => {
 
   test.each<[string, Partial<ClusterDefinition>, number]>([
     [
-      "five members with DNS names (4 KiB free)",
+      "five members with DNS names (2,700 bytes free)",
       {
         members: 5,
         aws: {
@@ -42,12 +44,12 @@ describe("user data", () => {
           dns: { domain: "etcd.example.internal" },
         },
       },
-      USER_DATA_LIMIT_BYTES - 4096,
+      USER_DATA_LIMIT_BYTES - 2700,
     ],
     [
-      "seven members with names of 40 characters (3 KiB free)",
+      "seven members with names of 40 characters (2,300 bytes free)",
       { members: Array.from({ length: 7 }, (_, index) => ({ name: `${"a".repeat(38)}-${index}` })) },
-      USER_DATA_LIMIT_BYTES - 3072,
+      USER_DATA_LIMIT_BYTES - 2300,
     ],
   ])("is smaller than EC2's limit: %s", (_, definition, limit) => {
     const cluster = aws({ ...definition, etcd: { metricsPort: 2381 } });
@@ -67,6 +69,19 @@ describe("user data", () => {
     expect(() => sizesOf(aws(definition))).toThrow(
       /members\.etcd-0: user data is \d+ bytes too large \(EC2 allows 16384\)/,
     );
+  });
+
+  test.each([
+    { tls: TLS, source: "bucket", scheme: "https" },
+    { tls: false, source: "download", scheme: "http" },
+  ] as const)("has the lines that plans search: $scheme, $source", ({ tls, source, scheme }) => {
+    const cluster = aws({ tls, etcd: { source }, aws: { region: REGION, network: { internet: "nat" } } });
+    const userData = renderUserData(cluster, cluster.members[0]!);
+    const search = (pattern: string) => new RegExp(pattern).exec(userData)?.[1];
+
+    expect(search(USER_DATA_PATTERNS.peerScheme)).toBe(scheme);
+    expect(search(USER_DATA_PATTERNS.release)).toBe(cluster.etcd.release);
+    expect(search(USER_DATA_PATTERNS.tarballKey)).toBe(source === "bucket" ? tarballKey(cluster) : undefined);
   });
 
   test("is rejected if a value is unsafe", () => {

@@ -6,7 +6,6 @@ import type { Instance } from "@cdktf/provider-aws/lib/instance";
 import { Lazy, TerraformIterator, TerraformStack, Token } from "cdktf";
 import type { Postcondition, Precondition } from "cdktf";
 import { Construct } from "constructs";
-import { RELEASE_PREFIX } from "../../cluster/bucket";
 import type { AwsCluster, Member } from "../../cluster/cluster";
 import {
   LINE_SUPPORT,
@@ -16,6 +15,7 @@ import {
 } from "../../cluster/etcd-release";
 import { memberAddresses } from "../../cluster/members";
 import { MACHINE } from "../../rendering/machine-layout";
+import { USER_DATA_PATTERNS } from "../../rendering/user-data";
 import { REMOVES_MEMBERS_VARIABLE } from "../../terraform/deploy-variables";
 import { tagsOf } from "../aspect-tags";
 import { rollCommand } from "../etcd-stack";
@@ -201,7 +201,7 @@ export class DeployedMembers extends Construct {
     const before = tls === undefined ? "with TLS" : "without TLS";
     const undo = tls === undefined ? "Remove tls: false" : "Set tls: false";
 
-    const deployed = `regex("ETCD_INITIAL_ADVERTISE_PEER_URLS=(https?)://", base64decode(self.user_data_base64))[0]`;
+    const deployed = `regex("${USER_DATA_PATTERNS.peerScheme}", base64decode(self.user_data_base64))[0]`;
     return {
       condition: `\${try(${deployed}, "${scheme}") == "${scheme}"}`,
       errorMessage: `tls: member \${self.tags["${MEMBER_TAG}"]} was deployed ${before}, which cannot be changed in a running cluster.\n\n${undo} to keep cluster ${name}, or deploy a cluster with another name, and copy the keys.`,
@@ -224,7 +224,7 @@ export class DeployedMembers extends Construct {
     const releases = addLocal(
       this,
       "etcd_releases",
-      `\${flatten([for instance in ${this.instances} : try(regex("etcd-v([0-9.]+)-linux-", base64decode(instance.user_data_base64)), []) if contains(${this.names}, instance.tags["${MEMBER_TAG}"])])}`,
+      `\${flatten([for instance in ${this.instances} : try(regex("${USER_DATA_PATTERNS.release}", base64decode(instance.user_data_base64)), []) if contains(${this.names}, instance.tags["${MEMBER_TAG}"])])}`,
     );
 
     const patch = `tonumber(split(".", release)[2])`;
@@ -259,7 +259,7 @@ export class DeployedMembers extends Construct {
 
   /** Returns a Terraform expression for the keys of the release tarballs that the members install when they start. */
   tarballKeys(): string {
-    const key = `regex("etcd-install (${RELEASE_PREFIX}[^ ]+)", base64decode(instance.user_data_base64))`;
+    const key = `regex("${USER_DATA_PATTERNS.tarballKey}", base64decode(instance.user_data_base64))`;
     return `flatten([for instance in ${this.instances} : try(${key}, [])])`;
   }
 
