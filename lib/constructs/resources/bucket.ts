@@ -35,8 +35,9 @@ const LIFECYCLE_RULES = [
   {
     ...rule("daily-backups", BACKUP_KEYS.daily),
     expiration: [{ days: KEPT_BACKUPS.days }],
-    // This leaves time to notice that a compromised member has overwritten them.
-    noncurrentVersionExpiration: [{ noncurrentDays: 7 }],
+    // A member can overwrite a backup right after its upload, which must not shorten its life. S3 treats expired
+    // backups like overwritten ones, so they are stored for this long too, but are no longer listed.
+    noncurrentVersionExpiration: [{ noncurrentDays: KEPT_BACKUPS.days }],
   },
   rule("deleted-manual-backups", BACKUP_KEYS.manual),
   rule("finished-restores", RESTORE_KEYS.all),

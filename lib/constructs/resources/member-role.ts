@@ -148,7 +148,7 @@ function bucketStatements(member: AwsMember, storage: Storage): DataAwsIamPolicy
   const sharedKeys = [`${PROGRAM_PREFIX}*`, `${RELEASE_PREFIX}*`, RESTORE_KEYS.request, RESTORE_KEYS.backup];
   const readable = [ownFiles, ...sharedKeys.map(object), status];
 
-  // Members can neither read nor delete backups. If they overwrite one, the bucket keeps the earlier version.
+  // Members can neither read nor delete backups. The lifecycle rules decide how long an overwritten one stays.
   const written = [
     status,
     ...[BACKUP_KEYS.hourly, `${BACKUP_KEYS.daily}*`, `${replyKeys(member).all}*`].map(object),

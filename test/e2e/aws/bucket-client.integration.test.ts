@@ -1,12 +1,15 @@
 import { S3 } from "@aws-sdk/client-s3";
 import { spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { selectBackup } from "../../../lib/backups/select";
 import { BACKUP_KEYS } from "../../../lib/cluster/bucket";
 import { BucketClient } from "../../../lib/targets/aws/backups/bucket-client";
 import { BucketStore } from "../../../lib/targets/aws/backups/bucket-store";
 import { pythonWithMoto } from "../../support/aws/python";
 import { firstLine } from "../../support/background-program";
+import { inEmptyFolder } from "../../support/in-process";
 
 const Bucket = "bucket-of-the-test";
 const region = "us-east-1";
@@ -58,4 +61,21 @@ test("BucketStore: lists a day of hourly backups without a warning from Node", a
   const client = new BucketClient({ bucket: Bucket, region }, new AbortController().signal);
   expect(await new BucketStore(client).list()).toHaveLength(24);
   expect(warn.mock.calls.map(String)).toEqual([]);
+});
+
+test("BucketStore: returns the original of an overwritten daily backup until it expires", async () => {
+  const s3 = await startS3();
+  await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: "Enabled" } });
+  const store = new BucketStore(new BucketClient({ bucket: Bucket, region }));
+  const name = "20241225T000500Z_r1_k1_v3.6.14_etcd-0.db.gz";
+  const Key = `${BACKUP_KEYS.daily}${name}`;
+  for (const Body of ["original", "junk", "more junk"]) await s3.putObject({ Bucket, Key, Body });
+
+  const file = join(inEmptyFolder(), "backup");
+  await store.download(await selectBackup(store, { name }), file);
+  expect(readFileSync(file, "utf8")).toBe("original");
+
+  // Like the lifecycle rule, this adds a delete marker, and keeps the versions.
+  await s3.deleteObject({ Bucket, Key });
+  expect(await store.list()).toEqual([]);
 });

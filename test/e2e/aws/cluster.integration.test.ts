@@ -105,7 +105,7 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
       rule("members/"),
       rule("clients/"),
       rule("backups/hourly.db.gz", { NewerNoncurrentVersions: 23 }),
-      { ...rule("backups/daily/", { NoncurrentDays: 7 }), Expiration: { Days: 30 } },
+      { ...rule("backups/daily/", { NoncurrentDays: 30 }), Expiration: { Days: 30 } },
       rule("backups/manual/"),
       rule("restore/"),
       { Status: "Enabled", AbortIncompleteMultipartUpload: { DaysAfterInitiation: 1 } },
