@@ -39,7 +39,9 @@ export function backupName({ kind, time, revision, keys, release, member }: Back
   return `${prefix}${time.replace(/[-:]/g, "")}_r${revision}_k${keys}_v${release}_${member}.db.gz`;
 }
 
-/** Longer revisions are forged, and would leave no room for that of a restore. */
+/** The highest revision that fits the 15 digits in a name. Longer numbers could lose precision. */
+export const MAX_REVISION = 10 ** 15 - 1;
+
 const NAME =
   /^(?:(before-restore|before-upgrade|no-quorum|suspect|imported)_)?(\d{8}T\d{6}Z)_r(\d{1,15})_k(\d+)_v([\dA-Za-z.-]+)_([\w.-]+)\.db\.gz$/;
 

@@ -11,7 +11,8 @@ import { reasonOf } from "../common/messages";
 import { printWarning } from "../common/print";
 import { backupName, isSameBackup, parseBackupName, type Restore } from "./backup";
 import { findMistake, mistakeError } from "./repeat";
-import { review, type RestoreContext, type Source } from "./review";
+import { review, type RestoreContext, type Review, type Source } from "./review";
+import { chooseRevision } from "./revision";
 import { formatTime, selectBackup, type BackupQuery } from "./select";
 import { untilServing } from "./serving";
 import { explainFileError, requireTemporarySpace, unpack, type Snapshot } from "./snapshot-file";
@@ -45,17 +46,6 @@ type Context = RestoreContext & { readonly io: RestoreIo };
 
 /** The first release whose etcdutl has `--bump-revision`. */
 const OLDEST_RELEASE = "3.5.10";
-/** The bump that https://etcd.io/docs/v3.6/op-guide/recovery/ recommends. */
-const REVISION_GAP = 1_000_000_000;
-
-/**
- * The revision of a restored cluster. It follows the clock at 100,000 per second, which is faster than etcd can write.
- * So it is higher than all earlier ones even if they are unknown, because nothing is left but an old backup.
- */
-export function restoredRevision(highestKnown: number, now = Date.now()): number {
-  const byClock = (now - Date.UTC(2025, 0)) * 100;
-  return byClock > highestKnown ? byClock : highestKnown + REVISION_GAP;
-}
 
 const hasMixedData = (record: Restore | undefined): boolean =>
   record?.phase === "switching" || (record?.phase === "stopping" && record.replacesUnfinished === true);
@@ -101,17 +91,18 @@ export async function restore(
     }
   }
 
-  const { presentRevision, ...reviewed } = await io.review(source, last, context).catch(offerWithoutUndo);
+  const reviewed = await io.review(source, last, context).catch(offerWithoutUndo);
+  const revision = await chooseRevision(reviewed, last, context);
   await context.confirm();
 
   const [prepared, running] = await withAdvice(
     "no member was stopped; to retry, run the same command again",
     context,
-    () => prepare(reviewed, presentRevision, last, context),
+    () => prepare(reviewed, revision, last, context),
   ).catch(offerWithoutUndo);
 
   // During a takeover, `up` would create an empty cluster.
-  const mayBeNew = presentRevision === 0 && source.facts.kind === "imported";
+  const mayBeNew = reviewed.presentRevision === 0 && source.facts.kind === "imported";
   const cancel =
     hasMixedData(prepared) || mayBeNew ? "" : `, or ${quotedCommand("up")} to keep the present data`;
   const stopped = await withAdvice(
@@ -142,7 +133,8 @@ export async function rehearse(
     if (mistake !== undefined) throw mistakeError(mistake, last, context);
   }
 
-  await io.review(source, last, context).catch(offerWithoutUndo);
+  const reviewed = await io.review(source, last, context).catch(offerWithoutUndo);
+  await chooseRevision(reviewed, last, context);
   context.onLine("dry run passed; no member was changed");
 }
 
@@ -211,19 +203,14 @@ async function unpackLatest(
 
 /** Does everything that is possible while the members still serve. */
 async function prepare(
-  { snapshot, facts }: Source,
-  presentRevision: number,
+  { snapshot, facts, presentRevision }: Review,
+  revision: number,
   previous: Restore | undefined,
   context: Context,
 ): Promise<[Restore, RunningState]> {
-  const { cluster, store, machines, io, withoutUndo } = context;
+  const { cluster, machines, io, withoutUndo } = context;
   const last = previous && (await reportPrevious(previous, context));
 
-  const known = [...(await store.list()), snapshot, ...(last?.unsaved ?? [])].map(
-    ({ revision = 0 }) => revision,
-  );
-  const revision = restoredRevision(Math.max(presentRevision, last?.revision ?? 0, ...known));
-  if (!Number.isSafeInteger(revision)) throw new ExternalError("revisions above 2^53 are not supported");
   const record: Restore = {
     backup: "id" in facts ? facts : await io.storeSnapshot(snapshot, facts, context),
     token: `${cluster.name}-${randomBytes(6).toString("hex")}`,
@@ -261,7 +248,7 @@ async function reportPrevious(previous: Restore, context: Context): Promise<Rest
   return record;
 }
 
-/** After this error, the next run finds the revision in the backups or the record, and chooses a higher one. */
+/** After this error, the next run finds the revision in the members or the record, and chooses a higher one. */
 function requireHigherRevision(record: Restore, present = revisionOf(record.undo)): Restore {
   if (present < record.revision) return record;
   throw new ExternalError(`the members are at revision ${present}, which is higher than expected`);
@@ -292,6 +279,8 @@ async function stop(record: Restore, running: RunningState, context: Context): P
   } else if (!canWait) {
     const saved = await saveFinalState(stopped, context, { mayBeReplaced: false });
     if (saved.failure !== undefined) throw undoError(saved.failure);
+    // Without the record, the next run could take the name of this undo for a forgery.
+    if (revisionOf(saved.record.undo) >= record.revision) await machines.write(saved.record);
     stopped = requireHigherRevision(saved.record);
   }
 

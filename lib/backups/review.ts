@@ -51,7 +51,7 @@ export interface Source {
   readonly facts: BackupFacts | Backup;
 }
 
-interface Review extends Source {
+export interface Review extends Source {
   /** The cluster's revision, or 0 if it cannot be read. */
   readonly presentRevision: number;
 }

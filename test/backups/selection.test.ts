@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { restoredRevision } from "../../lib/backups/restore";
+import { restoredRevision } from "../../lib/backups/revision";
 import { parseTime, selectBackup } from "../../lib/backups/select";
 import { LocalBackupStore } from "../../lib/targets/local/backups";
 import { checkLatestBackup } from "../../lib/verification/checks/backups";
