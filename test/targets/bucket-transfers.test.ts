@@ -1,14 +1,13 @@
 /** Transfers of the real SDK, to and from a server that fails as S3 or the network can. */
 import { randomBytes } from "node:crypto";
-import { once } from "node:events";
 import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
-import { createServer, type RequestListener } from "node:http";
-import type { AddressInfo } from "node:net";
+import type { RequestListener } from "node:http";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { BucketClient } from "../../lib/targets/aws/backups/bucket-client";
 import { BucketLock } from "../../lib/targets/aws/lock";
+import { serveAsS3 } from "../support/aws/s3-server";
 import { temporaryFolder } from "../support/temporary-folder";
 
 const CONTENT = randomBytes(10_000);
@@ -32,7 +31,7 @@ const broken: RequestListener = ({ socket }, response) => {
 /** Starts a server that gives these answers in turn, and repeats the last one. `bodies` are those of the requests. */
 async function startS3(...answers: RequestListener[]) {
   const bodies: Buffer[] = [];
-  const server = createServer((request, response) => {
+  await serveAsS3((request, response) => {
     if (request.url?.includes("?encryption")) {
       s3Error(403, "AccessDenied")(request, response);
       return;
@@ -43,19 +42,11 @@ async function startS3(...answers: RequestListener[]) {
       bodies.push(body);
       answer(request, response);
     });
-  }).listen(0, "127.0.0.1");
-  await once(server, "listening");
-
-  for (const name of Object.keys(process.env)) if (name.startsWith("AWS_")) vi.stubEnv(name, undefined);
-  vi.stubEnv("AWS_ENDPOINT_URL", `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
-  vi.stubEnv("AWS_ACCESS_KEY_ID", "testing");
-  vi.stubEnv("AWS_SECRET_ACCESS_KEY", "testing");
+  });
 
   const folder = temporaryFolder("transfer");
   const warn = vi.spyOn(console, "warn");
   onTestFinished(() => {
-    server.close().closeAllConnections();
-    vi.unstubAllEnvs();
     warn.mockRestore();
     rmSync(folder, { recursive: true });
   });

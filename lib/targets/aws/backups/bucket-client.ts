@@ -21,6 +21,7 @@ const RETRY_DELAY_MS = 1000;
 const NETWORK_CODE = /^E(CONNRESET|CONNREFUSED|PIPE|TIMEDOUT|HOSTUNREACH|NETUNREACH|NOTFOUND|AI_AGAIN)$/;
 
 export const CHECK_NETWORK = "check your network, and whether S3 has an outage";
+export const CHECK_CREDENTIALS = "check your AWS credentials, and their permissions for the bucket";
 
 type RequestError = NodeJS.ErrnoException & Partial<Pick<Sdk.S3ServiceException, "$metadata">>;
 
@@ -60,7 +61,7 @@ export class BucketClient {
     });
     this.name = bucket;
 
-    // Each request listens to the signal, and the list of backups sends one for each hour at once.
+    // Each request listens to the signal, and the list of backups sends many at once.
     if (signal !== undefined) setMaxListeners(0, signal);
     this.options = signal === undefined ? {} : { abortSignal: signal };
   }
@@ -85,11 +86,20 @@ export class BucketClient {
     });
   }
 
-  /** @returns undefined if the object does not exist */
+  /**
+   * @returns undefined for status 404, and for 400, which S3 sends if the uploader has used its own encryption key
+   * @see https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadObject.html
+   */
   metadata(object: ObjectVersion): Promise<Record<string, string> | undefined> {
     return this.attempt("read", object.key, async () => {
-      const head = await this.s3.headObject(this.input(object), this.options).catch(ignoring("NotFound"));
-      return head?.Metadata;
+      try {
+        const { Metadata = {} } = await this.s3.headObject(this.input(object), this.options);
+        return Metadata;
+      } catch (error) {
+        const status = (error as RequestError).$metadata?.httpStatusCode;
+        if (status === 400 || status === 404) return undefined;
+        throw error;
+      }
     });
   }
 
@@ -218,7 +228,7 @@ function remedyFor(error: RequestError): string | undefined {
   if (isTransient(error)) return CHECK_NETWORK;
   // Errors of the file system, of TLS and of gzip have a code.
   if (error.code !== undefined) return undefined;
-  return "check your AWS credentials, and their permissions for the bucket";
+  return CHECK_CREDENTIALS;
 }
 
 function ignoring(...names: readonly string[]): (error: Error) => undefined {

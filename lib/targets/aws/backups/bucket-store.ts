@@ -7,10 +7,24 @@ import {
   type BackupFacts,
   type BackupStore,
 } from "../../../backups/backup";
+import { formatCount } from "../../../backups/select";
 import { BACKUP_KEYS } from "../../../cluster/bucket";
-import type { BucketClient, ObjectVersion } from "./bucket-client";
+import { ExternalError } from "../../../common/errors";
+import { printWarning } from "../../../common/print";
+import { CHECK_CREDENTIALS, type BucketClient, type ObjectVersion } from "./bucket-client";
 
 const SEPARATOR = "?versionId=";
+/** A member can upload thousands of versions, and requests time out while they wait for a connection. */
+const PARALLEL_READS = 16;
+
+interface Upload extends ObjectVersion {
+  readonly sizeBytes: number;
+}
+
+interface NamedUpload extends Upload {
+  /** Name of the uploaded file; undefined if the version is unreadable. */
+  readonly name: string | undefined;
+}
 
 const idOf = ({ key, versionId }: ObjectVersion): string =>
   versionId === undefined ? key : `${key}${SEPARATOR}${versionId}`;
@@ -29,20 +43,16 @@ export class BucketStore implements BackupStore {
   }
 
   async list(): Promise<Backup[]> {
-    const versions = await this.bucket.versions(BACKUP_KEYS.all);
-    const undeleted = new Set(versions.filter(({ IsLatest }) => IsLatest).map(({ Key }) => Key));
-    const found = await Promise.all(
-      versions
-        .filter(({ Key }) => undeleted.has(Key) || Key === BACKUP_KEYS.hourly)
-        .toSorted((a, b) => Number(b.LastModified) - Number(a.LastModified))
-        .map(async ({ Key: key = "", VersionId: versionId, Size: sizeBytes = 0 }) => {
-          const facts = parseBackupName(await this.nameOf({ key, versionId }));
-          return facts === undefined ? [] : [{ ...facts, id: idOf({ key, versionId }), sizeBytes }];
-        }),
-    );
+    const uploads = await this.withNames(await this.newestFirst());
+    await this.reportUnreadable(uploads);
+    const found = uploads.flatMap(({ name = "", sizeBytes, ...object }) => {
+      const facts = parseBackupName(name);
+      return facts === undefined ? [] : [{ ...facts, id: idOf(object), sizeBytes }];
+    });
 
-    // The first upload with a name wins, so that a member cannot hide a backup by overwriting it.
-    return [...new Map(found.flat().map((backup) => [backupName(backup), backup])).values()];
+    // A member must not hide a backup by using its name. So a manual backup wins, and otherwise the first upload.
+    const manual = found.filter(({ id }) => id.startsWith(BACKUP_KEYS.manual));
+    return [...new Map([...found, ...manual].map((backup) => [backupName(backup), backup])).values()];
   }
 
   download(backup: Backup, file: string, offsetBytes = 0): Promise<void> {
@@ -54,9 +64,60 @@ export class BucketStore implements BackupStore {
     return { ...facts, id: idOf(object), sizeBytes: statSync(file).size };
   }
 
+  /** All versions, except those of daily and manual backups that have expired or were deleted. */
+  private async newestFirst(): Promise<Upload[]> {
+    const versions = await this.bucket.versions(BACKUP_KEYS.all);
+    const undeleted = new Set(versions.filter(({ IsLatest }) => IsLatest).map(({ Key }) => Key));
+    return versions
+      .filter(({ Key }) => undeleted.has(Key) || Key === BACKUP_KEYS.hourly)
+      .toSorted((a, b) => Number(b.LastModified) - Number(a.LastModified))
+      .map(({ Key = "", VersionId, Size = 0 }) => ({ key: Key, versionId: VersionId, sizeBytes: Size }));
+  }
+
+  private async withNames(uploads: readonly Upload[]): Promise<NamedUpload[]> {
+    const named: NamedUpload[] = [];
+    for (let start = 0; start < uploads.length; start += PARALLEL_READS) {
+      const batch = uploads.slice(start, start + PARALLEL_READS);
+      const reads = batch.map(async (upload) => ({ ...upload, name: await this.nameOf(upload) }));
+      named.push(...(await Promise.all(reads)));
+    }
+    return named;
+  }
+
   /** `etcd-bucket put` stores the name of the uploaded file as metadata. */
-  private async nameOf(object: ObjectVersion): Promise<string> {
+  private async nameOf(object: ObjectVersion): Promise<string | undefined> {
     if (object.key !== BACKUP_KEYS.hourly) return posix.basename(object.key);
-    return (await this.bucket.metadata(object))?.["name"] ?? "";
+    const metadata = await this.bucket.metadata(object);
+    if (metadata === undefined) return undefined;
+    return metadata["name"] ?? "";
+  }
+
+  /**
+   * Warns about unreadable versions. S3 also sends status 400 once a session has expired, and `restore` would then
+   * choose an older backup. A new request for a different version rules that out.
+   *
+   * @throws {ExternalError} if no other version can be read
+   */
+  private async reportUnreadable(uploads: readonly NamedUpload[]): Promise<void> {
+    const unreadable = uploads.filter(({ name }) => name === undefined);
+    if (unreadable[0] === undefined) return;
+    const url = this.bucket.url(idOf(unreadable[0]));
+
+    const others = uploads.filter(({ name }) => name !== undefined);
+    if (!(await this.canReadAny(others))) {
+      throw new ExternalError(`cannot read ${url} or any other backup: status 400 or 404`, {
+        remedy: CHECK_CREDENTIALS,
+      });
+    }
+
+    const count = formatCount(unreadable.length, "unreadable version");
+    printWarning({ message: `ignoring ${count} of the hourly backup, such as ${url}` });
+  }
+
+  private async canReadAny(objects: readonly ObjectVersion[]): Promise<boolean> {
+    for (const object of objects) {
+      if ((await this.bucket.metadata(object)) !== undefined) return true;
+    }
+    return false;
   }
 }
