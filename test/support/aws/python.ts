@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { defaultCacheDir, publishFolder } from "../../../lib/binaries/cache";
 import { runProgram } from "../../../lib/common/run-program";
 
-/** The release that `emulator/` patches. */
+/** The release that `emulator/` patches. It is also in `python-locks/moto.in`. */
 const MOTO_RELEASE = "5.2.1";
 
 const IMPORTS = "import boto3, flask, moto; print(moto.__version__)";
@@ -13,7 +13,7 @@ const IMPORTS = "import boto3, flask, moto; print(moto.__version__)";
 /** Returns the path or name of the Python program. */
 export async function pythonWithMoto(): Promise<string> {
   if (await hasMoto("python3")) return "python3";
-  const python = await pythonWith(`moto-${MOTO_RELEASE}`, [`moto[server]==${MOTO_RELEASE}`]);
+  const python = await pythonWithLocked("moto");
   if (!(await hasMoto(python))) throw new Error(`${python} is broken: remove its environment and try again`);
   return python;
 }
