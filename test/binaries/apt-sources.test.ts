@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import {
   distributionSources,
   formatSources,
@@ -89,4 +89,39 @@ test("sourceForSuite: uses the same mirror and key", () => {
 test("sourceForSuite: returns undefined without a mirror", () => {
   expect(sourceForSuite([], "bookworm", "sid")).toBeUndefined();
   expect(sourceForSuite(parseDeb822(DEB822), "trixie", "sid")).toBeUndefined();
+});
+
+const MIRROR = "http://mirror.test/apt";
+const VENDOR = "https://vendor.example/deb";
+
+describe.each([
+  `deb ${VENDOR} stable main`,
+  `deb [signed-by=/usr/share/keyrings/vendor-archive-keyring.gpg] ${VENDOR} stable main`,
+  `deb [signed-by=/usr/share/keyrings/vendor-archive-keyring.gpg] ${VENDOR} bookworm main`,
+])("with %s", (vendor) => {
+  test.each([
+    ["only the codename", `deb ${MIRROR} bookworm main`],
+    ["updates", `deb ${MIRROR} stable main\ndeb ${MIRROR}/ stable-updates main`],
+    ["Debian's key", `deb [signed-by=/usr/share/keyrings/debian-archive-keyring.pgp] ${MIRROR} sid main`],
+    [
+      "its own key and updates",
+      `deb [signed-by=/k.gpg] ${MIRROR} bookworm main\ndeb [signed-by=/k.gpg] ${MIRROR} bookworm-updates main`,
+    ],
+  ])("sourceForSuite: prefers a later mirror with %s", (_, mirror) => {
+    expect(sourceForSuite(parseOneLine(`${vendor}\n${mirror}`), "bookworm", "sid")?.get("uris")).toBe(MIRROR);
+  });
+
+  test("sourceForSuite: keeps an earlier mirror that looks like a vendor", () => {
+    const sources = parseOneLine(`deb ${MIRROR} stable main\n${vendor}`);
+    expect(sourceForSuite(sources, "bookworm", "sid")?.get("uris")).toBe(MIRROR);
+  });
+});
+
+test("distributionSources: ignores a vendor's suite named stable, but not Debian's", () => {
+  const debian = parseOneLine(`
+    deb ${MIRROR} stable main
+    deb ${MIRROR} stable-updates main
+    deb ${MIRROR}-security stable-security main`);
+  const vendor = parseOneLine(`deb ${VENDOR} stable main`);
+  expect(distributionSources([...vendor, ...debian], "bookworm")).toEqual(debian);
 });

@@ -73,10 +73,36 @@ export function parseOneLine(text: string): AptSource[] {
 /** Returns the sources of the distribution. Third-party repositories do not have etcd, and may be slow. */
 export function distributionSources(sources: readonly AptSource[], codename: string): AptSource[] {
   const generic = /^(old)*stable|^testing|^unstable|^sid|^devel/;
-  return sources.filter((source) =>
-    wordsOf(source, "suites").some(
-      (suite) => suite === codename || suite.startsWith(`${codename}-`) || generic.test(suite),
-    ),
+  const candidates = sources.filter(
+    (source) =>
+      hasCodename(source, codename) || wordsOf(source, "suites").some((suite) => generic.test(suite)),
+  );
+
+  // Many vendors name their suite "stable", too. But without a recognized mirror, any of them could be the mirror.
+  const mirrors = candidates.filter((source) => isRecognizedMirror(source, candidates));
+  if (!mirrors.some(isMainArchive)) return candidates;
+  return candidates.filter((source) => mirrors.includes(source) || hasCodename(source, codename));
+}
+
+/** Whether a source has the distribution's key, or its URI also serves updates. A mirror can have any host name. */
+function isRecognizedMirror(source: AptSource, all: readonly AptSource[]): boolean {
+  if (/\/(debian|ubuntu)-archive-keyring\./.test(source.get("signed-by") ?? "")) return true;
+
+  const uriOf = (entry: AptSource) => entry.get("uris")?.replace(/\/$/, "");
+  return all
+    .filter((other) => uriOf(other) === uriOf(source))
+    .flatMap((other) => wordsOf(other, "suites"))
+    .some((suite) => /-(updates|security)$/.test(suite));
+}
+
+function hasCodename(source: AptSource, codename: string): boolean {
+  return wordsOf(source, "suites").some((suite) => suite === codename || suite.startsWith(`${codename}-`));
+}
+
+function isMainArchive(source: AptSource): boolean {
+  return (
+    wordsOf(source, "components").includes("main") &&
+    wordsOf(source, "suites").some((name) => !name.includes("-"))
   );
 }
 
@@ -115,11 +141,13 @@ export function sourceForSuite(
   suite: string,
   components = "main",
 ): AptSource | undefined {
-  const main = distributionSources(sources, codename).find(
-    (source) =>
-      wordsOf(source, "components").includes("main") &&
-      wordsOf(source, "suites").some((name) => !name.includes("-")),
-  );
+  const candidates = distributionSources(sources, codename);
+  const archives = candidates.filter(isMainArchive);
+  const main =
+    archives.find((source) => isRecognizedMirror(source, candidates)) ??
+    // Vendors that use the codename usually bring their own key.
+    archives.find((source) => hasCodename(source, codename) && !source.has("signed-by")) ??
+    archives[0];
   return main && new Map([...main, ["suites", suite], ["components", components]]);
 }
 
