@@ -2,7 +2,12 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { boundaryArn, deployPolicy, enforceDeployPolicy } from "../../support/aws/deploy-policy";
+import {
+  boundaryArn,
+  deployPolicy,
+  enforceDeployPolicy,
+  stateStatement,
+} from "../../support/aws/deploy-policy";
 import { ACCOUNT_ID, DEPLOYER, Emulator } from "../../support/aws/emulator";
 import { makeRole } from "../../support/aws/test-role";
 import { NetworkNamespace } from "../../support/network/network-namespace";
@@ -145,6 +150,19 @@ test("deploy policy: without Dns, allows the endpoints of Session Manager, but n
     {},
   ]);
   expect(await denied(requests, ["Dns"])).toEqual(["route53:ChangeResourceRecordSets *"]);
+});
+
+test("State statement: allows only the cluster's own state and lock", async () => {
+  const stateRequests = (cluster: string): Request[] =>
+    ["tfstate", "tfstate.tflock"].flatMap((extension) => {
+      const object = `arn:aws:s3:::states/cdktf-etcd/${cluster}-aws.${extension}`;
+      return ["Get", "Put", "Delete"].map((verb): Request => [`s3:${verb}Object`, object, {}]);
+    });
+  const policy = { Version: "2012-10-17", Statement: [await stateStatement("demo", "states")] };
+  const others = ["prod", "demo-prod", "demo-aws"].flatMap(stateRequests);
+
+  const { missing } = await emulator.comparePolicy(policy, [...stateRequests("demo"), ...others]);
+  expect(missing).toEqual(others.map(label));
 });
 
 /** Sends a request such as `iam create_role`. @returns "ok", or the code of the error */

@@ -7,7 +7,7 @@ import { readdir, readFile, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { DEPLOY_OPTIONS } from "../../support/aws/aws-project";
-import { boundaryArn, enforceDeployPolicy } from "../../support/aws/deploy-policy";
+import { boundaryArn, enforceDeployPolicy, stateStatement } from "../../support/aws/deploy-policy";
 import { DEPLOYER } from "../../support/aws/emulator";
 import { CDKTF } from "../../support/cli";
 import { WAITING } from "../../support/interrupted-cdktf";
@@ -124,9 +124,7 @@ describe("Terraform's state", { timeout: STEP_MS }, () => {
     const { project } = life;
     const create = await documented("aws.md", /## The state.*?```sh\n(.*?)```/s);
     await succeeds(project.shell(`set -e\n${create}`, { AWS_ACCESS_KEY_ID: "testing" }));
-    const Statement = [
-      JSON.parse(await documented("aws-permissions.md", /```json\n(\{\s+"Sid": "State"[^`]*)/)),
-    ];
+    const Statement = [await stateStatement("demo", BUCKET)];
     await project.emulator.response("iam", "put_user_policy", {
       UserName: DEPLOYER.accessKeyId,
       PolicyName: "state",

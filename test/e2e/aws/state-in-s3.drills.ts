@@ -12,6 +12,7 @@ import {
   boundaryArn,
   deployPolicy,
   enforceDeployPolicy,
+  stateStatement,
   UNTESTED_STATEMENTS,
 } from "../../support/aws/deploy-policy";
 import { releaseMirror, type ReleaseMirror } from "../../support/aws/release-mirror";
@@ -51,12 +52,7 @@ async function reducedPolicy(): Promise<object> {
     "RebootRole",
   ];
   const { Version, Statement } = await deployPolicy("team", [...others, ...UNTESTED_STATEMENTS]);
-  const docs = await readFile(join(__dirname, "../../../docs/aws-permissions.md"), "utf8");
-  const [, state = ""] = /```json\n(\{\s+"Sid": "State"[^`]*)```/.exec(docs) ?? [];
-  return {
-    Version,
-    Statement: [...Statement, JSON.parse(state.replaceAll("my-terraform-states", STATES)) as object],
-  };
+  return { Version, Statement: [...Statement, await stateStatement("team", STATES)] };
 }
 
 function definition(account: object) {

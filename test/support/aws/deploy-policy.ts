@@ -28,6 +28,15 @@ export async function deployPolicy(clusterName = "demo", without: readonly strin
   };
 }
 
+/** The statement `State` of docs/aws-permissions.md, for this cluster and bucket. */
+export async function stateStatement(clusterName: string, bucket: string): Promise<object> {
+  const page = await readFile(join(__dirname, "../../../docs/aws-permissions.md"), "utf8");
+  const [, text = ""] = /```json\n(\{\s+"Sid": "State"[^`]*)```/.exec(page) ?? [];
+  return JSON.parse(
+    text.replaceAll("locks", clusterName).replaceAll("my-terraform-states", bucket),
+  ) as object;
+}
+
 /** The value of `aws.permissionsBoundary` that the deploy policy requires. */
 export const boundaryArn = (clusterName = "demo"): string =>
   `arn:aws:iam::${ACCOUNT_ID}:policy/etcd-${clusterName}-boundary`;
