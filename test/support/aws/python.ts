@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { defaultCacheDir, publishFolder } from "../../../lib/binaries/cache";
 import { runProgram } from "../../../lib/common/run-program";
 
-/** The release that `emulator/` patches. It is also in `python-locks/moto.in`. */
+/** The release that `emulator/` patches. Change `python-locks/moto.in` with it. */
 const MOTO_RELEASE = "5.2.1";
 
 const IMPORTS = "import boto3, flask, moto; print(moto.__version__)";
@@ -19,8 +19,8 @@ export async function pythonWithMoto(): Promise<string> {
 }
 
 /**
- * Returns the Python program of a virtual environment with the packages in `python-locks/NAME.txt`. To update that file,
- * run the command at its top in its folder, with `--upgrade`.
+ * Returns the Python program of a virtual environment with the packages in `python-locks/NAME.txt`. To update that
+ * file, run the command at its top in its folder, with `--upgrade`.
  */
 export function pythonWithLocked(name: string): Promise<string> {
   const lock = join(__dirname, "..", "python-locks", `${name}.txt`);
