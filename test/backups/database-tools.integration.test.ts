@@ -1,4 +1,4 @@
-import { chmodSync, copyFileSync, truncateSync } from "node:fs";
+import { chmodSync, closeSync, copyFileSync, openSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseRevision } from "../../lib/backups/backup";
@@ -10,6 +10,8 @@ import * as programs from "../../lib/common/run-program";
 import { renderTemplate } from "../../lib/rendering/template";
 import { BackupProject } from "../support/backup-project";
 import { fill } from "../support/fill";
+import { sh } from "../support/private-machine";
+import { temporaryFolder } from "../support/temporary-folder";
 import { LONG_MS } from "../support/timeouts";
 
 const { withTimeout } = deadlines;
@@ -64,6 +66,20 @@ test(
     }
   },
 );
+
+test("last_revision: prints nothing for a FIFO, and does not wait for a writer", async () => {
+  const folder = temporaryFolder("fifo");
+  const file = join(folder, "db");
+  await sh(`mkfifo '${file}'`);
+  onTestFinished(() => {
+    // If the test fails, this releases the reader that is still waiting.
+    const writer = openSync(file, "r+");
+    rmSync(folder, { recursive: true });
+    closeSync(writer);
+  });
+
+  expect(await lastRevision(file)).toBeUndefined();
+});
 
 test("backups: a tool that times out neither proves a backup nor calls it damaged", async () => {
   const project = await BackupProject.create({ members: 1 });
