@@ -5,8 +5,14 @@ import { lazyRequire } from "../common/lazy-require";
 import { packageRoot } from "../common/package-root";
 import { MACHINE, type MachineFile } from "./machine-layout";
 
-/** Functions that several programs contain. */
-const PARTIALS = ["shake-hands.py", "is-protected.bash", "last-revision.bash"];
+/** Functions that several programs contain, and the parts of long programs. */
+const PARTIALS = [
+  "shake-hands.py",
+  "is-protected.bash",
+  "last-revision.bash",
+  "etcd-backup-members.sh",
+  "etcd-backup-folder.sh",
+];
 
 type CompiledTemplate = (context: object) => string;
 
