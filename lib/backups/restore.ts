@@ -9,7 +9,7 @@ import { addToRunContext, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
 import { printWarning } from "../common/print";
-import { backupName, isSameBackup, parseBackupName, type Restore } from "./backup";
+import { backupName, isSameBackup, parseBackupName, type OldDatabase, type Restore } from "./backup";
 import { findMistake, mistakeError } from "./repeat";
 import { review, type RestoreContext, type Review, type Source } from "./review";
 import { chooseRevision } from "./revision";
@@ -249,9 +249,11 @@ async function reportPrevious(previous: Restore, context: Context): Promise<Rest
 }
 
 /** After this error, the next run finds the revision in the members or the record, and chooses a higher one. */
-function requireHigherRevision(record: Restore, present = revisionOf(record.undo)): Restore {
-  if (present < record.revision) return record;
-  throw new ExternalError(`the members are at revision ${present}, which is higher than expected`);
+function requireHigherRevision(record: Restore, databases: readonly OldDatabase[] = []): Restore {
+  const undo = parseBackupName(record.undo ?? "");
+  const ahead = [undo, ...databases].find((found) => (found?.revision ?? 0) >= record.revision);
+  if (ahead === undefined) return record;
+  throw new ExternalError(`${ahead.member} is at revision ${ahead.revision}, which is higher than expected`);
 }
 
 /** Stops the members. Their final state is saved only after the restore, unless the restore depends on it. */
@@ -274,8 +276,7 @@ async function stop(record: Restore, running: RunningState, context: Context): P
   if (record.withoutUndo === true) {
     // No backup will have these revisions, so the next run needs them from the record.
     await machines.write(stopped);
-    const present = Math.max(0, ...databases.map(({ revision = 0 }) => revision));
-    stopped = requireHigherRevision({ ...stopped, unsaved: undefined }, present);
+    stopped = requireHigherRevision({ ...stopped, unsaved: undefined }, databases);
   } else if (!canWait) {
     const saved = await saveFinalState(stopped, context, { mayBeReplaced: false });
     if (saved.failure !== undefined) throw undoError(saved.failure);

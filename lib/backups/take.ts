@@ -17,7 +17,14 @@ import { withHeartbeat } from "../common/heartbeat";
 import { humanizeBytes } from "../common/messages";
 import { printNotice } from "../common/print";
 import type { ClusterConnection } from "../verification";
-import { backupName, type Backup, type BackupFacts, type BackupKind, type BackupStore } from "./backup";
+import {
+  backupName,
+  MAX_REVISION,
+  type Backup,
+  type BackupFacts,
+  type BackupKind,
+  type BackupStore,
+} from "./backup";
 import { saveSnapshotOf } from "./save-snapshot";
 import {
   checkSnapshot,
@@ -168,12 +175,15 @@ export async function backUpFirst(
 export const savedMessage = (backup: Backup, { location }: BackupStore): string =>
   `saved ${backupName(backup)} (${humanizeBytes(backup.sizeBytes)}) in ${location}`;
 
+/** @throws {DamagedSnapshotError} if the revision does not fit in a name, so that the backup would not be listed */
 export async function storeSnapshot(
   snapshot: Snapshot,
   facts: Omit<BackupFacts, "revision" | "keys">,
   { store, signal, onStep }: StoreContext,
 ): Promise<Backup> {
   const { label, revision, keys } = snapshot;
+  if (revision > MAX_REVISION) throw new DamagedSnapshotError(label, `revision ${revision} is too high`);
+
   onStep?.(`compressing ${label}`);
   return withCompressed(snapshot, signal, (file) => {
     onStep?.(`storing ${label}`);

@@ -36,10 +36,10 @@ async function setUp() {
   return { project, network, add, restore };
 }
 
-test("restore: counts a name that is 10^12 ahead, and warns about a higher one", async () => {
+test("restore: counts a name that is 10^12 ahead, and warns about each higher one", async () => {
   const { add, restore } = await setUp();
   add(WITHOUT_NAMES + 1e12);
-  const warnings = [expect.stringContaining(add(WITHOUT_NAMES + 1e12 + 1))];
+  const warnings = [1, 2].map((more): unknown => expect.stringContaining(add(WITHOUT_NAMES + 1e12 + more)));
 
   expect(await restore({ dryRun: true })).toEqual({ warnings });
   expect(await restore()).toEqual({ warnings, revision: WITHOUT_NAMES + 1e12 + GAP });

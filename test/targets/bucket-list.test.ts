@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { BACKUP_KEYS } from "../../lib/cluster/bucket";
 import { BucketClient } from "../../lib/targets/aws/backups/bucket-client";
-import { BucketStore } from "../../lib/targets/aws/backups/bucket-store";
+import { BucketStore, objectOf } from "../../lib/targets/aws/backups/bucket-store";
 import { serveAsS3 } from "../support/aws/s3-server";
 
 const PAGE_SIZE = 1000;
@@ -113,4 +113,10 @@ test("BucketStore: prefers a manual backup to a member's earlier upload with the
     { key: DAILY, status: 200 },
   ]);
   expect(await store.list()).toMatchObject([{ id: `${key}?versionId=0` }]);
+});
+
+test("BucketStore: a planted key cannot point to a different object", async () => {
+  const key = `${BACKUP_KEYS.daily}other?versionId=7?versionId=/${nameOf(9000)}`;
+  const { store } = await bucketWith([{ key, status: 200 }]);
+  expect((await store.list()).map(objectOf)).toEqual([{ key, versionId: "0" }]);
 });

@@ -30,8 +30,10 @@ const idOf = ({ key, versionId }: ObjectVersion): string =>
   versionId === undefined ? key : `${key}${SEPARATOR}${versionId}`;
 
 export function objectOf({ id }: Backup): ObjectVersion {
-  const [key = "", versionId] = id.split(SEPARATOR);
-  return { key, versionId };
+  // A member can put the separator into a key.
+  const end = id.lastIndexOf(SEPARATOR);
+  if (end < 0) return { key: id };
+  return { key: id.slice(0, end), versionId: id.slice(end + SEPARATOR.length) };
 }
 
 /** The backups in the cluster's bucket: see {@link BACKUP_KEYS}. */
