@@ -1,4 +1,4 @@
-/** How the functions of the ssh target write files, and find ports in use. */
+/** How the functions of the ssh target read and write files, and find ports in use. */
 import { readFile } from "node:fs/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { dataPaths, MACHINE } from "../../lib/rendering/machine-layout";
@@ -15,6 +15,9 @@ const VALUES = {
   tag: "tag",
 };
 const STORE = "echo secret | gzip | store_backup /var/lib/backups a.db.gz 30 true";
+const LOG = `${MACHINE.dataDir}/member/wal/0.wal`;
+const DATABASE = `${MACHINE.dataDir}/member/snap/db`;
+const TIME_LIMIT = "timeout 20";
 
 describe.skipIf(!isRoot)("scripts of the ssh target", () => {
   let machine: PrivateMachine;
@@ -66,6 +69,62 @@ describe.skipIf(!isRoot)("scripts of the ssh target", () => {
       store() { echo | gzip | store_backup "$1" a.db.gz 30 "$2" 2>&1 && echo stored || :; }
       store /var/lib/backups true; store /var/lib/backups false; store /var/cache/backups true`);
     expect(output).toMatch(/^.* needs 13 MiB more .*etcd\/old-data-\*.*before-\*.*\nstored\nstored$/);
+  });
+
+  describe.each([
+    ["a FIFO", 'mkfifo "$1"'],
+    ["a link to a FIFO", 'mkfifo "$1.fifo"; ln -s "$1.fifo" "$1"'],
+    ["a link to a device", 'ln -s /dev/zero "$1"'],
+  ])("with %s in place of a file", (_, plant) => {
+    const runWithPlant = (commands: string): Promise<string> =>
+      run(`plant() { mkdir -p "$(dirname "$1")"; rm -f "$1"; ${plant}; }; ${commands}`, TIME_LIMIT);
+
+    test("inspect: does not read it as etcd's log", async () => {
+      const output = await runWithPlant(`plant ${LOG}; inspect /etc/passwd`);
+      expect(output.split("\0")).toContain("tag logStart ");
+    });
+
+    test("inspect: does not read it as a certificate", async () => {
+      const file = `${MACHINE.tlsFolder}/peer.crt`;
+      const output = await runWithPlant(`plant ${file}; inspect ${file} /etc/passwd`);
+      expect(output.split("\0")).toContain("tag peerCertificate ");
+      expect(output).toMatch(/tag files \w+ {2}\/etc\/passwd\0/);
+    });
+
+    test("hash_backup: reports no checksum", async () => {
+      expect(await runWithPlant("plant /var/lib/a.db.gz; hash_backup /var/lib/a.db.gz")).toBe("");
+    });
+
+    test("store_backup: fails if it has replaced the upload", async () => {
+      const output = await runWithPlant(`sync() { plant "$1"; }
+        set +e; (set -e; ${STORE}); echo $?; ls /var/lib/backups`);
+      expect(output).toBe("1");
+    });
+
+    test("send_old_database: fails", async () => {
+      const output = await runWithPlant(`plant ${DATABASE}; (send_old_database token) || echo failed`);
+      expect(output).toBe("tag data follows\0failed");
+    });
+  });
+
+  test("inspect: does not wait for a FIFO that replaces the log after its check", async () => {
+    const output = await run(
+      `install -D /etc/passwd ${LOG}; dd() { rm ${LOG}; mkfifo ${LOG}; command dd "$@"; }
+      inspect /etc/passwd`,
+      TIME_LIMIT,
+    );
+    expect(output.split("\0")).toContain("tag logStart ");
+  });
+
+  // Some regular files block their reader too, such as /proc/kmsg.
+  test("inspect, hash_backup and database_revision: do not follow a link to a regular file", async () => {
+    const output = await run(`echo secret | gzip >/var/lib/secret; last_revision() { zcat <"$1"; }
+      for link in ${LOG} ${DATABASE} /var/lib/a.db.gz; do
+        mkdir -p "$(dirname $link)"; ln -s /var/lib/secret $link
+      done
+      inspect /etc/passwd; hash_backup /var/lib/a.db.gz; database_revision`);
+    expect(output.split("\0")).toEqual(expect.arrayContaining(["tag logStart ", "tag revision "]));
+    expect(output).not.toContain("tag sha256");
   });
 
   test("closed_folders: checks the way to your own certificates, and accepts the group before its user", async () => {
