@@ -3,6 +3,7 @@ import { ClusterClient, EndpointProblem, isAboutUser, pause, settle, type Member
 import { getStatus, listMembers } from "../client/member-status";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
+import { quote } from "../common/messages";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
 import { leaderAndFollowers, type MembersAnswer, type WantedMember } from "./cluster-state";
 import { WAIT_LONGER } from "./time-limit";
@@ -13,6 +14,8 @@ import { WAIT_LONGER } from "./time-limit";
  */
 const ACCEPT_TIMEOUT_MS = 60_000;
 const RETRY_MS = 200;
+/** Other characters could add an entry to the peer list, or a line to the env file. */
+const PLAIN_URL = /^[\w.:/[\]-]+$/;
 
 export const needsRoot = (): string =>
   `the cluster has authentication: use --user with a user who has the role root, and set ETCDCTL_PASSWORD\nif the user operator has lost this role, ${quotedCommand("grant")} prints how to get it back`;
@@ -81,14 +84,21 @@ export async function addLearner(
     return added.members;
   });
 
-  // While a member moves to another machine, two have its name. etcd would merge their entries.
-  const names = [name, ...members.map((member) => member.name)];
-  const entries = members.flatMap((member) => {
-    const isUnique = member.name !== "" && names.indexOf(member.name) === names.lastIndexOf(member.name);
-    const label = isUnique ? member.name : member.ID;
-    return member.peerURLs.map((url) => (url === peerUrl ? `${name}=${url}` : `${label}=${url}`));
-  });
+  // The others get their IDs as labels: a member can choose any name, and etcd compares only the URLs.
+  const entries = members.flatMap(({ ID, peerURLs }) =>
+    peerURLs.map((url) => (url === peerUrl ? `${name}=${url}` : peerEntry(ID, url))),
+  );
   return entries.join(",");
+}
+
+/** An entry of `ETCD_INITIAL_CLUSTER` for an existing member. */
+function peerEntry(decimalId: string, url: string): string {
+  if (PLAIN_URL.test(url)) return `${decimalId}=${url}`;
+
+  const id = BigInt(decimalId).toString(16);
+  throw new ExternalError(`member ${id} has the invalid peer URL ${quote(url)}`, {
+    remedy: `correct it with ${quotedCommand(`etcdctl member update ${id} --peer-urls=URL`)}`,
+  });
 }
 
 /** Sends a request until the members accept it, or report that it is done. */

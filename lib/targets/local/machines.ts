@@ -124,10 +124,13 @@ export class LocalMachines implements Machines {
 
     // Files were deleted. So each member that has started, and each peer that it knew, may have had a vote.
     const started = actual.filter(({ data }) => data !== "none");
-    const mayHaveVoted = (name: string): boolean =>
-      started.some((member) => member.name === name || `,${member.initialCluster}`.includes(`,${name}=`));
+    // A member that joined later knows its peers only by their IDs and URLs.
+    const peers = started.flatMap(({ initialCluster = "" }) => initialCluster.split(","));
+    const mayHaveVoted = (name: string, peerUrl: string): boolean =>
+      started.some((member) => member.name === name) ||
+      peers.some((entry) => entry.startsWith(`${name}=`) || entry.endsWith(`=${peerUrl}`));
     return actual.flatMap(({ name, peerUrl = this.memberNamed(name)?.peerUrl }) =>
-      peerUrl !== undefined && mayHaveVoted(name) ? unaskedMember(name, peerUrl) : [],
+      peerUrl !== undefined && mayHaveVoted(name, peerUrl) ? unaskedMember(name, peerUrl) : [],
     );
   }
 
