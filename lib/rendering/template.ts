@@ -5,13 +5,17 @@ import { lazyRequire } from "../common/lazy-require";
 import { packageRoot } from "../common/package-root";
 import { MACHINE, type MachineFile } from "./machine-layout";
 
-/** Functions that several programs contain, and the parts of long programs. */
+/** Functions that several programs contain, and the parts of long scripts. */
 const PARTIALS = [
   "shake-hands.py",
   "is-protected.bash",
   "last-revision.bash",
   "etcd-backup-members.sh",
   "etcd-backup-folder.sh",
+  "ssh-common.bash",
+  "ssh-preflight.bash",
+  "ssh-install.bash",
+  "ssh-member.bash",
 ];
 
 type CompiledTemplate = (context: object) => string;
@@ -41,13 +45,12 @@ function compile(name: string): CompiledTemplate {
   const read = (file: string): string =>
     readFileSync(join(packageRoot(), "templates", `${file}.hbs`), "utf8");
 
-  const template = Handlebars.compile(read(name), {
-    strict: true,
-    noEscape: true,
-    knownHelpersOnly: true,
-    knownHelpers: { block: true },
-  });
-  const partials = Object.fromEntries(PARTIALS.map((file) => [file, read(`scripts/${file}`)]));
+  const options = { strict: true, noEscape: true, knownHelpersOnly: true, knownHelpers: { block: true } };
+  const template = Handlebars.compile(read(name), options);
+  // Handlebars would compile a partial that is given as text again for each rendering.
+  const partials = Object.fromEntries(
+    PARTIALS.map((file) => [file, Handlebars.compile(read(`scripts/${file}`), options)]),
+  );
   return (context) => template(context, { helpers: { block }, partials });
 }
 

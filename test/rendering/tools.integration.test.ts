@@ -99,10 +99,6 @@ test("scripts of the ssh target: have no unexplained shellcheck warnings", FIRST
   const lines = (await readFile(functions, "utf8")).split("\n");
   const findings = JSON.parse(stdout) as { code: number; line: number }[];
   expect(findings.map(({ code, line }) => `SC${code} ${lines[line - 1]?.trim()}`)).toEqual([
-    // These paths need no quotes, because they have just matched a literal pattern.
-    expect.stringContaining("SC2086 /var/lib/etcd) "),
-    expect.stringContaining("SC2086 /var/lib/etcd) "),
-    expect.stringContaining("SC2086 /var/lib/etcd/data) "),
     // The trap needs the present value of $!.
     'SC2064 trap "kill -- -$! 2>/dev/null; wait" EXIT',
     // cp reads the pipe through /dev/fd/0.

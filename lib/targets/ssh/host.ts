@@ -13,7 +13,7 @@ import { renderTemplate } from "../../rendering/template";
 import type { TunnelFailure } from "../../verification/options";
 import { LOST, untilPrinted, type SshConnection } from "./connection";
 
-/** A function of `templates/scripts/ssh-machine.bash.hbs`. */
+/** A function of the partials of `templates/scripts/ssh-machine.bash.hbs`. */
 type MachineFunction =
   | "begin"
   | "check_data_folder"
