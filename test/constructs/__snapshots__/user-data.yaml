@@ -167,11 +167,14 @@ write_files:
    set -eu
 
    START=$(date +%s)
+   FATAL=2
+
+   # Retries a command until $1 seconds after START.
    step() {
      DEADLINE=$1
      shift
      until "$@"; do
-       if [ $? -eq 2 ] || [ $(($(date +%s) - START)) -ge "$DEADLINE" ]; then
+       if [ $? -eq $FATAL ] || [ $(($(date +%s) - START)) -ge "$DEADLINE" ]; then
          echo "etcd-setup: FAILED: $*. See the lines above; retrying in a minute" >&2
          exit 1
        fi
@@ -181,12 +184,17 @@ write_files:
 
    fetch_programs() {
      rm -rf /usr/local/sbin/.new
-     mkdir /usr/local/sbin/.new && cd /usr/local/sbin/.new || return
+     mkdir /usr/local/sbin/.new || return
+     cd /usr/local/sbin/.new || return
      /usr/local/sbin/etcd-bucket get programs/programs.sha256 /etc/etcd/programs.sha256 || return
-     echo '2f61f23ca5c54b35bb724ffed003f4311e7499f983aceebd5b2c8ae561b02d0c  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return 2
+     echo '21c14ed1f6ecb84845e2b812512e04efe145002d6ccc748fb4b595deb85414a0  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return $FATAL
      sed 's|.* \(.*\)|programs/\1 \1|' /etc/etcd/programs.sha256 | xargs /usr/local/sbin/etcd-bucket get || return
-     sha256sum --check --quiet --strict /etc/etcd/programs.sha256 || return 2
-     install -m 0644 ./*.* /etc/systemd/system && rm ./*.* && chmod 0755 ./* && sync ./* && mv ./* ..
+     sha256sum --check --quiet --strict /etc/etcd/programs.sha256 || return $FATAL
+     install -m 0644 ./*.* /etc/systemd/system || return
+     rm ./*.* || return
+     chmod 0755 ./* || return
+     sync ./* || return
+     mv ./* ..
    }
 
    step 0 sync -f /etc /usr/local/sbin
@@ -205,9 +213,8 @@ write_files:
    #!/usr/bin/python3
    """Usage: etcd-bucket get KEY FILE [KEY FILE...] | put FILE KEY | list PREFIX
 
-   Accesses the cluster's bucket with the IAM role of this machine.
-   Exit status: 0 success, 3 not found (HTTP 404), 4 other error from S3, 5 any other error."""
-   import datetime
+   Accesses the cluster's bucket with the IAM role of this machine."""
+
    import hashlib
    import hmac
    import json
@@ -215,124 +222,165 @@ write_files:
    import re
    import shutil
    import sys
+   import time
    from http.client import HTTPException
    from urllib import error, parse, request
 
    REGION = "eu-central-1"
-   BUCKET = "etcd-demo-ACCOUNT-eu-central-1"  # ACCOUNT is replaced by the account ID
-   IMDS = os.environ.get("AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://169.254.169.254").rstrip("/") + "/latest/"
+   # bucket_url() replaces ACCOUNT.
+   BUCKET = "etcd-demo-ACCOUNT-eu-central-1"
+   IMDS = os.getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://169.254.169.254").rstrip("/") + "/latest/"
+   PAYLOAD_HASH = "UNSIGNED-PAYLOAD"
+
+   EXIT_NOT_FOUND = 3
+   EXIT_S3_ERROR = 4
+   EXIT_OTHER_ERROR = 5
 
 
    class NoRedirects(request.HTTPRedirectHandler):
+       """Keeps the credentials from other hosts."""
+
        def redirect_request(self, *_):
            return None
 
 
-   def http(method, url, headers, body=None):
-       global doing
-       doing = f"{method} {url}"
-       return request.build_opener(NoRedirects).open(request.Request(url, body, headers, method=method), timeout=20)
+   class Http:
+       """Sends requests, and names the last one in errors."""
+
+       def send(self, method, url, headers, body=None):
+           self.last_request = f"{method} {url}"
+           opener = request.build_opener(NoRedirects)
+           return opener.open(request.Request(url, body, headers, method=method), timeout=20)
+
+       def fail(self, reason, exit_code):
+           print(f"etcd-bucket: {self.last_request}: {reason}", file=sys.stderr)
+           sys.exit(exit_code)
 
 
-   def imds(path, method="GET", **headers):
-       with http(method, IMDS + path, {"X-aws-ec2-metadata-" + name: value for name, value in headers.items()}) as answer:
-           return answer.read().decode()
+   class Bucket:
+       def __init__(self, http):
+           """Gets the role's credentials from IMDSv2."""
+           self.http = http
+           token = http.send("PUT", IMDS + "api/token", {"X-aws-ec2-metadata-token-ttl-seconds": "60"}).read()
+
+           def imds(path):
+               return http.send("GET", IMDS + path, {"X-aws-ec2-metadata-token": token}).read().decode()
+
+           self.url = bucket_url(imds)
+           roles = "meta-data/iam/security-credentials/"
+           name = imds(roles).split()[0]
+           role = json.loads(imds(roles + name))
+           self.key_id = role["AccessKeyId"]
+           self.secret = role["SecretAccessKey"]
+           self.token = role["Token"]
+
+       def send(self, method, key="", query="", body=None, extra_headers=()):
+           url = parse.urlsplit(self.url + parse.quote("/" + key))._replace(query=query)
+           headers = {
+               "host": url.netloc,
+               "x-amz-content-sha256": PAYLOAD_HASH,
+               "x-amz-date": time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()),
+               "x-amz-security-token": self.token,
+           }
+           headers.update(extra_headers)
+           headers["authorization"] = sign(method, url, headers, self.key_id, self.secret)
+           if body:
+               headers["content-length"] = os.fstat(body.fileno()).st_size
+               headers["content-type"] = "binary/octet-stream"
+           return self.http.send(method, url.geturl(), headers, body)
 
 
-   def bucket_url():
+   def bucket_url(imds):
        name = BUCKET
        if "ACCOUNT" in name:
-           document = json.loads(imds("dynamic/instance-identity/document", token=token))
-           name = name.replace("ACCOUNT", document["accountId"])
-       endpoint = os.environ.get("AWS_ENDPOINT_URL_S3")
-       return f"{endpoint.rstrip('/')}/{name}" if endpoint else f"https://{name}.s3.{REGION}.amazonaws.com"
+           identity = json.loads(imds("dynamic/instance-identity/document"))
+           name = name.replace("ACCOUNT", identity["accountId"])
+       endpoint = os.getenv("AWS_ENDPOINT_URL_S3")
+       if endpoint:
+           return f"{endpoint.rstrip('/')}/{name}"
+       return f"https://{name}.s3.{REGION}.amazonaws.com"
 
 
-   def role_credentials():
-       path = "meta-data/iam/security-credentials/"
-       answer = json.loads(imds(path + imds(path, token=token).split()[0], token=token))
-       return answer["AccessKeyId"], answer["SecretAccessKey"], answer["Token"]
+   def sign(method, url, headers, key_id, secret):
+       """Returns the Authorization header of AWS Signature Version 4."""
+       names = ";".join(sorted(headers))
+       lines = [f"{name}:{headers[name]}" for name in sorted(headers)]
+       canonical = "\n".join([method, url.path, url.query, *lines, "", names, PAYLOAD_HASH])
+       date = headers["x-amz-date"]
+       scope = f"{date[:8]}/{REGION}/s3/aws4_request"
+       text = f"AWS4-HMAC-SHA256\n{date}\n{scope}\n{hashlib.sha256(canonical.encode()).hexdigest()}"
+
+       key = f"AWS4{secret}".encode()
+       for part in scope.split("/"):
+           key = hmac.digest(key, part.encode(), "sha256")
+       signature = hmac.digest(key, text.encode(), "sha256").hex()
+       return f"AWS4-HMAC-SHA256 Credential={key_id}/{scope}, SignedHeaders={names}, Signature={signature}"
 
 
-   def s3(method, key, query="", body=None, more=()):
-       url = parse.urlsplit(bucket + parse.quote("/" + key, safe="/~"))._replace(query=query)
-       time = datetime.datetime.now(datetime.timezone.utc).strftime("%Y%m%dT%H%M%SZ")
-       payload = "UNSIGNED-PAYLOAD"
-       headers = {"host": url.netloc, "x-amz-content-sha256": payload, "x-amz-date": time}
-       if body:
-           headers["x-amz-meta-name"] = os.path.basename(body.name)
-       headers["x-amz-security-token"] = session
-       headers.update(more)
-       names = ";".join(headers)
-       lines = [f"{name}:{value}" for name, value in headers.items()]
-       canonical = "\n".join([method, url.path, query, *lines, "", names, payload])
-       scope = f"{time[:8]}/{REGION}/s3/aws4_request"
-       text = f"AWS4-HMAC-SHA256\n{time}\n{scope}\n{hashlib.sha256(canonical.encode()).hexdigest()}"
-       signature = ("AWS4" + secret).encode()
-       for part in [*scope.split("/"), text]:
-           signature = hmac.new(signature, part.encode(), "sha256").digest()
-       headers["authorization"] = (
-           f"AWS4-HMAC-SHA256 Credential={access_key}/{scope}, SignedHeaders={names}, Signature={signature.hex()}"
-       )
-       if body:
-           headers["content-length"] = str(os.stat(body.fileno()).st_size)
-           headers["content-type"] = "binary/octet-stream"
-       return http(method, url.geturl(), headers, body)
-
-
-   def get(*words):
-       for key, file in zip(words[::2], words[1::2]):
-           with s3("GET", key) as answer, open(file + ".part", "wb") as output:
-               shutil.copyfileobj(answer, output)
-               if answer.length:
+   def get(bucket, *pairs):
+       for key, file in zip(pairs[::2], pairs[1::2]):
+           with bucket.send("GET", key) as response, open(file + ".part", "wb") as output:
+               shutil.copyfileobj(response, output)
+               if response.length:  # missing bytes
                    raise OSError("incomplete response")
                output.flush()
                os.fsync(output)
            os.replace(file + ".part", file)
 
 
-   def encryption():
+   def encryption_headers(bucket):
+       """Yields the bucket's default encryption, which policies can require."""
        try:
-           text = s3("GET", "", "encryption=").read().decode()
+           xml = bucket.send("GET", query="encryption=").read().decode()
        except error.HTTPError:
            return
-       for tag, name in ("SSEAlgorithm", ""), ("KMSMasterKeyID", "-aws-kms-key-id"):
-           for value in re.findall(f"<{tag}>([^<]+)", text):
-               yield "x-amz-server-side-encryption" + name, value
+       for algorithm in re.findall("<SSEAlgorithm>([^<]+)", xml):
+           yield "x-amz-server-side-encryption", algorithm
+       for key_id in re.findall("<KMSMasterKeyID>([^<]+)", xml):
+           yield "x-amz-server-side-encryption-aws-kms-key-id", key_id
 
 
-   def put(file, key):
+   def put(bucket, file, key):
        with open(file, "rb") as body:
-           s3("PUT", key, "", body, encryption()).close()
+           headers = dict(encryption_headers(bucket))
+           headers["x-amz-meta-name"] = os.path.basename(file)
+           bucket.send("PUT", key, body=body, extra_headers=headers).close()
 
 
-   def show(prefix):
-       with s3("GET", "", "list-type=2&prefix=" + parse.quote(prefix, safe="~")) as answer:
-           print(*re.findall("<Key>(.*?)</Key>", answer.read().decode()), sep="\n")
+   def list_keys(bucket, prefix):
+       """Prints the first 1000 keys."""
+       response = bucket.send("GET", query="list-type=2&prefix=" + parse.quote(prefix, safe=""))
+       print(*re.findall("<Key>(.*?)</Key>", response.read().decode()), sep="\n")
 
 
-   os.umask(0o077)
-   command = {"get": get, "put": put, "list": show}.get("".join(sys.argv[1:2])) or sys.exit(__doc__)
-   try:
-       token = imds("api/token", "PUT", **{"token-ttl-seconds": "60"})
-       bucket = bucket_url()
-       access_key, secret, session = role_credentials()
-       command(*sys.argv[2:])
-       sys.exit()
-   except error.HTTPError as problem:
-       code = re.search("<Code>(.*?)</Code>", problem.read(9999).decode(errors="replace"))
-       reason = f"HTTP {problem.code} {code[1] if code else problem.reason}"
-       status = 5 if IMDS in doing else 3 if problem.code == 404 else 4
-   except (OSError, HTTPException) as problem:
-       reason, status = getattr(problem, "reason", problem), 5
-   except (LookupError, ValueError):
-       # The text of the exception could contain part of a credential.
-       reason, status = "unexpected response", 5
-   print(f"etcd-bucket: {doing}: {reason}", file=sys.stderr)
-   sys.exit(status)
+   def main(command=None, *args):
+       commands = {"get": get, "put": put, "list": list_keys}
+       if command not in commands:
+           sys.exit(__doc__)
+
+       os.umask(0o077)
+       http = Http()
+       try:
+           commands[command](Bucket(http), *args)
+       except error.HTTPError as problem:
+           code = re.search("<Code>(.*?)</Code>", problem.read(9999).decode(errors="replace"))
+           reason = f"HTTP {problem.code} {code[1] if code else problem.reason}"
+           if IMDS in http.last_request:
+               http.fail(reason, EXIT_OTHER_ERROR)
+           else:
+               http.fail(reason, EXIT_NOT_FOUND if problem.code == 404 else EXIT_S3_ERROR)
+       except (OSError, HTTPException) as problem:
+           http.fail(getattr(problem, "reason", problem), EXIT_OTHER_ERROR)
+       except (LookupError, ValueError):
+           # The exception could contain a credential.
+           http.fail("unexpected response", EXIT_OTHER_ERROR)
+
+
+   if __name__ == "__main__":
+       main(*sys.argv[1:])
 - path: /etc/profile.d/etcdctl.sh
   content: |
-   # Generated by cdktf-etcd: etcdctl connects to the member on this machine. Only root can read the key.
+   # Generated by cdktf-etcd: etcdctl connects to the member on this machine. Run it as root.
    export ETCDCTL_ENDPOINTS=https://10.40.0.10:2379
    export ETCDCTL_CACERT=/etc/etcd/tls/client-ca.crt
    export ETCDCTL_CERT=/etc/etcd/tls/server.crt

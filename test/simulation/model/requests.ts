@@ -157,7 +157,8 @@ export class ModelEtcdApi implements EtcdApi {
           throw new Rejection("unhealthy cluster");
         cluster.addLearner(name);
       }
-      return cluster.entries.map(({ host }) => `${host}=${peerUrlOf(host)}`).join(",");
+      const peers = cluster.entries.map(({ id, host }) => `${host === name ? name : id}=${peerUrlOf(host)}`);
+      return peers.join(",");
     });
   }
 
