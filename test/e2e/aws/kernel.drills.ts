@@ -1,5 +1,7 @@
 /** What containers cannot show: udev, NVMe, the device filter of the sandbox, a lost page cache, and arm64. */
+import { readFileSync } from "node:fs";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { MACHINE } from "../../../lib/rendering/machine-layout";
 import { etcdFor } from "../../support/etcd";
 import { backupNames } from "../../support/lab/backups";
 import { bootProblems } from "../../support/lab/boot-check";
@@ -78,6 +80,15 @@ describe.for(["amd64", "arm64"] as const)("a member in QEMU on %s", IN_LAB, (arc
 
   // The rest does not depend on the architecture, and takes minutes.
   if (architecture !== "amd64") return;
+
+  test("IMDS: gives any service the member's key, unless it has the setting from docs/security.md", async () => {
+    const setting = /IPAddressDeny=[\d.]+/.exec(readFileSync("docs/security.md", "utf8"))![0];
+    const service = ["systemd-run", "--wait", "--pipe", "--collect", "--property=DynamicUser=yes"];
+    const getKey = [MACHINE.bucketProgram, "get", "members/etcd-0/server.key", "/tmp/key"];
+
+    await machine.run([...service, ...getKey]);
+    await expect(machine.run([...service, `--property=${setting}`, ...getKey])).rejects.toThrow("api/token");
+  });
 
   test("power cut: loses no acknowledged write", async () => {
     const { address } = lab.network.plan.interfaces.find((one) => one.machine === machine.name)!;
