@@ -266,7 +266,7 @@ describe.skipIf(labProblem() !== undefined)("npm run lab", { timeout: STEP_MS },
     await visit.type("\x03");
     // The orphan must not block the roll in the next test.
     await visit.type("on etcd-0 sh -c 'echo started; exec sleep infinity' &\r", /started\n/);
-    await visit.type("kill -9 $!; wait\r", /Killed.*lab# $/s);
+    await visit.type("kill -9 $!; wait $!; echo status $?\r", /status 137.*lab# $/s);
     await visit.type("on etcd-0\r", /root@.*# $/);
     await visit.type("etcdctl put colour green\r", /OK\n.*# $/);
     await visit.type("exit\r");
