@@ -12,7 +12,7 @@ import { printWarning } from "../common/print";
 import { backupName, isSameBackup, parseBackupName, type OldDatabase, type Restore } from "./backup";
 import { findMistake, mistakeError } from "./repeat";
 import { review, type RestoreContext, type Review, type Source } from "./review";
-import { chooseRevision } from "./revision";
+import { canBeExceeded, chooseRevision } from "./revision";
 import { formatTime, selectBackup, type BackupQuery } from "./select";
 import { untilServing } from "./serving";
 import { explainFileError, requireTemporarySpace, unpack, type Snapshot } from "./snapshot-file";
@@ -248,12 +248,21 @@ async function reportPrevious(previous: Restore, context: Context): Promise<Rest
   return record;
 }
 
-/** After this error, the next run finds the revision in the members or the record, and chooses a higher one. */
+/**
+ * Refuses a restore whose revision a member has reached. The next run finds that revision in the members or the
+ * record, and chooses a higher one if it can.
+ */
 function requireHigherRevision(record: Restore, databases: readonly OldDatabase[] = []): Restore {
   const undo = parseBackupName(record.undo ?? "");
   const ahead = [undo, ...databases].find((found) => (found?.revision ?? 0) >= record.revision);
   if (ahead === undefined) return record;
-  throw new ExternalError(`${ahead.member} is at revision ${ahead.revision}, which is higher than expected`);
+
+  const { member, revision } = ahead;
+  const message = `${member} is at revision ${revision}, which is higher than expected`;
+  if (canBeExceeded(revision)) throw new ExternalError(message);
+  throw new ExternalError(message, {
+    remedy: `this revision may be forged; before you restore again, make sure that ${member} is stopped, and move its data directory aside`,
+  });
 }
 
 /** Stops the members. Their final state is saved only after the restore, unless the restore depends on it. */

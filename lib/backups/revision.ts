@@ -21,6 +21,11 @@ export function restoredRevision(highestKnown: number, now = Date.now()): number
   return byClock > highestKnown ? byClock : highestKnown + REVISION_GAP;
 }
 
+/** Whether a restore can go above this revision, and still leave room in the names of later backups. */
+export function canBeExceeded(revision = 0): boolean {
+  return leavesRoom(restoredRevision(revision));
+}
+
 /**
  * Chooses a revision above those of the members, the last restore, the snapshot and the stored backups. A member can
  * store a file with any name, so names that are far ahead of everything else only cause a warning.
@@ -58,7 +63,7 @@ function highestSeenBy(restore: Restore, backups: readonly Backup[]): number {
   const undo = backups.filter((backup) => backupName(backup) === restore.undo);
   const found = [...undo, ...(restore.unsaved ?? [])];
   // A forged revision must not block restores after its member is gone. If it is still there, the stop finds it again.
-  const usable = found.filter(({ revision = 0 }) => leavesRoom(restoredRevision(revision)));
+  const usable = found.filter(({ revision }) => canBeExceeded(revision));
   return highestRevision([restore, ...usable]);
 }
 

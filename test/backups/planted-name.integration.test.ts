@@ -1,7 +1,8 @@
 import { execFileSync } from "node:child_process";
-import { copyFileSync } from "node:fs";
+import { copyFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { readEnvFile } from "../../lib/rendering/parse-env-file";
 import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
 import { LONG_MS } from "../support/timeouts";
 
@@ -32,23 +33,27 @@ async function withForgedDatabase(bump: number) {
   const project = await BackupProject.create({ members: 1 });
   await project.run("up");
   await project.etcdctl("put /app/first 1");
-  await project.take();
+  const backup = await project.take();
   await project.run("down");
 
   const { cli } = project;
-  const database = join(cli.memberFolder("etcd-0").dataDir, "member/snap/db");
-  const original = join(cli.folder, "original.db");
-  const forged = join(cli.folder, "forged");
+  const { dataDir, envFile } = cli.memberFolder("etcd-0");
+  const env = readEnvFile(envFile)!;
+  const original = join(cli.folder, "original");
+  const database = join(original, "member/snap/db");
   const options = [
     "--skip-hash-check",
     "--mark-compacted",
     `--bump-revision=${bump}`,
-    `--data-dir=${forged}`,
+    `--data-dir=${dataDir}`,
+    "--name=etcd-0",
+    `--initial-advertise-peer-urls=${env.get("ETCD_INITIAL_ADVERTISE_PEER_URLS")}`,
+    `--initial-cluster=${env.get("ETCD_INITIAL_CLUSTER")}`,
+    `--initial-cluster-token=${env.get("ETCD_INITIAL_CLUSTER_TOKEN")}`,
   ];
-  copyFileSync(database, original);
-  execFileSync(cli.etcd.etcdutl!, ["snapshot", "restore", original, ...options], { stdio: "pipe" });
-  copyFileSync(join(forged, "member/snap/db"), database);
-  return { project, repair: () => copyFileSync(original, database) };
+  renameSync(dataDir, original);
+  execFileSync(cli.etcd.etcdutl!, ["snapshot", "restore", database, ...options], { stdio: "pipe" });
+  return { project, backup };
 }
 
 test("restore: stores no undo under a name that would not be listed", { timeout: LONG_MS }, async () => {
@@ -62,17 +67,32 @@ test("restore: stores no undo under a name that would not be listed", { timeout:
 });
 
 test.for(["--yes", "--yes --without-undo"])(
-  "restore %s: names a member with a forged revision, and succeeds once that database is gone",
+  "restore %s: names a member with a forged revision, and succeeds once its data is moved aside",
   { timeout: LONG_MS },
   async (options) => {
-    const { project, repair } = await withForgedDatabase(1e15 - 1000);
+    const { project } = await withForgedDatabase(1e15 - 1000);
+    const { dataDir } = project.cli.memberFolder("etcd-0");
     const command = `restore ${options} ${LONG_TIMEOUT}`;
 
     const failure = await project.run(command, 4);
-    repair();
+    renameSync(dataDir, `${dataDir}-forged`);
     await project.run(command);
 
     expect(failure).toMatch(/etcd-0 is at revision \d{15}, which is higher than expected/);
+    expect(failure).toMatch(/move its data directory aside.*run the same command again/s);
     expect(await project.keys()).toEqual(["/app/first"]);
   },
 );
+
+test("restore: advises a new cluster if the members are too far ahead", { timeout: LONG_MS }, async () => {
+  const { project, backup } = await withForgedDatabase(1e15 - 1000);
+  await project.run("up");
+
+  const failure = await project.run(`restore --yes --from ${backup} ${LONG_TIMEOUT}`, 4);
+  const other = await BackupProject.create({ members: 1 });
+  await other.restore(`--from ${project.pathOf(backup)}`);
+
+  expect(failure).toContain("restore it to a new cluster");
+  expect(await project.keys()).toEqual(["/app/first"]);
+  expect(await other.keys()).toEqual(["/app/first"]);
+});
