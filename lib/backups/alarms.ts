@@ -4,7 +4,10 @@ import { getStatus, listMembers } from "../client/member-status";
 import { readBucket } from "./database-format";
 import type { Snapshot } from "./snapshot-file";
 
-/** Each key is an `AlarmMember` in Protocol Buffers, whose last byte is the type. */
+/**
+ * Returns the types of the alarms in a snapshot. Each key of the bucket `alarm` is an `AlarmMember` in Protocol
+ * Buffers, whose last byte is the type.
+ */
 export async function alarmsIn({ file }: Snapshot): Promise<Set<"CORRUPT" | "NOSPACE">> {
   const keys = [...(await readBucket(file, "alarm")).keys()];
   return new Set(keys.map((key) => (key.endsWith("\x02") ? "CORRUPT" : "NOSPACE")));

@@ -3,6 +3,8 @@ import type { BackupReport } from "../verification/options";
 import type { Snapshot } from "./snapshot-file";
 
 /**
+ * Why or from what source a backup was taken.
+ *
  * - `regular`: from a member that had a quorum. Only these are pruned, and only these count as the latest backup.
  * - `before-restore`: the state that a restore replaced.
  * - `before-upgrade`: the state before a change to another minor version.
@@ -15,37 +17,40 @@ export type BackupKind =
 
 export interface BackupFacts {
   readonly kind: BackupKind;
-  /** ISO 8601 in UTC, in whole seconds: `2026-12-25T14:05:00Z`. */
+  /** When the backup was taken, as ISO 8601 in UTC with whole seconds: `2026-12-25T14:05:00Z`. */
   readonly time: string;
   readonly member: string;
-  /** The backup has all writes up to this revision. It may have a few later ones: see `MAX_INSPECTED_KEYS`. */
+  /** Revision up to which the backup has all writes. It may have a few later ones: see `MAX_INSPECTED_KEYS`. */
   readonly revision: number;
-  /** Before etcd 3.6, this may include old revisions and internal entries. */
+  /** Number of keys. Before etcd 3.6, this may include old revisions and internal entries. */
   readonly keys: number;
   readonly release: string;
 }
 
 /** An etcd snapshot with its checksum, compressed with gzip. */
 export interface Backup extends BackupFacts {
-  /** Identifies it in its store, e.g. a path. Users see {@link backupName}. */
+  /** Identifies the backup in its store, e.g. a path. Users see {@link backupName}. */
   readonly id: string;
   /** Compressed size. */
   readonly sizeBytes: number;
 }
 
-/** For example `20261225T140500Z_r3214_k120_v3.6.14_etcd-0.db.gz`. Kinds other than `regular` are a prefix. */
+/**
+ * Returns a backup's file name, for example `20261225T140500Z_r3214_k120_v3.6.14_etcd-0.db.gz`. Kinds other than
+ * `regular` are a prefix.
+ */
 export function backupName({ kind, time, revision, keys, release, member }: BackupFacts): string {
   const prefix = kind === "regular" ? "" : `${kind}_`;
   return `${prefix}${time.replace(/[-:]/g, "")}_r${revision}_k${keys}_v${release}_${member}.db.gz`;
 }
 
-/** The highest revision that fits the 15 digits in a name. Longer numbers could lose precision. */
+/** The highest revision that fits the 15 digits in a backup's name. Longer numbers could lose precision. */
 export const MAX_REVISION = 10 ** 15 - 1;
 
 const NAME =
   /^(?:(before-restore|before-upgrade|no-quorum|suspect|imported)_)?(\d{8}T\d{6}Z)_r(\d{1,15})_k(\d+)_v([\dA-Za-z.-]+)_([\w.-]+)\.db\.gz$/;
 
-/** @returns undefined if it is not the name of a backup */
+/** Parses a name from {@link backupName}. Returns undefined for any other name. */
 export function parseBackupName(name: string): BackupFacts | undefined {
   const [, kind = "regular", stamp = "", revision, keys, release = "", member = ""] = NAME.exec(name) ?? [];
   const time = stamp.replace(/^(....)(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:");
@@ -53,7 +58,7 @@ export function parseBackupName(name: string): BackupFacts | undefined {
   return { kind: kind as BackupKind, time, member, revision: Number(revision), keys: Number(keys), release };
 }
 
-/** A file that was downloaded again has a different time. */
+/** Whether both describe the same backup. An imported file's time is ignored, because a new download changes it. */
 export const isSameBackup = (known: BackupFacts, given: BackupFacts): boolean =>
   known.revision === given.revision &&
   known.keys === given.keys &&
@@ -61,9 +66,9 @@ export const isSameBackup = (known: BackupFacts, given: BackupFacts): boolean =>
 
 /** Where the backups of one cluster are. Failures are `ExternalError`s. */
 export interface BackupStore {
-  /** For messages: a folder or a URL. */
+  /** The store's folder or URL, for messages. */
   readonly location: string;
-  /** In any order. */
+  /** Lists the backups, in any order. */
   list(): Promise<readonly Backup[]>;
   /**
    * Writes the compressed backup to a new file with mode 0600.
@@ -73,7 +78,7 @@ export interface BackupStore {
   download(backup: Backup, file: string, offsetBytes?: number): Promise<void>;
   /** Stores a compressed and checked snapshot. It is listed only when it is complete. */
   add(file: string, facts: BackupFacts): Promise<Backup>;
-  /** What `verify` reports, e.g. that the backups are on the members' own disks. */
+  /** Returns the store's problems for `verify`, e.g. that the backups are on the members' own disks. */
   problems?(): Promise<readonly BackupProblem[]>;
 }
 
@@ -81,7 +86,7 @@ export type BackupProblem = BackupReport["problems"][number];
 
 /** The record of a restore. It is stored as JSON outside of etcd. */
 export interface Restore {
-  /** It is in the store. */
+  /** The backup to restore. It is always in the store, even if it came from a file. */
   readonly backup: Backup;
   /** The new `--initial-cluster-token`, which also identifies the restore. It is safe in file names. */
   readonly token: string;
@@ -89,9 +94,11 @@ export interface Restore {
   readonly members: string;
   /** Revision of the restored cluster. */
   readonly revision: number;
-  /** For `etcdutl snapshot restore --mark-compacted --bump-revision`. */
+  /** How much the revision is raised: the value for `etcdutl snapshot restore --mark-compacted --bump-revision`. */
   readonly bumpRevision: number;
   /**
+   * How far the restore has progressed.
+   *
    * - `stopping`: the new data is prepared. Members may be stopped, and all have their old data.
    * - `switching`: members may have the new data.
    */
@@ -100,7 +107,7 @@ export interface Restore {
   readonly replacesUnfinished?: boolean | undefined;
   /** Name of the backup that undoes the restore. */
   readonly undo?: string | undefined;
-  /** Name of the live snapshot, which is `undo` until the final state is saved. */
+  /** Name of the backup taken while the members still ran. It serves as `undo` until their final state is saved. */
   readonly liveUndo?: string | undefined;
   /** Whether the replaced data is kept only in the old data directories. */
   readonly withoutUndo?: boolean | undefined;
@@ -115,19 +122,19 @@ export interface Restore {
 /** The file `member/snap/db` of a member that a restore has stopped. */
 export interface OldDatabase {
   readonly member: string;
-  /** Identifies its machine over SSH, where a former machine can have the same name. */
+  /** Address of the member's machine over SSH, where a former machine can have the same member name. */
   readonly address?: string | undefined;
-  /** The value that its machine reports; undefined if the database is empty or damaged. */
+  /** The database's revision, as its machine reports it; undefined if the database is empty or damaged. */
   readonly revision?: number | undefined;
 }
 
-/** @param output the output of `last_revision` on a machine */
+/** Parses the output of `last_revision` on a machine. Returns undefined if it is not a revision. */
 export const parseRevision = (output: unknown): number | undefined =>
   typeof output === "string" && /^\d{1,15}\s*$/.test(output) ? Number(output) : undefined;
 
 export interface StoppedMember {
   readonly state: StopState;
-  /** undefined if it has none. */
+  /** The member's database; undefined if it has none. */
   readonly database: OldDatabase | undefined;
 }
 
@@ -137,7 +144,7 @@ export interface StoppedMember {
  */
 export type StopState = "clean" | "killed" | "no-data";
 
-/** @param names the files in `member/wal` */
+/** Returns how a member's etcd has ended, from the names of the files in `member/wal`. */
 export function stopStateOf(names: readonly string[]): StopState {
   const has = (ending: string): boolean => names.some((name) => name.endsWith(ending));
   if (!has(".wal")) return "no-data";
@@ -154,7 +161,7 @@ export function stopStateOf(names: readonly string[]): StopState {
  * last restore, to complete its undo.
  */
 export interface RestoreMachines {
-  /** The members that it restores. @default - those of the definition */
+  /** The members to restore. @default - those of the definition */
   readonly members?: readonly { readonly name: string }[];
   /** Size of the largest present database. Until `prepare` has ended, it may be 0 for unknown. */
   readonly databaseBytes: number;
@@ -170,8 +177,8 @@ export interface RestoreMachines {
    * initial corruption check.
    */
   start(restore: Restore, timeoutMs: number): Promise<void>;
-  /** For messages: where `start` has moved the old data. */
+  /** Returns where `start` has moved the old data, for messages. */
   oldDataOf(restore: Restore): string;
-  /** Copies a database to a new file with mode 0600: from there, or if it was not moved, from the data directory. */
+  /** Copies a member's old database to a new file with mode 0600, whether or not `start` has moved it aside. */
   copyOldDatabase(restore: Restore, database: OldDatabase, file: string): Promise<void>;
 }

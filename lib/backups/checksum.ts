@@ -6,17 +6,18 @@ import { pipeline } from "node:stream";
 import { constants, createGunzip, gunzipSync } from "node:zlib";
 import { readBytes } from "./database-format";
 
-/** Enough to recognize the content. */
+/** How much of a file is read to recognize its format. */
 const FIRST_BYTES = 4096;
 
 /**
- * `etcdctl snapshot save` appends the sha256 of the database, whose size is a multiple of 512:
- * etcdutl/snapshot/v3_snapshot.go.
+ * Size of a snapshot's checksum. `etcdctl snapshot save` appends the sha256 of the database, whose size is a multiple
+ * of 512: etcdutl/snapshot/v3_snapshot.go.
  */
 const CHECKSUM_BYTES = 32;
 const SECTOR_BYTES = 512;
 /**
- * Position in the first meta page, after the 16 bytes of its page header: `magic` in bbolt's internal/common/types.go.
+ * The number that identifies a bbolt database: `magic` in bbolt's internal/common/types.go. It is in the first meta
+ * page, after the 16 bytes of the page header.
  */
 const MAGIC = 0xed0cdaed;
 const MAGIC_AT = 16;
@@ -24,16 +25,19 @@ const MAGIC_AT = 16;
 export const isDatabase = (start: Buffer): boolean =>
   start.length >= MAGIC_AT + 4 && start.readUInt32LE(MAGIC_AT) === MAGIC;
 
-/** A gzip file ends with the size of its content: `ISIZE` in https://www.rfc-editor.org/rfc/rfc1952#section-2.3.1 */
+/**
+ * Length of the last field of a gzip file, which holds the size of the content: `ISIZE` in
+ * https://www.rfc-editor.org/rfc/rfc1952#section-2.3.1
+ */
 export const GZIP_SIZE_BYTES = 4;
-/** bbolt uses the system's page size, which is a multiple of this. */
+/** The smallest page size. bbolt uses the system's page size, which is a multiple of this. */
 const PAGE_BYTES = 4096;
 
 /** Whether a compressed snapshot can end with these bytes. About one in 4096 truncated files passes by chance. */
 export const isEndOfSnapshot = (end: Buffer): boolean =>
   end.length === GZIP_SIZE_BYTES && end.readUInt32LE() % PAGE_BYTES === CHECKSUM_BYTES;
 
-/** `no-checksum`: a copy of a database file, which cannot be verified. */
+/** Result of verifying a checksum. `no-checksum` means a copy of a database file, which cannot be verified. */
 type ChecksumState = "whole" | "broken" | "no-checksum";
 
 export async function checksumState(path: string, signal: AbortSignal): Promise<ChecksumState> {
@@ -76,7 +80,7 @@ async function verifyChecksum(content: AsyncIterable<Buffer>): Promise<ChecksumS
 
 export const firstBytes = (path: string): Promise<Buffer> => readBytes(path, 0, FIRST_BYTES);
 
-/** https://www.rfc-editor.org/rfc/rfc1952#page-5 */
+/** Whether a file starts with gzip's magic number: https://www.rfc-editor.org/rfc/rfc1952#page-5 */
 export const isGzip = (start: Buffer): boolean => start[0] === 0x1f && start[1] === 0x8b;
 
 /** Whether zlib reported the error: https://nodejs.org/api/zlib.html#zlib-constants */

@@ -5,25 +5,27 @@
 import { createReadStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
 
-/** Offsets in the first two pages. */
+/** Offsets in a meta page. These are the first two pages of the file. */
 const META = { pageSize: 24, rootPage: 32, pageCount: 56, transaction: 64, end: 72 };
 /** Offsets in any page. */
 const PAGE = { flags: 8, count: 10, overflow: 12, elements: 16 };
 /** Offsets in an element of a page. */
 const ELEMENT = { position: 4, keySize: 8, valueSize: 12, child: 8, end: 16 };
 const BRANCH_FLAG = 1;
-/** A bucket starts with the ID of its root page. If that is 0, the page follows at this offset. */
+/** Offset of the page within an inline bucket. A bucket starts with the ID of its root page, which is 0 if inline. */
 const INLINE_PAGE = 16;
 
-/** Returns fewer bytes at the end of the file. */
+/** Reads a range of a file. Returns fewer bytes at the end of the file. */
 export const readBytes = (file: string, start: number, bytes: number): Promise<Buffer> =>
   buffer(createReadStream(file, { start, end: start + bytes - 1 }));
 
-/** The size that a complete file has at least. */
+/** Returns the minimum size of a complete database file, according to its first meta page. */
 export const usedBytes = (start: Buffer): number =>
   start.readUInt32LE(META.pageSize) * Number(start.readBigUInt64LE(META.pageCount));
 
 /**
+ * Reads all entries of a top-level bucket in a bbolt file.
+ *
  * @returns the values by their keys in Latin-1; empty if there is no such bucket
  * @throws {RangeError} if the file is damaged
  */
@@ -67,7 +69,10 @@ async function readPage(file: string, pageSize: number, id: bigint): Promise<Buf
   return readBytes(file, start, pageSize * (1 + overflow));
 }
 
-/** The version that etcd 3.6 and later write. etcd 3.5 ignores it, and would start with data of a later release. */
+/**
+ * Reads a database's storage version, which etcd 3.6 and later write. etcd 3.5 ignores it, and would start with data of
+ * a later release.
+ */
 export async function storageVersion(file: string): Promise<string | undefined> {
   const version = (await readBucket(file, "meta")).get("storageVersion")?.toString() ?? "";
   return /^\d+\.\d+\.0$/.exec(version)?.[0];

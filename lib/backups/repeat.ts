@@ -5,7 +5,7 @@ import { backupName, isSameBackup, parseBackupName, type BackupFacts, type Resto
 import { AccessDeniedError } from "./take";
 import { hasUnsaved, undoAdvice, type UndoContext } from "./undo";
 
-/** @returns why restoring this backup after `last` is probably a mistake, or undefined if it is not */
+/** Returns why restoring this backup after `last` is probably a mistake, or undefined if it is not. */
 export async function findMistake(
   facts: BackupFacts,
   last: Restore,
@@ -29,7 +29,7 @@ export function mistakeError(mistake: string, last: Restore, context: UndoContex
   });
 }
 
-/** The undos that an interrupted restore may have printed before it had saved the final state. */
+/** Returns a restore's undo backups that lack the last writes. An interrupted run may have printed their names. */
 function incompleteUndos(last: Restore): BackupFacts[] {
   const names = [last.liveUndo, last.undo].filter((name) => name !== last.undo || hasUnsaved(last));
   return names.flatMap((name) => parseBackupName(name ?? "") ?? []);

@@ -5,10 +5,13 @@ import { checksumState, GZIP_SIZE_BYTES, isEndOfSnapshot } from "./checksum";
 import { futureWarnings, isInFuture, oldestFirst } from "./select";
 import { temporaryFile, withTemporaryFolder } from "./snapshot-file";
 
-/** `verify` may run every minute, so it reads only the end of larger backups. `maintain` tests the whole file. */
+/**
+ * Size up to which `verify` downloads a whole backup. It may run every minute, so it reads only the end of larger
+ * backups. `maintain` tests the whole file.
+ */
 const MAX_DOWNLOAD_BYTES = 2 ** 20;
 
-/** What `verify` needs to know about a store. */
+/** Checks the latest regular backup, and returns the result with the store's problems, for `verify`. */
 export async function reportBackups(
   store: BackupStore,
   isHourly: boolean,

@@ -5,9 +5,9 @@ import type { RestoreContext, Review } from "./review";
 
 /** The bump that https://etcd.io/docs/v3.6/op-guide/recovery/ recommends. */
 const REVISION_GAP = 1_000_000_000;
-/** Three years of 10,000 writes per second. */
+/** A margin of revisions: three years of 10,000 writes per second. */
 const YEARS_OF_WRITES = 10 ** 12;
-/** A member can store thousands of files. */
+/** Maximum number of implausible backup names to print. A member can store thousands of files. */
 const MAX_WARNINGS = 10;
 
 const leavesRoom = (revision: number): boolean => revision + YEARS_OF_WRITES <= MAX_REVISION;

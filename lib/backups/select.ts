@@ -8,7 +8,7 @@ import { backupName, type Backup, type BackupStore } from "./backup";
 export interface BackupQuery {
   /** Name of a backup of any kind. @default - the latest regular one */
   readonly name?: string | undefined;
-  /** Ignores later backups. */
+  /** Point in time after which backups are ignored. */
   readonly at?: Date | undefined;
 }
 
@@ -18,13 +18,13 @@ export async function oldestFirst(store: BackupStore): Promise<Backup[]> {
   );
 }
 
-/** Clocks that differ by more are wrong. */
+/** How far in the future a backup may be dated. Clocks that differ by more are wrong. */
 const MAX_CLOCK_SKEW_MS = 300_000;
 
-/** Such a backup is forged or from a wrong clock, and would stay the latest one. */
+/** Whether a backup is dated in the future. It is then forged or from a wrong clock, and would stay the latest. */
 export const isInFuture = ({ time }: Backup): boolean => Date.parse(time) > Date.now() + MAX_CLOCK_SKEW_MS;
 
-/** @returns at most one warning */
+/** Returns one warning for all backups that are dated in the future; empty if there are none. */
 export function futureWarnings(backups: readonly Backup[]): { message: string; remedy: string }[] {
   const ignored = backups.filter(isInFuture);
   return ignored.slice(0, 1).map((first) => ({
@@ -34,7 +34,11 @@ export function futureWarnings(backups: readonly Backup[]): { message: string; r
   }));
 }
 
-/** @throws {ExternalError} if no backup matches */
+/**
+ * Returns the backup with the given name, or else the latest regular one up to `at`.
+ *
+ * @throws {ExternalError} if no backup matches
+ */
 export async function selectBackup(store: BackupStore, { name, at }: BackupQuery): Promise<Backup> {
   const all = await oldestFirst(store);
   const matching = all.filter((backup) => {
@@ -56,7 +60,7 @@ function describeQuery({ name, at }: BackupQuery): string {
   return at === undefined ? "regular backup" : `backup from ${formatTime(at.toISOString())} or earlier`;
 }
 
-/** `2026-12-25 14:05:00 UTC`, which {@link parseTime} accepts. */
+/** Formats an ISO time as `2026-12-25 14:05:00 UTC`, which {@link parseTime} accepts. */
 export const formatTime = (time: string): string => `${time.slice(0, 10)} ${time.slice(11, 19)} UTC`;
 
 export function formatCount(count: number, noun: string): string {
@@ -65,7 +69,8 @@ export function formatCount(count: number, noun: string): string {
 }
 
 /**
- * Times are in UTC, like those in the list of backups. A time without a date is within the last 24 hours.
+ * Parses the value of `--at`. Times without an offset are in UTC, like those in the list of backups. A time without a
+ * date is within the last 24 hours.
  *
  * @throws {UsageError}
  */

@@ -20,11 +20,14 @@ import { checksumState, firstBytes, isDamagedGzip, isDatabase, isGzip } from "./
 import { storageVersion, usedBytes } from "./database-format";
 import { UndoError } from "./undo-error";
 
-/** For the largest databases. */
+/** Timeout for etcdutl and the temporary etcd, long enough for the largest databases. */
 export const TOOL_TIMEOUT_MS = 3_600_000;
-/** The temporary etcd allocates two files of 64 MB for its log, and 16 MiB at the end of its database. */
+/**
+ * Disk space needed besides the copies of the database. The temporary etcd allocates two files of 64 MB for its log,
+ * and 16 MiB at the end of its database.
+ */
 const OVERHEAD_BYTES = 150_000_000;
-/** With the default of 16 KiB, zlib mostly waits for the event loop. */
+/** Buffer size for reading and compressing. With the default of 16 KiB, zlib mostly waits for the event loop. */
 const CHUNK_BYTES = 2 ** 20;
 
 export interface Workspace extends StepProgress {
@@ -45,7 +48,7 @@ export interface Snapshot {
   readonly sizeBytes: number;
   /** Version of the file format, e.g. `3.6.0`. Releases before 3.6 do not write it. */
   readonly version: string | undefined;
-  /** Whether it is smaller than the stored backup. @default false */
+  /** Whether this copy was defragmented, so that it differs from the stored backup. @default false */
   readonly isDefragmented?: boolean;
 }
 
@@ -98,10 +101,11 @@ export function explainFileError(what: string, error: unknown): unknown {
 }
 
 /**
- * No step of a restore keeps more than two copies of a database, which may not be compressible.
+ * Checks that the temporary folder has room for a restore. No step keeps more than two copies of a database, which may
+ * not be compressible.
  *
  * @param databaseBytes size of the present database
- * @param backup it is already in the folder, and is deleted before the present database is compressed
+ * @param backup the unpacked backup, already in the folder; it is deleted before the present database is compressed
  * @throws {ExternalError} if the temporary folder is too small
  */
 export function requireTemporarySpace(databaseBytes: number, backup?: Snapshot): void {
@@ -119,7 +123,7 @@ export function requireTemporarySpace(databaseBytes: number, backup?: Snapshot):
   );
 }
 
-/** A path that does not exist yet. */
+/** Returns an unused path in the temporary folder. */
 export const temporaryFile = ({ folder }: Pick<Workspace, "folder">): string =>
   join(mkdtempSync(join(folder, "f")), "db");
 
@@ -185,7 +189,7 @@ export async function checkSnapshot(file: string, label: string, workspace: Work
   return { ...snapshot, version: snapshot.version ?? (await storageVersion(file)) };
 }
 
-/** Removes the free pages of a snapshot, whose file it takes over. */
+/** Removes the free pages of a snapshot. The file is moved, so only the returned snapshot can be used afterwards. */
 export async function defragment({ file, label }: Snapshot, workspace: Workspace): Promise<Snapshot> {
   workspace.onStep?.(`defragmenting ${label}`);
   const dataDir = temporaryFile(workspace);

@@ -1,9 +1,9 @@
 import { ExternalError } from "../common/errors";
 
-/** The undo cannot be saved or has no room, and the restore has not replaced any data yet. */
+/** A failure to save the undo backup, or to find room for it, before the restore has replaced any data. */
 export class UndoError extends ExternalError {}
 
-/** Throws the error again. For an {@link UndoError}, it names `--without-undo` last, because a retry is safer. */
+/** Rethrows an error. For an {@link UndoError}, it suggests `--without-undo`, but last, because a retry is safer. */
 export function offerWithoutUndo(cause: unknown): never {
   if (!(cause instanceof UndoError)) throw cause;
   const offer = "to restore without a backup of the present data, add --without-undo";

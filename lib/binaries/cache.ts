@@ -9,7 +9,7 @@ import { flushToDisk } from "../common/replace-file";
 const UNFINISHED = ".unfinished-";
 const UNFINISHED_KEPT_MS = 60 * 60 * 1000;
 
-/** `$CDKTF_ETCD_CACHE_DIR`, or `cdktf-etcd` in the XDG cache folder. */
+/** Returns the cache folder: `$CDKTF_ETCD_CACHE_DIR`, or `cdktf-etcd` in the XDG cache folder. */
 export function defaultCacheDir(env: NodeJS.ProcessEnv = process.env): string {
   if (env["CDKTF_ETCD_CACHE_DIR"]) return env["CDKTF_ETCD_CACHE_DIR"];
   // https://specifications.freedesktop.org/basedir-spec/latest/: unset and empty mean ~/.cache.
@@ -39,7 +39,10 @@ export async function publishFolder(target: string, fill: (folder: string) => Pr
   });
 }
 
-/** A temporary folder in `parent`, and therefore on the same file system, so that files can be renamed. */
+/**
+ * Runs `work` with a temporary folder, and deletes the folder afterwards. It is in `parent`, and therefore on the same
+ * file system, so that files can be renamed into place.
+ */
 export async function withScratchFolder<T>(
   parent: string,
   label: string,

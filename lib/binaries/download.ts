@@ -18,9 +18,9 @@ interface RequestOptions {
   readonly silenceTimeoutMs?: number;
   /** Limit for the whole download. @default 1800000 (30 minutes) */
   readonly totalTimeoutMs?: number;
-  /** Tarballs of etcd have 20 to 30 MB. @default 500000000 */
+  /** Maximum size of the response. Tarballs of etcd are 20 to 30 MB. @default 500000000 */
   readonly maxBytes?: number;
-  /** @default 3 */
+  /** Maximum number of attempts. @default 3 */
   readonly attempts?: number;
   /** Called during the download. The total is undefined if the server does not announce it. */
   readonly onProgress?: (receivedBytes: number, totalBytes: number | undefined) => void;
@@ -28,11 +28,11 @@ interface RequestOptions {
 
 export interface DownloadOptions extends RequestOptions {
   readonly file: string;
-  /** 64 hexadecimal digits. */
+  /** The expected checksum, as 64 hexadecimal digits. */
   readonly sha256: string;
 }
 
-/** An overloaded server and a broken connection are worth a retry, but a missing network is not. */
+/** The failures that are retried: an overloaded server and a broken connection, but not a missing network. */
 const RETRY = {
   statusCodes: [408, 429, 500, 502, 503, 504],
   errorCodes: ["ECONNRESET", "EPIPE", "UND_ERR_SOCKET", "UND_ERR_BODY_TIMEOUT"],
@@ -62,7 +62,7 @@ export async function download(options: DownloadOptions): Promise<void> {
   }
 }
 
-/** The body of the response. Failures are `ExternalError`s. */
+/** Sends a GET request, and yields the body of the response. Failures are `ExternalError`s. */
 async function* get(options: RequestOptions): AsyncGenerator<Buffer> {
   const { url, signal, attempts = 3, maxBytes = 500_000_000 } = options;
   const { answerTimeoutMs = 10_000, silenceTimeoutMs = 20_000, totalTimeoutMs = 1_800_000 } = options;
@@ -119,7 +119,9 @@ async function* get(options: RequestOptions): AsyncGenerator<Buffer> {
   }
 }
 
-/** Chooses the route for each server, because a redirect can lead to a host in NO_PROXY. */
+/**
+ * Returns a direct or proxied dispatcher. It is chosen per server, because a redirect can lead to a host in NO_PROXY.
+ */
 function dispatcherFor(server: URL, requested: URL): Undici.Dispatcher {
   if (requested.protocol === "https:" && server.protocol !== "https:") {
     throw new Error(`${requested.origin} redirects to ${server.origin}, which is not encrypted`);

@@ -22,8 +22,9 @@ export function expectedSha256(search: EtcdSearch, release: string): string | un
 }
 
 /**
- * Folder with the cached programs. That of a release contains the checksum, so that a definition with its own checksum
- * cannot provide the programs of other projects. On macOS, the mirror provides the checksum.
+ * Returns the cache folder for the programs of a release. For official releases, its name contains the checksum, so
+ * that a definition with its own checksum cannot provide the programs of other projects. On macOS, the mirror provides
+ * the checksum, so the name contains a hash of the mirror's URL.
  */
 export function cacheEntry(search: EtcdSearch, origin: CachedOrigin, release: string): string {
   const { cacheDir, architecture, downloadBaseUrl } = search;

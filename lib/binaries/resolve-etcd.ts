@@ -32,11 +32,11 @@ export interface ResolveEtcdOptions {
   readonly release?: string | undefined;
   /** The etcd that the members run, or ran last. @default - the cluster is new */
   readonly members?: MemberEtcd | undefined;
-  /** SHA-256 of that release's tarball. @default - the checksum in this package */
+  /** SHA-256 of the tarball of `release`, by architecture. @default - the checksum in this package */
   readonly sha256?: EtcdSearch["sha256"] | undefined;
-  /** @default - etcd's own releases */
+  /** Base URL from which releases are downloaded. @default - etcd's own releases */
   readonly downloadBaseUrl?: string | undefined;
-  /** @default - `defaultCacheDir()` */
+  /** Folder for downloaded binaries. @default - `defaultCacheDir()` */
   readonly cacheDir?: string;
   /** Path of a binary to use. @default - search for one */
   readonly path?: string | undefined;
@@ -52,7 +52,7 @@ export interface ResolveEtcdOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Sources in order: installed binaries first, downloads last. */
+/** The sources that need no download, in the order in which they are searched. */
 const LOCAL_SOURCES: readonly EtcdFinder[] = [fromMembers, fromPath, fromCache];
 const download: EtcdFinder = (search) =>
   fromRelease({ ...search, release: newestPinned(search.release ?? "") ?? search.release });
@@ -94,7 +94,7 @@ function searchFor(options: ResolveEtcdOptions, program: EtcdProgram): EtcdSearc
 
 /** A program that runs on this machine. */
 interface FoundProgram {
-  /** Absolute path. */
+  /** Absolute path of the program. */
   readonly file: string;
   readonly release: string;
 }

@@ -8,13 +8,16 @@ import { resolveEtcd, resolveProgram, type ResolveEtcdOptions } from "./resolve-
 
 /** The programs of the cluster's etcd release, on this machine. */
 export interface EtcdTools extends EtcdBinary {
-  /** Before 3.6, this may be etcdctl. */
+  /** Path of etcdutl. Before 3.6, this may be etcdctl. */
   readonly etcdutl: string;
 }
 
 type Source = Pick<ResolveEtcdOptions, "release" | "sha256" | "downloadBaseUrl" | "withoutPackage">;
 
-/** For members on other machines: any installed etcd of their minor version, or else a download of their release. */
+/**
+ * Finds etcd and etcdutl for a cluster that runs on other machines. Uses any installed etcd of the cluster's minor
+ * version, or else downloads its release.
+ */
 export async function findTools(
   source: Source & { readonly release: string },
   signal: AbortSignal,

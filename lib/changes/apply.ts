@@ -1,3 +1,17 @@
+/**
+ * Changes the members until they match the definition. Each round of the loop:
+ *
+ * 1. observes the machines and etcd's member list;
+ * 2. plans all remaining steps again, in a safe order (compare.ts);
+ * 3. picks the first step, or all starts at once, because members can only form a quorum together;
+ * 4. checks the lock and that no restart causes an unapproved outage, and carries out what it picked (steps.ts).
+ *
+ * Other steps wait for a leader. The loop ends when no possible step is left, a step fails, or a finished step is
+ * needed again. A `StateChangedError` only begins the next round.
+ *
+ * No progress is stored, and nothing is rolled back. An interruption can leave a member stopped, removed or still a
+ * learner. The next run observes that, and plans the missing steps.
+ */
 import type { ListedMember } from "../client/member-status";
 import { failureTolerance } from "../cluster/cluster";
 import { quotedCommand } from "../common/advice";
@@ -22,9 +36,9 @@ interface StepLimits {
 }
 
 interface ApplyOptions extends StepLimits, TimeLimit {
-  /** What the plan knows, and the machines cannot observe. */
+  /** Findings and requests from the plan, which `Machines.observe` does not report. */
   readonly planned: Pick<ClusterState, "restart" | "corruption" | "compared" | "provenSound">;
-  /** Is called whenever steps are due. */
+  /** Callback that runs before each step, or each group of steps that run together. */
   readonly beforeSteps?: (state: ClusterState) => Promise<void>;
 }
 
@@ -61,7 +75,7 @@ export async function applyChanges(
   }
 }
 
-/** What one run knows besides what it observes. */
+/** One run of {@link applyChanges}. It remembers what cannot be observed, such as the finished steps. */
 class Rollout {
   private readonly done = new Map<string, Step>();
   /** Names of the members whose requested restart is still to come. */
@@ -83,7 +97,10 @@ class Rollout {
     this.provenSound = options.planned.provenSound;
   }
 
-  /** It also cancels an abandoned downgrade, which the plan cannot know about if the members were stopped. */
+  /**
+   * Returns the present cluster state, with the findings of this run. It also cancels an abandoned downgrade, which the
+   * plan cannot know about if the members were stopped.
+   */
   async observe(): Promise<ClusterState> {
     const observed = await this.machines.observe();
     this.wait = { ...this.wait, timeoutMs: timeLimitMs(this.options, largestDatabaseBytes(observed)) };
@@ -144,8 +161,8 @@ class Rollout {
   }
 
   /**
-   * Members that were unavailable at the beginning can only be compared now. A restart keeps the data, so it is not
-   * worth a second comparison.
+   * Compares the data if an available voter has not been compared yet, e.g. because it was down at the beginning. A
+   * restart keeps the data, so it is not worth a second comparison.
    *
    * @throws {StateChangedError} after a comparison, which can take minutes
    */
@@ -186,14 +203,20 @@ class Rollout {
     return !hasQuorum && [...this.done.values()].some(({ kind }) => kind === "create");
   }
 
-  /** If the members elect none, only restarting them together can still help. */
+  /**
+   * Waits until there is a leader or a step is due. After a timeout, only restarting the members together can still
+   * help, so it throws unless `steps` has a restart.
+   */
   async waitForLeader(steps: readonly Step[]): Promise<void> {
     this.wait.onLine("waiting until the members elect a leader");
     this.cannotElect = !(await this.untilLeaderOrWork());
     if (this.cannotElect && !steps.some(({ kind }) => kind === "restart")) throw noQuorum();
   }
 
-  /** Members that were stopped report an unfinished downgrade only when they have a leader. */
+  /**
+   * Whether a run with no steps left can end. If there is no quorum after its steps, it first waits for a leader,
+   * because only then do members that were stopped report an unfinished downgrade.
+   */
   async isFinished({ hasQuorum }: ClusterState): Promise<boolean> {
     return hasQuorum || this.done.size === 0 || !(await this.untilLeaderOrWork());
   }
@@ -206,7 +229,10 @@ class Rollout {
   }
 }
 
-/** The plan may have counted on a member that has failed since. */
+/**
+ * Throws if a restart among the steps could cause an outage. The plan may have counted on a member that has failed
+ * since.
+ */
 function refuseOutage(steps: readonly Step[], state: ClusterState): void {
   const step = steps.find(({ kind }) => kind === "restart");
   if (step === undefined) return;
@@ -219,7 +245,11 @@ function refuseOutage(steps: readonly Step[], state: ClusterState): void {
   }
 }
 
-/** Without a quorum, there is no service to interrupt, and members can only become healthy together. */
+/**
+ * Returns the steps to run now: all starts at once, or else the first step if there is a quorum. With
+ * `mustRestartTogether`, the restarts join the starts. Without a quorum, there is no service to interrupt, and members
+ * can only become healthy together.
+ */
 function nextSteps(
   steps: readonly Step[],
   { hasQuorum, mustRestartTogether }: ClusterState,

@@ -12,6 +12,8 @@ import {
 } from "./cluster-state";
 
 /**
+ * What a step does with its member.
+ *
  * - `create`: starts for the first time, as part of a new cluster
  * - `start`: starts with its data
  * - `replace`: leaves the member list, because its data is lost or corrupt; the next comparison adds it again
@@ -25,9 +27,9 @@ export type StepKind = "create" | "start" | "replace" | "disarm" | "add" | "rest
 /** A change of one member. */
 export interface Step {
   readonly kind: StepKind;
-  /** Its name; its peer URL if it leaves, and has never started. For `disarm`, the alarm. */
+  /** The member's name, or its peer URL if it is removed before it has ever started. For `disarm`, the alarm. */
   readonly member: string;
-  /** Why, for the user. */
+  /** Why the step is needed, as shown to the user. */
   readonly reason: string;
 }
 
@@ -43,7 +45,7 @@ interface PlannedStep extends Step {
   readonly isLeader: boolean;
 }
 
-/** At most one step for each member of the definition. */
+/** Returns at most one step for each member of the definition. */
 function stepsForWanted(state: ClusterState): PlannedStep[] {
   return state.wanted.flatMap((member) => {
     if (isUnreachable(member.name, state)) return [];
@@ -54,7 +56,7 @@ function stepsForWanted(state: ClusterState): PlannedStep[] {
   });
 }
 
-/** In a new cluster, every member starts, unless it is already waiting for the right peers. */
+/** Returns the step that starts a member of a new cluster, unless it is already waiting for the right peers. */
 function createStep({ name }: WantedMember, { wanted, actual }: ClusterState): Step | undefined {
   const machine = findByName(actual, name);
   const isWaiting = machine?.isRunning === true && machine.initialCluster === initialCluster(wanted);
@@ -62,8 +64,8 @@ function createStep({ name }: WantedMember, { wanted, actual }: ClusterState): S
 }
 
 /**
- * In an existing cluster, a member needs an entry in the list, sound data, a running etcd, a vote, and the wanted
- * settings. Its step provides the first of these that is missing.
+ * Returns the next step for a member of an existing cluster. The step provides the first of these that is missing: an
+ * entry in the member list, sound data, a running etcd, a vote, and the wanted settings.
  */
 function updateStep(
   { name: member, settings }: WantedMember,
@@ -105,7 +107,7 @@ function disarmSteps({ corruption }: ClusterState): PlannedStep[] {
   ];
 }
 
-/** At most one step for each listed member that is not in the definition. */
+/** Returns at most one step for each listed member that is not in the definition. */
 function stepsForLeaving(state: ClusterState): PlannedStep[] {
   const removal = { kind: "remove", reason: "not in the definition" } as const;
 
@@ -222,14 +224,14 @@ export const isWanted = (name: string, { wanted }: ClusterState): boolean =>
 const isWantedEntry = (entry: ListedMember, state: ClusterState): boolean =>
   state.wanted.some((member) => entryOf(member, state) === entry);
 
-/** A member has no name in the list until it has started. */
+/** Finds a member in etcd's list by name, or else by peer URL, because it has no name there until it has started. */
 const entryOf = ({ name, peerUrl }: WantedMember, { listed }: ClusterState): ListedMember | undefined =>
   findByName(listed, name) ?? listed.find((entry) => entry.name === "" && entry.peerUrls.includes(peerUrl));
 
 const isSameHost = (peerUrl: string, { peerUrls }: ListedMember): boolean =>
   peerUrls.some((url) => new URL(url).hostname === new URL(peerUrl).hostname);
 
-/** For example `quotaBackendBytes 2GiB → 4GiB`. */
+/** Describes each changed setting, for example `quotaBackendBytes 2GiB → 4GiB`. */
 function describeChanges(old: WantedMember["settings"], wanted: WantedMember["settings"]): string[] {
   const keys = [...Object.keys(old), ...Object.keys(wanted)];
   const changed = new Set(keys.filter((key) => old[key] !== wanted[key]));

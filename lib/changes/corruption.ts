@@ -14,7 +14,7 @@ import {
 import { leaderAndFollowers, type Corruption } from "./cluster-state";
 
 const HASH_TIMEOUT_MS = 30_000;
-/** Hashes also differ while the members compact their history. */
+/** Maximum rounds of hashing, by database size. One is not enough, because hashes also differ during a compaction. */
 const ROUNDS = { small: 3, large: 2 };
 const ROUND_PAUSE_MS = 200;
 
@@ -31,7 +31,11 @@ export interface DataComparison {
   readonly voterIds: readonly string[];
 }
 
-/** @param describe a simulation replaces it with a model */
+/**
+ * Compares the voters' data by their hashes at the same revision.
+ *
+ * @param describe reads a member's status and member list; a simulation replaces it with a model
+ */
 export async function compareData(
   clients: readonly MemberClient[],
   { evenIfLarge = false, onNotice }: HashOptions = {},
@@ -86,7 +90,8 @@ export const isUndecided = ({ differ, majority, members }: DataComparison): bool
   differ && majority.length === 0 && new Set(members.map(({ status }) => status.version)).size === 1;
 
 /**
- * Hashes count more than alarms: if the leader is corrupt, its alarm names a follower (`PeriodicCheck` in
+ * Returns the members to replace and the alarms to disarm; undefined if no repair is needed or possible. Hashes count
+ * more than alarms: if the leader is corrupt, its alarm names a follower (`PeriodicCheck` in
  * https://github.com/etcd-io/etcd/blob/main/server/etcdserver/corrupt.go).
  */
 export function repairOf({ members, majority, alarms, voterIds }: DataComparison): Corruption | undefined {

@@ -64,15 +64,18 @@ export async function inspectData(
   return { corruption, compared: compared.map(({ name }) => name), provenSound };
 }
 
-/** `compared` is wider: it includes learners, and members whose hash no other member has confirmed. */
+/**
+ * Whether the member has the majority's hash, and no alarm names it. `ClusterState.compared` is wider: it includes
+ * learners, and members whose hash no other member has confirmed.
+ */
 function isProvenSound({ id }: ListedMember, { majority, sound }: DataComparison): boolean {
   const member = sound.find(({ status }) => status.memberId === id);
   return member?.hash !== undefined && majority.includes(member);
 }
 
 /**
- * With a copy of the leader's data, a member would form a majority against the sound one. One that leaves may be the
- * sound one.
+ * Creates the error that refuses a step while the members' data differs and no majority agrees. A member that starts
+ * could copy a corrupt leader, and form a majority with it. A member that leaves may have the only sound copy.
  */
 function undecidedError({ kind, member }: Step, { members }: DataComparison): ExternalError {
   const started = kind === "restart" ? "restarted" : "started";

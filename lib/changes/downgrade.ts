@@ -5,7 +5,7 @@ import { pollUntil } from "../common/poll";
 import type { WaitOptions } from "./health";
 import { send, type EtcdRequest } from "./membership";
 
-/** The names in the types of etcd3 differ from those in its messages. */
+/** Action of a downgrade request, as a number: the names in etcd3's types differ from those in its messages. */
 const ENABLE = 1;
 const CANCEL = 2;
 
@@ -54,8 +54,8 @@ export async function prepareDowngrade(
 }
 
 /**
- * Ends a return to the previous minor version that was interrupted. Otherwise, etcd would keep the cluster at that
- * version, and no member with a later one could join.
+ * The request that cancels an interrupted downgrade. Without it, etcd would keep the cluster at the older minor
+ * version, and no member with a later version could join.
  */
 export const CANCEL_DOWNGRADE: EtcdRequest = {
   purpose: "cancel the downgrade",

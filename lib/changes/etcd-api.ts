@@ -16,14 +16,14 @@ export type Credentials = Pick<ClusterConnection, "tls" | "user" | "connectTo">;
 /** The members to which a request may be sent. */
 type Via = readonly ListedMember[];
 
-/** Each request can be repeated. Failures are `ExternalError`s. */
+/** The etcd requests that steps need. Each request can be repeated. Failures are `ExternalError`s. */
 export interface EtcdApi {
-  /** @returns `ETCD_INITIAL_CLUSTER` for the start of the learner */
+  /** Adds a learner unless it is already listed, and returns `ETCD_INITIAL_CLUSTER` for its start. */
   addLearner(via: Via, member: NewMember): Promise<string>;
   /** Waits until a learner has all data, and gives it a vote. `onWait` is called meanwhile, and can throw to stop. */
   promote(via: Via, member: ListedMember, catchUpMs: number, onWait: () => Promise<void>): Promise<void>;
   remove(via: Via, member: ListedMember): Promise<void>;
-  /** @returns the statuses of the members, which all name the same leader */
+  /** Waits until the members are healthy, and returns their statuses, which all name the same leader. */
   untilHealthy(members: Via, options: HealthOptions): Promise<readonly MemberStatus[]>;
   /** Tries once to make a member the leader, and fails with an `EndpointProblem`. The leader must be in `via`. */
   moveLeader(via: Via, to: ListedMember): Promise<void>;
@@ -37,7 +37,11 @@ export interface EtcdApi {
   withClient<T>(via: Via, use: (client: ClusterClient) => Promise<T>): Promise<T>;
 }
 
-/** @param credentials is called for each request, because tunnels and certificates change during a run */
+/**
+ * Creates the {@link EtcdApi} for a real cluster.
+ *
+ * @param credentials is called for each request, because tunnels and certificates change during a run
+ */
 export function etcdApi(credentials: () => Credentials, { signal, onLine }: Progress): EtcdApi {
   const connect = (via: Via) => {
     const { tls, user, connectTo } = credentials();

@@ -5,18 +5,21 @@ import { ExternalError } from "../common/errors";
 import type { HealthOptions } from "./health";
 import { decimal } from "./membership";
 
-/** Long enough for a few requests that time out, but short, because a follower that is cut off serves nothing. */
+/**
+ * How long the members may take to follow the new leader. It allows for a few requests that time out, but is short,
+ * because a follower that is cut off serves nothing.
+ */
 const HANDOVER_TIMEOUT_MS = 15_000;
-/** After dropped packets, Linux waits up to 120 s before it sends them again (`TCP_RTO_MAX`). */
+/** Advice after a failed handover. Linux waits up to 120 s before it resends dropped packets (`TCP_RTO_MAX`). */
 const RECONNECT_ADVICE = "after you repair the network, the members can take 2 minutes to reconnect";
 
 export interface Handover {
   readonly leader: ListedMember;
-  /** A voter that has just passed the health check. */
+  /** The next leader: a voter that has just passed the health check. */
   readonly next: ListedMember;
-  /** Rejects with an `EndpointProblem` if the leadership was not moved. */
+  /** Moves the leadership to a member, or rejects with an `EndpointProblem`. */
   readonly moveLeader: (to: ListedMember) => Promise<void>;
-  /** Repeats that health check. */
+  /** Repeats the health check that preceded the handover. */
   readonly untilHealthy: (options: HealthOptions) => Promise<readonly MemberStatus[]>;
   readonly onLine: (line: string) => void;
 }

@@ -25,7 +25,7 @@ export interface StartOptions {
 /** The machines of a cluster's members. */
 export interface Machines {
   readonly etcd: EtcdApi;
-  /** Looks at the machines and asks the members. With a quorum, it saves their list for times without one. */
+  /** Reads the state of the machines and members. With a quorum, it also saves the member list: see {@link save}. */
   observe(): Promise<ClusterState>;
   /** Saves the member list for times without a quorum. */
   save(listed: ClusterState["listed"]): Promise<void> | void;
@@ -33,7 +33,7 @@ export interface Machines {
   start(step: Step, options: StartOptions): Promise<void>;
   /** Stops a member if it runs. A target can leave this to {@link start} and {@link setDataAside}. */
   stop(memberName: string): Promise<void> | void;
-  /** Moves the data of a member away, which it cannot use any more. */
+  /** Moves aside the data that a member can no longer use. */
   setDataAside(memberName: string): Promise<void> | void;
   /** Waits until a new member has added itself as a learner. @default - the member is added, then started */
   untilJoined?(step: Step, timeoutMs: number): Promise<void>;

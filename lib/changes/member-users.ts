@@ -1,6 +1,7 @@
 /**
- * Members on AWS add themselves to the cluster, for which etcd requires the role root. They log in with their server
- * certificate, whose common name is the member's name if `cdktf-etcd pki` has issued it.
+ * Manages the etcd users of the members. Members on AWS add themselves to the cluster, for which etcd requires the role
+ * root. They log in with their server certificate, whose common name is the member's name if `cdktf-etcd pki` has
+ * issued it.
  */
 import {
   grantRoot,
@@ -19,7 +20,10 @@ import { ExternalError } from "../common/errors";
 import type { Progress } from "../common/print";
 import { untilAccepted } from "./membership";
 
-/** Members need users to take backups, and on AWS to join. Their names are known if `pki` issued the certificates. */
+/**
+ * Returns the names of the members' etcd users, which they need to take backups, and on AWS to join. Undefined if the
+ * target has no such users, or if the names are unknown because `pki` did not issue the certificates.
+ */
 export function memberUsers(
   { name, target }: Pick<Cluster, "name" | "target">,
   tls: TlsFiles | undefined,
@@ -39,22 +43,22 @@ export function managedUsers(cluster: Cluster): string[] {
   ];
 }
 
-/** Why a user with the name of a managed one may belong to an application; empty if it does not. */
+/** Returns the sign that an existing user with a managed name belongs to an application; empty if there is none. */
 export function conflictOf(name: string, roles: readonly string[], withPassword: boolean): string[] {
   if (withPassword) return [`${name} has a password`];
   const isMember = name !== ROOT && name !== OPERATOR;
   return isMember && roles.some((role) => role !== ROOT) ? [`${name} has other roles than root`] : [];
 }
 
-/** Names of users. */
+/** Names of the members' etcd users. */
 export interface MemberUsers {
   readonly wanted: readonly string[];
-  /** Those of members that have left. */
+  /** Users of members that have left. */
   readonly former: readonly string[];
 }
 
 /**
- * Does nothing without authentication.
+ * Creates the members' missing users, and deletes those of former members. Does nothing without authentication.
  *
  * @throws {ExternalError} if an application's user has the name of a member, or the members reject a request
  */

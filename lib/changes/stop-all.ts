@@ -2,11 +2,11 @@ import { parseEndpoints } from "../client";
 import type { ClusterConnection } from "../verification";
 import { memberMetrics } from "../verification/probes/metrics";
 
-/** Only a member that hangs takes this long. */
+/** Timeout for reading a member's metrics. Only a member that hangs takes this long. */
 const TIMEOUT_MS = 2000;
 
 /**
- * Reads the metrics, because they need neither a user nor a quorum.
+ * Finds the leader from the members' metrics, which need neither a user nor a quorum.
  *
  * @returns the leader's endpoint; undefined if none responds
  */

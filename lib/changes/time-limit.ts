@@ -5,19 +5,20 @@ import type { ClusterState } from "./cluster-state";
 export interface TimeLimit {
   /** How long to wait for a member: `--timeout`, or the default for an empty database. */
   readonly timeoutMs: number;
-  /** Whether it is from `--timeout`, so that it does not grow with the database. @default false */
+  /** Whether `timeoutMs` is from `--timeout`, so that it does not grow with the database. @default false */
   readonly isTimeoutGiven?: boolean | undefined;
 }
 
 /**
- * 2 minutes per GB. A new member needs 64 s to receive a GB at 15 MiB/s. On two cores, we measured 6 s for etcd 3.6 to
- * open it, and 39 s to hash it outside of the page cache, as the initial corruption check does after a reboot.
+ * Extra waiting time for large databases: 2 minutes per GB. A new member needs 64 s to receive a GB at 15 MiB/s. On two
+ * cores, we measured 6 s for etcd 3.6 to open it, and 39 s to hash it outside of the page cache, as the initial
+ * corruption check does after a reboot.
  */
 const MS_PER_100_MB = 12_000;
-/** Members report their own sizes, and must not make a run wait forever. */
+/** Upper bound for the database size. Members report their own sizes, and must not make a run wait forever. */
 const MAX_BYTES = 100e9;
 
-/** For the remedy of each error after such a limit. */
+/** Advice for errors that occur when the limit of {@link timeLimitMs} is exceeded. */
 export const WAIT_LONGER = "to wait longer, use --timeout; its default grows with the database";
 
 export function timeLimitMs({ timeoutMs, isTimeoutGiven = false }: TimeLimit, databaseBytes: number): number {
@@ -26,7 +27,10 @@ export function timeLimitMs({ timeoutMs, isTimeoutGiven = false }: TimeLimit, da
   return timeoutMs + Math.floor(Math.min(databaseBytes, MAX_BYTES) / 100e6) * MS_PER_100_MB;
 }
 
-/** The largest database counts for every member, because one that is new or far behind receives a copy of it. */
+/**
+ * Returns the size of the largest database, or the quota if there is data of unknown size. It sets the time limit for
+ * every member, because a member that is new or far behind receives a copy.
+ */
 export function largestDatabaseBytes(state: ClusterState): number {
   const { actual, statuses = [] } = state;
   const files = actual.map(({ databaseBytes = 0 }) => databaseBytes);
@@ -38,7 +42,10 @@ export function largestDatabaseBytes(state: ClusterState): number {
 }
 
 export const QUOTA = "etcd.settings.quotaBackendBytes";
-/** `DefaultQuotaBytes` in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/quota.go. */
+/**
+ * etcd's default quota: `DefaultQuotaBytes` in
+ * https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/quota.go.
+ */
 const DEFAULT_QUOTA_BYTES = 2 * 2 ** 30;
 
 /** The quota of the definition, in bytes. */

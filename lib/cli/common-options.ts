@@ -56,14 +56,14 @@ ETCDCTL_PASSWORD and ETCDCTL_COMMAND_TIMEOUT always apply.
 Command-line options override environment variables.
 `;
 
-/** A command that can add the shared options and examples in its chain of calls. */
+/** A Commander command with chainable methods that add the shared options and examples. */
 export class CliCommand extends Command {
-  /** Commander creates subcommands with this method. */
+  /** Creates the subcommands for Commander, so that they have these methods too. */
   override createCommand(name?: string): CliCommand {
     return new CliCommand(name);
   }
 
-  /** Adds options in the order of the help. */
+  /** Adds shared options by name. The help lists them in this order. */
   commonOptions(...names: readonly (keyof typeof OPTIONS)[]): this {
     for (const name of names) {
       const [flags, description] = OPTIONS[name];

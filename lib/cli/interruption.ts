@@ -1,9 +1,12 @@
 import type { Command } from "commander";
 
-/** Other commands only read, normally end with Ctrl-C, or run a program that may not be safe to repeat. */
+/**
+ * Commands that the user is advised to run again after Ctrl-C. Other commands only read, normally end with Ctrl-C, or
+ * run a program that may not be safe to repeat.
+ */
 const REPEATABLE = ["up", "down", "roll", "defrag", "maintain", "backup", "restore", "pki", "grant"];
 
-/** How to continue after Ctrl-C, unless the command has set its own advice. */
+/** Returns the default advice on how to continue a command after Ctrl-C, if there is any. */
 export function howToContinue(command: Command): string | undefined {
   const name = command.name();
   const { all, yes, startOver } = command.opts<{ all?: true; yes?: true; startOver?: true }>();

@@ -29,7 +29,7 @@ const COMMANDS = [
   ["services", () => import("./commands/services.js"), "Applications:"],
 ] as const;
 
-/** Commands of cdktf and etcdctl, and ours for the same task. */
+/** Maps commands of cdktf and etcdctl to their equivalents here, for "Did you mean …?". */
 const HINTS = new Map([
   ["deploy", "up"],
   ["destroy", "down"],
@@ -50,8 +50,8 @@ function helpWidth(): number {
 const TERRAFORM_STEPS = ["aws", () => import("./commands/terraform-steps.js")] as const;
 
 /**
- * Loads only the command named in `argv`, or all commands if none is named, because loading them all takes longer than
- * running most of them.
+ * Creates the root command. It loads only the command named in `argv`, or all commands if none is named, because
+ * loading them all takes longer than running most of them.
  */
 export async function program(argv: readonly string[], run: Run): Promise<Command> {
   const root = new CliCommand("cdktf-etcd")
@@ -97,12 +97,16 @@ Exit codes: ${EXIT.ok} success, ${EXIT.unhealthy} cluster unhealthy or nothing f
   return root;
 }
 
-/** npm has options with these names, which can be set in its configuration; `--user` can contain a password. */
+/**
+ * Options that `refuseOptionsTakenByNpm` ignores. npm's own configuration can set them, and `--user` can contain a
+ * password.
+ */
 const NPM_OPTIONS = ["--cert", "--key", "--prefix", "--user", "--yes"];
 
 /**
- * `npm run verify --cluster=FILE` lacks a `--`, so npm takes the option and leaves only `npm_config_cluster=FILE` in
- * the environment. Without this check, the command would use another cluster.
+ * Fails if npm has consumed an option that was meant for the command. `npm run verify --cluster=FILE` lacks a `--`, so
+ * npm takes the option and leaves only `npm_config_cluster=FILE` in the environment. Without this check, the command
+ * would use another cluster.
  *
  * @throws {UsageError}
  */

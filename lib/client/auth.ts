@@ -2,7 +2,7 @@ import type { IPermission } from "etcd3";
 import type { MemberClient } from "./member-client";
 import { isAboutUser, settle, type Answer } from "./problem";
 
-/** Users with this role have all permissions: `isOpPermitted` in etcd's auth/store.go. */
+/** Name of etcd's root user and root role. The role has all permissions: `isOpPermitted` in etcd's auth/store.go. */
 export const ROOT = "root";
 
 /**
@@ -49,13 +49,17 @@ export async function grantRoot(member: MemberClient, name: string, isNew: boole
   await member.call(({ auth }, call) => auth.userGrantRole({ user: name, role: ROOT }, call));
 }
 
-/** @throws EndpointProblem */
+/**
+ * Returns the names of a user's roles.
+ *
+ * @throws EndpointProblem
+ */
 export const rolesOf = async (member: MemberClient, name: string): Promise<readonly string[]> =>
   (await member.call(({ auth }, call) => auth.userGet({ name }, call))).roles;
 
 export interface FullAccess {
   readonly user: string;
-  /** The role `root`, or those that can write all keys, each by itself or together. */
+  /** The roles that give this access: a single role if one is enough, else all that can write. */
   readonly roles: readonly string[];
 }
 
@@ -92,8 +96,8 @@ async function writableRanges(member: MemberClient, role: string): Promise<reado
 }
 
 /**
- * etcd adds up all permissions of a user, so several ranges can cover all keys. Keys that do not start with a printable
- * ASCII character hardly exist, so they do not count.
+ * Whether the ranges together cover all keys. etcd adds up all permissions of a user. Keys that do not start with a
+ * printable ASCII character hardly exist, so they do not count.
  */
 function coverAllKeys(ranges: readonly IPermission[]): boolean {
   let end: Buffer = Buffer.from("!");

@@ -7,9 +7,11 @@ import type { TlsOptions } from "./tls";
 export interface ClusterClientOptions {
   /** Client URLs of all members, for example `https://10.0.1.10:2379`. */
   readonly endpoints: readonly string[];
-  /** For `https://` endpoints. @default - the CAs that the system and Node trust, and no client certificate */
+  /**
+   * Certificates for `https://` endpoints. @default - the CAs that the system and Node trust, and no client certificate
+   */
   readonly tls?: TlsOptions | undefined;
-  /** For clusters with authentication. @default - none */
+  /** Credentials for clusters with authentication. @default - none */
   readonly user?: UserCredentials | undefined;
   /**
    * The address to connect to for an endpoint, for example the local end of a tunnel.
@@ -20,7 +22,7 @@ export interface ClusterClientOptions {
   readonly callTimeoutMs: number;
 }
 
-/** After this time without a response, a request is also sent to the next member. */
+/** Time without a response after which the next member gets the request, too. */
 const HEDGE_AFTER_MS = 300;
 
 export interface HedgeOptions {
@@ -29,16 +31,20 @@ export interface HedgeOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** All members of a cluster, for requests that any of them can answer. */
+/** A client for all members of a cluster, for requests that any of them can answer. */
 export class ClusterClient {
-  /** In random order, so that not all applications use the same member. */
+  /** The members in random order, so that not all applications use the same member. */
   private readonly shuffled: readonly MemberClient[];
 
   private constructor(readonly all: readonly MemberClient[]) {
     this.shuffled = shuffle(all);
   }
 
-  /** @throws UsageError for invalid endpoints. Invalid certificates fail the first call. */
+  /**
+   * Creates a client without connecting.
+   *
+   * @throws UsageError for invalid endpoints. Invalid certificates fail the first call.
+   */
   static open({ endpoints, connectTo, callTimeoutMs, ...options }: ClusterClientOptions): ClusterClient {
     const members = parseEndpoints({ endpoints, connectTo }).map(
       (endpoint) => new MemberClient(endpoint, { ...options, callTimeoutMs: () => callTimeoutMs }),
@@ -59,7 +65,7 @@ export class ClusterClient {
     }
   }
 
-  /** Members whose last call succeeded, then the others, those with the earliest failure first. */
+  /** Returns the members in the order to try: first those that are not failing, then the others by oldest failure. */
   ranked(): readonly MemberClient[] {
     return this.shuffled.toSorted((a, b) =>
       a.failingSince === b.failingSince ? 0 : a.failingSince - b.failingSince,
@@ -67,8 +73,8 @@ export class ClusterClient {
   }
 
   /**
-   * Returns the first response of any member. Only for requests that can be repeated, because a member that did not
-   * respond may still apply it.
+   * Sends a request to one member, and then to the next if it is slow or fails, and returns the first response. The
+   * request must be safe to repeat, because a member that did not respond may still apply it.
    *
    * @throws EndpointProblem when all members fail; the signal's reason
    */
@@ -160,7 +166,10 @@ interface Failure {
 /** Problems of the whole cluster, reported by a member. */
 const aboutCluster: readonly ProblemKind[] = ["no-quorum", "no-leader"];
 
-/** The least informative problems first. If an endpoint was not reached, the cluster may still be healthy. */
+/**
+ * Problems that say little about the cluster, the least informative first. If an endpoint was not reached, the cluster
+ * may still be healthy.
+ */
 const LESS_INFORMATIVE: readonly ProblemKind[] = [
   "learner",
   "unknown-host",

@@ -4,7 +4,7 @@ import { UsageError } from "../common/errors";
 export interface Endpoint {
   /** Name of the member if it is known, else the endpoint. */
   readonly label: string;
-  /** Normalized: scheme, host and port, no trailing slash. */
+  /** The normalized URL: scheme, host and port, no trailing slash. */
   readonly url: string;
   /** The address to connect to, which differs from the endpoint's with a tunnel. */
   readonly address: Address;
@@ -76,7 +76,7 @@ export function parseEndpoints(cluster: {
   return endpoints;
 }
 
-/** @returns the endpoint with scheme, host and port, or what is wrong with it */
+/** Returns the endpoint as a URL with scheme, host and port, or the reason why it is invalid. */
 function parseEndpoint(text: string): { readonly url: string } | { readonly issue: string } {
   // Not shown, because it may contain a password.
   if (text.includes("@")) return { issue: "endpoints must not contain a user name or password" };

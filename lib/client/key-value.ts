@@ -6,11 +6,11 @@ export interface KeyValue {
   readonly value: Buffer;
   readonly createRevision: bigint;
   readonly modRevision: bigint;
-  /** Decimal; `0` without a lease. */
+  /** Lease ID in decimal; `0` without a lease. */
   readonly leaseId: string;
 }
 
-/** etcd3 returns 64-bit numbers as text. */
+/** Converts a key-value pair from etcd3, which returns 64-bit numbers as text. */
 export function keyValueOf(raw: IKeyValue): KeyValue {
   return {
     key: raw.key,
@@ -21,17 +21,17 @@ export function keyValueOf(raw: IKeyValue): KeyValue {
   };
 }
 
-/** A range of keys in etcd's format, without the end key. */
+/** A range of keys in etcd's format. The end is exclusive. */
 export interface KeyRange {
   readonly key: Buffer;
-  /** `undefined` for a single key; a single NUL for all following keys. */
+  /** End of the range: `undefined` for a single key; a single NUL for all following keys. */
   readonly range_end?: Buffer;
 }
 
-/** To the end of all keys. */
+/** The `range_end` of a range without an upper bound. */
 const TO_THE_END = Buffer.of(0);
 
-/** All keys with this prefix; all keys if it is empty. */
+/** Returns the range of the keys with this prefix. An empty prefix selects all keys. */
 export function prefixRange(prefix: string | Buffer): KeyRange & { readonly range_end: Buffer } {
   const start = Buffer.from(prefix as string);
   // etcd does not accept an empty key. NUL is the first possible key.

@@ -14,12 +14,12 @@ interface Authenticator {
   invalidateMetadata(): void;
 }
 
-/** `undefined` if authentication is not enabled. */
+/** The token from a login; `undefined` if authentication is not enabled. */
 type Token = Promise<string | undefined>;
 
 /**
- * Replaces the login of etcd3, which does not use tunnels but the proxy in `http_proxy`, fails if authentication is not
- * enabled, and retries forever if a token is rejected.
+ * Logs in to one member, and keeps the token. It replaces etcd3's login, which uses `http_proxy` instead of tunnels,
+ * fails if authentication is not enabled, and retries forever if a token is rejected.
  */
 export class Login {
   private token: Token | undefined;
@@ -76,7 +76,7 @@ export class Login {
     return this.token;
   }
 
-  /** A login needs a quorum, and the member takes about 60 ms to check the password. */
+  /** Requests a new token. A login needs a quorum, and the member takes about 60 ms to check the password. */
   private async logIn(): Token {
     const { name, password } = this.user;
     const callTimeoutMs = this.callTimeoutMs();

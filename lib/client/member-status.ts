@@ -7,21 +7,21 @@ import { EndpointProblem, isAboutUser, restate, settle, type Answer } from "./pr
 export interface MemberStatus {
   readonly clusterId: string;
   readonly memberId: string;
-  /** `undefined` while the member has no leader. */
+  /** ID of the leader; `undefined` while the member has no leader. */
   readonly leaderId: string | undefined;
   readonly isLeader: boolean;
   readonly isLearner: boolean;
   readonly version: string;
-  /** The version whose format its data has, e.g. `3.5.0`. `undefined` before etcd 3.6. */
+  /** Version of the member's storage format, e.g. `3.5.0`. `undefined` before etcd 3.6. */
   readonly storageVersion?: string | undefined;
   /** The version to which a downgrade is enabled, e.g. `3.5.0`. Members do not report it before etcd 3.6. */
   readonly downgradeTarget?: string | undefined;
   readonly dbSizeBytes: number;
-  /** `undefined` before etcd 3.4. */
+  /** Size of the database without its free pages; `undefined` before etcd 3.4. */
   readonly dbSizeInUseBytes: number | undefined;
   readonly raftTerm: bigint;
   readonly raftIndex: bigint;
-  /** `undefined` before etcd 3.4. */
+  /** Index of the last applied Raft entry; `undefined` before etcd 3.4. */
   readonly raftAppliedIndex: bigint | undefined;
   readonly revision: bigint;
   /** All alarms that this member knows, including those of other members. Empty before etcd 3.4. */
@@ -31,40 +31,50 @@ export interface MemberStatus {
 }
 
 export interface Alarm {
-  /** `0` if the alarm does not belong to a member. */
+  /** ID of the affected member; `0` if the alarm does not belong to a member. */
   readonly memberId: string;
-  /** `NOSPACE` or `CORRUPT`, as etcdctl spells them. */
+  /** Type of the alarm: `NOSPACE` or `CORRUPT`, as etcdctl spells them. */
   readonly type: string;
 }
 
 /** One row of `etcdctl member list`. */
 export interface ListedMember {
   readonly id: string;
-  /** Empty until the member has started for the first time. */
+  /** Name of the member; empty until it has started for the first time. */
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
 }
 
-/** A status or the problem, and the response time. */
+/** The outcome of a status request, with its response time. */
 export type StatusAnswer = Answer<MemberStatus> & { readonly tookMs: number };
 
-/** The responses of one endpoint. */
+/** The status and the member list that one endpoint has returned. */
 export interface MemberFacts {
   readonly endpoint: Endpoint;
   readonly status: StatusAnswer;
   readonly memberList: Answer<readonly ListedMember[]>;
 }
 
-/** etcd sends 64-bit IDs as decimal text; a JavaScript number would corrupt them beyond 2^53. */
+/**
+ * Converts an ID to hexadecimal. etcd sends 64-bit IDs as decimal text; a JavaScript number would corrupt them beyond
+ * 2^53.
+ */
 const hex = (id: string): string => BigInt(id).toString(16);
 
-/** Before 3.4, the status has no applied index, size in use, errors or alarms. gRPC returns missing numbers as 0. */
+/**
+ * Whether the member is older than 3.4, so that its status has no applied index, size in use, errors or alarms. gRPC
+ * returns missing numbers as 0.
+ */
 export const hasShortStatus = ({ version }: Pick<MemberStatus, "version">): boolean =>
   /^3\.[0-3]\./.test(version);
 
-/** @throws EndpointProblem */
+/**
+ * Requests the status of a member.
+ *
+ * @throws EndpointProblem
+ */
 export async function getStatus(member: MemberClient): Promise<MemberStatus> {
   const reply = await callWithoutUser((call) => member.call(requestStatus, call)).catch((error: unknown) => {
     if (!(error instanceof EndpointProblem) || error.kind !== "permission-denied") throw error;

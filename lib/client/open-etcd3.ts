@@ -22,8 +22,9 @@ const CALL_OPTIONS = {
 };
 
 /**
- * A window of 16 MiB, to which that of etcdctl can grow: `bdpLimit` in grpc-go's internal/transport/bdp_estimator.go.
- * There are no pings, because their answers would wait behind a whole window of data.
+ * gRPC options for downloading snapshots. The flow control window is 16 MiB, the most that etcdctl uses: `bdpLimit` in
+ * grpc-go's internal/transport/bdp_estimator.go. There are no pings, because their answers would wait behind a whole
+ * window of data.
  */
 const SNAPSHOT_OPTIONS = { "grpc-node.flow_control_window": 16 * 2 ** 20 };
 
@@ -70,7 +71,7 @@ export function openEtcd3(
   return limitHandshakes(keepConnections(etcd), leftMs);
 }
 
-/** Through a tunnel, the certificate must still be valid for the endpoint's host. */
+/** Returns the gRPC options that check the certificate against the endpoint's host, not the tunnel's address. */
 function tunnelOptions(url: string, serverName: string) {
   return { "grpc.ssl_target_name_override": serverName, "grpc.default_authority": new URL(url).host };
 }

@@ -13,9 +13,9 @@ export type ProblemKind =
   | "not-etcd"
   /** The server accepted the connection, but did not respond in time. */
   | "timed-out"
-  /** Like `timed-out`, because the peers reject the member's certificate. */
+  /** The member does not respond, because the peers reject the member's certificate. */
   | "foreign-peer-certificate"
-  /** Like `timed-out`, because its peer certificate or the CA has expired, or is not yet valid. */
+  /** The member does not respond, because its peer certificate or the CA has expired, or is not yet valid. */
   | "outdated-peer-certificate"
   | "disconnected"
   | "server-certificate-unknown-ca"
@@ -28,7 +28,7 @@ export type ProblemKind =
   | "client-certificate-unknown-ca"
   | "client-certificate-expired"
   | "client-certificate-not-yet-valid"
-  /** Rejected for another or an unknown reason. */
+  /** The client certificate was rejected for a different or unknown reason. */
   | "client-certificate-refused"
   /** A plain-text request to a port with TLS. */
   | "speaks-tls"
@@ -49,13 +49,16 @@ export type ProblemKind =
   | "lease-not-found"
   /** The requested revision has been compacted. */
   | "compacted"
-  /** Larger than `--max-request-bytes`. */
+  /** The request is larger than `--max-request-bytes`. */
   | "too-large"
   | "unknown";
 
 const outOfReach: readonly ProblemKind[] = ["unreachable", "no-route", "unknown-host", "not-etcd"];
 
-/** Whether no member was reached. In a private network, this does not mean that the cluster is unhealthy. */
+/**
+ * Whether the problem means that the request did not reach the member. In a private network, this does not mean that
+ * the cluster is unhealthy.
+ */
 export function isOutOfReach(kind: ProblemKind | undefined): boolean {
   return kind !== undefined && outOfReach.includes(kind);
 }
@@ -91,7 +94,7 @@ export class EndpointProblem extends CdktfEtcdError {
   }
 }
 
-/** Describes the same failure more precisely. */
+/** Returns a more precise problem for the same failure, with the original as its cause. */
 export function restate(
   problem: EndpointProblem,
   kind: ProblemKind,

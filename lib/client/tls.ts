@@ -28,7 +28,7 @@ export interface TlsOptions {
   readonly keyFile?: string | undefined;
 }
 
-/** etcd's user of a client certificate. */
+/** Returns the common name of the client certificate, which etcd uses as the user name. */
 export function commonNameOf(tls: TlsOptions | undefined): string | undefined {
   return /^CN=(.*)$/m.exec(certificatesIn(tls?.cert)[0]?.subject ?? "")?.[1];
 }
@@ -43,7 +43,7 @@ export function trustOf({ ca, caFile }: Pick<TlsOptions, "ca" | "caFile"> = {}):
   return { authorities: certificatesIn(ca), title };
 }
 
-/** Creating a context takes milliseconds, or 50 ms without `ca`. */
+/** Cache of TLS contexts. Creating a context takes milliseconds, or 50 ms without `ca`. */
 const contexts = new WeakMap<TlsOptions, SecureContext>();
 const NO_OPTIONS: TlsOptions = {};
 
@@ -100,7 +100,10 @@ function createContext({ ca, cert, key }: TlsOptions): SecureContext {
 /** The trust settings that `openssl x509 -addtrust serverAuth` adds. */
 const TRUSTED_FOR_SERVERS = Buffer.from("300c300a06082b06010505070301", "hex");
 
-/** Node before 20.18 and 22.9 ignores `allowPartialTrustChain`, but trusts intermediate CAs with these settings. */
+/**
+ * Converts a base64 certificate to PEM that is marked as trusted for servers. Node before 20.18 and 22.9 ignores
+ * `allowPartialTrustChain`, but trusts intermediate CAs with this mark.
+ */
 function trustAnchor(encoded: string): string {
   const der = Buffer.concat([Buffer.from(encoded, "base64"), TRUSTED_FOR_SERVERS]).toString("base64");
   return `-----BEGIN TRUSTED CERTIFICATE-----\n${der.match(/.{1,64}/g)!.join("\n")}\n-----END TRUSTED CERTIFICATE-----\n`;

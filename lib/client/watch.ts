@@ -5,7 +5,7 @@ import type { EndpointProblem } from "./problem";
 
 export interface WatchEvent {
   readonly type: "put" | "delete";
-  /** For a deleted key, only the key and the revision of the deletion as `modRevision`. */
+  /** The key and its value. A deletion has only the key, and its own revision as `modRevision`. */
   readonly kv: KeyValue;
 }
 
@@ -17,13 +17,13 @@ export interface WatchReply {
   readonly isCreated: boolean;
   /** Why the watch was canceled; `undefined` while it continues. */
   readonly problem: EndpointProblem | undefined;
-  /** In order. All events of a revision are in the same reply. */
+  /** The events, oldest first. All events of a revision are in the same reply. */
   readonly events: readonly WatchEvent[];
 }
 
 export interface WatchListener {
   reply(reply: WatchReply): void;
-  /** Called once, when the stream has ended. After `close()`, there is no problem. */
+  /** Called once, when the stream has ended. After `close()`, `problem` is undefined. */
   ended(problem: EndpointProblem | undefined): void;
 }
 
@@ -71,7 +71,7 @@ export class RawWatch {
     return new RawWatch(stream, listener);
   }
 
-  /** The first reply has `isCreated` or a `problem`. */
+  /** Starts a watch on this stream. The first reply has `isCreated` or a `problem`. */
   create({ key, range_end, watchId, startRevision }: WatchRequest): void {
     const create_request = {
       key,

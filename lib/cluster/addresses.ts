@@ -3,13 +3,13 @@ import * as z from "zod";
 import { canonicalName } from "../x509/facts";
 import { hostName, MUST_BE_HOST, refusal } from "./value-types";
 
-/** An address as it is written in a URL, or before a port. */
+/** Formats an address for a URL or for `host:port`, with brackets around an IPv6 address. */
 export const urlHost = (address: string): string => (address.includes(":") ? `[${address}]` : address);
 
 export const urlOf = (scheme: string, address: string, port: number | string): string =>
   `${scheme}://${urlHost(address)}:${port}`;
 
-/** Each address has only one result: IPv6 addresses are shortened (RFC 5952), and names are in lowercase. */
+/** Schema that normalizes a member's address: IPv6 addresses are shortened (RFC 5952), and names are lowercased. */
 export const memberAddress = z
   .string(MUST_BE_HOST)
   .toLowerCase()

@@ -6,21 +6,21 @@ import * as z from "zod";
 import { parseCidr } from "./ipv4";
 import { refusal, text, textAcceptedBy } from "./value-types";
 
-/** A CDKTF token: a value that is only known during the deploy. */
+/** Matches a CDKTF token: a value that is only known during the deploy. */
 export const CDKTF_TOKEN = /^\$\{TfToken\[[^\]]+\]\}$/;
 
-/** The part of a text that is known before the deploy. */
+/** Removes CDKTF tokens from a text, leaving the part that is known before the deploy. */
 export const withoutTokens = (text: string): string => text.replaceAll(/\$\{TfToken\[[^\]]+\]\}/g, "");
 
-/** An IPv4 range. In TypeScript, it can contain references, e.g. to an address that is followed by `/32`. */
+/** Schema for an IPv4 range. In TypeScript, it can contain references, e.g. to an address that is followed by `/32`. */
 export const clientCidr = textAcceptedBy(
   (value) => (withoutTokens(value) === value ? parseCidr(value) : { ok: true, value }),
   "an IPv4 range like 10.40.0.0/24",
 );
 
 /**
- * The ID of an AWS resource. In TypeScript, it can also be a reference, whose value is only known during the deploy.
- * This works because user data, which must be known earlier, does not contain these IDs.
+ * Returns the schema for the ID of an AWS resource. In TypeScript, it can also be a reference, whose value is only
+ * known during the deploy. This works because user data, which must be known earlier, does not contain these IDs.
  */
 export function awsId(prefix: string, what: string) {
   return textOrReference(
@@ -29,33 +29,36 @@ export function awsId(prefix: string, what: string) {
   );
 }
 
-/** Like `text`, but also accepts a reference to a resource. */
+/** Returns a schema for text that matches the pattern or is a CDKTF token. */
 export function textOrReference({ source }: RegExp, allowed: string, remedy?: string) {
   return text(new RegExp(`${source}|${CDKTF_TOKEN.source}`), allowed, remedy).meta({ pattern: source });
 }
 
-/** A KMS key by its ARN. EBS and S3 return the ARN, so Terraform would replace resources with an alias. */
+/** Schema for a KMS key's ARN. An alias would make Terraform replace resources, because EBS and S3 return the ARN. */
 export const kmsKeyArn = textOrReference(
   /^arn:aws[a-z-]*:kms:[a-z0-9-]+:\d{12}:key\/[A-Za-z0-9-]+$/,
   "the ARN of a KMS key",
   "use the key's ARN, not an alias, e.g. arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab",
 );
 
-/** A standard topic. The name of a FIFO topic, which alarms cannot notify, ends with `.fifo`. */
+/** Schema for the ARN of a standard SNS topic. Alarms cannot notify FIFO topics, whose names end with `.fifo`. */
 export const topicArn = textOrReference(
   /^arn:aws[a-z-]*:sns:[a-z0-9-]+:\d{12}:[\w-]+$/,
   "the ARN of a standard SNS topic",
   "use e.g. arn:aws:sns:eu-central-1:111122223333:on-call",
 );
 
-/** A managed policy of the account or of AWS. */
+/** Schema for the ARN of a managed IAM policy, owned by an account or by AWS. */
 export const policyArn = textOrReference(
   /^arn:aws[a-z-]*:iam::(\d{12}|aws):policy\/[\w+=,.@/-]+$/,
   "the ARN of an IAM policy",
   "use e.g. arn:aws:iam::111122223333:policy/team-boundary",
 );
 
-/** https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_identifiers.html#identifiers-friendly-names */
+/**
+ * Schema for the path of an IAM role.
+ * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_identifiers.html#identifiers-friendly-names
+ */
 export const iamPath = text(
   /^\/([A-Za-z0-9+=,.@_/-]+\/)?$/,
   "a path of letters, digits and +=,.@_-/ that starts and ends with a slash",
@@ -81,7 +84,7 @@ export const stateKey = text(
   'use e.g. "etcd/demo.tfstate"',
 );
 
-/** Characters that all services accept. https://docs.aws.amazon.com/IAM/latest/APIReference/API_Tag.html */
+/** Characters that all AWS services accept in tags. https://docs.aws.amazon.com/IAM/latest/APIReference/API_Tag.html */
 export const ALLOWED_IN_TAGS = /^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$/u;
 export const TAG_CHARACTERS_TEXT = "letters, digits, spaces and _ . : / = + - @";
 

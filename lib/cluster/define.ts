@@ -21,7 +21,7 @@ export function defineCluster(definition: ClusterDefinition): Cluster {
   return cluster;
 }
 
-/** The error for a definition that is not in a file. */
+/** Creates the error for a definition that is not in a file. */
 export function definitionError(issues: readonly PlacedIssue[]): DefinitionError {
   return new DefinitionError(
     issues.map(({ path, message, remedy }) => ({ path: formatPath(path), message, remedy })),
@@ -29,7 +29,7 @@ export function definitionError(issues: readonly PlacedIssue[]): DefinitionError
 }
 
 /**
- * A copy of the cluster with more additions to cloud-init.
+ * Returns a copy of the cluster with more additions to cloud-init.
  *
  * @throws {DefinitionError} with all issues in the additions
  */
@@ -83,7 +83,10 @@ export function parseCluster(text: string, options: ParseOptions = {}): Cluster 
   throw new DefinitionError(inFileOrder(issues.map(place)));
 }
 
-/** Validates in two rounds: first all values, and if they are valid, all rules between them. */
+/**
+ * Validates and resolves a definition. Validation has two rounds: first all values, and if they are valid, all rules
+ * between them.
+ */
 export function examine(
   input: unknown,
   definedIn: DefinedIn,

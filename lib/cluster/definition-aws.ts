@@ -29,7 +29,7 @@ export type Image = (typeof IMAGES)[number];
 const INTERNET = ["none", "nat", "public"] as const;
 export type Internet = (typeof INTERNET)[number];
 
-/** Large enough for all values of `image`. etcd's binaries and logs need less than 1 GiB. */
+/** Default root volume size, enough for all values of `image`. etcd's binaries and logs need less than 1 GiB. */
 export const ROOT_VOLUME_SIZE_BYTES = 8 * BYTES_PER_GIB;
 
 const volumeSize = size({ min: 1 }).refine((bytes) => bytes % BYTES_PER_GIB === 0, {
@@ -99,7 +99,8 @@ const metricsAccessKeys = keys({
 });
 
 /**
- * The defaults are the size that kops uses, and gp3's baseline performance, which costs nothing extra.
+ * Schema of `aws.dataVolume`. The defaults are the size that kops uses, and gp3's baseline performance, which costs
+ * nothing extra.
  * @see https://docs.aws.amazon.com/ebs/latest/userguide/general-purpose.html
  * @see https://github.com/kubernetes/kops/blob/master/pkg/model/master_volumes.go
  */
@@ -275,7 +276,7 @@ const awsKeys = keys({
   tags: tags.default({}),
 });
 
-/** Naming the input type keeps the comments on the keys in the declaration files. */
+/** Schema of `aws`. Naming the input type keeps the comments on the keys in the declaration files. */
 export const awsSchema: z.ZodType<ParsedAws, AwsDefinition> = awsKeys;
 
 export type ParsedAws = z.output<typeof awsKeys>;

@@ -25,7 +25,7 @@ const REFERENCE = /\{TfToken\[|-8\.10956\d+e\+298/;
 /** Characters that a block of YAML cannot contain, or that would end its lines. */
 const UNWRITABLE = /(?![\n\t])[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\uFEFF\uFFFE\uFFFF]/u;
 
-/** The messages do not quote the text, which can be long. */
+/** Returns a schema for multi-line text in user data. Its messages do not quote the text, which can be long. */
 const lines = (allowed: string) =>
   textAcceptedBy((value) => {
     if (REFERENCE.test(value)) {
@@ -59,7 +59,7 @@ const ownKeys = keys({
   runcmd: z.array(lines("a shell command")).default([]),
 });
 
-/** Naming the input type keeps the comments on the keys in the declaration files. */
+/** Schema of `aws.cloudInit`. The named input type keeps the comments on the keys in the declaration files. */
 export const cloudInitKeys: z.ZodType<z.output<typeof ownKeys>, CloudInitDefinition> = ownKeys;
 
 export interface CloudInitDefinition extends Immutable<z.input<typeof ownKeys>> {}

@@ -1,11 +1,15 @@
 import type { Architecture } from "./etcd-release";
 
-/** 2 vCPU and 8 GiB, as etcd recommends for small clusters. https://etcd.io/docs/v3.6/op-guide/hardware/ */
+/**
+ * Default of `aws.instanceType`. It has 2 vCPU and 8 GiB, as etcd recommends for small clusters.
+ * https://etcd.io/docs/v3.6/op-guide/hardware/
+ */
 export const DEFAULT_INSTANCE_TYPE = "m7g.large";
 
 /**
- * The first letter after the generation number identifies the processor: g is Graviton (arm64). The Graviton family a1
- * is older than this rule. https://docs.aws.amazon.com/ec2/latest/instancetypes/instance-type-names.html
+ * Infers the CPU architecture from the name of an instance type. The first letter after the generation number
+ * identifies the processor: g is Graviton (arm64). The Graviton family a1 is older than this rule.
+ * https://docs.aws.amazon.com/ec2/latest/instancetypes/instance-type-names.html
  */
 export function defaultArchitecture(instanceType: string): Architecture {
   return /^(a1\.|[a-z]+\d+g)/.test(instanceType) ? "arm64" : "amd64";

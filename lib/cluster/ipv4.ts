@@ -44,7 +44,7 @@ export function parseCidr(text: string): Parsed<Ipv4Range> {
   return { ok: true, value: { first, last: first + sizeOf(prefixLength) - 1, prefixLength } };
 }
 
-/** Like {@link parseCidr}, for a constant or a value that the schema has accepted. */
+/** Parses a CIDR that is known to be valid: a constant, or a value that the schema has accepted. */
 export function validRange(cidr: string): Ipv4Range {
   const range = parseCidr(cidr);
   if (!range.ok) throw new TypeError(`${cidr} ${range.message}`);
@@ -68,17 +68,20 @@ export function overlap(a: Ipv4Range, b: Ipv4Range): boolean {
 }
 
 /**
- * AWS reserves the first four addresses and the last one of each subnet.
+ * Whether the address is one that AWS reserves in each subnet: the first four and the last.
  * @see https://docs.aws.amazon.com/vpc/latest/userguide/subnet-sizing.html
  */
 export function isReservedByAws(subnet: Ipv4Range, address: number): boolean {
   return contains(subnet, address) && (address < subnet.first + 4 || address === subnet.last);
 }
 
-/** 10.0.0.0/8. https://datatracker.ietf.org/doc/html/rfc1918#section-3 */
+/** Prefix length of the largest private network, 10.0.0.0/8. https://datatracker.ietf.org/doc/html/rfc1918#section-3 */
 export const LARGEST_PRIVATE_NETWORK = 8;
 
-/** For example, 0.0.0.0/1 and 128.0.0.0/1, which together have all addresses. False for a reference. */
+/**
+ * Whether a range is wider than a /8. This catches 0.0.0.0/1 and 128.0.0.0/1, which together cover all addresses. False
+ * for a CDKTF token.
+ */
 export function isWiderThanPrivate(cidr: string): boolean {
   const range = parseCidr(cidr);
   return range.ok && range.value.prefixLength < LARGEST_PRIVATE_NETWORK;

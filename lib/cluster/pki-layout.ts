@@ -27,15 +27,15 @@ export type MemberPurpose = (typeof MEMBER_CERTIFICATES)[number]["purpose"];
 
 export interface PkiLayout {
   readonly folder: string;
-  /** Names the target for which the certificates were issued: `aws` or `ssh`. */
+  /** File that names the target for which the certificates were issued: `aws` or `ssh`. */
   readonly targetFile: string;
-  /** Signs server certificates and client certificates. */
+  /** CA that signs server certificates and client certificates. */
   readonly clientCa: KeyPairFiles;
-  /** Signs peer certificates. */
+  /** CA that signs peer certificates. */
   readonly peerCa: KeyPairFiles;
-  /** The bytes of the client CA file and the peer CA file before the last step of a CA rotation. */
+  /** File with the client CA file and the peer CA file as they were before the most recent step of a CA rotation. */
   readonly previousCasFile: string;
-  /** The new client CA and the new peer CA, during a rotation. */
+  /** File with the new client CA and the new peer CA, during a rotation. */
   readonly newCasFile: string;
   /** Key of a new CA, until step 2 of a rotation. */
   readonly newCaKeyFile: (plane: "client" | "peer") => string;
@@ -53,7 +53,10 @@ export interface PkiLayout {
 
 type PkiOwner = Pick<Cluster, "name" | "target">;
 
-/** A local cluster never shares a CA with a real one. Names of clusters do not contain a dot. */
+/**
+ * Returns the paths of a cluster's certificates and keys. A local cluster uses `pki/<name>.local`, so that it never
+ * shares a CA with a real one: cluster names cannot contain a dot.
+ */
 export function pkiLayout({ name, target }: PkiOwner): PkiLayout {
   const folder = target === "local" ? `${PKI_ROOT}/${name}.local` : `${PKI_ROOT}/${name}`;
   const pair = (path: string): KeyPairFiles => ({
@@ -92,10 +95,14 @@ export function memberTlsFiles(cluster: PkiOwner, memberName: string): Record<Tl
   return Object.fromEntries(MEMBER_TLS_FILES.map((name) => [name, pathOf(name)])) as Record<TlsFile, string>;
 }
 
-/** The same as for members: valid in file names and common names. */
+/** Matches a client name. Like a member name, it is valid in file names and common names. */
 const CLIENT_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 
-/** @throws {UsageError} if a name is invalid */
+/**
+ * Validates the names of client certificates.
+ *
+ * @throws {UsageError} if a name is invalid
+ */
 export function checkClientNames(names: readonly string[]): void {
   const wrong = names.filter((name) => !CLIENT_NAME.test(name));
   if (wrong.length > 0) {
@@ -106,7 +113,8 @@ export function checkClientNames(names: readonly string[]): void {
 }
 
 /**
- * etcd takes the common name of a certificate as the user, and the users of members can have the role root.
+ * Rejects the given names, each of which belongs to both a member and a client. etcd takes the common name of a
+ * certificate as the user, and the users of members can have the role root.
  *
  * @throws {UsageError} if there are any such names
  */

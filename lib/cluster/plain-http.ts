@@ -4,9 +4,9 @@ import type { EtcdSettings } from "./settings/table";
 import { TRAITS } from "./traits";
 
 /**
- * Defaults that keep web pages away from a member. Browsers can send simple requests to the HTTP gateway, and a page
- * can give the member a DNS name of its own. gRPC is not affected: browsers cannot use it, and etcd does not check host
- * names there.
+ * Returns default settings that block requests from web pages to a member without TLS. Browsers can send simple
+ * requests to the HTTP gateway, and a page can give the member a DNS name of its own. gRPC is not affected: browsers
+ * cannot use it, and etcd does not check host names there.
  *
  * @see `HostWhitelist` in https://github.com/etcd-io/etcd/blob/release-3.6/server/embed/config.go
  */
@@ -26,7 +26,7 @@ export function plainHttpSettings(
   return { enableGrpcGateway: false, hostWhitelist: [...new Set(names)] };
 }
 
-/** @returns undefined for clusters with TLS */
+/** Returns a warning that the cluster does not use TLS, or undefined if it does. */
 export function plainHttpWarning({ name, tls, target, etcd, members }: Cluster): string | undefined {
   if (tls !== undefined) return undefined;
   const users = TRAITS[target].isOnThisMachine

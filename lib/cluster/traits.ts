@@ -2,7 +2,7 @@
 import type { ClusterIdentity, Target } from "./cluster";
 
 export interface Traits {
-  /** For messages: "cluster demo …". */
+  /** Where the cluster runs, as a phrase that follows its name in messages, e.g. "on AWS". */
   readonly location: string;
   /** Whether the members are processes on this machine, with loopback addresses and the etcd that is installed. */
   readonly isOnThisMachine: boolean;
@@ -22,9 +22,9 @@ export interface Traits {
   readonly restoreTimeoutMs: number;
   /** Whether commands ask before they change the cluster, and an outage needs `--allow-downtime`. */
   readonly asks: boolean;
-  /** Whether the start of a stopped or a first member is harmless, so that it needs no question. */
+  /** Whether starting a stopped member, or the members of a new cluster, is harmless and needs no confirmation. */
   readonly startsWithoutAsking: boolean;
-  /** Whether `cdktf deploy` leaves steps out, which `roll` then carries out without names of members. */
+  /** Whether `cdktf deploy` leaves steps out, which `roll` carries out when it is run without member names. */
   readonly rollFinishesDeploy: boolean;
   /** Whether each machine has its own backups, between which `--machine` chooses. */
   readonly hasBackupsPerMachine: boolean;
@@ -103,5 +103,5 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
   },
 };
 
-/** For messages: `shop on AWS`. */
+/** Returns a cluster's name and location for messages, e.g. `shop on AWS`. */
 export const labelOf = ({ name, target }: ClusterIdentity): string => `${name} ${TRAITS[target].location}`;

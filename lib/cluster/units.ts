@@ -5,12 +5,12 @@ export type Parsed<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly message: string; readonly remedy?: string | undefined };
 
-/** Refuses a value, and quotes it after the message. */
+/** Returns a failed result with the text "<message>, got <input>". */
 export function refuse(message: string, input: unknown, remedy?: string): Parsed<never> {
   return { ok: false, message: `${message}, got ${quote(input)}`, remedy };
 }
 
-/** Refuses a value. `allowed` completes "must be …". */
+/** Returns a failed result with the text "must be <allowed>, got <input>". */
 export function mustBe(allowed: string, input: unknown, remedy?: string): Parsed<never> {
   return refuse(`must be ${allowed}`, input, remedy);
 }
@@ -18,7 +18,7 @@ export function mustBe(allowed: string, input: unknown, remedy?: string): Parsed
 const BYTES_PER_UNIT = { B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40 } as const;
 type SizeUnit = keyof typeof BYTES_PER_UNIT;
 
-/** Examples for messages. */
+/** Description of a valid size, for error messages. */
 export const SIZE_FORM = 'a size like "8GiB" or a whole number of bytes';
 
 const SIZE_UNITS = "units are B, KiB, MiB, GiB and TiB";
@@ -61,7 +61,7 @@ export function formatSize(bytes: number): string {
 const MS_PER_UNIT = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 } as const;
 type DurationUnit = keyof typeof MS_PER_UNIT;
 
-/** Examples for messages. */
+/** Description of a valid duration, for error messages. */
 export const DURATION_FORM = 'a duration like "100ms", "5m" or "1h30m"';
 
 const DURATION_PART = /(\d+(?:\.\d+)?)(ms|s|m|h)/g;
@@ -96,7 +96,7 @@ const MS_PER_DAY = 24 * MS_PER_UNIT.h;
 
 export const DAYS_FORM = 'a duration like "30d" or "12h"';
 
-/** Like {@link parseDuration}, but also accepts whole days, which etcd's settings do not. */
+/** Parses whole days (`30d`) or a Go duration into milliseconds. etcd's own settings do not accept days. */
 export function parseDays(input: string | number): Parsed<number> {
   const days = /^(\d{1,5})d$/.exec(String(input))?.[1];
   if (days !== undefined) return { ok: true, value: Number(days) * MS_PER_DAY };

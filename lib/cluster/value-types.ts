@@ -23,19 +23,21 @@ import {
 export type Immutable<T> = T extends object ? { readonly [K in keyof T]: Immutable<T[K]> } : T;
 
 /**
- * The schema of a mapping. Unlike the type of `z.strictObject`, this type keeps comments on keys in declaration files,
- * where editors find them.
+ * Returns the schema of a mapping that rejects unknown keys. Unlike the type of `z.strictObject`, this type keeps
+ * comments on keys in declaration files, where editors find them.
  */
 export function keys<T extends z.core.$ZodShape>(shape: T): z.ZodObject<T, z.core.$strict> {
   return z.strictObject(shape);
 }
 
-/** Options for `refine`. The value is quoted after the message, and later checks of it are skipped. */
+/**
+ * Returns error options for zod's `refine`. The value is quoted after the message, and later checks of it are skipped.
+ */
 export function refusal(message: string, remedy?: string): z.core.$ZodCustomParams {
   return { error: ({ input }) => `${message}, got ${quote(input)}`, params: { remedy }, abort: true };
 }
 
-/** Adapts a parser for `transform`. */
+/** Adapts a parser for zod's `transform`. */
 function parsedBy<I, V>(parse: (input: I) => Parsed<V>) {
   return (input: I, context: z.RefinementCtx): V => {
     const parsed = parse(input);
@@ -59,10 +61,10 @@ export function integer({ min = 0, max }: Range = {}) {
   return max === undefined ? schema : schema.max(max, error);
 }
 
-/** Bytes. */
+/** Returns a schema that parses a size like `8GiB` into bytes. */
 export const size = quantity(SIZE_FORM, /^\d+(\.\d+)? ?(B|KiB|MiB|GiB|TiB)?$/, parseSize, formatSize);
 
-/** Milliseconds. */
+/** Returns a schema that parses a duration like `1h30m` into milliseconds. */
 export const duration = quantity(
   DURATION_FORM,
   /^(0|(\d+(\.\d+)?(ms|s|m|h))+)$/,
@@ -70,14 +72,14 @@ export const duration = quantity(
   formatDuration,
 );
 
-/** Milliseconds, for times that are usually given in days. */
+/** Returns a schema that parses a duration like `30d` or `12h` into milliseconds. */
 export const days = quantity(DAYS_FORM, /^(\d+d|(\d+(\.\d+)?(ms|s|m|h))+)$/, parseDays, formatDays);
 
 export function oneOf<const V extends string>(values: readonly V[], allowed?: string): z.ZodType<V, V> {
   return z.literal(values, `must be ${allowed ?? joinOr(values.map((known) => `"${known}"`))}`);
 }
 
-/** Text that matches a pattern. `allowed` completes "must be …". */
+/** Returns a schema for text that matches a pattern. `allowed` completes "must be …". */
 export function text(pattern: RegExp, allowed: string, remedy?: string) {
   return z
     .string(`must be ${allowed}`)
@@ -85,12 +87,12 @@ export function text(pattern: RegExp, allowed: string, remedy?: string) {
     .meta({ pattern: pattern.source });
 }
 
-/** Text that `parse` accepts. The value is the original text. */
+/** Returns a schema for text that `parse` accepts. The value is the original text. */
 export function textAcceptedBy(parse: (text: string) => Parsed<unknown>, allowed: string) {
   return z.string(`must be ${allowed}`).superRefine((value, context) => void parsedBy(parse)(value, context));
 }
 
-/** A list that is passed to etcd comma-separated, so items must not contain commas. */
+/** Returns a schema for a non-empty list of unique items. etcd gets it comma-separated: items must have no commas. */
 export function listOf<V extends string>(item: z.ZodType<V, V>): z.ZodType<readonly V[], readonly V[]> {
   return z
     .array(item)
@@ -132,7 +134,7 @@ export const domainName = text(
   "use lowercase letters, at least two labels and no trailing dot",
 );
 
-/** The last label starts with a letter, so that `10.1.0.300` is not a name. */
+/** Matches a lowercase DNS name. The last label starts with a letter, so that `10.1.0.300` is not a name. */
 const DNS_NAME =
   /^(?=.{1,253}$)(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
@@ -147,12 +149,15 @@ export const hostName = z
   .string(MUST_BE_HOST)
   .refine(isHost, refusal(MUST_BE_HOST, "use e.g. etcd.example.com, 10.1.0.11 or fd00::11"));
 
-/** An absolute path without control characters, which would break the env file. */
+/** Returns a schema for an absolute path without control characters, which would break the env file. */
 export function absolutePath(example: string) {
   return text(/^\/[^\u0000-\u001f\u007f]*$/, "an absolute path", `use e.g. ${example}`);
 }
 
-/** A URL for downloads. Credentials would be visible in the EC2 user data, and paths cannot be appended to a query. */
+/**
+ * Schema for a download URL without credentials or a query. Credentials would be visible in the EC2 user data, and
+ * paths cannot be appended to a query.
+ */
 export const baseUrl = textAcceptedBy((text) => {
   const refused = (message: string, remedy?: string): Parsed<string> =>
     refuse(message, text.replace(/\/\/.*@/, "//***@"), remedy);
@@ -172,7 +177,10 @@ export const baseUrl = textAcceptedBy((text) => {
   return { ok: true, value: text };
 }, "an http or https URL").meta({ format: "uri", pattern: "^https?://" });
 
-/** A number with a unit. The pattern is only for editors, because `parse` has better messages. */
+/**
+ * Returns a schema factory for numbers with a unit. The pattern is only for editors, because `parse` has better
+ * messages.
+ */
 function quantity(
   form: string,
   pattern: RegExp,

@@ -13,13 +13,13 @@ import { DefinitionError, type ValidationIssue } from "../common/errors";
 import { escapeText } from "../common/messages";
 import { formatPath, type Path, type PlacedIssue } from "./schema-issues";
 
-/** Upper limit that catches wrong files, which would cause thousands of YAML errors. */
+/** Maximum length of a definition. It catches wrong files, which would cause thousands of YAML errors. */
 const MAX_CHARACTERS = 256 * 1024;
 
-/** Far above the depth of a valid definition. */
+/** Maximum nesting depth, far above the depth of a valid definition. */
 const MAX_DEPTH = 50;
 
-/** Messages of the parser can contain long parts of the text. */
+/** Length at which the parser's messages are cut, because they can quote long parts of the file. */
 const MAX_MESSAGE_LENGTH = 160;
 
 const WRONG_FILE = "is this the right file?";
@@ -28,11 +28,15 @@ const MINIMAL_DEFINITION = "a minimal definition is: { name: my-cluster, target:
 /** A parsed definition, with the position of each value. */
 export interface YamlSource {
   readonly value: unknown;
-  /** Adds file, line and column. */
+  /** Adds the file, line and column to an issue. */
   place(issue: PlacedIssue): ValidationIssue;
 }
 
-/** @throws {DefinitionError} with the first error of the parser, because later ones usually follow from it */
+/**
+ * Parses the YAML text of a definition, without validating its keys.
+ *
+ * @throws {DefinitionError} with the first error of the parser, because later ones usually follow from it
+ */
 export function readYaml(text: string, file: string): YamlSource {
   const lines = new LineCounter();
   const at = (offset: number) => {
@@ -115,8 +119,9 @@ function offsetOfKey(document: Document, path: Path): number | undefined {
 }
 
 /**
- * Checks the nesting before the text is parsed, because the parser is recursive: V8 does not throw but ends the
- * process when a regular expression is compiled at the end of the stack ("RegExpCompiler Allocation failed").
+ * Returns the offset at which the nesting exceeds `MAX_DEPTH`, if any. This is checked before the text is parsed,
+ * because the parser is recursive: V8 does not throw but ends the process when a regular expression is compiled at the
+ * end of the stack ("RegExpCompiler Allocation failed").
  */
 function offsetOfDeepNesting(text: string): number | undefined {
   const parser = new Parser();
@@ -127,7 +132,10 @@ function offsetOfDeepNesting(text: string): number | undefined {
   return undefined;
 }
 
-/** The parser's error for an unknown alias has no position, but ends with its name. */
+/**
+ * Returns the offset of the alias that an error names, or 0. The parser's error for an unknown alias has no position,
+ * but ends with its name.
+ */
 function offsetOfAlias(document: Document, message: string): number {
   let offset: number | undefined;
   visit(document, {

@@ -4,7 +4,7 @@ import { oneLine } from "./messages";
 const GAP = "  ";
 const PRINTABLE_ASCII = /^[ -~]*$/;
 
-/** Truncates the last column if lines do not fit the terminal. */
+/** Limits for the width of a table. The last column is truncated if lines do not fit the terminal. */
 interface TableWidth {
   /** Width of the terminal. */
   readonly columns: number;

@@ -1,6 +1,9 @@
 import type { Progress } from "./print";
 
-/** Just above the 10 s at which downloads and Terraform report their own progress. */
+/**
+ * Time without output before a `still …` line. It is just above the 10 s at which downloads and Terraform report their
+ * own progress.
+ */
 const MAX_SILENCE_MS = 11_000;
 
 export interface StepProgress extends Progress {

@@ -1,4 +1,4 @@
-/** Parts of messages. */
+/** Helpers that format and escape values for messages. */
 import { getSystemErrorMap, stripVTControlCharacters } from "node:util";
 import { CdktfEtcdError, ExternalError } from "./errors";
 
@@ -6,22 +6,22 @@ import { CdktfEtcdError, ExternalError } from "./errors";
 export const DELETE_OLD_DATA =
   "delete old data directories (next to the member's present one) or backups (before-*) that you no longer need";
 
-/** `a`, `a and b`, `a, b and c` */
+/** Joins words for a sentence: `a`, `a and b`, `a, b and c`. */
 export function joinAnd(words: readonly string[]): string {
   return joinWith("and", words);
 }
 
-/** `a`, `a or b`, `a, b or c` */
+/** Joins alternatives for a sentence: `a`, `a or b`, `a, b or c`. */
 export function joinOr(words: readonly string[]): string {
   return joinWith("or", words);
 }
 
-/** `Intl.ListFormat` would first load its locales, which is slow. */
 function joinWith(conjunction: string, words: readonly string[]): string {
+  // `Intl.ListFormat` would first load its locales, which is slow.
   return [...words.slice(0, -2), words.slice(-2).join(` ${conjunction} `)].join(", ");
 }
 
-/** `1 member`, `2 members` */
+/** Formats a count with its noun: `1 member`, `2 members`. */
 export function counted(count: number, noun: string): string {
   return count === 1 ? `1 ${noun}` : `${count} ${noun}s`;
 }
@@ -72,7 +72,7 @@ export function explainSystemError(what: string, error: unknown): unknown {
 
 const MAX_QUOTE_LENGTH = 80;
 
-/** A token of CDKTF, also as part of a text. */
+/** Matches an unresolved CDKTF token anywhere in a string. */
 const REFERENCE = /[$#]\{TfToken\[/;
 
 /** Formats a value for `got …` in messages, and shortens long ones. */
@@ -92,6 +92,7 @@ export function quote(value: unknown): string {
 }
 
 /**
+ * Matches text that is not safe to print:
  * - Characters that terminals interpret: escape sequences start with U+001B or U+009B, others reverse the text
  *   (https://trojansource.codes).
  * - Commands that CI systems run if they are in the output: `::add-path::…` in GitHub Actions, `##vso[…]` in Azure
@@ -114,8 +115,8 @@ export function oneLine(text: string): string {
 }
 
 /**
- * Quotes a word of a command that a message suggests. Texts that are escaped when they are printed get the form `$'…'`
- * of bash and zsh, so that the command has the original text.
+ * Quotes an argument of a suggested command, if necessary. Text that printing would escape gets the `$'…'` form of bash
+ * and zsh, so that the shell restores the original.
  */
 export function quoteForShell(text: string): string {
   if (/^[\w./~+:@-]+$/.test(text)) return text;

@@ -1,6 +1,6 @@
 /**
- * Everything that the commands print. Lint rejects other ways, because the text can contain names, keys and errors from
- * other programs.
+ * The functions through which commands print. Lint rejects direct output, because names, keys and errors from other
+ * programs must be escaped.
  */
 import { escapeText } from "./messages";
 
@@ -11,7 +11,10 @@ export function printLine(line: string): void {
 
 let printedNotices: Set<string> | undefined;
 
-/** For a command that connects several times, and would print the same warnings each time. */
+/**
+ * Runs `work`, and prints each notice only once meanwhile. A command that connects several times would otherwise repeat
+ * its warnings.
+ */
 export function withoutRepeatedNotices<T>(work: () => Promise<T>): Promise<T> {
   printedNotices = new Set();
   return work().finally(() => (printedNotices = undefined));
@@ -40,7 +43,7 @@ export function printData(data: string): void {
   process.stdout.write(isTerminal ? escapeText(data) : data);
 }
 
-/** How long work reports its progress, and is interrupted. */
+/** Lets a long-running task report its progress and be interrupted. */
 export interface Progress {
   readonly signal: AbortSignal;
   /** Prints a line. */

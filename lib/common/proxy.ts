@@ -4,13 +4,13 @@ import { ExternalError } from "./errors";
 
 /** An HTTP proxy. */
 export interface Proxy {
-  /** Without user name and password. */
+  /** URL of the proxy, without user name and password. */
   readonly url: URL;
-  /** User name and password, if there are any. */
+  /** The header with the proxy's user name and password, if it has any. */
   readonly headers: { readonly "proxy-authorization"?: string };
 }
 
-/** Proxies are not used for these, as in Go and therefore in Terraform. */
+/** Hosts that always bypass the proxy, as in Go and therefore in Terraform. */
 const LOOPBACK = ["localhost", "127.0.0.0/8", "::1"];
 
 const DEFAULT_PORTS: Readonly<Record<string, string>> = { "http:": "80", "https:": "443" };
@@ -43,6 +43,8 @@ function variable(name: string): readonly [string, string] | undefined {
 }
 
 /**
+ * Whether an entry of NO_PROXY covers this host and port.
+ *
  * @param entry an entry of NO_PROXY: `*`, an address, a network, or a domain with its subdomains; optionally with a
  * port
  */
@@ -62,7 +64,7 @@ function matches(entry: string, host: string, port: string | undefined): boolean
   return domain !== "" && onlyPort === port && `.${host}`.endsWith(`.${domain}`);
 }
 
-/** Error messages do not contain the value, because it can have a password. */
+/** Parses the URL in a proxy variable. Error messages do not contain the value, because it can have a password. */
 function parseProxy(name: string, value: string): Proxy {
   const text = value.includes("://") ? value : `http://${value}`;
   if (!URL.canParse(text)) {

@@ -35,7 +35,7 @@ export function flushToDisk(path: string): void {
   }
 }
 
-/** Like {@link flushToDisk}, but progress and Ctrl-C keep working. */
+/** Flushes a file to disk without blocking, so that progress output and Ctrl-C keep working. */
 export async function flushLargeFile(path: string): Promise<void> {
   const file = await open(path);
   await file.sync().finally(() => file.close());

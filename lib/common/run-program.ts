@@ -22,7 +22,7 @@ export interface RunOptions {
   readonly cwd?: string;
   /** The complete environment, without inherited variables. @default - that of this process */
   readonly env?: NodeJS.ProcessEnv;
-  /** @default 600000 */
+  /** Time after which the program is terminated. @default 600000 */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal | undefined;
 }

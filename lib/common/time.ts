@@ -2,10 +2,10 @@
 
 export const DAY_MS = 24 * 60 * 60 * 1000;
 
-/** `2026-11-24`, UTC */
+/** Formats the day in UTC: `2026-11-24`. */
 export const formatDay = (date: Date): string => date.toISOString().slice(0, 10);
 
-/** `2026-11-24 02:31 UTC` */
+/** Formats a time to the minute: `2026-11-24 02:31 UTC`. */
 export const formatTime = (date: Date): string => `${date.toISOString().slice(0, 16).replace("T", " ")} UTC`;
 
 const durationUnits = [
@@ -15,7 +15,7 @@ const durationUnits = [
   { name: "s", ms: 1000 },
 ] as const;
 
-/** A duration in its two largest units: `2 d 3 h`, `45 s`. */
+/** Formats a duration in its two largest units: `2 d 3 h`, `45 s`. */
 export function humanizeDuration(ms: number): string {
   const first = durationUnits.findIndex((unit) => ms >= unit.ms);
   if (first === -1) return `${Math.round(ms)} ms`;

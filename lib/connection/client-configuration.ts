@@ -7,23 +7,27 @@ import { etcdctlVariables } from "./etcdctl-environment";
 
 /** Endpoints and credentials for an application or etcdctl. */
 export interface ClientConfiguration {
-  /** @default - unknown, because the endpoints were given */
+  /** Name of the deployed cluster. @default - unknown, because the endpoints were given */
   readonly clusterName?: string | undefined;
   /** Client URLs of all members. */
   readonly endpoints: readonly string[];
   /** Absolute paths of PEM files. @default - plain HTTP */
   readonly tls?: {
     readonly caFile: string;
-    /** @default - no client certificate */
+    /** Path of the client certificate. @default - no client certificate */
     readonly certFile?: string | undefined;
     readonly keyFile?: string | undefined;
   };
-  /** User who logs in with a password, which is not part of this. @default - the user of the certificate */
+  /**
+   * Name of a user who logs in with a password. The password is not included.
+   * @default - the user of the certificate
+   */
   readonly user?: string;
 }
 
 /**
- * Does not connect to the cluster, so it also works while the cluster is down or not reachable.
+ * Returns the endpoints and credentials that a client needs. Does not connect to the cluster, so it also works while
+ * the cluster is down or not reachable.
  *
  * @throws {UsageError} for invalid options or certificates
  * @throws {ExternalError} if nothing is deployed, or a certificate is missing

@@ -18,8 +18,8 @@ import { etcdctlVariables } from "./etcdctl-environment";
 export interface ConnectionOptions extends EndpointOptions {
   readonly callTimeout?: string | undefined;
   /**
-   * The check at the end of a deploy. Ignores the user's ETCDCTL_* variables, because they may be for another cluster
-   * than the one that `up` deploys.
+   * Whether the connection is for the check at the end of a deploy. If so, all ETCDCTL_* variables except the password
+   * are ignored, because they may be for a different cluster.
    */
   readonly afterDeploy?: boolean | undefined;
 }
@@ -101,13 +101,16 @@ export function withMembers<T>(
   );
 }
 
-/** The options of a client for all members. */
+/** Converts a connection to the options of a client for all members. */
 export function clientOptions(connection: ClusterConnection): ClusterClientOptions {
   const { tls, user, connectTo, callTimeoutMs = defaultCallTimeoutMs } = connection;
   return { endpoints: clientUrls(connection), tls, user, connectTo, callTimeoutMs };
 }
 
-/** For a denied request, a rejected certificate, a wrong port or stopped local members, adds the details. */
+/**
+ * Returns the error with a more precise cause and remedy, e.g. for a denied request, a rejected certificate, a wrong
+ * port or stopped members. Other errors are returned unchanged.
+ */
 export async function explainFailure(
   error: unknown,
   connection: ClusterConnection,
@@ -135,10 +138,13 @@ export async function explainFailure(
   return GUESSED.test(error.kind) ? withDiagnosis(error, connection) : error;
 }
 
-/** Kinds of problems whose cause a client can only guess. */
+/** Matches the kinds of problems whose cause a client can only guess. */
 const GUESSED = /certificate|^(?:tls|not-etcd|speaks-tls|speaks-plain-text|disconnected)$/;
 
-/** Returns the error of `status`, which probes the endpoint, and names a rejected certificate and its CA. */
+/**
+ * Probes the endpoints with `status`, and returns its more precise error, which can name a rejected certificate and its
+ * CA. Returns `error` if the probe finds no such cause.
+ */
 async function withDiagnosis(error: EndpointProblem, connection: ClusterConnection): Promise<unknown> {
   const rows = await status(connection);
   const row =
@@ -155,7 +161,11 @@ export function clientUrls(connection: ClusterConnection): readonly string[] {
   return connection.endpoints ?? connection.expectation.members.map(({ endpoint }) => endpoint);
 }
 
-/** @throws {UsageError} if `text` is not a duration, or longer than an hour */
+/**
+ * Parses a request timeout into milliseconds. `origin` is the option or variable to name in errors.
+ *
+ * @throws {UsageError} if `text` is not a duration, or longer than an hour
+ */
 export function parseCallTimeout(origin: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const ms = durationMs(origin, text);

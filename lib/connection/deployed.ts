@@ -41,9 +41,9 @@ export async function deployedOutputs(options: DeployedOptions): Promise<Cluster
 }
 
 /**
- * The name in the outputs or the definition, whether the cluster is deployed or not.
+ * Returns the cluster's name from the outputs file or the definition, whether the cluster is deployed or not.
  *
- * @throws {CdktfEtcdError} if they cannot be read
+ * @throws {CdktfEtcdError} if the file cannot be read
  */
 export async function definedName(options: DeployedOptions): Promise<string> {
   if (options.outputsFile === undefined) return (await loadCluster(options)).name;

@@ -7,9 +7,9 @@ import type { DeployedOptions } from "./deployed";
 /** Options that select endpoints and credentials. */
 export interface EndpointOptions extends DeployedOptions, ClientCertificateOptions {
   readonly endpoints?: string | undefined;
-  /** `ssm` or `ssh`: connect through AWS Session Manager or SSH. */
+  /** Kind of tunnel to connect through: `ssm` (AWS Session Manager) or `ssh`. */
   readonly via?: string | undefined;
-  /** `name` or `name:password`. */
+  /** The etcd user, as `name` or `name:password`. */
   readonly user?: string | undefined;
 }
 
@@ -17,7 +17,7 @@ export interface ResolvedEndpoints {
   readonly cluster: ClusterEndpoints;
   readonly tls: TlsOptions | undefined;
   readonly user: GivenUser | undefined;
-  /** The members are in a private network on AWS, which may not be reachable from this machine. */
+  /** Whether the members are in a private network on AWS, which may not be reachable from this machine. */
   readonly privateNetwork: boolean;
   /** Terraform outputs of the deployed cluster. @default - the endpoints have another source */
   readonly outputs?: ClusterOutputs;

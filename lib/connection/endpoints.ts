@@ -52,7 +52,8 @@ export async function resolveEndpoints(
 }
 
 /**
- * The name that {@link resolveEndpoints} gives the cluster, even if it fails. Undefined for a list of endpoints.
+ * Returns the name of the cluster that the options select, or undefined for a list of endpoints. Works even if
+ * {@link resolveEndpoints} fails, e.g. because nothing is deployed.
  *
  * @throws {CdktfEtcdError} if the name cannot be read
  */
@@ -92,7 +93,11 @@ export function splitEndpoints(text: string): string[] {
 
 const VIA = TARGETS.flatMap((target) => TRAITS[target].via ?? []);
 
-/** @throws {UsageError} if the options select several sources of endpoints, or an unknown one */
+/**
+ * Checks that the options for endpoints can be combined.
+ *
+ * @throws {UsageError} if the options select several sources of endpoints, or an unknown one
+ */
 function checkConflicts({ endpoints, outputsFile, via, client }: EndpointOptions): void {
   if (via !== undefined) oneOf("--via", via, VIA);
   if (endpoints === undefined) return;
@@ -123,8 +128,8 @@ function hasClusterOption(options: EndpointOptions): boolean {
 }
 
 /**
- * Names the cluster, and the variables of etcdctl that are not used for it. Prints nothing if an option selects the
- * cluster.
+ * Prints a notice if ETCDCTL_* variables are set but ignored for the deployed cluster. Prints nothing if an option
+ * selects the cluster.
  *
  * @param hasTls whether the cluster uses TLS. Otherwise, it has no certificate that names the user, so `ETCDCTL_USER`
  * is used.
@@ -141,7 +146,9 @@ function reportIgnored(options: EndpointOptions, variables: EtcdctlVariables, ha
   printNotice(`using the cluster in ${definitionFile(options)}${reason}; ignoring ${joinAnd(ignored)}`);
 }
 
-/** Those that select another cluster or user. */
+/**
+ * The etcdctl variables that are ignored for a deployed cluster, because they may select a different cluster or user.
+ */
 const IGNORED_VARIABLES = [
   ["discoverySrv", "ETCDCTL_DISCOVERY_SRV"],
   ["endpoints", "ETCDCTL_ENDPOINTS"],
@@ -172,8 +179,8 @@ function fromList(
 }
 
 /**
- * Like etcdctl, uses TLS for endpoints without a scheme if there are certificates or ETCDCTL_INSECURE_TRANSPORT is
- * false.
+ * Adds `https://` to an endpoint without a scheme. etcdctl uses TLS for such endpoints if there are certificates or
+ * ETCDCTL_INSECURE_TRANSPORT is false.
  *
  * @see `credentialsForEndpoint` in https://github.com/etcd-io/etcd/blob/v3.5.16/client/v3/client.go
  */

@@ -1,7 +1,7 @@
 import type { TlsOptions } from "../client";
 import { UsageError } from "../common/errors";
 
-/** Values that Go's `strconv.ParseBool` accepts, which etcdctl uses. */
+/** Spellings of true that etcdctl accepts, from Go's `strconv.ParseBool`. */
 const TRUE = ["1", "t", "T", "TRUE", "true", "True"];
 const FALSE = ["0", "f", "F", "FALSE", "false", "False"];
 
@@ -26,16 +26,16 @@ export function etcdctlVariables(env: NodeJS.ProcessEnv) {
     // Not trimmed, because a password can start or end with spaces.
     user: verbatim("USER"),
     password: verbatim("PASSWORD"),
-    /** A duration in Go's format. */
+    /** Timeout of a request, as a duration in Go's format. */
     commandTimeout: variable("COMMAND_TIMEOUT"),
     token: variable("AUTH_JWT_TOKEN"),
-    /** Use TLS even without certificates. */
+    /** Whether to use TLS even without certificates. */
     requiresTls: FALSE.includes(variable("INSECURE_TRANSPORT") ?? ""),
   };
 }
 
 /**
- * Commands that send data to etcd have to know that it is the cluster's.
+ * Rejects etcdctl's `insecure-skip-tls-verify` setting. Commands must verify a server before they send data to it.
  *
  * @param origin the variable or flag with this value
  * @throws {UsageError} if the value is true
@@ -56,7 +56,7 @@ export interface EtcdctlConnection {
 }
 
 /**
- * The variables that configure etcdctl for a cluster. The password is not included.
+ * Returns the environment variables that configure etcdctl for a cluster. The password is not included.
  *
  * @returns `undefined` for variables that must be unset, because they may be for another cluster
  * @see https://etcd.io/docs/v3.5/dev-guide/interacting_v3/

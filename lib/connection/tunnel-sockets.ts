@@ -8,19 +8,20 @@ import { ExternalError } from "../common/errors";
 import { printWarning } from "../common/print";
 import type { Tunnels } from "../targets/deployed";
 
-/** macOS has the shortest limit. */
+/** Maximum length of a Unix socket's path on macOS, which has the lowest limit. */
 const MAX_SOCKET_PATH_BYTES = 103;
 
 /** Unix sockets that lead to the members. */
 export interface TunnelSockets {
-  /** Their URLs, for etcdctl. */
+  /** URLs of the sockets, for etcdctl. */
   readonly endpoints: readonly string[];
   readonly close: () => void;
 }
 
 /**
- * Makes open tunnels usable for etcdctl, which expects the host of the URL in a member's certificate, and has no flag
- * for another name. But for a Unix socket, it expects the name of the file: `translateEndpoint` in
+ * Opens a Unix socket for each working tunnel, named after the member's host, so that etcdctl can use the tunnels.
+ * etcdctl checks a member's certificate against the host in the URL, and has no flag for a different name. For a Unix
+ * socket, it checks the file name instead: see `translateEndpoint` in
  * https://github.com/etcd-io/etcd/blob/v3.6.17/client/v3/internal/endpoint/endpoint.go
  *
  * @throws {ExternalError} if no tunnel is open

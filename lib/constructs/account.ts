@@ -5,7 +5,7 @@ import { Construct } from "constructs";
 /** The AWS account that the cluster is deployed to. */
 export class Account extends Construct {
   readonly id: string;
-  /** First part of ARNs: `aws` in most regions. */
+  /** The partition in ARNs: `aws` in most regions. */
   readonly partition: string;
   /** Domain of AWS endpoints: `amazonaws.com` in most regions. */
   readonly dnsSuffix: string;

@@ -18,13 +18,13 @@ export type ClientPeer =
   | { readonly prefixListId: string }
   | { readonly cidr: string };
 
-/** Source or destination of a rule. */
+/** Source or destination of a security group rule. */
 export type Peer =
   | { readonly cidrIpv4: string }
   | { readonly referencedSecurityGroupId: string }
   | { readonly prefixListId: string };
 
-/** `pattern` matches the values and the Terraform expressions of a kind. */
+/** The kinds of {@link ClientPeer}. `pattern` recognizes a kind by its value or its Terraform expression. */
 const KINDS = [
   {
     key: "securityGroupId",
@@ -41,7 +41,7 @@ const KINDS = [
   { key: "cidr", attribute: "cidrIpv4", type: clientCidr, pattern: /^\d|\/\d+$|cidr_block\}$/ },
 ] as const;
 
-/** The method that opens each port, and its advice for a range that is too wide. */
+/** Texts for errors, by port: the method that opens the port, and the advice for a range that is too wide. */
 const PORTS = {
   client: {
     method: "allowFrom",
@@ -50,7 +50,11 @@ const PORTS = {
   metrics: { method: "allowMetricsFrom", remedy: "allow the scrapers' ranges" },
 } as const;
 
-/** @throws {UsageError} if the peer is invalid, or wider than a /8 */
+/**
+ * Validates a {@link ClientPeer}, and converts it to the source of a security group rule.
+ *
+ * @throws {UsageError} if the peer is invalid, or wider than a /8
+ */
 export function peerOf(scope: Construct, peer: unknown, port: keyof typeof PORTS): Peer {
   const { method, remedy } = PORTS[port];
   const given = isRecord(peer) && "terraformResourceType" in peer ? peer["id"] : peer;

@@ -94,7 +94,11 @@ export const OMITTED_KEYS = [
 
 const isOmitted = (place: string): boolean => OMITTED_KEYS.some((key) => `${place}.`.startsWith(`${key}.`));
 
-/** @throws {DefinitionError} with all errors in the props */
+/**
+ * Validates the props, and returns the cluster that they define.
+ *
+ * @throws {DefinitionError} with all errors in the props
+ */
 export function clusterOf(scope: Construct, props: EtcdClusterProps | ValidatedClusterProps): AwsCluster {
   if (typeof props !== "object") throw new DefinitionError([{ path: "name", message: "is missing" }]);
   const { provider, dependsOn = [], ...definition } = props;
@@ -144,7 +148,7 @@ function omittedKeyIssue(place: string): PlacedIssue {
   return issueAt(place, "is not supported by the construct: the state belongs to the stack", remedy);
 }
 
-/** Rewrites the errors that would name keys that only `cluster.yaml` has. */
+/** Rewords a validation error for users of the construct, whose props differ from the keys of `cluster.yaml`. */
 function forProps(issue: PlacedIssue, input: unknown): PlacedIssue {
   const { path, atKey } = issue;
   const place = placeOf(path);
@@ -173,8 +177,8 @@ function forProps(issue: PlacedIssue, input: unknown): PlacedIssue {
 }
 
 /**
- * Makes all resources in a scope wait, including those that are added later. Terraform would read a data source with
- * `depends_on` only during the deploy, which is too late for the checks in deployed-members.ts.
+ * Makes all resources in a scope depend on `dependsOn`, including those that are added later. Terraform would read a
+ * data source with `depends_on` only during the deploy, which is too late for the checks in deployed-members.ts.
  */
 export function addDependencies(scope: Construct, dependsOn: DeployProps["dependsOn"] = []): void {
   if (dependsOn.length === 0) return;

@@ -15,7 +15,7 @@ import { DefinitionError } from "../common/errors";
  * it.
  *
  * @param provider undefined for the default provider of the stack
- * @throws {DefinitionError} if it is not an AWS provider of the stack
+ * @throws {DefinitionError} if `provider` is not an AWS provider of the stack
  */
 export function useProvider(scope: Construct, region: string, provider: TerraformProvider | undefined): void {
   if (provider !== undefined) {
@@ -61,7 +61,10 @@ function isAws({ terraformResourceType }: TerraformProvider): boolean {
   return terraformResourceType === "aws";
 }
 
-/** Undefined if there is no provider yet, or if only Terraform knows its region, for example from the environment. */
+/**
+ * Returns the region of `provider`, or of the stack's default AWS provider. Undefined if there is no provider yet, or
+ * if only Terraform knows its region, for example from the environment.
+ */
 export function providerRegion(
   scope: Construct,
   provider: TerraformProvider | undefined,

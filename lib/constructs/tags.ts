@@ -1,16 +1,16 @@
 import { createHash } from "node:crypto";
 import type { AwsCluster, Member } from "../cluster/cluster";
 
-/** Contains the cluster's name. */
+/** Key of the tag with the cluster's name. */
 export const CLUSTER_TAG = "etcd-cluster";
-/** Contains the member's name, for resources of a single member. */
+/** Key of the tag with the member's name, for resources of a single member. */
 export const MEMBER_TAG = "etcd-member";
-/** Contains a digest of the CA files with which an instance was created. */
+/** Key of the tag with a digest of the CA files with which an instance was created. */
 export const CAS_TAG = "etcd-cas";
-/** Contains the ID of the member's previous instance. */
+/** Key of the tag with the ID of the member's previous instance. */
 export const REPLACES_TAG = "etcd-replaces";
 
-/** The tags in the definition, the cluster's tag and `Name`. */
+/** Returns the tags for a resource: those in the definition, the cluster's tag and `Name`. */
 export function tagsFor(cluster: AwsCluster, name: string): Record<string, string> {
   return { ...cluster.aws.tags, [CLUSTER_TAG]: cluster.name, Name: name };
 }
@@ -20,7 +20,10 @@ export function memberTags(cluster: AwsCluster, member: Member, suffix = ""): Re
   return { ...tagsFor(cluster, `${cluster.name}-${member.name}${suffix}`), [MEMBER_TAG]: member.name };
 }
 
-/** https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_iam-quotas.html#reference_iam-quotas-entity-length */
+/**
+ * IAM's limit for role names.
+ * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_iam-quotas.html#reference_iam-quotas-entity-length
+ */
 const MAX_ROLE_NAME_LENGTH = 64;
 const DIGEST_LENGTH = 8;
 

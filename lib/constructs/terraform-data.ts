@@ -6,7 +6,7 @@ interface TerraformDataProps extends Pick<
   TerraformMetaArguments,
   "dependsOn" | "forEach" | "lifecycle" | "provisioners"
 > {
-  /** A change of any value replaces the resource. */
+  /** Values that replace the resource when they change. */
   readonly triggersReplace: Readonly<Record<string, unknown>>;
 }
 
@@ -34,12 +34,18 @@ export class TerraformData extends TerraformResource {
     return { triggers_replace: hashMapper(anyToTerraform)(this.triggersReplace) };
   }
 
-  /** Every cluster has such a resource. In HCL, its stack would lack the `check` blocks. */
+  /**
+   * Rejects `cdktf synth --hcl`, whose output would lack the `check` blocks. This class does so because every cluster
+   * uses it.
+   */
   override toHclTerraform(): never {
     throw new UsageError("cdktf-etcd does not support HCL output", { remedy: "omit --hcl" });
   }
 }
 
-/** An edit of `auth` changes no resource, but the deploy has to report that `roll` must follow. */
+/**
+ * Returns a trigger that runs the post-deploy check again when `auth` changes. An edit of `auth` changes no resource,
+ * but the deploy has to report that `roll` must follow.
+ */
 export const authTrigger = ({ auth }: { readonly auth?: boolean | undefined }): Record<string, string> =>
   auth === undefined ? {} : { auth: String(auth) };

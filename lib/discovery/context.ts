@@ -6,6 +6,6 @@ export interface RegistryContext {
   readonly client: ClusterClient;
   readonly layout: Layout;
   readonly callTimeoutMs: number;
-  /** Each of them is in this set until it has ended. */
+  /** The registrations and discoveries that have not ended yet. */
   readonly open: Set<{ close(): unknown }>;
 }

@@ -18,7 +18,9 @@ export interface Snapshot extends Listing {
 
 /** Events of a discovery. */
 export interface DiscoveryEvents {
-  /** The first changes are an `added` for each instance of the first list. */
+  /**
+   * An instance was added, changed or removed. The first changes are an `added` for each instance of the first list.
+   */
   change: [Change];
   /** An entry cannot be read. Each of its revisions is reported once. */
   invalid: [InvalidEntry];
@@ -35,11 +37,14 @@ export class Discovery extends EventEmitter<DiscoveryEvents> {
   private readonly feed: Feed;
   private readonly readers = new Set<Readable>();
   private confirmedAt: number | undefined;
-  /** By `performance.now()`, because the timer is late if the process was suspended. 0 after the event `stale`. */
+  /**
+   * When the snapshot becomes stale, by `performance.now()`; 0 after the event `stale`. The timer alone would be late
+   * if the process was suspended.
+   */
   private freshUntil = 0;
   private staleTimer: NodeJS.Timeout | undefined;
 
-  /** @internal Applications use `ServiceRegistry`. */
+  /** Starts to follow the instances. @internal Applications use `ServiceRegistry`. */
   constructor(
     private readonly context: RegistryContext,
     private readonly table: InstanceTable,
@@ -52,7 +57,7 @@ export class Discovery extends EventEmitter<DiscoveryEvents> {
     void this.loop.run(CHECK_EVERY_MS, step, (problem) => this.emit("problem", problem));
   }
 
-  /** Its arrays are never modified. They stay the same objects until an entry changes. */
+  /** The last known entries. The arrays are never modified. They stay the same objects until an entry changes. */
   get snapshot(): Snapshot {
     const isStale = performance.now() >= this.freshUntil;
     return { ...this.table.listing, isStale, confirmedAt: this.confirmedAt };
@@ -80,7 +85,7 @@ export class Discovery extends EventEmitter<DiscoveryEvents> {
     return reader[Symbol.asyncIterator]() as AsyncIterableIterator<Change>;
   }
 
-  /** Ends all events and readers. The snapshot keeps its entries, and is stale. */
+  /** Ends the events, and the iterators of `changes()`. The snapshot keeps its entries, and is stale. */
   close(): void {
     this.loop.stop(new ExternalError("the discovery is closed"));
     this.feed.close();

@@ -11,7 +11,10 @@ export interface Layout {
   readonly fixedFields?: object;
 }
 
-/** `/micro/<service>/<instance>`, with `{"endpoint":…,"metadata":…}` as the value. `prefix` replaces `/micro/`. */
+/**
+ * The default layout: `/micro/<service>/<instance>`, with `{"endpoint":…,"metadata":…}` as the value. `prefix` replaces
+ * `/micro/`.
+ */
 export function microLayout({ prefix = "/micro/" }: { readonly prefix?: string | undefined } = {}): Layout {
   return { prefix, hasNestedInstances: false, endpointField: "endpoint", metadataField: "metadata" };
 }
@@ -26,7 +29,11 @@ export function goNamingLayout({ prefix = "" }: { readonly prefix?: string | und
   return { prefix, hasNestedInstances: true, ...fields };
 }
 
-/** @throws UsageError for a name that could not be read back from a key */
+/**
+ * Validates the name of a service or an instance, and returns it.
+ *
+ * @throws UsageError for a name that could not be read back from a key
+ */
 export function checkName(what: "service" | "instance", name: unknown, mayHaveSlashes = true): string {
   const invalid = (rule: string): Error => new UsageError(`${what} ${rule}, got ${JSON.stringify(name)}`);
   if (typeof name !== "string" || name === "") throw invalid("must be a non-empty string");

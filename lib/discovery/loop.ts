@@ -3,23 +3,27 @@ import { ExternalError } from "../common/errors";
 
 /** Limits the time to wait. The registration or discovery itself continues until it is closed. */
 export interface ReadyOptions {
-  /** Rejects with the signal's reason. @default - none */
+  /** Cancels the wait, which rejects with the signal's reason. @default - none */
   readonly signal?: AbortSignal | undefined;
-  /** @default - as long as it takes */
+  /**
+   * Longest time to wait.
+   *
+   * @default - as long as it takes
+   */
   readonly timeoutMs?: number | undefined;
 }
 
 /** Repeats the step of a registration or discovery, and lets callers wait for its result. */
 export class Loop {
   private readonly stopping = new AbortController();
-  /** Aborted by `stop()`. */
+  /** A signal that is aborted by `stop()`. */
   readonly signal: AbortSignal = this.stopping.signal;
   /** Why the last step failed; `undefined` if it succeeded. */
   problem: EndpointProblem | undefined;
   private resting = new AbortController();
   private readonly waiters = new Set<(error?: Error) => void>();
 
-  /** Runs until `stop()`. Its pauses keep the process alive. */
+  /** Repeats `step` until `stop()`. Its pauses keep the process alive. */
   async run(everyMs: number, step: () => Promise<void>, failed: (problem: EndpointProblem) => void) {
     let failures = 0;
     try {
@@ -42,7 +46,7 @@ export class Loop {
     this.resting.abort();
   }
 
-  /** @param reason the error for all callers of `until()` */
+  /** Ends the loop, and rejects all calls of `until()` with `reason`. */
   stop(reason: Error): void {
     this.stopping.abort(reason);
     this.wake();
@@ -81,7 +85,10 @@ function needsAction({ kind }: EndpointProblem): boolean {
   return kind === "too-large" || kind === "tls" || /^(speaks|(server|client)-certificate)-/.test(kind);
 }
 
-/** The delay starts short, to notice the end of an election. Half of it is random, to spread the clients' retries. */
+/**
+ * Returns the delay before a retry. It starts short, to notice the end of an election. Half of it is random, to spread
+ * the clients' retries.
+ */
 function retryDelayMs(failures: number): number {
   return Math.min(1000, 50 * 2 ** failures) * (0.5 + Math.random() / 2);
 }

@@ -5,7 +5,7 @@ import { inspect } from "node:util";
 import { allOf, UsageError } from "../common/errors";
 import { checkName, type Layout } from "./layouts";
 
-/** One running copy of a service. */
+/** The service instance to register. */
 export interface RegisterOptions {
   /** Name of the service, e.g. `user-srv/login`. */
   readonly service: string;
@@ -19,14 +19,14 @@ export interface RegisterOptions {
   readonly ttlSeconds?: number | undefined;
 }
 
-/** A lease must outlast an election, which takes 1 to 2 s: https://etcd.io/docs/v3.5/tuning/ */
+/** Shortest TTL. A lease must outlast an election, which takes 1 to 2 s: https://etcd.io/docs/v3.5/tuning/ */
 const MIN_TTL_SECONDS = 5;
-/** Limit of Node's timers: https://nodejs.org/api/timers.html#settimeoutcallback-delay-args */
+/** Longest TTL, set by the limit of Node's timers: https://nodejs.org/api/timers.html#settimeoutcallback-delay-args */
 const MAX_TTL_SECONDS = Math.floor((2 ** 31 - 1) / 1000);
 /** Hosts with which servers listen on all addresses: as `URL` writes them, and the wildcards of other languages. */
 const UNSPECIFIED_HOSTS = ["0.0.0.0", "[::]", "[::ffff:0:0]", "", "*", "+"];
 
-/** Adds the defaults. @throws UsageError naming every invalid option */
+/** Validates the options, and adds the defaults. @throws UsageError naming every invalid option */
 export function checkOptions(options: RegisterOptions, layout: Layout) {
   // The name has a random part, because containers often have the same host name and process ID.
   const { instance = `${hostname()}-${process.pid}-${randomBytes(4).toString("hex")}` } = options;

@@ -9,7 +9,7 @@ import { Registration } from "./registration";
 
 /** How to connect (`endpoints`, `tls`, `user`, `connectTo`), and how instances are stored. */
 export interface RegistryOptions extends Omit<ClusterClientOptions, "callTimeoutMs"> {
-  /** @default microLayout() */
+  /** Format of the keys and values. @default microLayout() */
   readonly layout?: Layout | undefined;
   /** Timeout of one request to one member. A whole number. @default 2000 */
   readonly callTimeoutMs?: number | undefined;
@@ -20,7 +20,7 @@ export class ServiceRegistry {
   private readonly context: RegistryContext;
   private isClosed = false;
 
-  /** Does not connect yet. @throws UsageError for invalid options */
+  /** Creates a registry without connecting. @throws UsageError for invalid options */
   constructor({ layout = microLayout(), callTimeoutMs = 2000, ...options }: RegistryOptions) {
     // The upper bound keeps two timeouts within the limit of Node's timers.
     if (!Number.isInteger(callTimeoutMs) || callTimeoutMs < 1 || callTimeoutMs > 1e9) {

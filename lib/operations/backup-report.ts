@@ -7,10 +7,13 @@ import { definitionOf } from "../project/definition-file";
 import { deployedOn, targetOf } from "../targets";
 import type { VerifyOptions } from "../verification";
 
-/** A network share that hangs must not stop `verify`. */
+/** Time limit for reading the backups. A network share that hangs must not stop `verify`. */
 const TIMEOUT_MS = 60_000;
 
-/** Lets `verify` read the backups of a deployed cluster. With `--wait`, they are read only once. */
+/**
+ * Returns the function with which `verify` reads the backups of a deployed cluster, or undefined to skip them. The
+ * function caches its result, so `--wait` reads them only once.
+ */
 export function backupsToVerify(
   options: ConnectionOptions,
   deployed: ClusterOutputs | undefined,

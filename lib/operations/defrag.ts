@@ -7,7 +7,7 @@ import { deployedOn, targetOf } from "../targets";
 import { timeoutOf, type ClusterOptions } from "./options";
 
 export interface DefragOptions extends ConnectionOptions, Pick<ClusterOptions, "lock"> {
-  /** How long to wait before each member until all are healthy. @default "60s" */
+  /** How long to wait for a healthy cluster before each member is defragmented. @default "60s" */
   readonly timeout?: string | undefined;
   /** Accept the outage of a cluster with one or two members. Local clusters do not need it. @default false */
   readonly allowDowntime?: boolean | undefined;
@@ -16,7 +16,7 @@ export interface DefragOptions extends ConnectionOptions, Pick<ClusterOptions, "
 const DEFAULT_TIMEOUT_MS = 60_000;
 
 /**
- * Defragments one member at a time, the leader last. With endpoints from elsewhere, it takes no lock.
+ * Defragments one member at a time, the leader last. Takes no lock if the endpoints are given as a list.
  *
  * @returns the members that it has reached, in that order
  * @throws {UsageError} if the cluster would be down, without `allowDowntime`

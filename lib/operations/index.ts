@@ -10,7 +10,7 @@ import * as stopping from "./down";
 import * as maintenance from "./maintain";
 import * as deploying from "./up";
 
-/** Makes the advice of an operation select the same cluster as its options. */
+/** Wraps an operation, so that the commands suggested in its messages select the same cluster as its options. */
 const operation = <Run extends (options: never, io: never) => unknown>(run: Run): Run =>
   ((options, io) => withSelector(options, () => run(options, io))) as Run;
 

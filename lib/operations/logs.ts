@@ -9,11 +9,11 @@ import { loadCluster, type DefinitionOptions } from "../project/definition-file"
 import { targetOf } from "../targets";
 
 export interface LogsOptions extends DefinitionOptions {
-  /** @default - all members */
+  /** Name of the member whose log is read. @default - all members */
   readonly member?: string | undefined;
   /** Wait for new lines until the signal is aborted. @default false */
   readonly follow?: boolean | undefined;
-  /** A duration or a time. @default - the last 100 lines of each member */
+  /** Start of the period to show, as a duration like `2h` or a time. @default - the last 100 lines of each member */
   readonly since?: string | undefined;
 }
 
@@ -27,17 +27,17 @@ interface Line {
   readonly text: string;
 }
 
-/** More than etcd logs when it starts. */
+/** Default number of lines per member. It is more than etcd logs when it starts. */
 const LAST_LINES = 100;
-/** Longer lines are cut, so that a log without line feeds cannot fill the memory. */
+/** Maximum characters per line. Longer lines are cut, so that a log without line feeds cannot fill the memory. */
 const MAX_LINE_LENGTH = 16 * 1024;
 
 /**
- * The members' logs as readable lines: one member after another, or with `follow` as they arrive. They are untrusted:
- * print them with `printLine`.
+ * Yields the members' logs as readable lines: one member after another, or with `follow` as they arrive. They are
+ * untrusted: print them with `printLine`.
  *
  * @throws {UsageError} if the member or the time is invalid
- * @throws {ExternalError} if no log can be read. If only some cannot, these are warnings.
+ * @throws {ExternalError} if no log can be read. If only some logs fail, `onWarning` gets their errors.
  */
 export async function* logs(options: LogsOptions, { signal, onWarning }: LogsIo): AsyncGenerator<string> {
   const { member, follow = false } = options;

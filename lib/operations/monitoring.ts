@@ -13,15 +13,15 @@ import { monitoringFiles, RUNBOOK_FILE, type MonitoredCluster } from "../renderi
 export interface MonitoringOptions extends DefinitionOptions {
   /** The folder for the files. */
   readonly to: string;
-  /** HOST:PORT of the node_exporter that serves the file of `verify`. */
+  /** HOST:PORT of the node_exporter that serves the metrics file that `verify` writes. */
   readonly nodeExporter: string;
-  /** @default - the file that this command writes */
+  /** URL of the runbook that the alerts link to. @default - the file that this command writes */
   readonly runbookUrl?: string | undefined;
 }
 
 export interface Monitoring {
   readonly cluster: MonitoredCluster;
-  /** The command that checks the same cluster. */
+  /** The `verify` command line for this cluster. */
   readonly verifyCommand: string;
   readonly files: readonly { readonly path: string; readonly purpose: string }[];
 }

@@ -29,7 +29,7 @@ export function afterFirstDeploy(cluster: Cluster): string[] {
 }
 
 /**
- * docs/runbook.md has the same list.
+ * Returns the user's to-do list after the members' addresses have changed. docs/runbook.md has the same list.
  *
  * @param before the member list before the change; empty if no machine had the cluster
  * @returns nothing if the addresses are the same
@@ -71,6 +71,9 @@ export function afterMove(
   return ["the members' addresses have changed; still to do:", ...steps.map((step) => `  - ${step}`)];
 }
 
-/** etcd lists the client URL of a member only after it has started. */
+/**
+ * Whether an entry of etcd's member list has the address of a deployed member. Falls back to the peer URL, because etcd
+ * lists a member's client URL only after it has started.
+ */
 const isAt = ({ clientUrls, peerUrls }: ListedMember, { endpoint, peerUrl }: MemberOutput): boolean =>
   clientUrls.length === 0 ? peerUrls.includes(peerUrl) : clientUrls.includes(endpoint);

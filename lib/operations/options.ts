@@ -9,21 +9,29 @@ import type { OpenOptions } from "../targets/target";
 export interface ClusterOptions extends DefinitionOptions {
   /** How long to wait until members are healthy, e.g. `2m`. @default - 60s, or 10m on AWS, plus 2m per GB of data */
   readonly timeout?: string | undefined;
-  /** For a cluster with authentication: a user with the role `root`, as `NAME` or `NAME:PASSWORD`. */
+  /** A user with the role `root`, as `NAME` or `NAME:PASSWORD`, for a cluster with authentication. */
   readonly user?: string | undefined;
-  /** If false, do not take the lock in the bucket on AWS. @default true */
+  /** Whether to take the cluster's lock in the S3 bucket. Only used on AWS. @default true */
   readonly lock?: boolean | undefined;
   /** Report the full output of Terraform. @default false */
   readonly verbose?: boolean | undefined;
 }
 
-/** @throws {UsageError} if the option is not a duration */
+/**
+ * Returns the time limit from `--timeout`, or else the default.
+ *
+ * @throws {UsageError} if the option is not a duration
+ */
 export const timeoutOf = ({ timeout }: ClusterOptions, defaultMs: number): TimeLimit => ({
   timeoutMs: timeout === undefined ? defaultMs : durationMs("--timeout", timeout),
   isTimeoutGiven: timeout !== undefined,
 });
 
-/** @throws {UsageError} if an option is invalid; the signal's reason if it is aborted */
+/**
+ * Parses a command's user and timeout, and returns the options for `DeploymentTarget.open`.
+ *
+ * @throws {UsageError} if an option is invalid; the signal's reason if it is aborted
+ */
 export function openOptions(options: ClusterOptions, { signal }: Io, defaultTimeoutMs: number): OpenOptions {
   signal.throwIfAborted();
   return {

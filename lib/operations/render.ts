@@ -5,7 +5,7 @@ import { loadCluster, type DefinitionOptions } from "../project/definition-file"
 import { targetOf } from "../targets";
 
 export interface RenderOptions extends DefinitionOptions {
-  /** Path or name of a file. @default - the user data on AWS, etcd.env locally */
+  /** Path or name of a file. @default - the user data on AWS, otherwise etcd.env */
   readonly file?: string | undefined;
 }
 

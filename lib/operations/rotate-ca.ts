@@ -20,7 +20,7 @@ import type { Verification } from "./verify";
 
 export interface RotationResult {
   readonly step: 1 | 2 | 3;
-  /** The step is only done if the cluster is healthy. */
+  /** Result of the check after the deploy. The step is only done if the cluster is healthy. */
   readonly verification: Verification | undefined;
   /** What the user has to do before the next step; undefined if this one is not done. */
   readonly next?: string;
@@ -64,7 +64,10 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
 
 interface LockedCluster extends Pick<ChangeContext, "deployment" | "onChange"> {
   readonly cluster: Cluster;
-  /** Throws if `up` would refuse to run. Advancing before all members have the present step would lock them out. */
+  /**
+   * Whether `up` still has members to change. Starting the next rotation step before all members have the current one
+   * would lock them out. Throws if `up` would refuse to run.
+   */
   readonly hasPendingMembers: () => Promise<boolean>;
   readonly deploy: () => Promise<Verification | undefined>;
 }

@@ -7,7 +7,7 @@ import { reasonOf } from "../common/messages";
 
 /** Signals that are forwarded to the command. */
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const;
-/** A terminal sends these to all processes in the foreground, so they must not be forwarded. */
+/** Signals that a terminal sends to all foreground processes. In a terminal, they must not be forwarded. */
 const FROM_TERMINAL: readonly NodeJS.Signals[] = ["SIGINT", "SIGQUIT"];
 
 const LAST_OUTPUT_MS = 1000;
@@ -56,7 +56,10 @@ export async function runCommand(
   }
 }
 
-/** Replaces the other listeners, so that a signal does not end this process before the command exits. */
+/**
+ * Replaces this process's signal listeners, so that a signal does not end it before the command exits. Returns a
+ * function that restores them.
+ */
 function takeOverSignals(listener: (name: NodeJS.Signals) => void): () => void {
   const before = SIGNALS.map((name) => ({ name, listeners: process.listeners(name) }));
   for (const { name } of before) {
@@ -73,7 +76,11 @@ function takeOverSignals(listener: (name: NodeJS.Signals) => void): () => void {
   };
 }
 
-/** https://pubs.opengroup.org/onlinepubs/9799919799/basedefs/V1_chap11.html#tag_11_01_09 */
+/**
+ * Whether stdin, stdout or stderr is a terminal, which sends SIGINT and SIGQUIT to the command directly.
+ *
+ * @see https://pubs.opengroup.org/onlinepubs/9799919799/basedefs/V1_chap11.html#tag_11_01_09
+ */
 const hasTerminal = (): boolean =>
   [process.stdin, process.stdout, process.stderr].some(
     ({ isTTY }) => (isTTY as boolean | undefined) === true,

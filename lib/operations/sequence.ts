@@ -18,7 +18,7 @@ import { withRestoreAdvice } from "./phases/restore-advice";
 import { surveyCluster } from "./phases/survey";
 import { issueCertificates } from "./track-changes";
 
-/** The order protects the data and the quorum. */
+/** The phases of a change, in the order in which they run. The order protects the data and the quorum. */
 const PHASES: readonly Phase[] = [
   backupFirst, // before a change of the minor version, or if members run with deleted files
   leavingMembers, // on AWS, they leave etcd before Terraform destroys their instances
@@ -69,7 +69,10 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
   return { ...plan.changes, ...outcome, nextSteps };
 }
 
-/** Changes nothing but the project's certificates, and in a dry run not even these. */
+/**
+ * Observes the cluster, and returns the plan of all phases. Changes nothing but the project's certificates, and in a
+ * dry run not even these.
+ */
 export async function planChange(context: ChangeContext, known?: DataFindings): Promise<ChangePlan> {
   const { deployment, cluster, options, io, onChange } = context;
   refuseDuringRestore(await deployment.readRestore());
@@ -85,8 +88,9 @@ export async function planChange(context: ChangeContext, known?: DataFindings): 
 }
 
 /**
- * Comparing a large database pauses requests, so it waits until the user has agreed to change members. A repair needs
- * a new plan.
+ * Compares the members' data if that is still pending, and returns the updated plan. Comparing a large database pauses
+ * requests, so this runs only after the user has agreed to change members. If data is corrupt, shows a new plan with
+ * the repair, and asks again.
  */
 async function withComparedData(plan: ChangePlan, context: ChangeContext): Promise<ChangePlan> {
   const { cluster, options, io } = context;

@@ -53,7 +53,8 @@ export async function followServices(
 ): Promise<Snapshot> {
   let problem: EndpointProblem | undefined;
   /**
-   * Shows each kind of problem once while the snapshot is stale, because different members can fail in different ways.
+   * The kinds of problems shown since the snapshot became stale. Each kind is shown once, because different members can
+   * fail in different ways.
    */
   const shown = new Set<ProblemKind | undefined>();
   const showStale = (snapshot: Snapshot): void => {
@@ -83,7 +84,10 @@ export async function followServices(
   return discovery.snapshot;
 }
 
-/** Members report these themselves, like problems with the user. With the others, no member responds. */
+/**
+ * Kinds of problems that a responding member reports. Apart from these and problems with the user, a problem means that
+ * no member responds.
+ */
 const REPORTED_BY_MEMBERS: readonly ProblemKind[] = ["no-leader", "no-quorum", "corrupt"];
 
 export function staleReason(problem: EndpointProblem | undefined): string {

@@ -1,13 +1,13 @@
-/** Only a command knows what it has changed before an error, so the errors themselves do not say it. */
+/** Tracks what a command has changed before it fails, which the code that throws the error cannot know. */
 import type { Cluster } from "../cluster/cluster";
 import { CdktfEtcdError, type Changed } from "../common/errors";
 import type { Progress } from "../common/print";
 import { ensureCertificates } from "../project/certificates";
 
-/** Announces a change before it is made. The result withdraws the announcement. */
+/** Records that something is about to change. Returns a function to call if nothing changed after all. */
 export type OnChange = (what: Exclude<Changed, "nothing">) => () => void;
 
-/** Sets `changed` of the error with which `command` fails. */
+/** Runs `command`. If it fails, sets the error's `changed` to what the command has recorded with `onChange`. */
 export async function trackChanges<T>(command: (onChange: OnChange) => Promise<T>): Promise<T> {
   let changed: Changed = "nothing";
   try {
@@ -22,7 +22,11 @@ export async function trackChanges<T>(command: (onChange: OnChange) => Promise<T
   }
 }
 
-/** @returns the certificates that it has issued, or in a dry run would issue */
+/**
+ * Issues the certificates that the cluster needs, and records this with `onChange`.
+ *
+ * @returns the certificates that it has issued, or in a dry run would issue
+ */
 export async function issueCertificates(
   cluster: Cluster,
   options: { readonly dryRun: boolean },

@@ -32,7 +32,9 @@ export interface RollOptions extends UpOptions {
 }
 
 export interface UpResult extends ChangeResult {
-  /** The check at the end, if it has run. An unhealthy or unreachable cluster is not an error, so see `isHealthy`. */
+  /**
+   * Result of the final check, if it has run. An unhealthy or unreachable cluster is not an error, so see `isHealthy`.
+   */
   readonly verification?: Verification | undefined;
 }
 
@@ -56,7 +58,7 @@ export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
 }
 
 /**
- * Like {@link up}, but restarts members, and changes no infrastructure.
+ * Restarts members, and verifies the cluster. Uses the same sequence as {@link up}, but changes no infrastructure.
  *
  * @throws {UsageError} if a member does not exist, or other changes have to be deployed first
  */
@@ -123,7 +125,10 @@ export async function withCluster<T>(
   );
 }
 
-/** The check at the end of a change. */
+/**
+ * Verifies the cluster after a change, and waits for it to become healthy. Returns undefined if the result has no
+ * outputs, e.g. after a dry run.
+ */
 export async function verifyChanges(
   result: ChangeResult,
   options: UpOptions,

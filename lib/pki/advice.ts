@@ -1,16 +1,19 @@
 import { commandFor } from "../common/advice";
 
-/** For a key that is missing, or does not match its certificate. A renewal in a different checkout replaces both. */
+/**
+ * Advice for a key that is missing, or does not match its certificate. A renewal in a different checkout replaces both
+ * files.
+ */
 export const UPDATE_PKI =
   'pki/ may be out of date: get the latest copy (see "Teams and CI" in docs/certificates.md)';
 
-/** How to create certificates. */
+/** Remedies for error messages, each of which names a `pki` command to run. */
 export interface PkiAdvice {
   readonly init: string;
   readonly rotate: string;
-  /** For CAs that have expired. */
+  /** Advice to replace CAs that have expired. */
   readonly replaceExpired: string;
-  /** For a member, the operator or an application. */
+  /** Returns advice to renew the certificates of a member, the operator or an application. */
   readonly renew: (name: string) => string;
   readonly issueClient: (name: string) => string;
 }

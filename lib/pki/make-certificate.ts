@@ -21,7 +21,7 @@ export interface Signer {
   readonly key: KeyObject;
 }
 
-/** A self-signed CA with a new EC P-256 key. It cannot sign other CAs. */
+/** Creates a self-signed CA with a new EC P-256 key. It cannot sign other CAs. */
 export async function createAuthority(commonName: string, now: Date): Promise<PemPair> {
   const x509 = loadX509();
   const keys = await newKeys();
@@ -43,7 +43,7 @@ export async function createAuthority(commonName: string, now: Date): Promise<Pe
   return { certificate: `${certificate.toString("pem")}\n`, key: keys.pem };
 }
 
-/** A certificate with a new EC P-256 key. */
+/** Creates a certificate with a new EC P-256 key. */
 export async function createLeaf(plan: LeafPlan, validity: Validity, signer: Signer): Promise<PemPair> {
   const x509 = loadX509();
   const keys = await newKeys();
@@ -73,7 +73,7 @@ export async function createLeaf(plan: LeafPlan, validity: Validity, signer: Sig
   return { certificate: `${certificate.toString("pem")}\n`, key: keys.pem };
 }
 
-/** Certificates have no fractions of seconds. */
+/** Returns the validity period of a new certificate: slightly backdated, and in whole seconds, as X.509 requires. */
 export function validityFrom(now: Date, lifeMs: number, noLongerThan?: Date): Validity {
   const seconds = (ms: number): Date => new Date(Math.floor(ms / 1000) * 1000);
   const end = now.getTime() + lifeMs;
@@ -85,7 +85,7 @@ export function validityFrom(now: Date, lifeMs: number, noLongerThan?: Date): Va
 
 type X509 = typeof import("@peculiar/x509");
 
-/** Loaded on demand, because it takes 150 ms. */
+/** Loads `@peculiar/x509` on demand, because loading takes 150 ms. */
 function loadX509(): X509 {
   // Required by its dependency injection.
   lazyRequire("reflect-metadata");
@@ -114,7 +114,10 @@ async function importSigningKey(key: KeyObject): Promise<webcrypto.CryptoKey> {
   return webcrypto.subtle.importKey("pkcs8", der, algorithm, false, ["sign"]);
 }
 
-/** The identifier in the certificate of the CA. Other programs may have derived it from the key in a different way. */
+/**
+ * Creates the authority key identifier extension. It copies the identifier from the CA's certificate if there is one,
+ * because other programs may have derived it from the key in a different way.
+ */
 async function authorityKeyId(x509: X509, authority: InstanceType<X509["X509Certificate"]>) {
   const identifier = authority.getExtension(x509.SubjectKeyIdentifierExtension);
   return identifier === null
@@ -123,7 +126,8 @@ async function authorityKeyId(x509: X509, authority: InstanceType<X509["X509Cert
 }
 
 /**
- * A positive number of 16 bytes, 126 bits of which are random: https://www.rfc-editor.org/rfc/rfc5280#section-4.1.2.2
+ * Returns a positive serial number of 16 bytes, 126 bits of which are random.
+ * https://www.rfc-editor.org/rfc/rfc5280#section-4.1.2.2
  */
 function newSerialNumber(): string {
   const bytes = randomBytes(16);

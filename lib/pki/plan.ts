@@ -11,7 +11,9 @@ import { UsageError } from "../common/errors";
 import { pkiAdvice, type PkiAdvice } from "./advice";
 import { LEAF_LIFE_MS, type LeafPurpose } from "./profile";
 
-/** Connections from clients, and between members. Each has its own CA, so that a client cannot act as a member. */
+/**
+ * A kind of connection: from clients, or between members. Each has its own CA, so that a client cannot act as a member.
+ */
 export type Plane = (typeof PLANES)[number];
 export const PLANES = ["client", "peer"] as const;
 
@@ -31,14 +33,14 @@ export interface LeafPlan extends KeyPairFiles {
   readonly hasCommonName: boolean;
   /** Subject alternative names: IP addresses and DNS names. */
   readonly names: readonly string[];
-  /** @default - that of the definition */
+  /** Lifetime of the certificate. @default - `tls.lifetime` */
   readonly lifetimeMs?: number;
 }
 
 export interface PkiOptions {
   /** Folder that contains `pki/`. @default - the current folder */
   readonly projectDir?: string | undefined;
-  /** @default - the current time */
+  /** The time at which certificates are checked and issued. @default - the current time */
   readonly now?: Date | undefined;
 }
 
@@ -54,11 +56,15 @@ export interface Pki {
   readonly layout: PkiLayout;
   readonly authorities: Readonly<Record<Plane, AuthorityPlan>>;
   readonly memberNames: readonly string[];
-  /** For the members and the operator. */
+  /** The certificates of the members and the operator. */
   readonly leaves: readonly LeafPlan[];
 }
 
-/** @throws {UsageError} if the cluster has no certificates, or its own */
+/**
+ * Returns the CAs and certificates that a cluster needs, without reading their files.
+ *
+ * @throws {UsageError} if the cluster does not use TLS, or the user provides its certificates
+ */
 export function planPki(cluster: Cluster, options: PkiOptions = {}): Pki {
   const { projectDir = process.cwd(), now = new Date() } = options;
   assertManagedPki(cluster);
@@ -88,7 +94,11 @@ export function planPki(cluster: Cluster, options: PkiOptions = {}): Pki {
   };
 }
 
-/** @param names subject alternative names by purpose */
+/**
+ * Returns the plans for a member's server, peer and gateway certificates.
+ *
+ * @param names subject alternative names by purpose
+ */
 export function memberPlans(
   layout: PkiLayout,
   owner: string,
@@ -136,6 +146,7 @@ function subjectNames(cluster: Cluster, { name, address, clientAddress = address
 }
 
 /**
+ * Whether a name is a valid DNS name.
  * Names of members can be invalid in DNS, and Go rejects a certificate with an invalid name completely
  * (https://github.com/golang/go/issues/75715).
  */

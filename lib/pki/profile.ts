@@ -15,7 +15,10 @@ export const CA_LIFE_MS = 3650 * DAY_MS;
  */
 export const LEAF_LIFE_MS = 1825 * DAY_MS;
 
-/** Members also use their server certificate as clients, to join and to take backups. */
+/**
+ * Returns the extended key usages for a kind of certificate. Members also use their server certificate as clients, to
+ * join and to take backups.
+ */
 export function usagesOf(purpose: LeafPurpose): Usage[] {
   return purpose === "client" || purpose === "gateway" ? ["clientAuth"] : ["serverAuth", "clientAuth"];
 }

@@ -8,7 +8,10 @@ import type { Authority, Leaf } from "./examine";
 import { authoritiesOf, fileExists } from "./inventory";
 import { PLANES, type Pki, type Plane } from "./plan";
 
-/** The CA files contain: 1, the old and the new CA; 2, the new and the old CA; 3, the new CA. */
+/**
+ * A step of a CA rotation. After step 1, each CA file contains the old CA and then the new one; after step 2, the new
+ * CA and then the old one; after step 3, only the new CA.
+ */
 export type RotationStep = 1 | 2 | 3;
 
 export const STEP = { trustBoth: 1, reissue: 2, removeOld: 3 } as const;
@@ -46,7 +49,10 @@ export function rotationOf(pki: Pki): Rotation | undefined {
   return { newCas, step, isWritten, isSplit: written[0] !== written[1] };
 }
 
-/** A former member can return with a certificate that step 2 of a CA rotation has not replaced. */
+/**
+ * Adds a problem if a member's certificate is not from the CA that signs now. A former member can return with a
+ * certificate that step 2 of a CA rotation has not replaced.
+ */
 export function withOldCaProblem(leaf: Leaf, { signer }: Authority): Leaf {
   const { plan, certificate, problems } = leaf;
   if (plan.purpose === "client" || !certificate || !signer || isSignedBy(certificate, signer.certificate)) {

@@ -11,7 +11,10 @@ import type { PkiChange } from "../pki/issue";
 import { loadCluster, type DefinitionOptions } from "./definition-file";
 import { otherClustersHint } from "./not-deployed";
 
-/** Certificates are renewed in the last third of their life, which must include two nightly runs. */
+/**
+ * Shortest certificate lifetime for which a nightly `maintain` is enough. Certificates are renewed in the last third of
+ * their life, which must include two nightly runs.
+ */
 const MIN_NIGHTLY_LIFETIME_MS = 6 * DAY_MS;
 
 /**
@@ -45,7 +48,7 @@ export async function ensureCertificates(
     .map(({ kind, certFile }) => (kind === "restricted" ? certFile.replace(/\.crt$/, ".key") : certFile));
 }
 
-/** Whether there are only the certificates of the CAs, e.g. in CI. */
+/** Whether the CA certificates exist without their keys, e.g. in CI, and the target can deploy without the keys. */
 function isWithoutCaKeys({ name, target }: Cluster): boolean {
   const { clientCa, peerCa } = pkiLayout({ name, target });
   return (
@@ -54,7 +57,7 @@ function isWithoutCaKeys({ name, target }: Cluster): boolean {
   );
 }
 
-/** One line for all new certificates, and one for each that was changed. */
+/** Returns one line of output for all new certificates, and one for each that was changed. */
 function summarize({ target, tls }: Cluster, changes: readonly PkiChange[], dryRun: boolean): string[] {
   const verbs = dryRun
     ? { created: "would create", reissued: "would renew", restricted: "would restrict access to the key of" }
@@ -84,7 +87,11 @@ export async function loadForPki(options: DefinitionOptions, onLine: Progress["o
   return cluster;
 }
 
-/** @throws {ExternalError} if `pki` manages the certificates of the cluster, and this checkout has none */
+/**
+ * Checks that the cluster's folder in `pki/` exists.
+ *
+ * @throws {ExternalError} if `pki` manages the certificates of the cluster, and this checkout has none
+ */
 export function requirePkiFolder(cluster: Cluster): void {
   const folder = cluster.tls?.pkiFolder;
   if (folder === undefined || existsSync(folder)) return;

@@ -21,7 +21,7 @@ export function definitionFile(options: DefinitionOptions): string {
   return options.stack ?? options.cluster ?? (process.env["CDKTF_ETCD_CLUSTER"] || DEFAULT_DEFINITION_FILE);
 }
 
-/** Options that name the same definition even if it is the default, so that a connection ignores ETCDCTL_ENDPOINTS. */
+/** Returns options that name the definition even if it is the default, so that connections ignore ETCDCTL_ENDPOINTS. */
 export const explicitDefinition = (options: DefinitionOptions): DefinitionOptions =>
   options.stack === undefined ? { cluster: definitionFile(options) } : { stack: options.stack };
 
@@ -51,7 +51,10 @@ export async function loadCluster(options: DefinitionOptions, alternative?: stri
   return cluster;
 }
 
-/** Terraform runs `up` and `down` for a local stack, whose definition may have been edited since the synthesis. */
+/**
+ * Throws if Terraform runs this command for a different cluster than the file defines. Terraform runs `up` and `down`
+ * for a local stack, whose definition may have been edited since the synthesis.
+ */
 function requireSameStack(cluster: Cluster, file: string): void {
   const expected = process.env[STACK_ID_VARIABLE];
   if (expected === undefined || expected === JSON.stringify(stackId(cluster))) return;
@@ -61,7 +64,7 @@ function requireSameStack(cluster: Cluster, file: string): void {
   });
 }
 
-/** The selected definition; undefined if it is missing or invalid, or is that of a different cluster. */
+/** Loads the definition of a deployed cluster; undefined if it is missing, invalid or defines a different cluster. */
 export async function definitionOf(
   deployed: ClusterIdentity,
   options: DefinitionOptions,

@@ -7,7 +7,10 @@ import { labelOf } from "../cluster/traits";
 import { joinAnd } from "../common/messages";
 import { findOnPath } from "../common/run-program";
 
-/** The largest VPC is a /16. Wider ranges, e.g. 10.0.0.0/8, also contain addresses of home networks and CI runners. */
+/**
+ * Prefix length of the widest client range that suggests a route to the members. The largest VPC is a /16. Wider
+ * ranges, e.g. 10.0.0.0/8, also contain addresses of home networks and CI runners.
+ */
 const MIN_PREFIX_LENGTH = 16;
 
 function isInClientRange({ aws }: ClusterOutputs): boolean {
@@ -25,7 +28,7 @@ export const uncheckedWarning = (cluster: ClusterIdentity): string =>
 export const authReminder = (auth: boolean, rollCommand: string): string =>
   `if auth: ${auth} is new, apply it with \`${rollCommand}\` on a machine that can connect to the members`;
 
-/** @returns undefined if the check at the end of a deploy is likely to reach the members */
+/** Returns a warning if the check at the end of a deploy is unlikely to reach the members from this machine. */
 export function accessWarning(outputs: ClusterOutputs): string | undefined {
   if (isInClientRange(outputs)) return undefined;
   const { name, aws } = outputs;

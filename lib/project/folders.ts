@@ -6,10 +6,13 @@ import { STATE_FOLDER } from "../common/private-folder";
 /** The folder of a local cluster. */
 export const stateDirOf = (clusterName: string): string => join(STATE_FOLDER, clusterName);
 
-/** `down --delete-data` keeps it. Names of clusters do not contain a dot, so it cannot belong to another cluster. */
+/**
+ * Returns the folder of a cluster's backups, which `down --delete-data` keeps. It cannot be the folder of a different
+ * cluster, because cluster names do not contain a dot.
+ */
 export const backupsDirOf = (stateDir: string): string => `${stateDir}.backups`;
 
-/** This computer's copy of the record on the machines of a cluster over SSH. */
+/** Returns the path of the local copy of the cluster record that each machine of an SSH cluster stores. */
 export const sshRecordFile = (clusterName: string): string => `${stateDirOf(clusterName)}.ssh.json`;
 
 /** Creates and returns the output folder of CDKTF, which itself creates only the last folder of the path. */

@@ -3,12 +3,12 @@ import { labelOf } from "../cluster/traits";
 import type { Progress } from "../common/print";
 import type { PlannedChange } from "../terraform/json-output";
 
-/** All output and all questions of an operation. */
+/** Callbacks through which an operation prints output and asks the user for confirmation. */
 export interface Io extends Progress {
-  /** Shows what Terraform will change. @default - only the result has it */
+  /** Shows what Terraform will change. @default - the changes are only in the operation's result */
   readonly onResources?: ((changes: readonly PlannedChange[]) => void) | undefined;
   /**
-   * Resolves if the user agrees, and otherwise rejects, which ends the operation.
+   * Asks the user for confirmation. Rejects unless the user agrees, which ends the operation.
    *
    * @param expected the text that the user must type instead of yes
    */

@@ -3,21 +3,29 @@ import { parseDuration } from "../cluster/units";
 import { UsageError } from "../common/errors";
 import { joinAnd, joinOr } from "../common/messages";
 
-/** @throws {UsageError} if `text` is not one of `known` */
+/**
+ * Returns the value of an option, narrowed to one of the known values.
+ *
+ * @throws {UsageError} if `text` is not one of `known`
+ */
 export function oneOf<T extends string>(option: string, text: string, known: readonly T[]): T {
   const found = known.find((candidate) => candidate === text);
   if (found !== undefined) return found;
   throw new UsageError(`${option} must be ${joinOr(known)}, got "${text}"`);
 }
 
-/** @throws {UsageError} if `text` is not a duration */
+/**
+ * Parses the value of a duration option into milliseconds.
+ *
+ * @throws {UsageError} if `text` is not a duration
+ */
 export function durationMs(option: string, text: string): number {
   const parsed = parseDuration(text);
   if (parsed.ok) return parsed.value;
   throw new UsageError(`${option} ${parsed.message}`, { remedy: parsed.remedy });
 }
 
-/** Not `process.stdin.fd`, which makes a pipe non-blocking, so that reading it fails. */
+/** File descriptor of standard input. `process.stdin.fd` would make a pipe non-blocking, so that reading it fails. */
 const STANDARD_INPUT = 0;
 
 /** Reads the file that an option names; `-` is standard input. */
@@ -31,7 +39,11 @@ export function splitList(text: string): string[] {
     .filter((item) => item !== "");
 }
 
-/** @throws {UsageError} if a member does not exist */
+/**
+ * Returns the names of the selected members.
+ *
+ * @throws {UsageError} if a member does not exist
+ */
 export function selectMembers(
   { members }: { readonly members: readonly { readonly name: string }[] },
   selected: readonly string[] | "all",

@@ -100,7 +100,7 @@ function clustersIn(json: unknown, path: readonly string[] = []): FoundCluster[]
   return Object.entries(json).flatMap(([key, value]) => clustersIn(value, [...path, key]));
 }
 
-/** By cluster name; by path if stacks have clusters of the same name. */
+/** Indexes the outputs by cluster name, or by their path in the JSON if several clusters have the same name. */
 function withUniqueNames(found: readonly FoundCluster[]): ReadonlyMap<string, object> {
   // A stack can repeat the output under another name.
   const different = [...new Map(found.map((cluster) => [JSON.stringify(cluster.value), cluster])).values()];
@@ -113,7 +113,11 @@ function withUniqueNames(found: readonly FoundCluster[]): ReadonlyMap<string, ob
   );
 }
 
-/** @throws {ExternalError} if the value is not the output of a cluster */
+/**
+ * Validates the Terraform output of a cluster, and returns it.
+ *
+ * @throws {ExternalError} if the value is not the output of a cluster
+ */
 export function outputsFrom(value: unknown, origin: string): ClusterOutputs {
   const outputs = parseOutputs(value);
   if (outputs === undefined) {

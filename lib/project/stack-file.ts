@@ -16,7 +16,10 @@ export interface StackContent {
   readonly clusters: readonly (AwsCluster & { readonly stack: OwnStack })[];
 }
 
-/** The definitions are not validated again, so they must be unchanged, and written by this version. */
+/**
+ * Hashes the content together with this package's version. The definitions are not validated again, so they must be
+ * unchanged, and written by this version.
+ */
 const checksumOf = (content: StackContent): string =>
   createHash("sha256").update(packageVersion()).update(JSON.stringify(content)).digest("hex").slice(0, 16);
 
@@ -26,6 +29,8 @@ export function writeStackFile(folder: string, content: StackContent): void {
 }
 
 /**
+ * Reads the cluster that `--stack` selects from the folder of a synthesized stack.
+ *
  * @param option `FOLDER`, or `NAME=FOLDER` for a stack with several clusters
  * @throws {UsageError} if the folder does not have exactly one such cluster, or belongs to a different project
  */

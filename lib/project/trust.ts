@@ -41,7 +41,7 @@ export function trustOf(tls: Tls | undefined, memberName: string): string | unde
   return trustInFiles([tls.client, tls.peer].map((plane) => tlsFilesOf(plane, memberName).caFile));
 }
 
-/** Like {@link trustOf}, for the CA files of clients and of peers. */
+/** Returns the hashes of the CA certificates in these files, in the format of {@link trustOf}. */
 export function trustInFiles(caFiles: readonly string[]): string | undefined {
   const files = caFiles.map((file) => readPemFile(file));
   if (!files.every(isPemFile)) return undefined;
@@ -64,13 +64,13 @@ export function isAcceptedBy(loaded: readonly string[], certFile: string, caFile
   return loaded.every((hashes) => hashes.split(",").some((hash) => issuers.includes(hash)));
 }
 
-/** Whether members with the old and the new CAs can connect to each other: for peers and clients, one CA stays. */
+/** Whether two results of {@link trustOf} share a client CA and a peer CA, so that their members can connect. */
 export function keepsTrust(old: string, now: string): boolean {
   const planesOf = (trust: string): string[][] => trust.split(" ").map((plane) => plane.split(","));
   return planesOf(old).every((hashes, plane) => hashes.some((hash) => planesOf(now)[plane]?.includes(hash)));
 }
 
-/** The operator's certificate; undefined without TLS, or if a file is missing. */
+/** Reads the operator's CA, certificate and key; undefined without TLS, or if a file is missing. */
 export function operatorTls({ tls }: Pick<Cluster, "tls">): TlsOptions | undefined {
   if (tls === undefined) return undefined;
   const { caFile, certFile, keyFile } = tls.operator;
@@ -80,7 +80,10 @@ export function operatorTls({ tls }: Pick<Cluster, "tls">): TlsOptions | undefin
   return { ca: readFileSync(caFile), cert: readFileSync(certFile), key: readFileSync(keyFile) };
 }
 
-/** A dry run has not repaired the key, and the client's own error would not name the file. */
+/**
+ * Throws if the operator's certificate exists, but it or its key is unusable. A dry run does not repair the key, and
+ * the client's own error would not name the file.
+ */
 export function checkOperatorKey({ tls }: Pick<Cluster, "tls">): void {
   if (tls === undefined || !existsSync(tls.operator.certFile)) return;
   const { certFile, keyFile } = tls.operator;

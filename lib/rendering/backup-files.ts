@@ -10,8 +10,9 @@ import { programFile, renderTemplate, textFile, unitFile } from "./template";
 export const BACKUP_MEMORY_MIB = 160;
 
 /**
- * The program, service and timer for hourly backups. They are the same for all members. To start the backups, enable
- * `etcd-backup.timer`. A folder also gets the files for `copyCommand`, even without one, so that the paths are fixed.
+ * Renders the program, service and timer for hourly backups. They are the same for all members. To start the backups,
+ * enable `etcd-backup.timer`. If `store` is a folder, the files for `copyCommand` are included even if it is not set,
+ * so that the list of paths is fixed.
  *
  * @param store the cluster's bucket, or a folder that no other cluster uses
  * @param mountPoint the folder with etcd's data
@@ -53,7 +54,10 @@ export function renderBackupFiles(
   ];
 }
 
-/** Clusters can share `etcd.backup.folder`. `backup take` and `restore` need a folder even without hourly backups. */
+/**
+ * Returns the backup settings with the cluster's own subfolder, because clusters can share `etcd.backup.folder`. Uses
+ * the defaults if hourly backups are off, because `backup take` and `restore` still need a folder.
+ */
 export function backupFolderOf({ name, etcd }: SshCluster): NonNullable<EtcdConfig["backup"]> {
   const backup = etcd.backup ?? DEFAULT_BACKUP;
   return { ...backup, folder: `${backup.folder.replace(/\/+$/, "")}/${name}` };

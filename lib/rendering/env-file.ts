@@ -27,7 +27,7 @@ export interface EnvFileOptions {
 type Values = Readonly<Record<string, string>>;
 
 /**
- * The env file of a member, with all settings: etcd gets no command line flags.
+ * Renders the env file of a member, with all settings: etcd gets no command line flags.
  *
  * @throws DefinitionError with each value that cannot be written safely
  */
@@ -68,7 +68,10 @@ function memberValues(cluster: Cluster, member: Member, options: EnvFileOptions)
   };
 }
 
-/** On their own machines, members also listen on loopback, where etcdctl connects by default. */
+/**
+ * Returns the URLs on which a member listens for clients. On their own machines, members also listen on loopback, where
+ * etcdctl connects by default.
+ */
 function clientListeners(cluster: Cluster, member: Member): string[] {
   if (TRAITS[cluster.target].isOnThisMachine) return [member.clientUrl];
   const { protocol, port } = new URL(member.clientUrl);

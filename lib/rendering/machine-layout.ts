@@ -4,13 +4,13 @@ import { MACHINE_TLS_FOLDER } from "../cluster/pki-layout";
 const MOUNT_POINT = DEFAULT_DATA_DIR;
 const PROGRAM_FOLDER = "/usr/local/sbin";
 
-/** The paths that follow `etcd.dataDir`. Over SSH, they replace those in {@link MACHINE}. */
+/** Returns the paths that depend on `etcd.dataDir`. Over SSH, they replace those in {@link MACHINE}. */
 export const dataPaths = (folder: string) => ({
   /** Where the data volume is mounted. */
   mountPoint: folder,
   /** `ETCD_DATA_DIR`: below the mount point, which itself holds `lost+found` and belongs to root. */
   dataDir: `${folder}/data`,
-  /** Folders with data that the member no longer uses. */
+  /** Path prefix of folders with data that the member no longer uses. */
   oldDataPrefix: `${folder}/old-data-`,
 });
 
@@ -23,48 +23,54 @@ export const MACHINE = {
   deviceName: "/dev/sdf",
   /** Name of the device on instance types that use Xen. */
   xenDeviceName: "/dev/xvdf",
-  /** Contains the ID of the member's data volume. */
+  /** File with the ID of the member's data volume. */
   dataVolumeIdFile: "/etc/etcd/data-volume",
   /** Link to the device of the data volume, which can change at each boot. */
   dataVolumeLink: "/run/etcd/data-volume",
   ...dataPaths(MOUNT_POINT),
-  /** systemd derives this name from the mount point. */
+  /** The unit that mounts the data volume. systemd derives this name from the mount point. */
   mountUnit: "var-lib-etcd.mount",
-  /** Created when the member has joined the cluster for the first time. */
+  /** File that is created when the member has joined the cluster for the first time. */
   bootstrappedMarker: `${MOUNT_POINT}/bootstrapped`,
-  /** Exists while a voting member that lost its data leaves the cluster and joins it again. */
+  /** File that exists while a voting member that lost its data leaves the cluster and joins it again. */
   voterMarker: `${MOUNT_POINT}/rejoining-as-voter`,
-  /** Keeps etcd from starting while a restore replaces its data. */
+  /** File that keeps etcd from starting while a restore replaces its data. */
   stoppedMarker: `${MOUNT_POINT}/restoring`,
-  /** On AWS, created before etcd starts on this instance for the first time. Over SSH, written when etcd is ready. */
+  /**
+   * File that shows that etcd has been started on this machine. On AWS, it is created before the first start. Over SSH,
+   * it is written when etcd is ready, and contains the release.
+   */
   startedMarker: "/etc/etcd/started",
-  /** Over SSH: which cluster the machine belongs to, and its members. */
+  /** File that records which cluster the machine belongs to, and its members. SSH target only. */
   recordFile: "/etc/etcd/cdktf-etcd.json",
-  /** Over SSH: release and checksum of the installed etcd. */
+  /** File with the release and checksum of the installed etcd. SSH target only. */
   releaseFile: "/etc/etcd/release",
-  /** Over SSH: exists if `up` has created the user `etcd`. */
+  /** File that exists if `up` has created the user `etcd`. SSH target only. */
   ownUserMarker: "/etc/etcd/created-user",
-  /** Over SSH: allows one start without data. A reboot deletes it. */
+  /** File that allows etcd to start once without data. A reboot deletes it. SSH target only. */
   firstStartFile: "/run/etcd-first-start",
   checkDataScript: `${PROGRAM_FOLDER}/etcd-check-data`,
   binFolder: "/usr/local/bin",
-  /** Over SSH: the next release, until the member restarts. */
+  /** Folder that holds the next etcd release until the member restarts. SSH target only. */
   stageFolder: "/usr/local/bin/.etcd-next",
   envFile: "/etc/etcd/etcd.env",
   /** Additional settings of a member that joins an existing cluster; empty for others. */
   joinEnvFile: "/run/etcd/join.env",
-  /** Overrides settings until etcd stops. */
+  /** Env file that overrides settings for one start. It is deleted when etcd stops. */
   onceEnvFile: "/run/etcd-once.env",
-  /** Finds `initialCorruptCheck: true` in the env file of any release, for JavaScript and `sed -E`. */
+  /** Pattern that finds `initialCorruptCheck: true` in the env file of any release, for JavaScript and `sed -E`. */
   corruptCheckPattern: "(INITIAL_CORRUPT_CHECK|InitialCorruptCheck)=true",
   tlsFolder: MACHINE_TLS_FOLDER,
   setupUnit: "etcd-setup.service",
-  /** Installed from the tarball, beside etcd. */
+  /** Path of etcdctl, which is installed from the tarball, beside etcd. */
   etcdctl: "/usr/local/bin/etcdctl",
   etcdutl: "/usr/local/bin/etcdutl",
   unitFolder: "/etc/systemd/system",
   programFolder: PROGRAM_FOLDER,
-  /** Checksums of the programs that come from the bucket. It is there, too, and user data has its checksum. */
+  /**
+   * File with the checksums of the programs from the bucket. It also comes from the bucket, and its own checksum is in
+   * the user data.
+   */
   checksumFile: "/etc/etcd/programs.sha256",
   setupScript: `${PROGRAM_FOLDER}/etcd-setup`,
   additionsScript: `${PROGRAM_FOLDER}/etcd-additions`,
@@ -75,7 +81,7 @@ export const MACHINE = {
   joinProgram: `${PROGRAM_FOLDER}/etcd-join`,
   backupProgram: `${PROGRAM_FOLDER}/etcd-backup`,
   copyProgram: `${PROGRAM_FOLDER}/etcd-backup-copy`,
-  /** The `StateDirectory` of its service. */
+  /** The `StateDirectory` of `etcd-backup-copy.service`. */
   copyStateFolder: "/var/lib/etcd-backup-copy",
   restoreProgram: `${PROGRAM_FOLDER}/etcd-restore`,
 } as const;
@@ -84,6 +90,6 @@ export const MACHINE = {
 export interface MachineFile {
   readonly path: string;
   readonly content: string;
-  /** Octal, e.g. `0644`. */
+  /** File permissions in octal, e.g. `0644`. */
   readonly mode: string;
 }

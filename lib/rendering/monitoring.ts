@@ -5,9 +5,12 @@ import { parseDocument, stringify, type YAMLMap, type YAMLSeq } from "yaml";
 import { packageRoot } from "../common/package-root";
 
 export interface MonitoredCluster {
-  /** Valid names need no escaping in a file name, YAML, PromQL, a regular expression or a template of Prometheus. */
+  /**
+   * Name of the cluster. Valid names need no escaping in a file name, YAML, PromQL, a regular expression or a template
+   * of Prometheus.
+   */
   readonly name: string;
-  /** Each address is the HOST:PORT that serves `/metrics` over plain HTTP. */
+  /** The members to scrape. Each address is the HOST:PORT that serves `/metrics` over plain HTTP. */
   readonly members: readonly { readonly name: string; readonly address: string }[];
   readonly hasHourlyBackups: boolean;
   /** How long a roll may stop the whole cluster. */
@@ -21,10 +24,14 @@ export interface MonitoringFile {
 }
 
 export const RUNBOOK_FILE = "etcd-runbook.md";
-/** The limit of etcd's mixin. */
+/** Minimum time without a leader before the alert EtcdNoQuorum fires. The value is from etcd's monitoring mixin. */
 const NO_QUORUM_MS = 180_000;
 
-/** @param nodeExporter HOST:PORT of the node_exporter that serves the file of `verify` */
+/**
+ * Returns the scrape configuration, alert rules, dashboard and runbook for a cluster.
+ *
+ * @param nodeExporter HOST:PORT of the node_exporter that serves the metrics file that `verify` writes
+ */
 export function monitoringFiles(
   cluster: MonitoredCluster,
   nodeExporter: string,

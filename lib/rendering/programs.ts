@@ -25,13 +25,15 @@ export interface Program extends MachineFile {
   readonly name: string;
   /** Key in the bucket. */
   readonly key: string;
-  /** 64 hexadecimal digits. */
+  /** Checksum of the content, as 64 hexadecimal digits. */
   readonly sha256: string;
 }
 
 let rendered: readonly Program[] | undefined;
 
-/** The programs that Terraform uploads before the first machine starts. The last one is the list of checksums. */
+/**
+ * Returns the programs that Terraform uploads before the first machine starts. The last one is the list of checksums.
+ */
 export function programs(): readonly Program[] {
   return (rendered ??= renderPrograms());
 }
@@ -79,10 +81,10 @@ function asProgram(file: MachineFile): Program {
 }
 
 /**
- * Waits for the data volume, formats it if it is blank, and creates a link for the mount unit.
+ * Renders the script that waits for the data volume, formats it if it is blank, and creates a link for the mount unit.
  *
  * @param deadlineSeconds limit for attaching the volume. Terraform takes some seconds; this leaves time to attach it
- *   manually.
+ * manually.
  */
 export function renderDataVolumeScript(deadlineSeconds = 600): string {
   return renderTemplate("scripts/etcd-data-volume.sh", { deadlineSeconds });
@@ -90,7 +92,7 @@ export function renderDataVolumeScript(deadlineSeconds = 600): string {
 
 interface SetupOptions {
   /**
-   * Limit for steps that need the network. A new IAM role works after some seconds, a NAT gateway after a minute.
+   * Time limit for steps that need the network. A new IAM role works after some seconds, a NAT gateway after a minute.
    * @default 600
    */
   readonly deadlineSeconds?: number;
@@ -98,7 +100,10 @@ interface SetupOptions {
   readonly pauseSeconds?: number;
 }
 
-/** Runs at the first boot: downloads programs, keys and etcd, mounts the data volume, and starts etcd. */
+/**
+ * Renders the script for the first boot, which downloads programs, keys and etcd, mounts the data volume, and starts
+ * etcd.
+ */
 export function renderSetupScript(
   cluster: AwsCluster,
   { deadlineSeconds = 600, pauseSeconds = 5 }: SetupOptions = {},
@@ -116,7 +121,7 @@ export function renderSetupScript(
   });
 }
 
-/** The arguments of `etcd-install` for a shell: the tarball's key or URL, and its sha256. */
+/** Returns the arguments of `etcd-install`, quoted for a shell: the tarball's key or URL, and its sha256. */
 export function installArguments(cluster: AwsCluster): string {
   const { url, sha256 } = tarballRequest(cluster);
   const from = cluster.etcd.source === "bucket" ? tarballKey(cluster) : url;
@@ -126,7 +131,10 @@ export function installArguments(cluster: AwsCluster): string {
 /** Placeholder for the account ID, which the machine inserts. Names of buckets have no capital letters. */
 const ACCOUNT = "ACCOUNT";
 
-/** Reads, writes and lists objects in the cluster's bucket, with Python's standard library only. */
+/**
+ * Renders the program that reads, writes and lists objects in the cluster's bucket. It needs only Python's standard
+ * library.
+ */
 export function renderBucketProgram(cluster: AwsCluster): string {
   const { region } = cluster.aws;
   return renderTemplate("scripts/etcd-bucket.py", {

@@ -1,20 +1,20 @@
 import { DefinitionError, type ValidationIssue } from "../common/errors";
 import { quote } from "../common/messages";
 
-/** Values without special characters need no quotes. */
+/** Matches values without special characters, which need no quotes. */
 const PLAIN = /^[A-Za-z0-9_./:=,@%+-]+$/;
 
 /**
- * Characters that are not allowed or end a line in one of the formats: control characters, U+2028 and U+2029,
- * surrogates, U+FFFE, U+FFFF and byte order marks.
+ * Matches characters that are invalid or end a line in an env file, a script, a unit or YAML: control characters,
+ * U+2028 and U+2029, surrogates, U+FFFE, U+FFFF and byte order marks.
  */
 const UNWRITABLE = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\uFEFF\uFFFE\uFFFF]/u;
 
 /**
  * Refuses values that cannot be written on one line of an env file, a script, a unit or YAML.
  *
- * @param values names for the error message, and values
- * @throws DefinitionError with all of them
+ * @param values pairs of a name for the error message and the value to check
+ * @throws DefinitionError with one issue for each refused value
  */
 export function refuseUnwritable(values: Iterable<readonly [name: string, value: string]>): void {
   const issues: ValidationIssue[] = [];
@@ -40,12 +40,12 @@ export function quoteValue(value: string): string {
   return PLAIN.test(value) ? value : `"${value.replace(/["\\$`]/g, "\\$&")}"`;
 }
 
-/** A Python string literal. Python supports all escapes of JSON. */
+/** Returns the value as a Python string literal. Python supports all escapes of JSON. */
 export function pythonText(value: string): string {
   return JSON.stringify(value);
 }
 
-/** `%` is special in systemd units. */
+/** Escapes `%`, which starts a specifier in systemd units. */
 export function escapeUnitValue(value: string): string {
   return value.replaceAll("%", "%%");
 }

@@ -5,7 +5,9 @@ import { lazyRequire } from "../common/lazy-require";
 import { packageRoot } from "../common/package-root";
 import { MACHINE, type MachineFile } from "./machine-layout";
 
-/** Functions that several programs contain, and the parts of long scripts. */
+/**
+ * Handlebars partials in `templates/scripts`: functions that several programs contain, and the parts of long scripts.
+ */
 const PARTIALS = [
   "shake-hands.py",
   "is-protected.bash",
@@ -35,7 +37,7 @@ export function renderTemplate(name: string, context: object = {}): string {
 export const textFile = (path: string, content: string): MachineFile => ({ path, content, mode: "0644" });
 export const programFile = (path: string, content: string): MachineFile => ({ path, content, mode: "0755" });
 
-/** A systemd unit, from the template of the same name. */
+/** Renders a systemd unit from the template of the same name. */
 export const unitFile = (name: string, context?: object): MachineFile =>
   textFile(`${MACHINE.unitFolder}/${name}`, renderTemplate(name, context));
 
@@ -54,11 +56,13 @@ function compile(name: string): CompiledTemplate {
   return (context) => template(context, { helpers: { block }, partials });
 }
 
-/** YAML requires one column more than the indentation of the key. */
+/** Indentation of the lines of a block scalar. YAML requires one column more than the indentation of the key. */
 const BLOCK_INDENT = " ".repeat(3);
 
 /**
- * Any text as a YAML block scalar. Its header says how the text starts and ends, unless YAML detects this.
+ * Formats any text as a YAML block scalar. Adds indentation and chomping indicators, unless a plain `|` preserves the
+ * text.
+ *
  * @see https://yaml.org/spec/1.2.2/#811-block-scalar-headers
  */
 function block(text: string): string {

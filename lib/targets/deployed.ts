@@ -15,24 +15,27 @@ export interface Tunnels {
 export interface RouteOptions {
   /** Use tunnels even if the members can be reached directly. */
   readonly isForced: boolean;
-  /** The direct way to the members. */
+  /** The connection to the members without tunnels. */
   readonly connection: ClusterConnection;
   readonly signal: AbortSignal;
 }
 
-/** Every target sets every property, so that a new target decides on each. */
+/** A target's support for using a deployed cluster. No property is optional, so a new target must decide on each. */
 export interface DeployedTarget {
-  /** Opens tunnels if no member can be reached directly. The caller must close them. Undefined without tunnels. */
+  /**
+   * Opens tunnels if no member can be reached directly. The caller must close them. Undefined if the target has no
+   * tunnels.
+   */
   readonly route:
     ((outputs: ClusterOutputs, options: RouteOptions) => Promise<Tunnels | undefined>) | undefined;
-  /** Holds the cluster's lock without its definition. Undefined if the outputs are not enough for that. */
+  /** Runs `use` while holding the cluster's lock. Undefined if the target needs the definition to take the lock. */
   readonly withLock:
     | (<T>(outputs: ClusterOutputs, options: OpenOptions, io: Progress, use: () => Promise<T>) => Promise<T>)
     | undefined;
-  /** A command that shows why a member did not start. Undefined if the machines have no console. */
+  /** Returns a command that shows why a member did not start. Undefined if the machines have no console. */
   readonly consoleCommand: ((outputs: ClusterOutputs, memberName: string) => string) | undefined;
-  /** Where the members' own etcd is on this machine, so that its etcdctl and etcdutl are used. */
+  /** Returns where the members' etcd binary is on this machine, so that the matching etcdctl and etcdutl are used. */
   readonly installedEtcd: (cluster: Cluster) => Pick<ResolveEtcdOptions, "path" | "members">;
-  /** Where the backups are, if they are on this machine. */
+  /** Returns the folder with the cluster's backups. Undefined if they are not on this machine. */
   readonly backupFolder: ((clusterName: string) => string) | undefined;
 }

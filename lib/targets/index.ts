@@ -1,4 +1,4 @@
-/** The only place that selects a target's code. It is loaded on demand, so that a command pays only for its target. */
+/** The only place that selects a target's code. Targets load on demand, so that commands start faster. */
 import type { Cluster, Target } from "../cluster/cluster";
 import type { DeployedTarget } from "./deployed";
 import type { DeploymentTarget } from "./target";
@@ -14,7 +14,10 @@ export async function targetOf(cluster: Cluster): Promise<DeploymentTarget> {
   }
 }
 
-/** Loads much less than {@link targetOf}, because `verify` and `status` wait for it. */
+/**
+ * Loads a target's support for using a deployed cluster. This is much less code than {@link targetOf} loads, so that
+ * `verify` and `status` start quickly.
+ */
 export async function deployedOn(target: Target): Promise<DeployedTarget> {
   switch (target) {
     case "aws":

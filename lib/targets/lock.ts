@@ -2,12 +2,16 @@
 import { hostname } from "node:os";
 import { ExternalError } from "../common/errors";
 
-/** Identifies this run for the user of another one. */
+/** Returns this run's name as a lock holder, which other runs show when they find the cluster locked. */
 export function runName(): string {
   return `${process.env["USER"] ?? "a user"} on ${hostname()} (pid ${process.pid}, since ${new Date().toISOString()})`;
 }
 
-/** @param holder e.g. the {@link runName} of the other run */
+/**
+ * Creates the error for a cluster that another run has locked.
+ *
+ * @param holder e.g. the {@link runName} of the other run
+ */
 export function lockedBy(holder: string): ExternalError {
   return new ExternalError(`the cluster is being changed by ${holder}`, {
     remedy: "wait until that run has finished, then run the same command again",

@@ -2,7 +2,7 @@
 import { quotedCommand } from "../common/advice";
 
 interface KnownError {
-  /** Matched against the error text, in which line breaks are replaced with spaces. */
+  /** Pattern for the error text, in which line breaks are replaced with spaces. */
   readonly pattern: RegExp;
   readonly remedy: string;
 }
@@ -12,7 +12,7 @@ const PERMISSIONS = "docs/aws-permissions.md of cdktf-etcd";
 const WHO_AM_I = "`aws sts get-caller-identity` shows the active AWS identity";
 
 /**
- * Errors of RunInstances and exhausted quotas.
+ * Advice for errors of RunInstances and exhausted quotas.
  * @see https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html
  */
 const CAPACITY_ADVICE: readonly KnownError[] = [
@@ -61,7 +61,7 @@ const CAPACITY_ADVICE: readonly KnownError[] = [
   },
 ];
 
-/** Names, addresses, IDs and keys that AWS does not accept. */
+/** Advice for names, addresses, IDs and keys that AWS does not accept. */
 const CONFLICT_ADVICE: readonly KnownError[] = [
   {
     pattern: /BucketAlreadyExists/,
@@ -101,7 +101,7 @@ const CONFLICT_ADVICE: readonly KnownError[] = [
   },
 ];
 
-/** The first match applies, so specific patterns come first. */
+/** Returns all known errors with their advice. The first match applies, so specific patterns come first. */
 const allAdvice = (): readonly KnownError[] => [
   {
     // prevent_destroy is only set on instances, or AWS rejected the request.

@@ -15,7 +15,7 @@ export class LineReader {
     this.file = openSync(path, "r");
   }
 
-  /** Passes on the lines that are complete. */
+  /** Calls `onLine` for each line that was completed since the last call. */
   read(): void {
     for (let size = readSync(this.file, this.buffer); size > 0; size = readSync(this.file, this.buffer)) {
       this.rest += this.decoder.write(this.buffer.subarray(0, size));
@@ -25,7 +25,7 @@ export class LineReader {
     lines.forEach(this.onLine);
   }
 
-  /** Passes on the remaining lines. */
+  /** Calls `onLine` for the remaining lines, including a last line without a line break. */
   end(): void {
     this.read();
     if (this.rest !== "") this.onLine(this.rest);

@@ -2,7 +2,11 @@ import { ExternalError } from "../common/errors";
 import { joinOr } from "../common/messages";
 import { findOnPath } from "../common/run-program";
 
-/** @throws {ExternalError} if neither Terraform nor OpenTofu is installed */
+/**
+ * Returns the program to run: `TERRAFORM_BINARY_NAME` if it is set, otherwise `terraform` or `tofu`.
+ *
+ * @throws {ExternalError} if neither Terraform nor OpenTofu is installed
+ */
 export function terraformBinary(): string {
   const chosen = process.env["TERRAFORM_BINARY_NAME"];
   const candidates = chosen === undefined || chosen === "" ? ["terraform", "tofu"] : [chosen];

@@ -17,10 +17,13 @@ import type { PeerPort, ProbeOptions } from "./probes/ports";
 import type { TlsHandshake } from "./probes/tls-handshake";
 import type { TemporaryKeys } from "./temporary-keys";
 
-/** `warned`: the cluster works, but an operator should act. */
+/** The result of a check. `warned` means that the cluster works, but an operator should act. */
 export type Outcome = "passed" | "warned" | "failed" | "skipped";
 
-/** The kind of a failed request, or one of the checks' own. The alarms are `no-space` and `corrupt`. */
+/**
+ * The machine-readable category of a finding: why a request failed, or a category that only checks use. The alarms are
+ * `no-space` and `corrupt`.
+ */
 export type FindingKind =
   | ProblemKind
   /** Skipped, because there is no status. `member-answers` or `authentication` reports the cause. */
@@ -40,15 +43,18 @@ export type FindingKind =
 /** A finding of a check, about one member or about the cluster. */
 export interface Finding {
   readonly outcome: Outcome;
-  /** What programs decide by, because the texts may change. @default - the check and the outcome say enough */
+  /**
+   * The machine-readable category. Programs should use it, because the texts may change.
+   * @default - the check and the outcome say enough
+   */
   readonly kind?: FindingKind | undefined;
   /** The affected endpoint; `undefined`: the whole cluster. */
   readonly endpoint?: Endpoint | undefined;
-  /** One sentence without a final period. */
+  /** What the check found, as one sentence without a final period. */
   readonly reason: string;
-  /** What to do about it. */
+  /** What the operator should do about the finding. */
   readonly remedy?: string | undefined;
-  /** Waiting cannot fix it, so `waitUntilHealthy` gives up. */
+  /** Whether waiting cannot fix the failure. If so, `waitUntilHealthy` gives up. */
   readonly permanent?: boolean | undefined;
 }
 
@@ -66,7 +72,7 @@ export const skipped = (reason: string, endpoint?: Endpoint): Finding => ({
 
 export const notApplicable = (reason: string): Finding => ({ ...skipped(reason), kind: "not-applicable" });
 
-/** A security check without a result. It becomes a warning, unless another check fails. */
+/** Creates the finding for a security check that got no result. It becomes a warning, unless another check fails. */
 export const unfinished = (
   reason: string,
   remedy = "Check again, with a longer --call-timeout.",
@@ -81,7 +87,7 @@ export const failed = (reason: string, remedy?: string, endpoint?: Endpoint): Fi
   remedy,
 });
 
-/** A failure that waiting cannot fix. */
+/** Creates a failure that waiting cannot fix. */
 export const permanentFailure = (reason: string, remedy?: string, endpoint?: Endpoint): Finding => ({
   ...failed(reason, remedy, endpoint),
   permanent: true,
@@ -91,11 +97,11 @@ export const permanentFailure = (reason: string, remedy?: string, endpoint?: End
 export interface CheckedMember {
   readonly endpoint: Endpoint;
   readonly client: MemberClient;
-  /** Settles when this endpoint responds, without waiting for the others. */
+  /** The member's status. Settles when this endpoint responds, without waiting for the others. */
   readonly status: Promise<StatusAnswer>;
   /** The member list that this member returns. */
   readonly memberList: Promise<Answer<readonly ListedMember[]>>;
-  /** A TLS handshake with our client certificate; for `https://` only. */
+  /** Returns the result of a TLS handshake with our client certificate; for `https://` only. */
   readonly handshake: () => Promise<TlsHandshake>;
   /** The results of probing this member's peer URLs. */
   readonly peers: () => Promise<readonly PeerPort[]>;
@@ -124,9 +130,12 @@ export interface Check {
   readonly id: string;
   /** A noun phrase that fits each outcome, such as `disk latency`. */
   readonly title: string;
-  /** Why the check does not apply; `undefined` if it does. */
+  /** Returns why the check does not apply; `undefined` if it does. */
   readonly skip?: (context: CheckContext) => string | undefined;
-  /** Runs in parallel with the other checks; only `same-data` runs after them. Rejects only because of a bug. */
+  /**
+   * Performs the check and returns its findings. Checks run in parallel; only `same-data` runs after them. Rejects only
+   * because of a bug.
+   */
   readonly run: (context: CheckContext) => Promise<Finding[]>;
 }
 
@@ -140,7 +149,9 @@ export function respondingMembers(facts: readonly MemberFacts[]): RespondingMemb
   return facts.flatMap(({ endpoint, status }) => (status.ok ? [{ endpoint, status: status.value }] : []));
 }
 
-/** Members of different clusters cannot be compared. `same-cluster` reports them. */
+/**
+ * Whether the members report different cluster IDs. Such members cannot be compared, and `same-cluster` reports them.
+ */
 export const areInDifferentClusters = (members: readonly RespondingMember[]): boolean =>
   new Set(members.map(({ status }) => status.clusterId)).size > 1;
 
@@ -162,12 +173,12 @@ export function groupLabels<T extends { readonly endpoint?: Endpoint | undefined
   return new Map(groups.map(([value, same]) => [value, same.map(({ endpoint }) => endpoint?.label ?? "")]));
 }
 
-/** `a and b: x; c: y` */
+/** Formats pairs of a value and the members that have it: `a and b: x; c: y`. */
 export function describeGroups(groups: Iterable<readonly [string, readonly string[]]>): string {
   return Array.from(groups, ([value, labels]) => `${joinAnd(labels)}: ${value}`).join("; ");
 }
 
-/** What a check has found out about one member. */
+/** The findings of a check for one member. */
 type MemberFindings = Finding | Finding[] | Promise<Finding | Finding[]>;
 
 /** Checks all members in parallel, and adds the member's endpoint to each finding. */
@@ -182,10 +193,10 @@ export async function checkAll(
   return (await Promise.all(findings)).flat();
 }
 
-/** `member-answers` reports the cause. */
+/** The finding that skips a member without a status. `member-answers` reports the cause. */
 export const noResponse: Finding = { ...skipped("does not respond"), kind: "no-status" };
 
-/** A member that rejects the user is not silent. */
+/** Whether the status request failed for a reason other than authentication or permissions. */
 export const isSilent = (status: StatusAnswer): boolean => !status.ok && !isAboutUser(status.problem.kind);
 
 /** Checks each member that returns its status, without waiting for the others. */
@@ -199,7 +210,7 @@ export function checkEach(
   });
 }
 
-/** A check that compares the members that respond. It is skipped if none does. */
+/** Creates the `run` function of a check that compares the members that respond. The check is skipped if none does. */
 export function checkTogether(
   check: (members: RespondingMember[], context: CheckContext) => Finding[] | Promise<Finding[]>,
 ): Check["run"] {
@@ -242,11 +253,16 @@ export function checkPeerPorts(
   });
 }
 
-/** Skips checks that write while the database is full, which `no-alarms` reports. */
+/**
+ * Returns a skipped finding if the alarm NOSPACE is active, because writes then fail. `no-alarms` reports the alarm.
+ */
 export function skipIfFull({ alarms }: MemberStatus): Finding | undefined {
   return alarms.some(({ type }) => type === "NOSPACE") ? skipped("the alarm NOSPACE is active") : undefined;
 }
 
-/** The last sentence of a remedy that refers to a log. There is no such command for a list of endpoints. */
+/**
+ * Returns a sentence that suggests the `logs` command, to append to a remedy. Without a cluster definition, that
+ * command does not work, so the result is empty.
+ */
 export const seeLogs = (): string =>
   hasDefinition() ? ` To see the logs, run ${quotedCommand("logs")}.` : "";

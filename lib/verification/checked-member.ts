@@ -40,7 +40,7 @@ export async function factsOf({ endpoint, status, memberList }: CheckedMember): 
   return { endpoint, status: await status, memberList: await memberList };
 }
 
-/** Sends a request when it is first needed, and keeps the answer. */
+/** Returns a function that sends the request on its first call, and reuses the answer afterwards. */
 export function once<T>(request: () => Promise<T>): () => Promise<T> {
   let answer: Promise<T> | undefined;
   return () => (answer ??= request());

@@ -14,14 +14,17 @@ export type ClusterEndpoints =
       readonly endpoints?: undefined;
     };
 
-/** Options of every request. */
+/** The cluster to check, and how to connect to it. */
 export type ClusterConnection = ClusterEndpoints & {
   /**
    * Timeout of a single call in milliseconds, at most an hour. Requests to all endpoints run in parallel.
    * @default 5000
    */
   readonly callTimeoutMs?: number | undefined;
-  /** @default - Node's own CAs and no client certificate for `https://`, nothing for `http://` */
+  /**
+   * The CAs, client certificate and key for TLS connections.
+   * @default - Node's own CAs and no client certificate for `https://`, nothing for `http://`
+   */
   readonly tls?: TlsOptions | undefined;
   /**
    * Whether the cluster may be in a private network that this machine cannot reach. If so, and no endpoint can be
@@ -54,11 +57,11 @@ export type ClusterConnection = ClusterEndpoints & {
 
 /** Why this machine cannot reach an endpoint. */
 export interface TunnelFailure {
-  /** One phrase. */
+  /** What failed, as one phrase. */
   readonly message: string;
-  /** What to do about it. */
+  /** What the operator should do about the failure. */
   readonly remedy: string;
-  /** @default "unreachable" */
+  /** The kind of problem to report for the endpoint. @default "unreachable" */
   readonly kind?: ProblemKind | undefined;
 }
 
@@ -70,24 +73,32 @@ export interface BackupReport {
   readonly latest?: {
     readonly name: string;
     readonly time: Date;
-    /** `unchecked`: it is too large to verify its checksum, but is not truncated. */
+    /**
+     * The result of the backup's integrity check. `unchecked`: it is too large to verify its checksum, but is not
+     * truncated.
+     */
     readonly state: "whole" | "broken" | "no-checksum" | "unchecked";
   };
-  /** They are warnings, unless `isFailure` is set. */
+  /** Problems with the backups. They are warnings, unless `isFailure` is set. */
   readonly problems: readonly (Diagnostic & { readonly isFailure?: boolean })[];
 }
 
 /**
- * The default of etcdctl's `--command-timeout`. On a busy machine, healthy members have taken more than 2 s to respond.
+ * The default timeout of one call, the same as etcdctl's `--command-timeout`. On a busy machine, healthy members have
+ * taken more than 2 s to respond.
  */
 export const defaultCallTimeoutMs = 5000;
 /**
- * Upper bound that catches typos; beyond 2^31 ms Node's timers fire at once:
+ * The longest allowed call timeout. The limit catches typos; beyond 2^31 ms Node's timers fire at once:
  * https://nodejs.org/api/timers.html#settimeoutcallback-delay-args
  */
 export const longestCallTimeoutMs = 60 * 60 * 1000;
 
-/** @throws UsageError */
+/**
+ * Returns the call timeout in milliseconds, or its default.
+ *
+ * @throws UsageError if it is out of range
+ */
 export function callTimeoutOf(options: { readonly callTimeoutMs?: number | undefined }): number {
   const callTimeoutMs = options.callTimeoutMs ?? defaultCallTimeoutMs;
   if (!(callTimeoutMs > 0 && callTimeoutMs <= longestCallTimeoutMs)) {
@@ -96,35 +107,29 @@ export function callTimeoutOf(options: { readonly callTimeoutMs?: number | undef
   return callTimeoutMs;
 }
 
-/** One member as defined. */
+/** A member that the cluster should have. */
 export interface ExpectedMember {
   /** etcd's `--name`. */
   readonly name: string;
   /** Client endpoint that is checked, for example `https://10.0.1.10:2379`. */
   readonly endpoint: string;
-  /** Its peer URLs in the member list, in any order. */
+  /** The peer URLs that etcd's member list should have for this member, in any order. */
   readonly peerUrls: readonly string[];
-  /**
-   * Its client URLs in the member list, in any order.
-   * @default - not compared
-   */
+  /** The client URLs that etcd's member list should have for this member, in any order. @default - not compared */
   readonly clientUrls?: readonly string[] | undefined;
-  /**
-   * When its operating system was installed, as an ISO 8601 time.
-   * @default - not checked
-   */
+  /** When the member's operating system was installed, as an ISO 8601 time. @default - not checked */
   readonly installedAt?: string | undefined;
 }
 
 /** The expected cluster. */
 export interface ClusterExpectation {
-  /** Shown in the report. */
+  /** The name of the cluster, as shown in the report. */
   readonly clusterName?: string | undefined;
   /** Where the cluster is, for the verdict, e.g. `on AWS`. @default - omitted */
   readonly location?: string | undefined;
   readonly members: readonly ExpectedMember[];
   /**
-   * Release that every member must run, for example `3.5.16`.
+   * Release that every member must run, for example `3.5.16`, or `3.5` for any of its patches.
    * @default - any; different releases are a warning
    */
   readonly release?: string | undefined;
@@ -161,12 +166,15 @@ export interface ClusterExpectation {
   readonly hasManagedPki?: boolean | undefined;
   /**
    * Returns a client certificate without a common name, and its key, with which the HTTP gateway is tested.
-   * @default - that of `tls`, if it has no common name
+   * @default - the certificate in `tls`, if it has no common name
    */
   readonly gatewayClient?: (() => Pick<TlsOptions, "cert" | "key"> | undefined) | undefined;
 }
 
-/** By the fault of a member's certificate; `client` is for a client certificate that expires. */
+/**
+ * Advice for replacing certificates, keyed by the fault of a member's certificate. `client` is for a client certificate
+ * that expires.
+ */
 export type CertificateRemedies = {
   readonly [Fault in "expired" | "not-yet-valid" | "outdated-ca" | "client"]?: string | undefined;
 };

@@ -3,8 +3,8 @@ import type { MemberStatus } from "../client/member-status";
 import type { FindingKind, Outcome } from "./check";
 
 /**
- * `healthy`: no check failed. `unhealthy`: at least one check failed. `unreachable`: with the option `privateNetwork`,
- * no endpoint could be reached from this machine.
+ * The overall result of a verification. `healthy`: no check failed. `unhealthy`: at least one check failed.
+ * `unreachable`: with the option `privateNetwork`, no endpoint could be reached from this machine.
  */
 export type Verdict = "healthy" | "unhealthy" | "unreachable";
 
@@ -13,7 +13,7 @@ export interface EndpointStatus {
   readonly endpoint: string;
   /** Name of the member, if the expectation gave one. */
   readonly member: string | undefined;
-  /** `undefined` if the endpoint did not return it. */
+  /** The member's status; `undefined` if the endpoint did not return it. */
   readonly status: MemberStatus | undefined;
   /** Why there is no status. */
   readonly problem: StatusProblem | undefined;
@@ -23,7 +23,7 @@ export interface EndpointStatus {
 
 export interface StatusProblem {
   readonly kind: ProblemKind;
-  /** Text for people, which may change. */
+  /** A description of the problem for people. The wording may change. */
   readonly message: string;
   readonly remedy: string | undefined;
   /** The original error message of the client. */
@@ -33,13 +33,16 @@ export interface StatusProblem {
 /** A finding of one check, about one member or about the cluster. */
 export interface CheckResult {
   readonly outcome: Outcome;
-  /** What programs decide by, because the texts may change. @default - the check and the outcome say enough */
+  /**
+   * The machine-readable category. Programs should use it, because the texts may change.
+   * @default - the check and the outcome say enough
+   */
   readonly kind?: FindingKind | undefined;
   readonly member: string | undefined;
   readonly endpoint: string | undefined;
   readonly reason: string;
   readonly remedy: string | undefined;
-  /** Whether waiting cannot fix it. */
+  /** Whether this is a failure that waiting cannot fix. */
   readonly permanent: boolean;
 }
 
@@ -57,18 +60,18 @@ export interface CertificateExpiry {
   /** Name of the member or the client; for a CA, of the cluster. Without names, the endpoint or the common name. */
   readonly owner: string;
   readonly expiresAt: Date;
-  /** When it is due for renewal. */
+  /** When the certificate is due for renewal. */
   readonly renewAt: Date;
 }
 
 export interface VerificationReport {
   readonly verdict: Verdict;
   readonly clusterName: string | undefined;
-  /** From the expectation, e.g. `on AWS`. */
+  /** Where the cluster runs, as given in `expectation.location`, e.g. `on AWS`. */
   readonly location?: string | undefined;
-  /** In the given order. */
+  /** The status of each endpoint, in the given order. */
   readonly endpoints: readonly EndpointStatus[];
-  /** In the order of `allChecks`. */
+  /** The report of each selected check, in the order of `allChecks`. */
   readonly checks: readonly CheckReport[];
   /** The certificates in use. An owner can have several for one purpose. @default - none */
   readonly certificates?: readonly CertificateExpiry[] | undefined;
@@ -78,7 +81,7 @@ export interface VerificationReport {
   readonly tookMs: number;
 }
 
-/** Options of the table. */
+/** Options for printing a report as a table. */
 export interface PrinterOptions {
   /**
    * Use ANSI colors, for a terminal.
@@ -107,5 +110,5 @@ export interface PrinterOptions {
   readonly notes?: readonly string[] | undefined;
 }
 
-/** The text has no line feed at the end. */
+/** Renders a report in one output format. The text has no line feed at the end. */
 export type Printer = (report: VerificationReport, options?: PrinterOptions) => string;

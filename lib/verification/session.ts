@@ -72,7 +72,7 @@ export async function withSession<T>(
   }
 }
 
-/** The caller may know that a tunnel has failed, or how to start a member that is not running. */
+/** Rewrites a problem with what the caller knows: that a tunnel has failed, or how to start a stopped member. */
 function withKnownCause(
   problem: EndpointProblem,
   { url, label }: Endpoint,

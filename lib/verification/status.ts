@@ -19,7 +19,7 @@ export async function status(options: ClusterConnection): Promise<EndpointStatus
   });
 }
 
-/** The row of one endpoint. */
+/** Converts the response of an endpoint to its row in the status table. */
 export function statusRow(
   endpoint: Endpoint,
   answer: StatusAnswer,

@@ -4,10 +4,13 @@ import { settle, type MemberClient } from "../client";
 /** Prefix of all keys that `verify` writes. With authentication, the user needs access to them. */
 export const verificationPrefix = "/cdktf-etcd/verify/";
 
-/** The prefix of a single verification. */
+/** Returns a new random key prefix for a single verification. */
 export const randomKeyPrefix = (): string => `${verificationPrefix}${randomBytes(8).toString("hex")}/`;
 
-/** The keys are read when the slowest member has written its own, which can take several call timeouts. */
+/**
+ * The TTL of the keys' leases, as a multiple of the call timeout. The keys are read when the slowest member has written
+ * its own, which can take several call timeouts.
+ */
 const TTL_IN_CALL_TIMEOUTS = 12;
 
 /** The keys that one verification writes. Each has a lease, so that it expires even if this process is killed. */
@@ -17,7 +20,11 @@ export class TemporaryKeys {
 
   constructor(private readonly callTimeoutMs: number) {}
 
-  /** @throws EndpointProblem */
+  /**
+   * Writes an empty key with a new lease through this member. Does nothing after `remove`.
+   *
+   * @throws EndpointProblem
+   */
   async put(member: MemberClient, key: string): Promise<void> {
     // The checks of an aborted verification go on until the clients are closed.
     if (this.isRemoved) return;

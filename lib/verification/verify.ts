@@ -103,10 +103,14 @@ export async function verifyOnce(
   }
 }
 
-/** The results of the other checks depend on these. */
+/** The checks that always run, because the results of the other checks depend on them. */
 export const REQUIRED_CHECKS: readonly Check[] = [memberAnswers, noAlarms, authentication];
 
-/** @throws UsageError for an unknown ID, and if a required check would be skipped */
+/**
+ * Returns the checks that the options `checks` and `skip` select, plus the required checks.
+ *
+ * @throws UsageError for an unknown ID, and if a required check would be skipped
+ */
 export function selectChecks({ checks = "all", skip = [] }: VerifyOptions): Check[] {
   const known = allChecks.map(({ id }) => id);
   const selected = checks === "all" ? known : checks;
@@ -149,7 +153,7 @@ function startRequests(session: Session, options: VerifyOptions): CheckContext {
   };
 }
 
-/** A check that has run. Its outcome also depends on the other checks. */
+/** The report of a check without its overall outcome, which also depends on the other checks. */
 type CheckRun = Omit<CheckReport, "outcome">;
 
 async function runCheck(check: Check, context: CheckContext): Promise<CheckRun> {
@@ -176,7 +180,10 @@ async function runCheck(check: Check, context: CheckContext): Promise<CheckRun> 
   };
 }
 
-/** After a failure, such as a lost quorum, unfinished checks stay skipped: their warnings would hide the cause. */
+/**
+ * Sets the outcome of each check. Unfinished results become warnings, and with `strict`, warnings become failures.
+ * After a failure, such as a lost quorum, unfinished checks stay skipped: their warnings would hide the cause.
+ */
 function withFinalOutcomes(runs: readonly CheckRun[], { strict = false }: VerifyOptions): CheckReport[] {
   const hasFailed = runs.some(({ results }) => results.some(({ outcome }) => outcome === "failed"));
   const finalResult = (result: CheckResult): CheckResult => {

@@ -4,7 +4,7 @@ import type { VerificationReport } from "./report";
 import { withSession, type Session } from "./session";
 import { selectChecks, verifyOnce, type VerifyOptions } from "./verify";
 
-/** The state of a member changed during the wait. */
+/** A change in the state of a member during `waitUntilHealthy`. */
 export interface ProgressEvent {
   /** Name of the member, or its endpoint if it has none. */
   readonly member: string;
@@ -22,8 +22,8 @@ export type WaitOptions = VerifyOptions & {
    */
   readonly timeoutMs?: number | undefined;
   /**
-   * With `privateNetwork`: how long to wait if no endpoint can be reached, in milliseconds. Waiting longer would not
-   * help if this machine has no access to the network.
+   * How long to wait if no endpoint can be reached, in milliseconds. Applies only with `privateNetwork`. Waiting longer
+   * would not help if this machine has no access to the network.
    * @default - as long as `timeoutMs`
    */
   readonly unreachableAfterMs?: number | undefined;
@@ -31,11 +31,11 @@ export type WaitOptions = VerifyOptions & {
   readonly onProgress?: ((event: ProgressEvent) => void) | undefined;
 };
 
-/** Short, because the user waits for it, and a status request is cheap. */
+/** Delay between status requests. It is short, because the user is waiting, and a status request is cheap. */
 const pollIntervalMs = 200;
 /** Delay before a failed verification is repeated. It doubles each time. */
 const firstRetryMs = 1000;
-/** Upper limit, so that the wait ends soon after the cluster is healthy. */
+/** Longest delay between verifications, so that the wait ends soon after the cluster is healthy. */
 const longestRetryMs = 15_000;
 
 /**
@@ -71,7 +71,7 @@ export async function waitUntilHealthy(options: WaitOptions): Promise<Verificati
 
 interface Deadlines {
   readonly until: number;
-  /** Applies until an endpoint is reached; then it is the same as `until`. */
+  /** The deadline while no endpoint has been reached. Afterwards, it is the same as `until`. */
   unreachableUntil: number;
 }
 

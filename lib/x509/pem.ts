@@ -2,15 +2,15 @@
 import { createPrivateKey, X509Certificate, type KeyObject } from "node:crypto";
 
 interface Block {
-  /** `CERTIFICATE`, `EC PRIVATE KEY` */
+  /** The type of the PEM block, such as `CERTIFICATE` or `EC PRIVATE KEY`. */
   readonly label: string;
-  /** Headers and base64. */
+  /** The text between the BEGIN and END lines. */
   readonly body: string;
 }
 
 /**
- * Like Go and therefore etcd, only finds blocks at the beginning of a line, and whose last line has no other text:
- * https://pkg.go.dev/encoding/pem#Decode
+ * Returns the PEM blocks of a file. Like Go and therefore etcd, only finds blocks at the beginning of a line, and whose
+ * last line has no other text: https://pkg.go.dev/encoding/pem#Decode
  */
 function blocksIn(file: Buffer): Block[] {
   const blocks = file
@@ -27,10 +27,13 @@ export function encodedCertificatesIn(file: Buffer): string[] {
     .map(({ body }) => body.replace(/\s/g, ""));
 }
 
-/** More than the files of seven members. */
+/** The number of parsed blocks above which a cache is cleared. The files of seven members have fewer. */
 const CACHE_SIZE = 64;
 
-/** OpenSSL takes a millisecond for each block, and the checks of one synthesis read each file about ten times. */
+/**
+ * Wraps a parser of PEM blocks in a cache. OpenSSL takes a millisecond for each block, and the checks of one synthesis
+ * read each file about ten times.
+ */
 function cached<T>(parse: (base64: string) => T): (base64: string) => T {
   const results = new Map<string, T>();
   return (base64) => {
@@ -56,7 +59,7 @@ export function privateKeyIn(file: Buffer): KeyObject | undefined {
     .find((key) => key !== undefined);
 }
 
-/** @param der in base64; undefined if it is damaged */
+/** Parses a certificate from base64-encoded DER. Returns `undefined` if it is damaged. */
 export function certificateOf(der: string): X509Certificate | undefined {
   try {
     return new X509Certificate(Buffer.from(der, "base64"));
@@ -65,7 +68,10 @@ export function certificateOf(der: string): X509Certificate | undefined {
   }
 }
 
-/** Undefined if it is encrypted, damaged, or of another type. */
+/**
+ * Parses a private key in PKCS #8, PKCS #1 or SEC 1 format. Returns `undefined` if it is encrypted, damaged, or of
+ * another type.
+ */
 function keyOf(der: Buffer): KeyObject | undefined {
   // Like Go, do not rely on the label.
   for (const type of ["pkcs8", "pkcs1", "sec1"] as const) {

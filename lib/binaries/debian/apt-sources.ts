@@ -26,7 +26,11 @@ export async function readAptSources(): Promise<AptSource[]> {
   return sources;
 }
 
-/** @internal exported for tests */
+/**
+ * Parses a `.sources` file, and returns its enabled sources of binary packages.
+ *
+ * @internal exported for tests
+ */
 export function parseDeb822(text: string): AptSource[] {
   const stanzas = [new Map<string, string>()];
   let field = "";
@@ -47,7 +51,11 @@ export function parseDeb822(text: string): AptSource[] {
   );
 }
 
-/** @internal exported for tests */
+/**
+ * Parses a `.list` file, and returns its sources of binary packages.
+ *
+ * @internal exported for tests
+ */
 export function parseOneLine(text: string): AptSource[] {
   const sources: AptSource[] = [];
   for (const line of text.split("\n")) {
@@ -119,8 +127,8 @@ const LATER_SUITES: Readonly<Record<string, { suites: readonly string[]; compone
 };
 
 /**
- * Returns the suites that can have etcd, newest first, and that of this machine last. apt verifies all of them with the
- * keys of this machine, so a suite that is signed with another key fails.
+ * Returns the suites that can have etcd, newest first, and this machine's own suite last. apt verifies all of them with
+ * the keys of this machine, so a suite that is signed with a different key fails.
  */
 export async function distributionSuites(): Promise<Suite[]> {
   const [all, codename, id] = await Promise.all([readAptSources(), distributionCodename(), osRelease("ID")]);
@@ -151,7 +159,10 @@ export function sourceForSuite(
   return main && new Map([...main, ["suites", suite], ["components", components]]);
 }
 
-/** Downloads only package lists, without translations, desktop metadata and file lists. */
+/**
+ * Formats sources as a deb822 file. apt then downloads only their package lists, without translations, desktop metadata
+ * and file lists.
+ */
 export function formatSources(sources: readonly AptSource[]): string {
   return sources
     .map((source) =>

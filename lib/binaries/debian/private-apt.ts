@@ -17,7 +17,11 @@ export class PrivateApt {
     private readonly signal: AbortSignal | undefined,
   ) {}
 
-  /** @param folder an empty folder, which the caller deletes afterwards */
+  /**
+   * Sets up apt's configuration and state in a folder.
+   *
+   * @param folder an empty folder, which the caller deletes afterwards
+   */
   static async create(
     folder: string,
     sources: readonly AptSource[],
@@ -33,7 +37,11 @@ export class PrivateApt {
     return new PrivateApt(folder, options.signal);
   }
 
-  /** @throws ExternalError if a package list cannot be downloaded. The others can still be used. */
+  /**
+   * Downloads the package lists.
+   *
+   * @throws ExternalError if a package list cannot be downloaded. The others can still be used.
+   */
   async update(): Promise<void> {
     await this.run(["update", "-qq"]);
   }

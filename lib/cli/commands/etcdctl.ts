@@ -42,7 +42,10 @@ ${ENDPOINTS_HELP}`,
     );
 }
 
-/** etcdctl accepts some of our options, and would then use them for the default cluster, or ignore them. */
+/**
+ * Fails if an option of this CLI follows etcdctl's arguments. etcdctl accepts some of these options, and would then use
+ * them for the default cluster, or ignore them.
+ */
 function refuseLateOptions(args: readonly string[], { options }: CliCommand): void {
   for (const [index, arg] of args.entries()) {
     if (arg === "--") return;

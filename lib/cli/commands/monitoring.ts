@@ -4,8 +4,8 @@ import type { CliCommand } from "../common-options";
 import type { Run } from "../exit-codes";
 
 /**
- * The access checks try what etcd must reject. Every five minutes, that looks like an attack. `same-data` blocks
- * writes.
+ * Checks that the periodic `verify` skips. The access checks try what etcd must reject. Every five minutes, that looks
+ * like an attack. `same-data` blocks writes.
  */
 const SKIPPED_CHECKS = "full-access,gateway-access,client-access,peer-access,same-data";
 

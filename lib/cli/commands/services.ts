@@ -123,7 +123,7 @@ async function list(name: string | undefined, options: ListOptions, signal: Abor
   }
 }
 
-/** @returns exit code 1 if the last list was stale */
+/** Prints changes of instances until it is interrupted. Returns exit code 1 if the last list was stale. */
 async function watch(name: string | undefined, options: ListOptions, signal: AbortSignal): Promise<ExitCode> {
   const { format, layout } = parseListOptions(options, ["text", "json"]);
   return withRegistry(options, layout, signal, (registry) =>
@@ -144,6 +144,8 @@ interface RegisterOptions extends LayoutOptions {
 }
 
 /**
+ * Registers an instance for as long as a command runs.
+ *
  * @param command the program to run and its arguments. If empty, the instance stays registered until Ctrl-C.
  * @returns the exit code of the command
  */
@@ -192,7 +194,7 @@ function parseMetadata(given: readonly string[]): object {
   });
 }
 
-/** @returns an error message if the text is invalid */
+/** Parses one value of `--metadata` into key-value pairs, or returns an error message. */
 function parseEntries(text: string): readonly (readonly [string, unknown])[] | string {
   if (text.trimStart().startsWith("{")) {
     try {
@@ -223,7 +225,10 @@ async function untilInterrupted(registration: Registration, signal: AbortSignal)
   return withdrawal.isConfirmed ? EXIT.ok : EXIT.external;
 }
 
-/** Removes the instance as soon as the command gets a signal to exit, so that it gets no new clients. */
+/**
+ * Runs the command, and returns its exit code. The instance is removed when the command ends, or as soon as the command
+ * gets a signal to exit, so that it gets no new clients.
+ */
 async function whileRunning(
   command: readonly string[],
   registration: Registration,

@@ -21,7 +21,7 @@ interface StatusOptions extends ConnectionOptions {
   readonly output: string;
 }
 
-/** @returns exit code 1 if a member does not respond, like etcdctl */
+/** Prints the status of every member. Returns exit code 1 if a member does not respond, like etcdctl. */
 async function status(options: StatusOptions, signal: AbortSignal): Promise<ExitCode> {
   const format = oneOf("--output", options.output, ["table", "json"] as const);
   const rows = await withEndpoints(options, signal, readStatus);

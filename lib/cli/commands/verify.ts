@@ -50,7 +50,7 @@ export function declare(program: CliCommand, run: Run): void {
 }
 
 interface VerifyCommandOptions extends Omit<VerifyClusterOptions, "checks" | "skip" | "waitMs"> {
-  /** `true` without a duration. */
+  /** The duration of `--wait`; `true` if the option has no value. */
   readonly wait?: string | true | undefined;
   readonly checks?: string | undefined;
   readonly skip?: string | undefined;
@@ -82,7 +82,10 @@ async function verify(options: VerifyCommandOptions, signal: AbortSignal): Promi
   return exitCode;
 }
 
-/** It is async so that an invalid option is a failed run, which also replaces the reports. */
+/**
+ * Parses the options and verifies the cluster. It is async so that an invalid option is a failed run, which also
+ * replaces the reports.
+ */
 async function parseAndVerify(options: VerifyCommandOptions, signal: AbortSignal): Promise<Verification> {
   const checks = parseChecks(options);
   const skip = splitList(options.skip ?? "");
@@ -98,7 +101,8 @@ function parseWait({ wait, postDeploy }: VerifyCommandOptions): VerifyClusterOpt
 }
 
 /**
- * Rejects an empty list, which an unset variable in a script can cause: without checks, every cluster would be healthy.
+ * Parses `--checks`. It rejects an empty list, which an unset variable in a script can cause: without checks, every
+ * cluster would be healthy.
  */
 function parseChecks({ checks }: VerifyCommandOptions): VerifyOptions["checks"] {
   if (checks === undefined) return "all";

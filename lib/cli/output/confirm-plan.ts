@@ -14,7 +14,7 @@ export interface ConfirmOptions {
   readonly yes?: boolean | undefined;
 }
 
-/** Prints to standard output, and asks on the terminal. */
+/** Returns an `Io` that prints to standard output, and asks for confirmation on the terminal. */
 export function terminalIo(options: ConfirmOptions, signal: AbortSignal): Io {
   return {
     signal,
@@ -25,6 +25,8 @@ export function terminalIo(options: ConfirmOptions, signal: AbortSignal): Io {
 }
 
 /**
+ * Asks for confirmation on the terminal, unless `--yes` was given.
+ *
  * @param expected the text to type instead of yes
  * @throws {UsageError} if the answer is different, or there is no terminal to ask on
  */
@@ -66,7 +68,7 @@ const ACTIONS = [
 /** Number of names that are shown for resources of the same type that are created or changed. */
 const MAX_NAMES = 3;
 
-/** A table with a row for each action and type of resource. */
+/** Formats a Terraform plan as a table, with a row for each action and type of resource. */
 export function renderPlan(changes: readonly PlannedChange[], color: boolean): string {
   const { bold, red } = createColors(color);
   const rows = ACTIONS.flatMap(({ action, label, isDestructive }) => {

@@ -14,7 +14,7 @@ import { formats, printers, type Format } from "../../verification/printers";
 interface ReportFile {
   readonly format: Format;
   readonly path: string;
-  /** For a cluster without a definition, which would have no name. */
+  /** The value of `--name`, used if the cluster has no definition that names it. */
   readonly clusterName: string | undefined;
 }
 
@@ -49,7 +49,7 @@ function checkWritable(path: string): void {
   if (!isFile) throw new UsageError(`cannot write the report ${path}: not a regular file`);
 }
 
-/** If one file cannot be written, the others still are. */
+/** Writes the report to each file. If one file cannot be written, the others still are. */
 export function writeReports(files: readonly ReportFile[], report: VerificationReport): void {
   const failures = files.flatMap(({ format, path, clusterName }) => {
     const named = { ...report, clusterName: report.clusterName ?? clusterName };
@@ -74,7 +74,10 @@ interface FailedRun {
   readonly files: readonly ReportFile[];
 }
 
-/** Replaces the reports of the last run, which may say that the cluster is healthy. The caller prints the error. */
+/**
+ * Reports an error as a failed verification. This replaces the reports of the last run, which may say that the cluster
+ * is healthy. The caller prints the error.
+ */
 export async function reportFailedRun(
   { error, startedAt, format, files }: FailedRun,
   options: EndpointOptions,
@@ -107,7 +110,10 @@ export async function reportFailedRun(
   }
 }
 
-/** Alerts select a cluster by its label, which must not disappear with the definition. */
+/**
+ * Reads the cluster's name from the previous Prometheus report. Alerts select a cluster by its label, which must not
+ * disappear with the definition.
+ */
 async function reportedName(files: readonly ReportFile[]): Promise<string | undefined> {
   const file = files.find(({ format }) => format === "prometheus");
   const text = file === undefined ? "" : await readFile(file.path, "utf8").catch(() => "");

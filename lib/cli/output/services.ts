@@ -7,10 +7,14 @@ import type { WatchRecord } from "../../operations/services";
 
 const INSTANCE_HEADERS = ["SERVICE", "INSTANCE", "ENDPOINT", "LEASE", "METADATA"] as const;
 
-/** Metadata always keeps at least this many columns, also on narrow terminals. */
+/** Minimum width of the METADATA column, even on narrow terminals. */
 const MIN_METADATA_COLUMNS = 20;
 
-/** @param columns width of the terminal. By default, nothing is truncated. */
+/**
+ * Formats instances as a table.
+ *
+ * @param columns width of the terminal. By default, nothing is truncated.
+ */
 export function renderInstances(instances: readonly ServiceInstance[], columns?: number): string {
   const fit = columns === undefined ? undefined : { columns, minLastColumn: MIN_METADATA_COLUMNS };
   return renderColumns(INSTANCE_HEADERS, instances.map(instanceCells), fit);
@@ -27,7 +31,7 @@ function formatLeaseId(decimal: string): string {
   return decimal === "0" ? decimal : BigInt(decimal).toString(16).padStart(16, "0");
 }
 
-/** One line for a log. */
+/** Formats an event of `services watch` as a line with a timestamp. */
 export function renderRecord(record: WatchRecord, at: Date): string {
   return `${at.toISOString()} ${recordText(record)}`;
 }
@@ -54,10 +58,10 @@ export function renderInvalid({ key, reason }: InvalidEntry): string {
   return `invalid ${oneLine(key)}: ${oneLine(reason)}`;
 }
 
-/** Increase this when a field is removed or changes its meaning. */
+/** Version of the JSON output. Increase it when a field is removed or changes its meaning. */
 const SCHEMA_VERSION = 1;
 
-/** Revisions are strings in JSON, because they can exceed 2^53. */
+/** Formats fields as JSON with the schema version. Revisions become strings, because they can exceed 2^53. */
 function toJson(fields: object, indent?: number): string {
   const replacer = (_key: string, value: unknown) => (typeof value === "bigint" ? String(value) : value);
   return JSON.stringify({ schemaVersion: SCHEMA_VERSION, ...fields }, replacer, indent);
@@ -67,7 +71,7 @@ export function renderInstancesJson({ revision, instances, invalid }: Listing): 
   return toJson({ revision, instances: instances.map(instanceJson), invalid }, 2);
 }
 
-/** One line. */
+/** Formats an event of `services watch` as one line of JSON. */
 export function renderRecordJson(record: WatchRecord, at: Date): string {
   return toJson({ at: at.toISOString(), ...recordJson(record) });
 }
@@ -143,7 +147,7 @@ export function logWithdrawal({ isConfirmed }: { readonly isConfirmed: boolean }
   );
 }
 
-/** Names and reasons come from other programs, and can contain control sequences. */
 function log(text: string, indent = ""): void {
+  // Names and reasons come from other programs, and can contain control sequences.
   printNotice(`${indent}${oneLine(text)}`);
 }

@@ -1,13 +1,17 @@
 interface Terminal {
-  /** Use ANSI colors. */
+  /** Whether to use ANSI colors. */
   readonly color: boolean;
-  /** Width. @default - not a terminal */
+  /** Width in characters. @default - not a terminal */
   readonly columns: number | undefined;
-  /** Lines can be redrawn in place. */
+  /** Whether lines can be redrawn in place. */
   readonly canRedraw: boolean;
 }
 
-/** @see https://no-color.org and https://force-color.org; FORCE_COLOR takes precedence, as in Node. */
+/**
+ * Detects a stream's width, and whether it supports colors and redrawing.
+ *
+ * @see https://no-color.org and https://force-color.org; FORCE_COLOR takes precedence, as in Node.
+ */
 export function terminalOf(
   stream: Pick<NodeJS.WriteStream, "isTTY" | "columns">,
   env: NodeJS.ProcessEnv = process.env,
@@ -38,7 +42,10 @@ const ERASE_LINE_END = "\u001b[K";
 const ERASE_BELOW = "\u001b[J";
 const up = (rows: number): string => (rows > 0 ? `\u001b[${rows}A` : "");
 
-/** Some terminals (serial lines, `script`) report 0 rows. The default is that of a VT100. */
+/**
+ * Returns the height of the terminal. Some terminals (serial lines, `script`) report 0 rows. The default is that of a
+ * VT100.
+ */
 function rowsOf({ rows }: Pick<NodeJS.WriteStream, "rows">): number {
   return rows > 0 ? rows : 24;
 }

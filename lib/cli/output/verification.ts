@@ -12,11 +12,11 @@ import { terminalOf } from "./terminal";
 export { showWait } from "./wait-progress";
 
 interface PrintOptions extends Pick<PrinterOptions, "verbose" | "verdictFirst"> {
-  /** @default "table" */
+  /** Format of the report. @default "table" */
   readonly format?: Format | undefined;
 }
 
-/** The end of a change. The last lines are the failures, or else the next steps. */
+/** Prints the verification and the next steps after a change, and returns the exit code. Failures come last. */
 export function printOutcome({
   verification,
   nextSteps,
@@ -54,7 +54,10 @@ export function printVerification(
   return report.verdict === "unreachable" ? EXIT.unreachable : EXIT.unhealthy;
 }
 
-/** What the user still has to do. These lines are not warnings, which would fail `--strict` and fire alerts. */
+/**
+ * Returns notes on what the user still has to do. These lines are not warnings, which would fail `--strict` and fire
+ * alerts.
+ */
 function notesOn({ outdated, earliestExpiry }: Verification): string[] {
   const notes: string[] = [];
   if (earliestExpiry !== undefined) {

@@ -5,11 +5,14 @@ import type { ClusterConnection, ProgressEvent } from "../../verification";
 import { renderProgress } from "../../verification/printers/table";
 import { LiveLines, terminalOf } from "./terminal";
 
-/** https://github.com/sindresorhus/cli-spinners: `dots`, with its interval. */
+/** Frames of the spinner. They and their interval are `dots` of https://github.com/sindresorhus/cli-spinners */
 const FRAMES = ["⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "⠏"] as const;
 const FRAME_MS = 80;
 
-/** One line per member, redrawn in place on a terminal; otherwise one line per change. */
+/**
+ * Shows the progress of the wait for healthy members: one line per member, redrawn in place on a terminal; otherwise
+ * one line per change.
+ */
 export function showWait(connection: ClusterConnection, waitMs: number): WaitDisplay {
   const stream = process.stderr;
   const terminal = terminalOf(stream);
@@ -70,7 +73,7 @@ export class MemberBoard {
     this.rows.set(member, { state: oneLine(state), healthy, elapsedMs });
   }
 
-  /** One line per member, and a summary. */
+  /** Returns one line per member, and a summary. */
   lines(now: number): string[] {
     const rows = [...this.rows];
     const width = Math.max(0, ...rows.map(([member]) => member.length));

@@ -18,11 +18,11 @@ const HEARTBEATS_PER_ELECTION = 5;
 
 const OWN_FILES = ["client", "peer", "operator"] as const;
 
-/** etcd has no access to these because of ProtectHome= and PrivateTmp= in templates/etcd.service.hbs. */
+/** Folders that etcd cannot access, because of ProtectHome= and PrivateTmp= in templates/etcd.service.hbs. */
 const HIDDEN_FROM_ETCD = /^\/(home|root|run\/user|tmp|var\/tmp)(\/|$)/;
 
 /**
- * Release and settings. etcd checks some of them itself when it starts, in `Validate` of
+ * Rules for etcd's release and settings. etcd checks some of them itself when it starts, in `Validate` of
  * https://github.com/etcd-io/etcd/blob/release-3.6/server/embed/config.go
  */
 export const etcdRules: readonly Rule[] = [
@@ -240,7 +240,7 @@ export const etcdRules: readonly Rule[] = [
   },
 ];
 
-/** `1500ms` instead of Go's `1s500ms`. */
+/** Formats a duration, in milliseconds unless it is whole seconds: `1500ms` instead of `1s500ms`. */
 function formatMs(ms: number): string {
   return ms % 1000 === 0 ? formatDuration(ms) : `${ms}ms`;
 }

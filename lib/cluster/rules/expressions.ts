@@ -2,15 +2,18 @@ import { quote } from "../../common/messages";
 import { CDKTF_TOKEN, withoutTokens } from "../aws-value-types";
 import { issueAt, type Rule } from "./rule";
 
-/** https://developer.hashicorp.com/terraform/language/expressions/strings#string-templates */
+/**
+ * Matches the start of an interpolation or directive in a Terraform string.
+ * https://developer.hashicorp.com/terraform/language/expressions/strings#string-templates
+ */
 const TEMPLATE = /[$%]\{/;
 
-/** Places at which a reference can be part of a longer text. */
+/** Matches the keys of the definition whose values can mix CDKTF tokens with other text. */
 const MIXED_TEXTS = /^aws\.(tags|(client|metrics)Access\.cidrs)\./;
 
 /**
- * Terraform evaluates expressions in all strings of a stack. With `file(…)`, a definition could read any file of the
- * user who deploys it.
+ * Rules that reject Terraform expressions in a definition. Terraform evaluates expressions in all strings of a stack.
+ * With `file(…)`, a definition could read any file of the user who deploys it.
  */
 export const expressionRules: readonly Rule[] = [
   function* noTerraformExpressions(definition, definedIn) {
@@ -31,7 +34,7 @@ export const expressionRules: readonly Rule[] = [
   },
 ];
 
-/** All texts with their place, e.g. `members.1.name`. */
+/** Yields every string in a nested value with its path, e.g. `members.1.name`. */
 function* textsIn(value: unknown, path: readonly string[] = []): Iterable<readonly [string, string]> {
   if (typeof value === "string") yield [path.join("."), value];
   else if (typeof value === "object" && value !== null) {

@@ -5,7 +5,7 @@ import { issueAt, repeated, type Rule } from "./rule";
 
 const LAST_PORT = 65_535;
 
-/** Names, addresses and ports of the members. */
+/** Rules for the names, addresses and ports of the members. */
 export const memberRules: readonly Rule[] = [
   function* uniqueMemberNames(definition) {
     for (const { index, item, first } of repeated(namesOf(definition))) {
@@ -119,7 +119,10 @@ function namesOf(definition: ParsedDefinition): string[] {
   return namedMembers(definition).map(({ name }) => name);
 }
 
-/** The members' addresses. Defaults are always valid: even the smallest subnet has room for seven members. */
+/**
+ * Returns the addresses that the definition sets for members on AWS, with their subnets. Defaults are always valid:
+ * even the smallest subnet has room for seven members.
+ */
 function givenAddresses(definition: ParsedDefinition) {
   if (definition.aws === undefined) return [];
   return placedMembers(definition, definition.aws).flatMap(({ address: text, subnet, range }, index) => {

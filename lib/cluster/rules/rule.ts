@@ -1,19 +1,19 @@
 import type { ParsedDefinition } from "../definition";
 import type { PlacedIssue } from "../schema-issues";
 
-/** Only TypeScript can have tokens of CDKTF. */
+/** The language in which a definition is written. Only TypeScript can contain CDKTF tokens. */
 export type DefinedIn = "yaml" | "typescript";
 
 /** A condition between several keys, each of which is valid. It yields all violations. */
 export type Rule = (definition: ParsedDefinition, definedIn: DefinedIn) => Iterable<PlacedIssue>;
 
-/** @param place e.g. `members.1.name` */
+/** Creates an issue for the value at `place`, a path like `members.1.name`. */
 export function issueAt(place: string, message: string, remedy?: string): PlacedIssue {
   const path = place.split(".").map((key) => (/^\d+$/.test(key) ? Number(key) : key));
   return { path, atKey: false, message, remedy };
 }
 
-/** An issue for each item of the list at `place` that repeats an earlier one. */
+/** Returns an issue for each item of the list at `place` that repeats an earlier one. */
 export function duplicatesAt(
   place: string,
   items: readonly string[] | undefined,

@@ -7,15 +7,15 @@ import { issueAt, type Rule } from "./rule";
 const GIB = 2 ** 30;
 
 /**
- * The disk space for a database at its quota. Defragmenting needs a second copy. An hourly backup leaves room for that
- * and for etcd's log, and writes a snapshot and its compressed copy.
+ * Returns the disk space that a database needs at its quota. Defragmenting needs a second copy. An hourly backup leaves
+ * room for that and for etcd's log, and writes a snapshot and its compressed copy.
  */
 export function neededDiskSpace({ settings, backup }: EtcdConfig): { quota: number; bytes: number } {
   const { quotaBackendBytes: quota = 0 } = effectiveSettings(settings, DEFAULT_RELEASE);
   return { quota, bytes: Math.ceil(quota * (backup === undefined ? 2 : 4.5)) };
 }
 
-/** @returns undefined if the data volume is large enough for the hourly backups */
+/** Returns a warning if the data volume is too small for hourly backups of a database at its quota. */
 export function dataVolumeWarning({ aws, etcd }: AwsCluster): string | undefined {
   const { quota, bytes } = neededDiskSpace(etcd);
   const neededGiB = Math.ceil(bytes / GIB);
@@ -24,7 +24,7 @@ export function dataVolumeWarning({ aws, etcd }: AwsCluster): string | undefined
   return `hourly backups can run out of disk space before the database reaches its quota of ${formatSize(quota)}. Increase aws.dataVolume.size to ${neededGiB}GiB`;
 }
 
-/** Disk size on AWS. */
+/** Rules for the disk size on AWS. */
 export const sizingRules: readonly Rule[] = [
   function* quotaWithinDataVolume({ aws, etcd }) {
     if (aws === undefined) return;

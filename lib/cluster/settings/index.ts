@@ -9,7 +9,7 @@ export { SETTINGS };
 
 export type SettingKey = keyof typeof SETTINGS;
 
-/** In the order of the table. */
+/** The keys of all settings, in the order of the table. */
 export const SETTING_KEYS = Object.keys(SETTINGS) as SettingKey[];
 
 /** The environment variables and feature gates of a setting, in all releases of etcd. */
@@ -31,9 +31,9 @@ export const settingsSchema = keys(
 const FEATURE_GATES = "ETCD_FEATURE_GATES";
 
 /**
- * Environment variables for these settings and for this package's own defaults, in the order of the table, with
- * `ETCD_FEATURE_GATES` last. Settings that the release does not support are left out, because etcd would only log a
- * warning; the rules for the definition report them (see {@link isKnownTo}).
+ * Returns the environment variables for these settings and for this package's own defaults, in the order of the table,
+ * with `ETCD_FEATURE_GATES` last. Settings that the release does not support are left out, because etcd would only log
+ * a warning; the rules for the definition report them (see {@link isKnownTo}).
  *
  * @param release a release (`3.5.16`), or a line (`3.5`) for the newest release of it
  * @param target where the member runs. @default "aws"
@@ -94,7 +94,7 @@ export function isKnownTo(key: SettingKey, release: string): boolean {
   return nameFor(key, release) !== undefined;
 }
 
-/** For messages, e.g. `3.5.5 and later`. */
+/** Describes the releases that support a setting, e.g. `3.5.5 and later`. */
 export function releasesThatKnow(key: SettingKey): string {
   const { names } = SETTINGS[key];
   const since = names[0]?.since;

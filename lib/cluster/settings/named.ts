@@ -3,12 +3,12 @@ import { etcdNames, SETTING_KEYS } from "./index";
 
 export const GATEWAY_CERTIFICATE = "gateway certificate";
 
-/** Key of a setting that stands for everything on a machine. It is only shown if no other one explains the change. */
+/** Key of the pseudo-setting for the hash of an instance's user data. Plans show it only if nothing else changed. */
 export const USER_DATA = "user data";
 
 /**
- * Other keys of the definition that members need a restart for. Names, addresses and the member list are compared
- * separately.
+ * Keys outside `etcd.settings` whose change needs a restart, by environment variable. Names, addresses and the member
+ * list are compared separately.
  */
 const OTHER_KEYS: Readonly<Record<string, string>> = {
   ETCD_LISTEN_METRICS_URLS: "etcd.metricsPort",
@@ -21,7 +21,7 @@ const OTHER_KEYS: Readonly<Record<string, string>> = {
   ETCD_PEER_KEY_FILE: "tls.peer.keyFile",
 };
 
-/** Keys of the definition by the variables and feature gates of all releases. */
+/** Maps the environment variables and feature gates of all etcd releases to keys of the definition. */
 const KEYS = new Map([
   ...Object.entries(OTHER_KEYS),
   ...SETTING_KEYS.flatMap((key) =>
@@ -30,7 +30,8 @@ const KEYS = new Map([
 ]);
 
 /**
- * The settings in a member's environment by their keys in the definition, which do not depend on the release of etcd.
+ * Converts a member's environment variables to settings, keyed as in the definition. Unlike the variables, these keys
+ * do not depend on the etcd release.
  */
 export function namedSettings(variables: ReadonlyMap<string, string>): Record<string, string> {
   const gates = (variables.get("ETCD_FEATURE_GATES") ?? "").split(",").map((gate) => gate.split("="));

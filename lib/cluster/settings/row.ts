@@ -17,7 +17,7 @@ export interface SettingRow<V, I = V> {
 }
 
 /**
- * A row of the table. The comment above it describes the setting to users.
+ * Creates a row of the settings table. The comment above each call describes the setting to users.
  *
  * @param names the name of an environment variable for all releases, or the result of e.g. {@link variable}
  */
@@ -30,7 +30,7 @@ export function setting<V, I>(
   return { type, ...options, names: [all].flat() };
 }
 
-/** A duration that etcd takes in Go's syntax. Its oldest settings take a number instead. */
+/** Creates the row for a duration that etcd takes in Go's syntax. etcd's oldest settings take a number instead. */
 export function durationSetting(names: Parameters<typeof setting>[0], range?: Range) {
   return setting(names, duration(range), { format: formatDuration });
 }
@@ -38,7 +38,7 @@ export function durationSetting(names: Parameters<typeof setting>[0], range?: Ra
 interface KnownFrom {
   /** First release that supports this name. */
   readonly since: string;
-  /** Last line that knows it. */
+  /** Last minor version that supports this name. */
   readonly until?: ReleaseLine;
 }
 
@@ -54,7 +54,8 @@ export function variable(
 }
 
 /**
- * 3.6 gave the experimental flags their final names, and 3.7 dropped the old ones
+ * Returns the names of a formerly experimental setting: `ETCD_EXPERIMENTAL_<name>` in 3.5, then `ETCD_<name>`. 3.6 gave
+ * the experimental flags their final names, and 3.7 dropped the old ones
  * (https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/#flags-deprecated). On 3.6 only the new one is used: there the old
  * one logs a deprecation warning, and some old ones conflict with the new one.
  */
@@ -62,7 +63,7 @@ export function promotedVariable(name: string, since = OLDEST_SUPPORTED_RELEASE)
   return [variable(`ETCD_EXPERIMENTAL_${name}`, since, "3.5"), variable(`ETCD_${name}`, "3.6.0")];
 }
 
-/** Like {@link promotedVariable}, for the flags that became feature gates. */
+/** Returns the names of a setting that is an environment variable in 3.5, and a feature gate since 3.6. */
 export function variableThenGate(
   name: `ETCD_${string}`,
   gate: string,

@@ -4,7 +4,7 @@ import { boolean, compactionRetention, duration, integer, listOf, oneOf, size, t
 import { durationSetting, promotedVariable, setting, variable, variableThenGate } from "./row";
 
 /**
- * The names that etcd accepts, except for RC4 and 3DES. Those of TLS 1.3, at the end, have no effect in Go.
+ * The cipher suites that etcd accepts, except for RC4 and 3DES. Those of TLS 1.3, at the end, have no effect in Go.
  * @see https://github.com/etcd-io/etcd/blob/v3.6.0/client/pkg/tlsutil/cipher_suites.go
  */
 const CIPHER_SUITES = [
@@ -35,7 +35,7 @@ const suites = listOf(
   oneOf(CIPHER_SUITES, `a cipher suite of Go without the insecure RC4 and 3DES, like "${CIPHER_SUITES[0]}"`),
 );
 
-/** Go's HTTP/2 server does not start without a suite with ECDHE and AES-128-GCM. */
+/** Schema for a list of cipher suites. Go's HTTP/2 server does not start without a suite with ECDHE and AES-128-GCM. */
 const cipherSuites = suites.refine((names) => names.some((name) => /_ECDHE_.+_AES_128_GCM_/.test(name)), {
   error: "must contain a cipher suite that HTTP/2 requires",
   params: { remedy: "add TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256 or TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256" },

@@ -20,7 +20,7 @@ import { usersWithPassword } from "./authentication";
 import { listPermissions, passwordCommands, passwordFileOf, prefixOf } from "./grant";
 
 export interface ApplicationConfiguration extends ClientConfiguration {
-  /** The prefixes that its user can read and write. @default - unknown */
+  /** The key prefixes that the application's user can read and write. @default - unknown */
   readonly prefixes?: readonly string[] | undefined;
 }
 
@@ -33,10 +33,12 @@ interface Need {
 }
 
 /**
- * Asks the cluster as the operator, and warns if the user or its permission is missing.
+ * Returns the endpoints and credentials for Kubernetes or Patroni. Connects as the operator, and warns if the
+ * application's user or permission is missing.
  *
- * @param application its usual client name. Patroni needs a password and a prefix; the others need the role root.
- * @throws {UsageError} if it would get the operator's certificate, or one with which it cannot log in
+ * @param application also the suggested client name. Patroni needs a password and a prefix; the others need the role
+ * root.
+ * @throws {UsageError} if the application would get the operator's certificate, or one with which it cannot log in
  * @throws {ExternalError} if its certificate has to be issued; the remedy has all missing commands
  */
 export async function applicationConfiguration(
@@ -80,7 +82,11 @@ function warnIfGatewayIsOff(cluster: Cluster | undefined, { tls }: ClusterOutput
   });
 }
 
-/** @throws {UsageError} unless the application has its own certificate and user, with which it can log in */
+/**
+ * Returns the paths and properties of the application's client certificate, which may not be issued yet.
+ *
+ * @throws {UsageError} unless the application has its own certificate and user, with which it can log in
+ */
 function applicationLeaf(application: Application, client: string, user: string, deployed: ClusterOutputs) {
   const layout = pkiLayout(deployed);
   const isManaged = deployed.tls?.caFile === layout.clientCa.certFile;
@@ -114,12 +120,16 @@ interface FoundUser {
   readonly isAuthEnabled: boolean;
   readonly exists: boolean;
   readonly isRoot: boolean;
-  /** Only checked for Patroni. */
+  /** Whether the user exists but has no password. Only checked for Patroni. */
   readonly lacksPassword: boolean;
   readonly prefixes: readonly string[];
 }
 
-/** @returns undefined, after a warning, if the cluster cannot be asked */
+/**
+ * Reads an application's etcd user and its access from the cluster.
+ *
+ * @returns undefined, after a warning, if the cluster cannot be asked
+ */
 function readUser(
   name: string,
   isPatroni: boolean,

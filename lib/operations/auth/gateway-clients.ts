@@ -19,6 +19,8 @@ import { gatewayAccess } from "../../verification/checks/gateway";
 import { openOptions } from "../options";
 
 /**
+ * Issues client certificates without a common name, after checking that this is safe for the running members.
+ *
  * @throws {UsageError} if a name is invalid
  * @throws {ExternalError} unless the gateway of every member is known to have its own certificate
  */

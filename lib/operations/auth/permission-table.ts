@@ -3,7 +3,10 @@ import { renderColumns } from "../../common/columns";
 import { joinAnd, quoteForShell } from "../../common/messages";
 import { prefixOf, type Access, type GrantReport, type Role } from "./grant";
 
-/** Names are quoted, so that one user cannot look like another. */
+/**
+ * Formats users, their roles and their permissions as a table. Names are quoted, so that one user cannot look like
+ * another.
+ */
 export function permissionTable(users: GrantReport["users"]): string {
   const rows = users.flatMap(({ user, roles }) => {
     const cells = roles.flatMap((role) => rowsOf(role).map((row) => [quoteForShell(role.name), ...row]));
@@ -22,7 +25,7 @@ export function accessWords({ canRead, canWrite }: Access): string {
   return joinAnd([...(canRead ? ["read"] : []), ...(canWrite ? ["write"] : [])]);
 }
 
-/** `/micro/*`, `all keys`, `/a`, `/a up to /b` or `/a and all greater keys`. */
+/** Describes a key range, e.g. `/micro/*`, `all keys`, `/a`, `/a up to /b` or `/a and all greater keys`. */
 export function rangeWords(range: KeyRange): string {
   const prefix = prefixOf(range);
   if (prefix !== undefined) return prefix.length === 0 ? "all keys" : `${keyText(prefix)}*`;
@@ -32,7 +35,7 @@ export function rangeWords(range: KeyRange): string {
   return isToTheEnd ? `${keyText(key)} and all greater keys` : `${keyText(key)} up to ${keyText(end)}`;
 }
 
-/** Keys that are not printable text are quoted and escaped like Go's `%q`. */
+/** Formats a key for display. Keys that are not printable text are quoted and escaped like Go's `%q`. */
 function keyText(key: Buffer): string {
   const text = textOf(key);
   if (text !== null && /^[^\s"\\\p{C}]+$/u.test(text)) return text;
@@ -44,7 +47,7 @@ function keyText(key: Buffer): string {
   return `"${escaped.join("")}"`;
 }
 
-/** @returns null if the bytes are not UTF-8 */
+/** Decodes the bytes as UTF-8. Returns null if they are missing or not valid UTF-8. */
 export function textOf(bytes: Buffer | undefined): string | null {
   const text = bytes?.toString();
   return text !== undefined && bytes?.equals(Buffer.from(text)) === true ? text : null;

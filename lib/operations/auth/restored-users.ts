@@ -22,7 +22,8 @@ import { applyAuth, lockedOut, lockoutWarning } from "./authentication";
 import { grantOptionsFor, listPermissions, passwordCommands, userCommand, type GrantReport } from "./grant";
 
 /**
- * A token contains a Raft index, for which a member waits, and a restore resets the index: `isValidSimpleToken` in
+ * Warning that clients with a password must restart after a restore. A member waits until it reaches the Raft index in
+ * a client's token, and a restore resets the index: see `isValidSimpleToken` in
  * https://github.com/etcd-io/etcd/blob/release-3.6/server/auth/simple_token.go.
  */
 const RESTART_WARNING =
@@ -133,7 +134,7 @@ function refuseConflicts({ users }: Authentication, cluster: Cluster): void {
 }
 
 /**
- * The commands that give an application its present access back.
+ * Returns the shell commands that give an application the access that it had before the restore.
  *
  * @param exists whether the backup has its user
  */

@@ -41,7 +41,10 @@ export const authentication: Phase = async ({ scope, machines, clusterState }, c
   return { ...NO_WORK, summary, run, ...(switches && { needsConsent: true }) };
 };
 
-/** A new cluster has no clients that could be locked out, so this needs no question. */
+/**
+ * Returns the work that enables authentication in a new cluster. It needs no confirmation, because there are no clients
+ * that could be locked out.
+ */
 const enableInNewCluster = (machines: Machines | undefined, context: ChangeContext): PhaseWork => ({
   ...NO_WORK,
   notes: ["enable authentication when the members have started"],
@@ -51,7 +54,10 @@ const enableInNewCluster = (machines: Machines | undefined, context: ChangeConte
       : withQuorum(machines, (client) => applyAsShown([], client, context)),
 });
 
-/** Waits for the members that Terraform has just created. */
+/**
+ * Enables authentication once the members that Terraform has just created have a leader. If they have none in time,
+ * `isAuthPending` stays set.
+ */
 async function enableAfterBoot({ outcome }: RunState, context: ChangeContext): Promise<void> {
   const { options, io } = context;
   const { outputs: deployed } = outcome;
@@ -67,7 +73,7 @@ async function enableAfterBoot({ outcome }: RunState, context: ChangeContext): P
   outcome.isAuthPending = false;
 }
 
-/** Plans and asks after the steps, which bring back the quorum. */
+/** Returns work that plans, confirms and applies `auth` only after the member steps have brought back the quorum. */
 const planLater = (machines: Machines, context: ChangeContext): PhaseWork => ({
   ...NO_WORK,
   notes: ["check authentication at the end, because the users cannot be read yet"],
@@ -87,7 +93,10 @@ async function planWithUsers(client: ClusterClient, context: ChangeContext) {
   return { switches, summary: [...summary, ...(switches ? await otherUsers(client, context) : [])] };
 }
 
-/** Lines for the plan; none unless authentication is about to be enabled. */
+/**
+ * Returns plan lines that list the users that cdktf-etcd does not manage, with their permissions. Empty unless
+ * authentication is about to be enabled.
+ */
 async function otherUsers(client: ClusterClient, { cluster, io }: ChangeContext): Promise<string[]> {
   const { isAuthEnabled, users } = await listPermissions(client, undefined, io.signal);
   const others = users.filter(({ user }) => !managedUsers(cluster).includes(user));
@@ -103,7 +112,10 @@ async function otherUsers(client: ClusterClient, { cluster, io }: ChangeContext)
   return ["these users keep their access; check them, because any client could have created them:", ...table];
 }
 
-/** Asks again if a client has added users or permissions since the plan was shown. */
+/**
+ * Applies `auth`. First asks for confirmation again if a client has added users or permissions since the plan was
+ * shown.
+ */
 async function applyAsShown(shown: string[], client: ClusterClient, context: ChangeContext): Promise<void> {
   const { cluster, io } = context;
   const now = await untilAccepted({ purpose: "read the users" }, io.signal, () =>

@@ -37,7 +37,10 @@ function hasDeletedFiles({ actual, listed }: ClusterState): boolean {
   );
 }
 
-/** The phase `members` takes the backup as soon as the stopped members have brought the quorum back. */
+/**
+ * Work that postpones the backup before an upgrade. The phase `members` takes the backup as soon as the stopped members
+ * have brought the quorum back.
+ */
 const BACK_UP_LATER: PhaseWork = {
   ...NO_WORK,
   summary: ["take a backup when the members have a quorum"],

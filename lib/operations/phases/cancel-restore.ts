@@ -2,7 +2,10 @@ import { refuseDuringRestore } from "../../backups/restore";
 import { applyQuestion } from "../../project/io";
 import type { ChangeContext } from "./phase";
 
-/** It comes before the plan, with a question of its own, because the guards and the plan need running members. */
+/**
+ * Cancels a restore that was interrupted while it stopped the members. This runs before the plan, with its own
+ * confirmation, because the guards and the plan need running members.
+ */
 export async function cancelRestore({
   cluster,
   deployment,

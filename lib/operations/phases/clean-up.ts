@@ -1,6 +1,6 @@
 import type { Phase } from "./phase";
 
-/** Does the target's work after the last step, and reads what is deployed now. */
+/** Runs the target's cleanup after the last member step, and reads the cluster's new outputs. */
 export const cleanUp: Phase = ({ preparation }) => ({
   ...preparation.cleanUp,
   async run({ clusterState, outcome }) {

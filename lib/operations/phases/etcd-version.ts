@@ -14,6 +14,9 @@ export const etcdVersion: Phase = (survey, { options: { timeoutMs }, io }) => {
   };
 };
 
-/** Only a run that can restart all members changes the minor version. */
+/**
+ * Returns the planned change of etcd's minor version, if any. Only a run that can restart all members changes the minor
+ * version.
+ */
 export const releaseChangeOf = ({ scope, clusterState }: Survey): ReleaseChange | undefined =>
   scope === "all" && !hasUnreachable(clusterState) ? planReleaseChange(clusterState) : undefined;

@@ -1,7 +1,7 @@
 import type { Phase } from "./phase";
 
 /**
- * Gives the machines what the steps need, and restarts no member. The work is that of the target: see `prepare` in
+ * Prepares the machines for the member steps, without restarting a member. The target does the work: see `prepare` in
  * `targets/local/deployment.ts` and `targets/ssh/deployment.ts`, and `targets/aws/change.ts`.
  */
 export const infrastructure: Phase = ({ preparation: { infrastructure: work } }) => ({

@@ -5,7 +5,7 @@ import { TRAITS } from "../../cluster/traits";
 import { NO_WORK } from "../../targets/target";
 import type { Phase, RunState } from "./phase";
 
-/** Carries out the steps, and keeps the members' users up to date. */
+/** Carries out the steps that start, add, restart and remove members, and updates the members' etcd users. */
 export const members: Phase = (survey, { cluster, options, io, backUp }) => {
   const { scope, machines, users, steps } = survey;
   const { asks, startsWithoutAsking } = TRAITS[cluster.target];

@@ -11,15 +11,21 @@ import type { Io } from "../../project/io";
 import type { Deployment, Preparation, Survey, SurveyRequest, Work } from "../../targets/target";
 import type { OnChange } from "../track-changes";
 
-/** Looks at the survey, and says what it would do. Only `run` changes anything. */
+/**
+ * One phase of `up` or `roll`: takes the observed cluster, and returns its planned work. Nothing changes until the
+ * work's `run` is called.
+ */
 export type Phase = (survey: CheckedSurvey, context: ChangeContext) => PhaseWork | Promise<PhaseWork>;
 
 export interface PhaseWork extends Work<RunState> {
-  /** Whether it needs a question. @default - if it has a summary or resources, and the target asks */
+  /**
+   * Whether the user must confirm this work.
+   * @default - if it has a summary or resources, and the target has the trait `asks`
+   */
   readonly needsConsent?: boolean;
 }
 
-/** A survey whose steps have passed the guards. */
+/** The observed cluster, with the planned member steps, which have passed the safety checks in `changes/guards.ts`. */
 export type CheckedSurvey = Survey & { readonly steps: readonly Step[]; readonly preparation: Preparation };
 
 export interface ChangeContext {
@@ -42,7 +48,7 @@ export interface ChangeOptions
 export interface RunState {
   /** Whether the plan has changes, in any phase. */
   readonly hasChanges: boolean;
-  /** That of the survey, and after the steps the last one. */
+  /** The latest observed state of the cluster. It starts as the survey's, and is updated after the steps. */
   clusterState: ClusterState;
   /** Whether the backup before an upgrade is waiting for a quorum. */
   isBackupDue?: true;
@@ -50,9 +56,9 @@ export interface RunState {
 }
 
 export interface Outcome {
-  /** The backup that was taken first. */
+  /** The backup that was taken before the changes, if any. */
   backup?: Backup | undefined;
-  /** The cluster after the run; undefined after a dry run, or if a deploy has to follow. */
+  /** The cluster's outputs after the run; undefined after a dry run, or if a deploy has to follow. */
   outputs?: ClusterOutputs | undefined;
   /** Whether the run has started or changed members of an existing cluster. */
   hasChangedMembers?: boolean | undefined;

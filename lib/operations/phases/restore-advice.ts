@@ -7,7 +7,7 @@ import { quoteForShell } from "../../common/messages";
 import type { DefinitionOptions } from "../../project/definition-file";
 import type { Deployment, Survey } from "../../targets/target";
 
-/** If the cluster has lost its data, names what it can be restored from. */
+/** Runs `work`. If it fails because the cluster has lost its data, adds advice on how to restore it to the error. */
 export async function withRestoreAdvice<T>(
   deployment: Deployment,
   survey: Survey,

@@ -9,7 +9,7 @@ import { withRestoreAdvice } from "./restore-advice";
 /**
  * Observes the cluster, compares it with the definition, and refuses what would harm it. Changes nothing.
  *
- * @param certificates those that this run has issued, or in a dry run would have
+ * @param certificates the certificates that this run has issued, or in a dry run would issue
  * @param known the findings, if this run has already compared the data
  */
 export async function surveyCluster(

@@ -16,7 +16,7 @@ interface AwsAccessOptions extends Pick<OpenOptions, "user"> {
   readonly readOutputs: () => Promise<ClusterOutputs | undefined>;
 }
 
-/** The way to members on AWS while their instances change: direct if possible, otherwise through Session Manager. */
+/** Connects to members on AWS while their instances change: directly if possible, or through Session Manager. */
 export class AwsAccess {
   /** Whether the machine of any member has responded. */
   isReachable = false;
@@ -46,7 +46,7 @@ export class AwsAccess {
     return { expectation: { members }, tls, user, signal, privateNetwork: true, connectTo, tunnelFailure };
   }
 
-  /** The caller must call {@link close}. */
+  /** Checks whether the members are reachable, and opens tunnels if needed. The caller must call {@link close}. */
   async connect(): Promise<void> {
     const { outputs, tunnels: previous } = this;
     if (outputs.tls !== undefined && this.tls === undefined) return;

@@ -4,10 +4,10 @@ import type { AwsCluster } from "../../cluster/cluster";
 import { EtcdCluster } from "../../constructs/etcd-cluster";
 import { CLUSTER_ID, EtcdStack } from "../../constructs/etcd-stack";
 
-/** `check` blocks, `terraform_data` and `insecure_value` all need 1.5. */
+/** Supported Terraform versions. `check` blocks, `terraform_data` and `insecure_value` all need 1.5. */
 const TERRAFORM_VERSIONS = ">= 1.5.0";
 
-/** The first version with lock files in S3, in Terraform and OpenTofu. */
+/** Supported versions if the state is in S3. Terraform and OpenTofu both added lock files in S3 in 1.10. */
 const TERRAFORM_VERSIONS_FOR_S3_STATE = ">= 1.10.0";
 
 /**

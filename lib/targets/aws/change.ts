@@ -14,6 +14,7 @@ import type { AwsMachines } from "./machines";
 import { infrastructureChanges, type PlannedMembers } from "./planned-members";
 
 /**
+ * How a run changes a deployed cluster:
  * - `up`: applies Terraform's plan, then changes the members
  * - `deploy`: `up` if the members are not reachable; like `cdktf deploy`, it only applies the plan
  * - `roll`: changes the members after a deploy
@@ -33,13 +34,17 @@ export interface AwsChange {
 
 export const ALLOW_REMOVALS = `-var=${REMOVES_MEMBERS_VARIABLE}=true`;
 
-/** What to do if the members cannot be reached. */
+/** Returns the advice for the user if the members cannot be reached. */
 export function accessAdvice({ outputs }: AwsAccess): string {
   const advice = `run ${quotedCommand("roll")} on a machine that can reach them`;
   return outputs.aws?.sessionManager === true ? advice : `${advice}, or set aws.sessionManager: true`;
 }
 
-/** @throws {UsageError} if `roll` would have to change the infrastructure */
+/**
+ * Returns the work that runs before and after the members' steps, such as applying Terraform's plan.
+ *
+ * @throws {UsageError} if `roll` would have to change the infrastructure
+ */
 export function prepareChange(
   change: AwsChange,
   steps: readonly Step[],
@@ -73,7 +78,10 @@ export function prepareChange(
   };
 }
 
-/** The steps after the stop remove a machine that was waiting to join, and has added itself in the meantime. */
+/**
+ * Returns the work that stops the instances of removed members. If one of them was waiting to join, and has added
+ * itself in the meantime, the steps after the stop remove it from etcd.
+ */
 function prepareRemoval(change: AwsChange, hasOtherSteps: boolean): Preparation {
   const { leaving } = change.planned;
   const names = joinAnd(leaving.map(({ name }) => name));

@@ -19,9 +19,9 @@ export const deployed: DeployedTarget = {
   backupFolder: undefined,
 };
 
-/** A firewall or a VPN causes these problems, too, if it rejects, ignores or closes connections. */
+/** Problems that a firewall or a VPN can also cause, if it rejects, ignores or closes connections. */
 const BLOCKED: ProblemKind[] = ["refused", "timed-out", "disconnected", "unknown"];
-/** So does one that answers by itself, e.g. to inspect TLS. */
+/** Problems that a firewall or a VPN can also cause, if it answers in place of etcd, e.g. to inspect TLS. */
 const INSPECTED: ProblemKind[] = ["tls", "speaks-tls", "speaks-plain-text", "server-certificate-unknown-ca"];
 
 /** Whether etcd itself has answered, even if with an error. */

@@ -42,12 +42,15 @@ export class AwsDeployment implements Deployment {
     private readonly cluster: AwsCluster,
     private readonly session: AwsSession,
     private readonly io: Io,
-    /** Undefined if the cluster is deployed. */
+    /**
+     * Resources that a failed deploy or destroy has left in the state, if any; undefined if the cluster is deployed.
+     */
     private readonly remains: Remains | undefined,
   ) {}
 
   /**
-   * The bucket can also have backups after a failed destroy, or if a first deploy has started only some members.
+   * Returns the backup store in the cluster's bucket, even if the cluster is not deployed. The bucket can also have
+   * backups after a failed destroy, or if a first deploy has started only some members.
    *
    * @throws {ExternalError} if there is no bucket
    */
@@ -69,7 +72,10 @@ export class AwsDeployment implements Deployment {
     return { ...NO_WORK, summary, run: () => this.restoreMachines().cancel(restore) };
   }
 
-  /** Without the certificates, e.g. in a new checkout, `up` would create a CA that the members do not trust. */
+  /**
+   * Checks that Terraform is installed, and that the CA certificates of a deployed cluster are on this machine. Without
+   * them, e.g. in a new checkout, `up` would create a CA that the members do not trust.
+   */
   preflight(): Promise<void> {
     const { name, tls } = this.cluster;
     terraformBinary();
@@ -195,7 +201,10 @@ export class AwsDeployment implements Deployment {
     return (await readOutputs(stack)) ?? outputs;
   }
 
-  /** Options cannot override the protection, so that deleting data needs a change in the definition, and its review. */
+  /**
+   * Refuses the teardown if `aws.preventDestroy` is set. No option overrides this, so that deleting data needs a
+   * reviewed change in the definition.
+   */
   private checkProtection(): void {
     const { name, aws } = this.cluster;
     if (!aws.preventDestroy) return;
@@ -204,7 +213,11 @@ export class AwsDeployment implements Deployment {
     });
   }
 
-  /** @param plan destroys the cluster. Unlike the outputs, it also names the bucket after a failed deploy. */
+  /**
+   * Refuses the teardown if the bucket is still protected, or has backups that the user has not agreed to delete.
+   *
+   * @param plan the destroy plan. Unlike the outputs, it names the bucket even after a failed deploy.
+   */
   private async checkBackups(plan: PlanJson, deleteBackups: boolean): Promise<void> {
     const { bucket, force_destroy: isUnprotected } =
       plan.resource_changes?.find(({ type }) => type === "aws_s3_bucket")?.change.before ?? {};
@@ -227,7 +240,7 @@ export class AwsDeployment implements Deployment {
     });
   }
 
-  /** Terraform takes a last snapshot of each data volume that it deletes. */
+  /** Prints how to list the final snapshots, which Terraform takes of the data volumes that it deletes. */
   private reportSnapshots(changes: readonly PlannedChange[]): void {
     const { name, aws } = this.cluster;
     const isDeleted = changes.some(

@@ -27,7 +27,7 @@ export class BucketLock {
   private constructor(private readonly bucket: BucketClient) {}
 
   /**
-   * The caller must release the lock.
+   * Takes the lock, and keeps renewing it. The caller must release the lock.
    *
    * @returns undefined if the bucket does not exist, so that a deploy can create it again
    * @throws {ExternalError} if another run has the lock, or it cannot be read or written
@@ -50,7 +50,11 @@ export class BucketLock {
     return lock;
   }
 
-  /** @throws {ExternalError} if this run has lost the lock, e.g. while a laptop slept */
+  /**
+   * Checks that this run still holds the lock.
+   *
+   * @throws {ExternalError} if this run has lost the lock, e.g. while a laptop slept
+   */
   async check(): Promise<void> {
     const { holder = "another run" } = await this.read();
     if (holder !== this.name) {

@@ -11,7 +11,7 @@ import type { PlanJson, PlannedChange, ResourceValues } from "../../terraform/js
 export interface DeployedInstance {
   readonly member: string;
   readonly isStopped: boolean;
-  /** Whether it has termination protection after the plan. */
+  /** Whether the instance has termination protection after the plan. */
   readonly isProtected: boolean;
 }
 
@@ -51,14 +51,18 @@ export interface PlannedOutput {
   })[];
 }
 
-/** Resources that a member cannot lose, and those that the whole cluster depends on. */
+/** Resource types that must not be destroyed, because a member or the whole cluster depends on them. */
 const ESSENTIAL = ["aws_ebs_volume", "aws_network_interface", "aws_s3_bucket", "aws_kms_key"];
 
 type Changes = NonNullable<PlanJson["resource_changes"]>;
 
 const memberOf = (values: ResourceValues | null): string | undefined => values?.tags?.[MEMBER_TAG];
 
-/** @throws {UsageError} if the plan deletes data of a member that stays */
+/**
+ * Reads from a Terraform plan which members are wanted, which keep their instances, and which leave.
+ *
+ * @throws {UsageError} if the plan deletes data of a member that stays
+ */
 export function plannedMembers(plan: PlanJson, output: PlannedOutput): PlannedMembers {
   const changes = plan.resource_changes ?? [];
   const ofCluster = changes.filter(({ change }) => change.before?.tags?.[CLUSTER_TAG] === output.name);
@@ -108,7 +112,7 @@ function refuseDataLoss(ofCluster: Changes, isWanted: (name: string) => boolean)
   }
 }
 
-/** See {@link LeavingMember.guard}. Attachments have no tags, so they are found by their instance. */
+/** Finds the resource for {@link LeavingMember.guard}. Attachments have no tags, so they are found by instance ID. */
 function guardOf(name: string, ofCluster: Changes, all: Changes): Changes[number] | undefined {
   const ofMember = ofCluster.filter(({ change }) => memberOf(change.before) === name);
   const id = ofMember.find(({ type }) => type === "aws_instance")?.change.before?.id;
@@ -118,7 +122,10 @@ function guardOf(name: string, ofCluster: Changes, all: Changes): Changes[number
   );
 }
 
-/** Members leave before the new ones exist, so the data would have fewer copies than either definition asks for. */
+/**
+ * Refuses a plan that exchanges too many members for new ones at once. Members leave before the new ones exist, so the
+ * data would have fewer copies than either definition asks for.
+ */
 export function refuseExchange({ wanted, staying, leaving, instanceCount }: PlannedMembers): void {
   if (leaving.length > 0 && staying.length < quorum(Math.min(instanceCount, wanted.length))) {
     throw new UsageError(
@@ -139,7 +146,8 @@ export function infrastructureChanges(changes: readonly PlannedChange[]): Planne
 }
 
 /**
- * Resources of the user's own stack may depend on the instance, e.g. an alarm, and change with it.
+ * Checks that the plan that replaces one instance affects no other member. Resources of the user's own stack may depend
+ * on the instance, e.g. an alarm, and change with it.
  *
  * @param resource Terraform address of the instance to replace
  * @throws {UsageError} if the plan affects other members, too
@@ -158,8 +166,9 @@ export function refuseOtherChanges(changes: readonly PlannedChange[], resource: 
 }
 
 /**
- * The synthesized stack may be out of date, so only the user's deploy changes the rest of it. The check of another
- * cluster is no reason to refuse: it keeps failing that deploy until its cluster is repaired.
+ * Refuses a plan that changes resources outside the cluster. The synthesized stack may be out of date, so only the
+ * user's own deploy may change them. The post-deploy check of a different cluster is exempt: it keeps failing that
+ * deploy until its cluster is repaired.
  *
  * @param ownResources addresses of the cluster's resources; undefined if the stack has no others
  * @throws {UsageError} if the plan changes other resources

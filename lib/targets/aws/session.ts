@@ -8,7 +8,7 @@ import type { OpenOptions } from "../target";
 import { BucketClient, type BucketAddress } from "./backups/bucket-client";
 import { BucketLock } from "./lock";
 
-/** What an open cluster on AWS holds: its lock, Terraform's folders, and tunnels. */
+/** Owns what a command on AWS must release at its end: the cluster's lock, Terraform's folders, and tunnels. */
 export class AwsSession {
   /** The cluster's Terraform output at the time of opening, not validated; undefined if it is not deployed. */
   output: unknown;
@@ -32,7 +32,10 @@ export class AwsSession {
     }
   }
 
-  /** Before the first deploy, there is no bucket for the lock. */
+  /**
+   * Stores the cluster's output, and takes the lock in `change` mode. Before the first deploy, there is no bucket for
+   * the lock.
+   */
   async open(mode: "read" | "change", output: unknown): Promise<void> {
     this.output = output;
     this.bucket = parseOutputs(output)?.aws;
@@ -51,7 +54,11 @@ export class AwsSession {
     this.lock = undefined;
   }
 
-  /** @throws {ExternalError} if `output` is missing or invalid */
+  /**
+   * The validated form of {@link output}.
+   *
+   * @throws {ExternalError} if `output` is missing or invalid
+   */
   get outputs(): ClusterOutputs {
     return outputsFrom(this.output, "the Terraform state");
   }

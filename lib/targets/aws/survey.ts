@@ -25,13 +25,15 @@ import {
 import { stateOf, type Stack } from "./run-terraform";
 import type { AwsSession } from "./session";
 
-/** @returns undefined if the cluster is not deployed */
+/** Reads the cluster's outputs from Terraform's state; undefined if the cluster is not deployed. */
 export async function readOutputs(stack: Stack): Promise<ClusterOutputs | undefined> {
   const value = ((await stack.terraform.outputs()) as Outputs)[stack.output]?.value;
   return value === undefined ? undefined : outputsFrom(value, "the Terraform state");
 }
 
 /**
+ * Runs Terraform's plan and observes the members, to find out what this run has to change.
+ *
  * @throws {UsageError} if the change would harm the cluster, or `pki/` is out of date
  * @throws {ExternalError} if the plan fails, or `roll` cannot reach the members
  */
@@ -99,7 +101,11 @@ export async function surveyStack(
   return { ...survey, scope: kind === "removal" ? "removals" : "all", machines };
 }
 
-/** @throws {ExternalError} if `roll` cannot reach the members */
+/**
+ * Chooses the kind of change, from the command and from whether members are reachable or leaving.
+ *
+ * @throws {ExternalError} if `roll` cannot reach the members
+ */
 function kindOf(command: "up" | "roll", access: AwsAccess, { leaving }: PlannedMembers): ChangeKind {
   if (command === "up") return access.isReachable ? "up" : "deploy";
   // The only member may be the broken one, and there are no others to check.
@@ -111,7 +117,10 @@ function kindOf(command: "up" | "roll", access: AwsAccess, { leaving }: PlannedM
   return leaving.length > 0 ? "removal" : "roll";
 }
 
-/** The members form a cluster by themselves when Terraform has created their instances. */
+/**
+ * Returns the survey for a first deploy, which only applies the plan. The members form a cluster by themselves when
+ * Terraform has created their instances.
+ */
 function surveyFirstDeploy(stack: Stack, { hasChanges, resources, summary }: Plan): Survey {
   const run = () => (hasChanges ? stack.terraform.apply() : undefined);
   const infrastructure = { summary: [], notes: [summary], resources, run };

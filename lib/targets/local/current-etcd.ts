@@ -12,7 +12,7 @@ export interface CurrentEtcd {
   readonly release: string;
   /** Path of the binary, which may no longer exist. */
   readonly etcd: string;
-  /** Whether a member runs this file, and it has not changed since. */
+  /** Whether a member is running the binary {@link etcd}, and the file has not changed since that member started. */
   readonly isUnchanged: boolean;
   /** Oldest release that last used a member's data. etcd keeps the whole cluster at its minor version. */
   readonly dataRelease: string;
@@ -20,11 +20,11 @@ export interface CurrentEtcd {
 }
 
 interface LastRun extends EtcdBinary {
-  /** ISO 8601; undefined if it is not running. */
+  /** Start time of the process in ISO 8601; undefined if it is not running. */
   readonly startedAt?: string | undefined;
 }
 
-/** @returns undefined if the cluster has no data */
+/** Returns the etcd that the members run, or ran last; undefined if the cluster has no data. */
 export function currentEtcd(cluster: LocalCluster, stateDir: string): CurrentEtcd | undefined {
   // The definition may have new names for all members.
   const { members = [] } = readLocalRecord(stateDir) ?? {};
@@ -53,7 +53,7 @@ function shareOf(count: number, total: number): CurrentEtcd["running"] {
   return count === total ? "all" : "some";
 }
 
-/** @returns Infinity if there is no such file */
+/** Returns when a file last changed (its ctime); Infinity if it does not exist. */
 const changedAtMs = (file: string): number => statSync(file, { throwIfNoEntry: false })?.ctimeMs ?? Infinity;
 
 export function lastRunOf(folder: MemberFolder): LastRun | undefined {

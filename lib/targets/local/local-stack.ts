@@ -10,7 +10,7 @@ import { authTrigger, TerraformData } from "../../constructs/terraform-data";
 import { definitionFile } from "../../project/definition-file";
 import { STACK_ID_VARIABLE, TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
 
-/** `terraform_data` was added in 1.4. */
+/** Supported Terraform versions. `terraform_data` was added in 1.4. */
 const TERRAFORM_VERSIONS = ">= 1.4.0";
 
 /**
@@ -18,7 +18,11 @@ const TERRAFORM_VERSIONS = ">= 1.4.0";
  * provider or the network.
  */
 export class LocalStack extends EtcdStack {
-  /** @param trigger changes if `up` has something to do */
+  /**
+   * Creates the resources that run `up` on deploy and `down` on destroy.
+   *
+   * @param trigger a value that changes if `up` has something to do, so that Terraform runs it again
+   */
   constructor(scope: Construct, cluster: ResolvedCluster, trigger: string) {
     super(scope, cluster);
     this.requireTerraform(TERRAFORM_VERSIONS);

@@ -7,7 +7,7 @@ import { explainSystemError } from "../../common/messages";
 import type { LogRequest } from "../target";
 
 const POLL_MS = 200;
-/** The last lines are searched for in this part of the file. */
+/** How much of the end of a log file is searched for its last lines. */
 const TAIL_BYTES = 1024 * 1024;
 
 /** Reads the log file of a member. A start of the member may rename it to `FILE.1`. */
@@ -40,7 +40,7 @@ export async function* readLog(
   }
 }
 
-/** The offset of the last lines in bytes. */
+/** Returns the byte offset at which the last `count` lines of a file begin. */
 async function startOfLast(count: number, file: string): Promise<number> {
   const start = Math.max(0, statSync(file).size - TAIL_BYTES);
   const tail = await readBytes(file, start, TAIL_BYTES);

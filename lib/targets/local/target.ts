@@ -79,7 +79,10 @@ export class LocalTarget implements DeploymentTarget {
     return new LocalStack(app, this.cluster, await this.trigger());
   }
 
-  /** Stays the same if `up` has nothing to do, so that the plan is empty. */
+  /**
+   * Returns the value whose change makes Terraform run `up`. It stays the same if `up` has nothing to do, so that the
+   * plan is empty.
+   */
   private async trigger(): Promise<string> {
     const { cluster, stateDir } = this;
     const last = readLocalRecord(stateDir)?.trigger;
@@ -101,7 +104,7 @@ export class LocalTarget implements DeploymentTarget {
     }
   }
 
-  /** If no release is pinned, the files are for the default release. */
+  /** Renders the member's `etcd.env`, for the default release if none is pinned. */
   memberFiles(name: string): MemberFile[] {
     const { cluster, stateDir } = this;
     const { release = DEFAULT_RELEASE } = cluster.etcd;

@@ -13,10 +13,10 @@ interface Machine {
 
 const KEY = "etcd.backup.copyCommand";
 const RETRY = "`sudo systemctl start etcd-backup-copy`";
-/** The command is started every hour, so it has missed two starts by then. */
+/** How long a backup may stay uncopied before the check fails. By then, the hourly command has missed two starts. */
 const MAX_WAIT_MS = 2 * 3_600_000;
 
-/** The command's output may contain secrets, so only its exit code is reported. */
+/** Reports a copy command that has failed or has not run. Omits the command's output, which may contain secrets. */
 export function copyProblems(machines: readonly Machine[]): BackupProblem[] {
   const problems = machines.flatMap((machine) => problemOf(machine) ?? []);
   if (problems.length > 0 || machines.some(({ facts }) => facts["copy"] !== undefined)) return problems;

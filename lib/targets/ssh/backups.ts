@@ -38,7 +38,12 @@ interface Copy {
 }
 
 interface StoreOptions extends OpenOptions {
-  /** Leave etcd as much of its disk as the hourly backups do. That must not prevent a restore. @default false */
+  /**
+   * Whether a new regular backup must leave as much free disk space for etcd as the hourly backups do. Restores do not
+   * set this, so that the reserve cannot block them.
+   *
+   * @default false
+   */
   readonly leavesReserve?: boolean;
 }
 
@@ -48,7 +53,7 @@ export class SshBackupStore implements BackupStore {
   private readonly folder: string;
   private listings: Promise<Listing[]> | undefined;
 
-  /** @param options `machine` is the name or address of the only machine from which backups are downloaded */
+  /** Creates the store. `options.machine` limits downloads to the machine with that name or address. */
   constructor(
     private readonly fleet: Fleet,
     private readonly options: StoreOptions,
@@ -58,7 +63,10 @@ export class SshBackupStore implements BackupStore {
     this.location = `${this.folder} on the members' machines`;
   }
 
-  /** Including machines on which etcd is not installed, because `down` keeps backups. */
+  /**
+   * The usable machines that do not belong to a different cluster. Machines without etcd are included, because `down`
+   * keeps backups.
+   */
   private get hosts(): Host[] {
     const { fleet } = this;
     const hosts = fleet.hosts.filter(
@@ -110,7 +118,11 @@ export class SshBackupStore implements BackupStore {
     });
   }
 
-  /** @throws {ExternalError} if they differ: root on one machine can store anything under a backup's name */
+  /**
+   * Hashes a backup on each machine, and returns the copies that are intact.
+   *
+   * @throws {ExternalError} if they differ: root on one machine can store anything under a backup's name
+   */
   private async validCopies(id: string, hosts: readonly Host[]): Promise<Copy[]> {
     const hash = async (host: Host): Promise<Copy> => {
       const facts = await host.run([["hash_backup", `${this.folder}/${id}`]]).catch(ignoreOwnError);
@@ -134,7 +146,7 @@ export class SshBackupStore implements BackupStore {
     });
   }
 
-  /** Each machine with a folder of its own gets a copy. Only the hourly backups delete others to make room. */
+  /** Stores a backup in each machine's folder. Unlike the hourly backups, it deletes nothing to make room. */
   async add(file: string, facts: BackupFacts): Promise<Backup> {
     const backup = { ...facts, id: backupName(facts), sizeBytes: statSync(file).size };
     // Backups of the other kinds are the first step of a recovery.

@@ -9,7 +9,11 @@ import { portsOf } from "./network";
 
 const TAKE_OVER = 'to take it over, see "Take over an existing etcd" in docs/ssh.md';
 
-/** A problem with an etcd that `up` has not installed. @param otherwise the remedy if it is not taken over */
+/**
+ * Creates a problem about an existing etcd that `up` has not installed.
+ *
+ * @param otherwise the remedy if the user does not want to take that etcd over
+ */
 const oldEtcdProblem = (message: string, otherwise?: string): Problem => ({
   message,
   remedy: otherwise === undefined ? TAKE_OVER : `${TAKE_OVER}; ${otherwise}`,
@@ -108,14 +112,14 @@ function* busyPorts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
   }
 }
 
-/** The paths that show that an etcd is installed. */
+/** Returns the paths on the machine that indicate an installed etcd. */
 function etcdPaths(cluster: SshCluster, host: Host, { existing }: Facts): string[] {
   const given = givenCertificates(cluster, host);
   const { oldDataPrefix } = dataPaths(cluster.dataDir);
   return lines(existing).filter((path) => !given.includes(path) && !path.startsWith(oldDataPrefix));
 }
 
-/** The TLS files that the user puts on the machine. */
+/** Returns the paths of the TLS files that the user must put on the machine. Empty if `pki/` provides them. */
 export function givenCertificates({ tls }: SshCluster, { machine }: Host): string[] {
   if (tls === undefined || tls.pkiFolder !== undefined) return [];
   const planes = [tls.client, tls.peer].map((plane) => tlsFilesOf(plane, machine.name));
@@ -123,6 +127,7 @@ export function givenCertificates({ tls }: SshCluster, { machine }: Host): strin
 }
 
 /**
+ * Reports packages whose purge script would delete etcd's data.
  * Purging Debian's or Ubuntu's `etcd-server` deletes the data folder and the user `etcd`, and disables `etcd.service`,
  * even years after the package was removed. dpkg keeps the script that does this until then.
  *
@@ -146,7 +151,7 @@ function oldPackageProblems(facts: Facts, isInstalled: boolean): Problem[] {
   });
 }
 
-/** A command line that moves the data out of the script's reach, and then purges the package. */
+/** Returns a command line that moves the data out of the purge script's reach, and then purges the package. */
 function purgeCommand(packageName: string, { dataFolder, existing }: Facts): string {
   const { mountPoint } = MACHINE;
   const aside = `${mountPoint}-old-${new Date().toISOString().replace(/\D/g, "").slice(0, 14)}`;

@@ -6,7 +6,7 @@ import { backupFolderOf } from "../../rendering/backup-files";
 import type { Fleet } from "./fleet";
 import { lines, type Facts, type Host, type Problem } from "./host";
 
-/** In another folder, the members' data would seem lost, and `down` would delete the wrong files. */
+/** Throws if `etcd.dataDir` has changed: the data would seem lost, and `down` would delete the wrong files. */
 export function refuseOtherDataFolder(fleet: Fleet): void {
   for (const host of fleet.own) {
     const installed = fleet.installedOn(host).variables.get("ETCD_DATA_DIR");
@@ -19,7 +19,10 @@ export function refuseOtherDataFolder(fleet: Fleet): void {
   }
 }
 
-/** From the facts of `check_data_folder` and `closed_folders`. */
+/**
+ * Reports foreign files in `etcd.dataDir`, and folders with unsafe or too strict permissions. Uses the facts of
+ * `check_data_folder` and `closed_folders`.
+ */
 export function* dataFolderProblems(
   fleet: Fleet,
   host: Host,

@@ -14,7 +14,7 @@ import type { Call, Facts, Host, Problem } from "./host";
 
 const words = (text = ""): string[] => text.split(/\s+/).filter((word) => word !== "");
 
-/** Leaves out all other words, and addresses on which a member cannot listen. */
+/** Returns the strings that are IP addresses on which a member can listen. */
 const ipAddressesIn = (texts: readonly string[]): string[] =>
   texts.flatMap((text) => {
     const parsed = memberAddress.safeParse(text);
@@ -38,7 +38,7 @@ function lookedUp(cluster: SshCluster, facts: Facts, address: string): string[] 
   return words(facts[`resolved${addressesOf(cluster).indexOf(address)}`]).filter((word) => isIP(word) !== 0);
 }
 
-/** The machine's own IP addresses for the member's `address` and `clientAddress`. */
+/** Resolves the member's `address` and `clientAddress`, and keeps only the IP addresses that its machine has. */
 export function resolveOwn(cluster: SshCluster, { machine }: Host, facts: Facts): Map<string, string[]> {
   // The kernel writes IPv6 addresses without colons.
   const ownIps = ipAddressesIn(words(facts["addresses"]).map((word) => word.replace(/\w{4}(?=\w)/g, "$&:")));
@@ -122,7 +122,10 @@ export function* routeProblems(
   }
 }
 
-/** A machine with a changed address would count as new, and have its data set aside while the quorum needs it. */
+/**
+ * Throws if a member's address has changed. Its machine would count as new, and have its data set aside while the
+ * quorum needs it.
+ */
 export function refuseOtherAddress(fleet: Fleet): void {
   const { members } = fleet.record;
   for (const host of fleet.wanted.filter((machine) => fleet.installedOn(machine).data === "kept")) {
@@ -143,11 +146,11 @@ export function refuseOtherAddress(fleet: Fleet): void {
   }
 }
 
-/** Where the definition, or for a former machine the record, expects its member. */
+/** Returns a member's client URL, with the address from the definition, or from the record for a former machine. */
 export const clientUrlOf = ({ tls, ports }: SshCluster, { machine }: Host): string =>
   urlOf(tls === undefined ? "http" : "https", machine.clientAddress ?? machine.address, ports.client);
 
-/** A member that runs at a different client URL would count as failed. */
+/** Throws if the client address or port of a running member has changed. The member would count as failed. */
 export function refuseMovedClients(fleet: Fleet): void {
   const { running } = fleet;
   const moved = running.flatMap((host) => {
@@ -172,7 +175,10 @@ export function refuseMovedClients(fleet: Fleet): void {
   );
 }
 
-/** The members would not be recognized in the member list, so the guards could miss this. */
+/**
+ * Throws if the peer port has changed. The general guards could miss this, because the members would not be recognized
+ * in the member list.
+ */
 export function refuseMovedPeers(fleet: Fleet, { listed }: ClusterState): void {
   const old = fleet.own
     .flatMap((host) => installedUrl(fleet, host, PEER_URL) ?? [])

@@ -4,7 +4,7 @@ import { printNotice } from "../../common/print";
 
 let password: Promise<string | undefined> | undefined;
 
-/** Asks once for all machines. Resolves with undefined if there is no terminal. */
+/** Asks for the sudo password, once for all machines. Resolves with undefined if there is no terminal. */
 export function sudoPassword(signal: AbortSignal): Promise<string | undefined> {
   return (password ??= process.stdin.isTTY ? ask(signal) : Promise.resolve(undefined));
 }

@@ -15,7 +15,10 @@ import type { BackupReport } from "../options";
 import { processAgeMs } from "../probes/metrics";
 
 const HOUR_MS = 3_600_000;
-/** Members take turns, so each member that is down can leave a gap of an hour. */
+/**
+ * The age at which the latest hourly backup causes a warning. Members take turns, so each member that is down can leave
+ * a gap of an hour.
+ */
 const WARN_AFTER_MS = 2 * HOUR_MS;
 const FAIL_AFTER_MS = 4 * HOUR_MS;
 

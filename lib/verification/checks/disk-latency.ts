@@ -10,7 +10,10 @@ import {
 } from "../check";
 import type { Metrics } from "../probes/metrics";
 
-/** etcd's recommended 99th percentiles: https://etcd.io/docs/v3.5/faq/#performance */
+/**
+ * The kinds of disk write that are checked, with etcd's recommended 99th percentiles:
+ * https://etcd.io/docs/v3.5/faq/#performance
+ */
 const writes = [
   // "failed to send out heartbeat on time": "p99 duration should be less than 10ms"
   { name: "WAL fsync", metric: "etcd_disk_wal_fsync_duration_seconds", limitMs: 10 },
@@ -20,14 +23,21 @@ const writes = [
 type Write = (typeof writes)[number];
 
 const QUANTILE = 0.99;
-/** With fewer samples, the 99th percentile is the slowest one, which may be a single hiccup during the start. */
+/**
+ * The number of samples needed to judge a disk. With fewer, the 99th percentile is the slowest one, which may be a
+ * single hiccup during the start.
+ */
 const MIN_OBSERVATIONS = 100;
-/** etcd's default election timeout. A few such writes cause elections, but do not change the 99th percentile. */
+/**
+ * The duration above which a write counts as a stall: etcd's default election timeout. A few such writes cause
+ * elections, but do not change the 99th percentile.
+ */
 const STALL_SECONDS = 1;
 
 /**
- * A slow disk is only a warning: if it affects the cluster, other checks time out. The histograms start with the
- * process, so a disk that became slow just now is not noticed. The alerts do that.
+ * Checks the 99th percentiles of each member's WAL fsync and backend commit durations. A slow disk is only a warning:
+ * if it affects the cluster, other checks time out. The histograms start with the process, so a disk that became slow
+ * just now is not noticed. The Prometheus alerts cover that case.
  */
 export const diskLatency: Check = {
   id: "disk-latency",
@@ -68,7 +78,7 @@ function checkDisk({ name, metric, limitMs }: Write, metrics: Metrics, isNamed: 
   );
 }
 
-/** `2026-11-24 01:49 UTC` */
+/** Returns when the member's process started, such as `2026-11-24 01:49 UTC`, or `the start` if that is unknown. */
 function startOf(metrics: Metrics): string {
   const seconds = metrics.value("process_start_time_seconds");
   return seconds === undefined ? "the start" : formatTime(new Date(seconds * 1000));

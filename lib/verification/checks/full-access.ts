@@ -21,14 +21,20 @@ import {
   type Finding,
 } from "../check";
 
-/** etcd writes each request for a user to its log. */
+/** The largest number of users that the check reviews. etcd writes each request for a user to its log. */
 const MAX_USERS = 200;
 const SKIP = "--skip full-access";
 
-/** Kubernetes needs the role root. Without a password, only a certificate with this name logs in as such a user. */
+/**
+ * Users that may have the role root if they have no password, because Kubernetes needs that role. Without a password,
+ * only a certificate with this name logs in as such a user.
+ */
 const KUBERNETES_USERS = ["kube-apiserver", "k3s"];
 
-/** A client that had access before authentication was enabled could have created a user for later. */
+/**
+ * Warns about unexpected users with full access, and about members that lack their own user. A client that had access
+ * before authentication was enabled could have created a user for later.
+ */
 export const fullAccess: Check = {
   id: "full-access",
   title: "users with full access",
@@ -95,7 +101,10 @@ function unexpectedUsers(others: readonly FullAccess[], expected: readonly strin
   );
 }
 
-/** These users should have the role root and no password. None is needed without authentication. */
+/**
+ * Returns the users in `names` that lack the role root or have a password. Returns none if authentication is disabled,
+ * because the users are not needed then.
+ */
 async function invalidRootUsers(
   member: MemberClient,
   names: readonly string[],

@@ -21,7 +21,10 @@ import {
 import { groupBy } from "../group-by";
 import type { ExpectedMember } from "../options";
 
-/** A teammate may have replaced a machine. Then the cluster is right, and must not be changed to match our file. */
+/**
+ * The remedy for a member list that differs from the definition. A teammate may have replaced a machine. Then the
+ * cluster is right, and must not be changed to match our file.
+ */
 const UPDATE_DEFINITION = "The definition may be out of date: get the latest one, or correct it.";
 
 export const membership: Check = {
@@ -109,7 +112,11 @@ function differences(
   return findings;
 }
 
-/** @param member `undefined` if it is not in the list */
+/**
+ * Returns a failure if an expected member is not listed, has never started, or has different peer URLs.
+ *
+ * @param member its entry in the member list; `undefined` if there is none
+ */
 function compareMember(
   { name, peerUrls }: ExpectedMember,
   member: ListedMember | undefined,
@@ -133,7 +140,10 @@ function compareMember(
   );
 }
 
-/** Compares the name and the client URLs of the member at an endpoint. After a restart, other lists can be behind. */
+/**
+ * Compares the name and the client URLs of the member at an endpoint with the definition. Uses that member's own list,
+ * because the lists of the others can be behind after a restart.
+ */
 function compareOwnEntry(
   { endpoint, status, memberList }: MemberFacts,
   expected: readonly ExpectedMember[],
@@ -236,7 +246,7 @@ function uncheckedMembers(members: readonly ListedMember[], facts: readonly Memb
 /** The member list that one member returned. */
 interface MemberView {
   readonly endpoint: Endpoint;
-  /** `undefined` if the member did not return it. */
+  /** The member's status; `undefined` if the member did not return it. */
   readonly status: MemberStatus | undefined;
   readonly list: readonly ListedMember[];
 }
@@ -257,8 +267,8 @@ const progressOf = (status: MemberView["status"]): bigint =>
   status?.raftAppliedIndex ?? status?.raftIndex ?? 0n;
 
 /**
- * Members that respond but were removed, and may not know it. Lists of members that are behind in the log do not count:
- * they may be from before the member was added.
+ * Reports members that respond but were removed, and may not know it. Lists of members that are behind in the log do
+ * not count: they may be from before the member was added.
  */
 function removedMembers(views: readonly MemberView[]): Finding[] {
   return views.flatMap((view): Finding[] => {

@@ -2,7 +2,10 @@ import { joinAnd } from "../../common/messages";
 import { DAY_MS } from "../../common/time";
 import { passed, warned, type Check } from "../check";
 
-/** New images with security fixes appear every few weeks. */
+/**
+ * The age at which an installed operating system causes a warning. New images with security fixes appear every few
+ * weeks.
+ */
 const MAX_AGE_DAYS = 90;
 
 export const osImage: Check = {

@@ -3,8 +3,9 @@ import { passThroughRaft } from "../../client/member-status";
 import { checkEach, failed, passed, skipped, type Check } from "../check";
 
 /**
- * Each voter completes a request through Raft. Changes wait for this, because a member whose disk hangs still returns
- * its status. `verify` has `write-read` instead, which does not work during alarms.
+ * Checks that each voting member completes a request through Raft. Changes to the cluster wait for this, because a
+ * member whose disk hangs still returns its status. `verify` has `write-read` instead, which does not work during
+ * alarms.
  */
 export const raftRequest: Check = {
   id: "raft-request",

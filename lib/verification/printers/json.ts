@@ -4,7 +4,9 @@ import type { EndpointStatus, VerificationReport } from "../report";
 
 export type VerificationJson = ReturnType<typeof reportJson>;
 
-/** Increases when a field is removed or changes its meaning, but not for new fields. */
+/**
+ * The version of the JSON output. It increases when a field is removed or changes its meaning, but not for new fields.
+ */
 export const jsonSchemaVersion = 2;
 
 /**
@@ -15,7 +17,7 @@ export function renderJson(report: VerificationReport): string {
   return stringify(reportJson(report));
 }
 
-/** Only the status rows, as JSON. */
+/** Formats only the status rows, as JSON. */
 export function renderStatusJson(endpoints: readonly EndpointStatus[]): string {
   return stringify({ schemaVersion: jsonSchemaVersion, endpoints: endpoints.map(endpointJson) });
 }

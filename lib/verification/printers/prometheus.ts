@@ -5,7 +5,7 @@ import type { VerificationReport } from "../report";
 import { worstOutcome } from "./summary";
 
 interface Metric {
-  /** Without the common prefix; with the unit, in Prometheus' base units. */
+  /** The name without the prefix `cdktf_etcd_verify_`. Any unit in it is one of Prometheus' base units. */
   readonly name: string;
   readonly help: string;
   readonly samples: readonly Sample[];
@@ -16,12 +16,12 @@ interface Sample {
   readonly value: number;
 }
 
-/** Labels without a value are omitted, which means the same to Prometheus as an empty value. */
+/** The labels of a sample. Those without a value are omitted, which means the same to Prometheus as an empty value. */
 type Labels = Readonly<Record<string, string | undefined>>;
 
 /**
- * Like the exit codes of monitoring plugins, https://www.monitoring-plugins.org/doc/guidelines.html: OK, WARNING,
- * CRITICAL, UNKNOWN.
+ * The metric value of each outcome. The values match the exit codes of monitoring plugins,
+ * https://www.monitoring-plugins.org/doc/guidelines.html: OK, WARNING, CRITICAL, UNKNOWN.
  */
 const outcomeCodes: Readonly<Record<Outcome, number>> = { passed: 0, warned: 1, failed: 2, skipped: 3 };
 

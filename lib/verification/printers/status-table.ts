@@ -6,7 +6,7 @@ import { wrap } from "./text";
 
 const HEADERS = ["MEMBER", "ENDPOINT", "VERSION", "DB SIZE", "ROLE", "TERM", "RAFT INDEX"] as const;
 
-/** One row for each endpoint, and below the table the errors and what to do about them. */
+/** Renders a table with one row for each endpoint, and below the table the errors and what to do about them. */
 export function renderStatusTable(
   endpoints: readonly EndpointStatus[],
   { columns = 0 }: Pick<PrinterOptions, "columns"> = {},
@@ -22,7 +22,7 @@ export function renderStatusTable(
   return [renderMembers(endpoints), ...(lines.length === 0 ? [] : ["", ...lines])].join("\n");
 }
 
-/** The table without errors, which `verify` reports as failed checks. */
+/** Renders the status table without the errors, which `verify` reports as failed checks. */
 export function renderMembers(endpoints: readonly EndpointStatus[]): string {
   return renderColumns(HEADERS, endpoints.map(cells));
 }

@@ -44,7 +44,10 @@ export function renderTable(
     .join("\n\n");
 }
 
-/** A check if it passed. Measurements count as one check for each member, even if a different member has a problem. */
+/**
+ * Returns the entries to list as passed: normally the check itself, if it passed. A check with measurements has one
+ * entry for each measurement instead, even if a different member has a problem.
+ */
 function passedParts(check: CheckReport): CheckReport[] {
   const measurements = check.results.filter(({ kind }) => kind === "measurement");
   if (measurements.length === 0) return checksWith([check], "passed");
@@ -57,7 +60,7 @@ function passedParts(check: CheckReport): CheckReport[] {
   }));
 }
 
-/** Merges skipped checks that give the same reason for the same members. */
+/** Merges skipped checks that give the same reasons into one entry with all their titles. */
 function withSameReason(checks: readonly CheckReport[]): CheckReport[] {
   const groups = groupBy(checks, ({ results }) =>
     [...new Set(results.map(({ reason }) => reason))].join("\n"),
@@ -78,7 +81,7 @@ class ReportLines {
     this.colors = createColors(color);
   }
 
-  /** A check that passed or was skipped. */
+  /** Returns the lines for a check that passed or was skipped. */
   ofCheck(check: CheckReport): string[] {
     const mark = this.mark(check.outcome);
     const reason = shownReason(check);
@@ -90,7 +93,7 @@ class ReportLines {
     ]);
   }
 
-  /** A failed check or a warning: every reason with its remedy. */
+  /** Returns the lines for a failed check or a warning: every reason with its remedy. */
   ofProblem({ outcome, title, results }: CheckReport): string[] {
     const groups = groupResults(
       results.filter((result) => result.outcome === "failed" || result.outcome === "warned"),
@@ -149,7 +152,7 @@ function describe({ subject, reason }: Pick<ResultGroup, "subject" | "reason">):
   return subject === undefined ? reason : `${subject}: ${reason}`;
 }
 
-/** One line per change: `etcd-1: connection refused`. */
+/** Renders a change in a member's state as one line: `etcd-1: connection refused`. */
 export function renderProgress({ member, state }: ProgressEvent): string {
   return oneLine(`${member}: ${state}`);
 }

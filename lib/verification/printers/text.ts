@@ -5,7 +5,7 @@ export interface Span {
 }
 
 interface WrapOptions {
-  /** `Infinity`: one line. */
+  /** The maximum width of a line; `Infinity` turns wrapping off. */
   readonly columns: number;
   /** Start of the first line. */
   readonly first: string;
@@ -15,7 +15,10 @@ interface WrapOptions {
   readonly hanging: number;
 }
 
-/** A command in backticks is one word. So is `a ::b`: GitHub Actions runs lines that start with `::`. */
+/**
+ * Matches a word, which wrapping never splits. A command in backticks is one word. So is `a ::b`: GitHub Actions runs
+ * lines that start with `::`.
+ */
 const WORD = /(?:`[^`]*`| +(?=::)|[^ ])+/g;
 
 /** Wraps lines between words. Commands, URLs and paths are not split, so that they can be copied. */

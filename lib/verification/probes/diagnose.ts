@@ -50,7 +50,10 @@ export async function askStatus(
   return { ok: false, problem: (await metricsPortProblem({ ...evidence, problem })) ?? problem };
 }
 
-/** On `--listen-metrics-urls`, etcd only serves /metrics and /health, which fails for an unhealthy member. */
+/**
+ * Returns a more specific problem if an endpoint that does not seem to be etcd is its metrics port. On
+ * `--listen-metrics-urls`, etcd only serves /metrics and /health, which fails for an unhealthy member.
+ */
 async function metricsPortProblem(evidence: Evidence): Promise<EndpointProblem | undefined> {
   const { problem, endpoint, tls, callTimeoutMs } = evidence;
   if (problem.kind !== "not-etcd") return undefined;
@@ -66,7 +69,7 @@ async function metricsPortProblem(evidence: Evidence): Promise<EndpointProblem |
   });
 }
 
-/** A probe would not find the cause of these. */
+/** Connection errors whose cause a probe would not find. The same applies to the next two lists. */
 const connectionProblems: readonly ProblemKind[] = ["refused", "unknown-host", "no-route"];
 const authProblems: readonly ProblemKind[] = [
   "user-required",
@@ -144,7 +147,7 @@ function diagnoseTls(evidence: Evidence): EndpointProblem {
   return problem.kind === "timed-out" ? diagnoseSilence(evidence) : problem;
 }
 
-/** The endpoint starts with `https://`, but the server has sent no certificate. */
+/** Returns the cause of a failed call to an `https://` endpoint whose server has sent no certificate. */
 function diagnoseNoCertificate(evidence: Evidence): EndpointProblem {
   const { problem, probe, privateNetwork } = evidence;
   if (probe.inTheClear === "etcd") {
@@ -157,7 +160,7 @@ function diagnoseNoCertificate(evidence: Evidence): EndpointProblem {
   return privateNetwork ? notEtcd(problem) : closedConnection(problem, probe);
 }
 
-/** A server with a certificate of an unknown CA that does not answer may be anything. */
+/** Whether nothing identifies the server as etcd: its CA is unknown, and it did not respond like etcd over TLS. */
 const isUnknownServer = (probe: EndpointProbe, fault: ProblemKind | undefined): boolean =>
   probe.overTls !== "etcd" && fault === "server-certificate-unknown-ca";
 
@@ -179,7 +182,10 @@ function diagnosePlainText(evidence: Evidence): EndpointProblem {
   return privateNetwork ? notEtcd(problem) : closedConnection(problem, probe);
 }
 
-/** A load balancer without a healthy member accepts connections, and closes them without a response. */
+/**
+ * Returns a more specific problem if the port accepts connections and closes them without a response, as a load
+ * balancer without a healthy member does. Otherwise, returns `problem`.
+ */
 function closedConnection(problem: EndpointProblem, { tls, inTheClear }: EndpointProbe): EndpointProblem {
   if (inTheClear !== "closed" || !["ECONNRESET", "EPIPE"].includes(tls.error ?? "")) return problem;
   return restate(problem, "disconnected", "accepts connections, and closes them without a response", {
@@ -190,7 +196,10 @@ function closedConnection(problem: EndpointProblem, { tls, inTheClear }: Endpoin
 const CHECK_SILENT_MEMBER =
   "If other members are down, start them: it may be waiting for a quorum. Otherwise, check its disk, its log and the endpoint, and restart it if it is frozen.";
 
-/** The port accepts connections, but does not respond. One cause is that the peers reject the member's certificate. */
+/**
+ * Diagnoses a port that accepts connections, but does not respond. One cause is that the peers reject the member's
+ * certificate.
+ */
 function diagnoseSilence({ problem, probe, tls, remedies, callTimeoutMs }: Evidence): EndpointProblem {
   const silent = `connects, but no response within ${callTimeoutMs / 1000} s`;
   const chain = probe.peerChain;

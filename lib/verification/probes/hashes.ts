@@ -12,16 +12,16 @@ export interface HashOptions {
    * @default - only if `checks` names `same-data`
    */
   readonly evenIfLarge?: boolean | undefined;
-  /** Gets the progress while the members hash such a database. @default - nothing is reported */
+  /** Called with progress messages while the members hash a large database. @default - nothing is reported */
   readonly onNotice?: ((line: string) => void) | undefined;
 }
 
 export interface HashedMember {
-  /** @default - the label of its endpoint */
+  /** The member's name in progress messages. @default - the label of its endpoint */
   readonly name?: string | undefined;
   readonly client: MemberClient;
   readonly status: MemberStatus;
-  /** `undefined` if its data could not be compared. */
+  /** The hash of the member's data; `undefined` if the data could not be compared. */
   readonly hash?: number | undefined;
   /** Why the request for the hash failed. */
   readonly problem?: EndpointProblem | undefined;
@@ -30,15 +30,18 @@ export interface HashedMember {
 type Members = readonly HashedMember[];
 
 interface RoundOptions extends HashOptions {
-  /** The limit for a small database. */
+  /** The timeout of one hash request. Large databases get extra time in proportion to their size. */
   readonly callTimeoutMs: number;
-  /** The members in the round before, which show whether the cluster is idle. @default - none */
+  /**
+   * The results of the previous round of hashing. Unchanged revisions show that the cluster is idle.
+   * @default - none
+   */
   readonly previous?: Members;
 }
 
 interface Hash {
   readonly hash: number;
-  /** Hashes are only comparable if this is the same; -1 if nothing has been compacted. */
+  /** Revision of the last compaction; -1 if there was none. Hashes are only comparable if this is the same. */
   readonly compactRevision: bigint;
   readonly latestRevision: bigint;
 }
@@ -46,7 +49,10 @@ interface Hash {
 export const isLarge = (members: Members): boolean =>
   members.some(({ status }) => (status.dbSizeInUseBytes ?? status.dbSizeBytes) > MAX_HASHED_BYTES);
 
-/** Whether only `evenIfLarge` compares these members. With the alarm CORRUPT, etcd rejects writes anyway. */
+/**
+ * Whether hashing would noticeably pause writes to a large database, and therefore requires `evenIfLarge`. False during
+ * the alarm CORRUPT, when etcd rejects writes anyway.
+ */
 export const isCostlyToHash = (members: Members): boolean =>
   isLarge(members) && !members.some(({ status }) => status.alarms.some(({ type }) => type === "CORRUPT"));
 
@@ -82,7 +88,9 @@ async function isCompacted({ client, status }: HashedMember): Promise<boolean> {
   return !read.ok && read.problem.kind === "compacted";
 }
 
-/** Hashes large databases one at a time, so that the other members keep serving. */
+/**
+ * Requests the hash of each member. Large databases are hashed one at a time, so that the other members keep serving.
+ */
 async function hashEach(members: Members, revision: bigint, options: RoundOptions): Promise<Answer<Hash>[]> {
   const { onNotice, callTimeoutMs } = options;
   if (!isLarge(members)) {
@@ -109,8 +117,8 @@ async function hashEach(members: Members, revision: bigint, options: RoundOption
 
 /**
  * Lets the member read its database, so that HashKV does not wait for the disk while it blocks writes. Hash reads the
- * same pages in a transaction of its own (`Hash` in server/storage/backend/backend.go). It is meant for tests, so its
- * result and its errors are ignored.
+ * same pages in a transaction of its own (`Hash` in server/storage/backend/backend.go). That RPC is meant for tests, so
+ * its result and its errors are ignored.
  */
 async function fillPageCache(client: MemberClient, call: CallOptions): Promise<void> {
   await settle(

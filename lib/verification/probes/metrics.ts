@@ -11,7 +11,7 @@ interface Sample {
 /**
  * The metrics of a member: https://etcd.io/docs/v3.5/metrics/
  *
- * Only requested metrics are parsed, because the text has about 150 kB.
+ * Only requested metrics are parsed, because the text is about 150 kB.
  */
 export class Metrics {
   private readonly text: string;
@@ -25,7 +25,7 @@ export class Metrics {
     return this.family(name)[0]?.value;
   }
 
-  /** `undefined` if this release does not have it. */
+  /** Returns the histogram with this name; `undefined` if this release does not have it. */
   histogram(name: string): Histogram | undefined {
     const buckets = this.family(name)
       .filter((sample) => sample.name === `${name}_bucket`)
@@ -34,7 +34,7 @@ export class Metrics {
   }
 
   /**
-   * All samples of one metric. They follow its type, and the next metric begins with a comment:
+   * All samples of one metric. They follow its `# TYPE` line, and the next metric begins with a comment:
    * https://prometheus.io/docs/instrumenting/exposition_formats/#grouping-and-sorting
    */
   private family(name: string): Sample[] {
@@ -47,7 +47,7 @@ export class Metrics {
   }
 }
 
-/** `name{label="value"} 1.5`; values that are not numbers are ignored. */
+/** Parses a line such as `name{label="value"} 1.5`. Values that are not numbers are ignored. */
 function parseSample(line: string): Sample[] {
   const [, name, labels = "", text = ""] = /^(\w+)(?:\{(.*)\})? (\S+)/.exec(line) ?? [];
   const value = numberOf(text);
@@ -69,7 +69,7 @@ export async function memberMetrics(endpoint: Endpoint, options: HttpOptions): P
 }
 
 export interface Bucket {
-  /** The largest value that still counts here; `Infinity` for the last bucket. */
+  /** The largest value that this bucket counts; `Infinity` for the last bucket. */
   readonly upperBound: number;
   /** Number of observations up to this value, including those in smaller buckets. */
   readonly count: number;

@@ -6,14 +6,14 @@ import { etcdctlEnvironment } from "../../../connection/etcdctl-environment";
 export const clientFormats = { shell, json } as const;
 export type ClientFormat = keyof typeof clientFormats;
 
-/** For `eval "$(cdktf-etcd connect)"`. */
+/** Formats etcdctl's environment variables as shell commands, for `eval "$(cdktf-etcd connect)"`. */
 function shell(configuration: ClientConfiguration): string {
   return Object.entries(etcdctlEnvironment(configuration))
     .map(([name, value]) => (value === undefined ? `unset ${name}` : `export ${name}=${singleQuoted(value)}`))
     .join("\n");
 }
 
-/** `schemaVersion` increases when a field is removed or changes its meaning. */
+/** Formats the configuration as JSON. `schemaVersion` increases when a field is removed or changes its meaning. */
 function json({ clusterName, endpoints, tls, user }: ClientConfiguration): string {
   const files = tls && {
     caFile: tls.caFile,

@@ -14,10 +14,10 @@ import { proxyFor } from "../../../common/proxy";
 
 /** S3's limit for one PUT: https://docs.aws.amazon.com/AmazonS3/latest/userguide/upload-objects.html */
 const MAX_UPLOAD_BYTES = 5 * 2 ** 30;
-/** Three attempts in all, as the SDK makes for other requests. */
+/** Retries of an upload or download. This gives three attempts in all, as the SDK makes for other requests. */
 const TRANSFER_RETRIES = 2;
 const RETRY_DELAY_MS = 1000;
-/** The errors of the network that the SDK retries: service-error-classification in @smithy/core. */
+/** Codes of the network errors that the SDK retries: service-error-classification in @smithy/core. */
 const NETWORK_CODE = /^E(CONNRESET|CONNREFUSED|PIPE|TIMEDOUT|HOSTUNREACH|NETUNREACH|NOTFOUND|AI_AGAIN)$/;
 
 export const CHECK_NETWORK = "check your network, and whether S3 has an outage";
@@ -27,7 +27,7 @@ type RequestError = NodeJS.ErrnoException & Partial<Pick<Sdk.S3ServiceException,
 
 export interface ObjectVersion {
   readonly key: string;
-  /** @default - the current version */
+  /** S3's ID of the version. @default - the current version */
   readonly versionId?: string | undefined;
 }
 
@@ -36,7 +36,7 @@ export interface BucketAddress {
   readonly region: string;
 }
 
-/** The cluster's bucket, with the AWS credentials of the environment. Failures are `ExternalError`s. */
+/** S3 client for the cluster's bucket, with the AWS credentials of the environment. Failures are `ExternalError`s. */
 export class BucketClient {
   private readonly s3: Sdk.S3;
   private readonly name: string;
@@ -87,6 +87,8 @@ export class BucketClient {
   }
 
   /**
+   * Reads the user-defined metadata of an object.
+   *
    * @returns undefined for status 404, and for 400, which S3 sends if the uploader has used its own encryption key
    * @see https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadObject.html
    */
@@ -103,7 +105,7 @@ export class BucketClient {
     });
   }
 
-  /** @returns undefined if the object does not exist */
+  /** Reads a JSON object and its ETag; undefined if the object does not exist. */
   readJson(key: string): Promise<{ value: unknown; etag: string | undefined } | undefined> {
     return this.attempt("read", key, async () => {
       const found = await this.s3.getObject(this.input({ key }), this.options).catch(ignoring("NoSuchKey"));
@@ -113,6 +115,8 @@ export class BucketClient {
   }
 
   /**
+   * Writes a value to the bucket as JSON.
+   *
    * @returns false if the condition is not met
    * @see https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-writes.html
    */
@@ -130,7 +134,7 @@ export class BucketClient {
     });
   }
 
-  /** Only the owner can read the file. */
+  /** Downloads an object to a file that only its owner can read. */
   download(object: ObjectVersion, file: string, { decompress = false, offsetBytes = 0 } = {}): Promise<void> {
     return this.transfer("download", object.key, async () => {
       const Range = offsetBytes === 0 ? undefined : `bytes=${offsetBytes}-`;
@@ -176,8 +180,9 @@ export class BucketClient {
   }
 
   /**
-   * Policies can deny uploads that do not ask for encryption. Such a request must also name the bucket's key, or S3
-   * uses the key aws/s3. Without permission to read that setting, the request leaves both to the bucket.
+   * Returns the request parameters for writing an object, including the bucket's encryption settings. Policies can deny
+   * uploads that do not ask for encryption. Such a request must also name the bucket's key, or S3 uses the key aws/s3.
+   * Without permission to read that setting, the request leaves both to the bucket.
    * @see https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingKMSEncryption.html#require-sse-kms
    */
   private async destination(key: string) {

@@ -14,7 +14,10 @@ import { printWarning } from "../../../common/print";
 import { CHECK_CREDENTIALS, type BucketClient, type ObjectVersion } from "./bucket-client";
 
 const SEPARATOR = "?versionId=";
-/** A member can upload thousands of versions, and requests time out while they wait for a connection. */
+/**
+ * Maximum number of concurrent requests for metadata. A member can upload thousands of versions, and requests time out
+ * while they wait for a connection.
+ */
 const PARALLEL_READS = 16;
 
 interface Upload extends ObjectVersion {
@@ -66,7 +69,7 @@ export class BucketStore implements BackupStore {
     return { ...facts, id: idOf(object), sizeBytes: statSync(file).size };
   }
 
-  /** All versions, except those of daily and manual backups that have expired or were deleted. */
+  /** Lists all object versions, except those of daily and manual backups that have expired or were deleted. */
   private async newestFirst(): Promise<Upload[]> {
     const versions = await this.bucket.versions(BACKUP_KEYS.all);
     const undeleted = new Set(versions.filter(({ IsLatest }) => IsLatest).map(({ Key }) => Key));
@@ -86,7 +89,10 @@ export class BucketStore implements BackupStore {
     return named;
   }
 
-  /** `etcd-bucket put` stores the name of the uploaded file as metadata. */
+  /**
+   * Returns the file name of a backup; undefined if it is unreadable. Hourly backups share one key, so `etcd-bucket
+   * put` stores their names as metadata.
+   */
   private async nameOf(object: ObjectVersion): Promise<string | undefined> {
     if (object.key !== BACKUP_KEYS.hourly) return posix.basename(object.key);
     const metadata = await this.bucket.metadata(object);

@@ -1,3 +1,9 @@
+/**
+ * Restores members on AWS through requests and replies in the bucket, which templates/scripts/etcd-restore.py.hbs
+ * answers. Members keep the program that they got at their launch, and `roll` needs a healthy cluster, so a restore
+ * must work with the programs of earlier releases. Steps and fields may only be added: never rename or remove one, or
+ * change its meaning. An older program does not know a new step, and omits a new field.
+ */
 import { randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import { parseRevision, stopStateOf, type Restore, type RestoreMachines } from "../../../backups/backup";
@@ -27,7 +33,7 @@ interface AwsRestoreOptions extends Pick<OpenOptions, "timeoutMs"> {
   readonly findLeader?: (() => Promise<string | undefined>) | undefined;
 }
 
-/** What templates/scripts/etcd-restore.py.hbs does on a machine, and how it is reported. */
+/** The steps that templates/scripts/etcd-restore.py.hbs runs on a machine, each with its success message. */
 const STEPS = {
   ping: "its machine responds",
   prepare: "prepared the new data",
@@ -202,7 +208,7 @@ export class AwsRestoreMachines implements RestoreMachines {
     return request;
   }
 
-  /** Waits for all replies. */
+  /** Waits until all machines have replied to a request. Throws if one fails or times out. */
   private async complete(request: Request): Promise<ReadonlyMap<string, Reply>> {
     const { outputs, options } = this;
     const { replies, silent } = await this.collect(request, options.timeoutMs);
@@ -223,7 +229,11 @@ export class AwsRestoreMachines implements RestoreMachines {
     );
   }
 
-  /** @throws {ExternalError} if the step fails on a machine */
+  /**
+   * Collects the replies to a request until the timeout. Returns them, and the names of the members without a reply.
+   *
+   * @throws {ExternalError} if the step fails on a machine
+   */
   private async collect({ id, step, members }: Request, timeoutMs: number) {
     const { signal, onLine } = this.io;
     const replies = new Map<string, Reply>();

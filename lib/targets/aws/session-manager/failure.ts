@@ -5,7 +5,7 @@ import type { TunnelFailure } from "../../../verification/options";
 
 /** Why a tunnel through AWS Session Manager cannot be opened or was closed. */
 export interface SsmFailure extends TunnelFailure {
-  /** The problem affects all members, e.g. missing credentials. @default false */
+  /** Whether the problem affects all members, e.g. missing credentials. @default false */
   readonly affectsAllMembers?: boolean;
   readonly isDenied?: boolean;
 }
@@ -14,7 +14,7 @@ const SIGN_IN = "run `aws sso login`, or set AWS_PROFILE or AWS_ACCESS_KEY_ID an
 const PLUGIN =
   "https://docs.aws.amazon.com/systems-manager/latest/userguide/session-manager-working-with-install-plugin.html";
 
-/** The AWS CLI cannot be started. */
+/** Returns the failure for an AWS CLI that cannot be started. */
 export function cannotStart(code: string | undefined): SsmFailure {
   return {
     message:
@@ -38,7 +38,7 @@ function unexplained(message: string, output: string): SsmFailure {
   };
 }
 
-/** The instance is reachable, but etcd does not listen. */
+/** The failure for an instance that is reachable, but on which etcd does not listen. */
 export const connectionRefused: SsmFailure = {
   message: "connection refused on the instance: etcd is not running",
   remedy: "on the instance, run `systemctl status etcd`",
@@ -110,7 +110,7 @@ const KNOWN: readonly (readonly [pattern: RegExp, failure: SsmFailure])[] = [
   ],
 ];
 
-/** @param output output of the AWS CLI and its plugin */
+/** Determines why a tunnel was closed, from the output of the AWS CLI and its plugin. */
 export function failureIn(output: string): SsmFailure {
   const known = KNOWN.find(([pattern]) => pattern.test(output));
   if (known !== undefined) return known[1];

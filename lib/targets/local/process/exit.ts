@@ -9,7 +9,10 @@ import { DELETE_OLD_DATA } from "../../../common/messages";
 import { dataReleaseOf, OWNER_REMEDY, type MemberFolder } from "./member-folder";
 import type { ProcessRecord } from "./record";
 
-/** Advice never deletes data: a member gets it from the others when its folder was moved away. */
+/**
+ * Advice for each cause of an exit. It never deletes data: moving the folder away is enough for the member to get the
+ * data from the others.
+ */
 const ADVICE: Readonly<Record<ExitCause, (folder: MemberFolder) => string>> = {
   "full disk": () =>
     `free some disk space, then run the same command again; the data is kept. You can ${DELETE_OLD_DATA}`,
@@ -30,8 +33,8 @@ function moveAway({ dataDir }: MemberFolder, suffix: string): string {
 }
 
 /**
- * The release that has used the data until now, if `release` has a later minor version. It can still open the data:
- * etcd only changes the format when all members run the new version.
+ * Returns the release that last used the member's data, if `release` has a later minor version. The old release can
+ * still open the data: etcd only changes the format when all members run the new version.
  */
 export function upgradedFrom(folder: MemberFolder, release: string): string | undefined {
   const previous = dataReleaseOf(folder)?.release;
@@ -41,7 +44,7 @@ export function upgradedFrom(folder: MemberFolder, release: string): string | un
 }
 
 interface Exit extends Pick<ProcessRecord, "release" | "logOffset"> {
-  /** For example `with code 1`. */
+  /** How the process exited, e.g. `with code 1`. */
   readonly how: string;
 }
 

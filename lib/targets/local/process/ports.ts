@@ -46,7 +46,8 @@ export async function checkPorts(
 }
 
 /**
- * After a reboot, a different cluster may have taken the ports. With TLS, the certificates keep clients away from it.
+ * Checks that no other program listens at the endpoint of a member that has exited. After a reboot, a different cluster
+ * may have taken the ports. With TLS, the certificates keep clients away from it.
  *
  * @throws {ExternalError} if something listens at the plain HTTP endpoint of a member that has exited
  */
